@@ -20,6 +20,7 @@ import type * as Auth from "../Auth.ts"
 import { callUserCode, resolve } from "../internal/callUserCode.ts"
 import { readTargets } from "../internal/readTargets.ts"
 import * as Frame from "../Protocol/Frame.ts"
+import { FrameSplitter } from "../Protocol/FrameSplitter.ts"
 import type {
   BaseCommand,
   BaseCommandInput,
@@ -151,7 +152,7 @@ export class Connection {
   /** Why the connection is lost. */
   lost: PulsarError.PulsarError | undefined
 
-  readonly splitter = new Frame.FrameSplitter()
+  readonly splitter = new FrameSplitter()
   private readonly requests = new Map<number, PendingRequest>()
   /** The requests for lists of topics that have no answer yet, also those that nobody waits for any more. */
   private readonly awaitedLists = new Set<number>()

@@ -3,6 +3,7 @@ import * as Result from "effect/Result"
 import * as Schema from "effect/Schema"
 import { crc32c } from "../../src/Protocol/Checksum.ts"
 import * as Frame from "../../src/Protocol/Frame.ts"
+import { FrameSplitter } from "../../src/Protocol/FrameSplitter.ts"
 import type { BaseCommandInput, MessageMetadata, MessageMetadataInput } from "../../src/Protocol/PulsarApiGenerated.js"
 import { pulsar } from "../../src/Protocol/PulsarApiGenerated.js"
 import * as Uint64 from "../../src/Protocol/Uint64.ts"
@@ -45,7 +46,7 @@ const decodeEntry = (frame: Uint8Array) => Result.getOrThrow(Frame.decodeEntry(d
 const has = (object: object | null | undefined, field: string): boolean =>
   Object.prototype.hasOwnProperty.call(object, field)
 
-const collect = (splitter: Frame.FrameSplitter) => {
+const collect = (splitter: FrameSplitter) => {
   const frames: Array<Uint8Array> = []
   return { frames, push: (chunk: Uint8Array) => splitter.push(chunk, (frame) => void frames.push(frame)) }
 }
@@ -234,7 +235,7 @@ describe("entries", () => {
   it("a corrupt entry is lost alone: the frames around it are read", () => {
     const frames = [message(text("first")), message(text("second")), message(text("third"))]
     frames[1][frames[1].length - 1] ^= 1
-    const { frames: seen, push } = collect(new Frame.FrameSplitter())
+    const { frames: seen, push } = collect(new FrameSplitter())
     assert.isUndefined(push(concat(...frames)))
     const entries = seen.map((frame) => Frame.decodeEntry(Result.getOrThrow(Frame.decodeFrame(frame)).body))
     assert.deepStrictEqual(
@@ -266,7 +267,7 @@ describe("FrameSplitter", () => {
 
   it("a frame split at every possible byte", () => {
     for (let k = 1; k < stream.length; k++) {
-      const it = collect(new Frame.FrameSplitter())
+      const it = collect(new FrameSplitter())
       assert.isUndefined(it.push(stream.subarray(0, k)))
       assert.strictEqual(it.frames.length, completeAt(k), `after ${k} bytes`)
       assert.isUndefined(it.push(stream.subarray(k)))
@@ -276,7 +277,7 @@ describe("FrameSplitter", () => {
   })
 
   it("one byte at a time", () => {
-    const it = collect(new Frame.FrameSplitter())
+    const it = collect(new FrameSplitter())
     for (let k = 0; k < stream.length; k++) {
       assert.isUndefined(it.push(stream.subarray(k, k + 1)))
       assert.strictEqual(it.frames.length, completeAt(k + 1))
@@ -294,7 +295,7 @@ describe("FrameSplitter", () => {
     ({ cuts, sizes }) => {
       const all = sizes.map((size, i) => message(new Uint8Array(size).fill(i)))
       const bytes = concat(...all)
-      const it = collect(new Frame.FrameSplitter())
+      const it = collect(new FrameSplitter())
       let at = 0
       for (const cut of cuts) {
         assert.isUndefined(it.push(bytes.subarray(at, at + cut)))
@@ -306,7 +307,7 @@ describe("FrameSplitter", () => {
   )
 
   it("bytes that were handed out are never written again", () => {
-    const it = collect(new Frame.FrameSplitter())
+    const it = collect(new FrameSplitter())
     const first = message(text("first"))
     it.push(first.subarray(0, 10))
     it.push(first.subarray(10))
@@ -321,7 +322,7 @@ describe("FrameSplitter", () => {
     const limit = 1000
 
     it("the limit itself is accepted", () => {
-      const it = collect(new Frame.FrameSplitter(limit))
+      const it = collect(new FrameSplitter(limit))
       assert.isUndefined(it.push(concat(u32(limit), new Uint8Array(limit))))
       assert.strictEqual(it.frames[0]?.length, limit)
     })
@@ -329,7 +330,7 @@ describe("FrameSplitter", () => {
     for (const size of [limit + 1, 0x7fffffff, 0xffffffff]) {
       it(`${size} is refused, and nothing is allocated for it`, () => {
         for (const parts of [[u32(size)], Array.from(u32(size), (byte) => Uint8Array.of(byte))]) {
-          const it = collect(new Frame.FrameSplitter(limit))
+          const it = collect(new FrameSplitter(limit))
           const before = process.memoryUsage().arrayBuffers
           const results = parts.map((part) => it.push(part))
           const error = results.pop()
@@ -342,7 +343,7 @@ describe("FrameSplitter", () => {
     }
 
     it("frames behind it are not delivered, then or later", () => {
-      const it = collect(new Frame.FrameSplitter(limit))
+      const it = collect(new FrameSplitter(limit))
       assert.strictEqual(it.push(concat(ping, u32(limit + 1), ping, ping))?.kind, "TooLarge")
       assert.strictEqual(it.frames.length, 1)
       assert.strictEqual(it.push(ping)?.kind, "TooLarge")
@@ -351,7 +352,7 @@ describe("FrameSplitter", () => {
 
     it("a frame without room for a command is refused", () => {
       for (const size of [0, 1, 2, 3]) {
-        const it = collect(new Frame.FrameSplitter(limit))
+        const it = collect(new FrameSplitter(limit))
         assert.strictEqual(it.push(concat(u32(size), new Uint8Array(size), ping))?.kind, "Malformed")
         assert.strictEqual(it.frames.length, 0)
       }
@@ -360,11 +361,34 @@ describe("FrameSplitter", () => {
 
   it("the default limit is 5 MiB and the overhead", () => {
     const of = (size: number) => {
-      const it = collect(new Frame.FrameSplitter())
+      const it = collect(new FrameSplitter())
       return it.push(concat(u32(size), new Uint8Array(size)))?.kind ?? it.frames.length
     }
     assert.strictEqual(of(5 * 1024 * 1024 + 9000), 1)
     assert.strictEqual(of(6 * 1024 * 1024), "TooLarge")
+  })
+
+  it("a small frame doesn't keep the start of the large frame behind it", () => {
+    const seen: Array<Uint8Array> = []
+    const stream = concat(message(new Uint8Array(10)), message(new Uint8Array(600_000)))
+    new FrameSplitter().push(stream.subarray(0, 500_000), (frame) => seen.push(frame))
+    assert.strictEqual(seen.length, 1)
+    assert.isAtMost(seen[0].buffer.byteLength, 2 * Buffer.poolSize)
+  })
+
+  it("frames that grow by a few bytes use the same buffer again", () => {
+    const splitter = new FrameSplitter()
+    const buffers = new Set<ArrayBufferLike>()
+    for (const size of [100_000, 100_001, 100_020]) {
+      const bytes = message(new Uint8Array(size))
+      for (const read of [bytes.subarray(0, 100), bytes.subarray(100)]) {
+        splitter.push(read, (frame) => {
+          buffers.add(frame.buffer)
+          splitter.recycle(frame)
+        })
+      }
+    }
+    assert.strictEqual(buffers.size, 1)
   })
 
   it("large frames may be read into their own buffers, wholly or in part", () => {
@@ -373,7 +397,7 @@ describe("FrameSplitter", () => {
     )
     const stream = concat(...frames)
     for (const every of [1, 2]) {
-      const splitter = new Frame.FrameSplitter()
+      const splitter = new FrameSplitter()
       const seen: Array<boolean> = []
       let inPlace = 0
       for (let at = 0, reads = 0; at < stream.length; reads++) {
@@ -392,7 +416,7 @@ describe("FrameSplitter", () => {
   })
 
   it("a limit raised by CONNECTED counts for the frames behind it, also in the same read", () => {
-    const splitter = new Frame.FrameSplitter()
+    const splitter = new FrameSplitter()
     const connected = Frame.encodeCommand({
       type: Type.CONNECTED,
       connected: { serverVersion: "b", maxMessageSize: 10 * 1024 * 1024 }
@@ -504,7 +528,7 @@ describe("the decoder never throws on garbage", () => {
       if (Result.isSuccess(frame)) Frame.decodeEntry(frame.success.body)
       const entry = i % 3 === 0 ? concat(Uint8Array.of(0x0e, 0x02), u32(rng.below(60)), bytes) : bytes
       assert.include(["ok", "Malformed", "ChecksumMismatch"], entryReason(entry))
-      const splitter = collect(new Frame.FrameSplitter(1000))
+      const splitter = collect(new FrameSplitter(1000))
       const error = splitter.push(bytes)
       assert.include([undefined, "TooLarge", "Malformed"], error?.kind)
     }

@@ -9,6 +9,7 @@ import { TestClock } from "effect/testing"
 import { readBatch } from "../../src/Protocol/BatchView.ts"
 import * as Compression from "../../src/Protocol/Compression.ts"
 import * as Frame from "../../src/Protocol/Frame.ts"
+import { FrameSplitter } from "../../src/Protocol/FrameSplitter.ts"
 import type { BaseCommandInput } from "../../src/Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../../src/PulsarError.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
@@ -135,7 +136,7 @@ describe("mutated frames", () => {
         const bytes = next() < 0.7
           ? mutate(frames[Math.floor(next() * frames.length)], next)
           : Uint8Array.from({ length: 1 + Math.floor(next() * 300) }, () => Math.floor(next() * 256))
-        const splitter = new Frame.FrameSplitter()
+        const splitter = new FrameSplitter()
         const cut = Math.floor(next() * bytes.length)
         for (const piece of [bytes.subarray(0, cut), bytes.subarray(cut)]) {
           const error = splitter.push(piece, (frame) => {

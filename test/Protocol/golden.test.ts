@@ -10,6 +10,7 @@ import { readFileSync } from "node:fs"
 import * as MessageId from "../../src/MessageId.ts"
 import * as Compression from "../../src/Protocol/Compression.ts"
 import * as Frame from "../../src/Protocol/Frame.ts"
+import { FrameSplitter } from "../../src/Protocol/FrameSplitter.ts"
 import type { BaseCommand, MessageIdData } from "../../src/Protocol/PulsarApiGenerated.js"
 import { pulsar } from "../../src/Protocol/PulsarApiGenerated.js"
 import * as Uint64 from "../../src/Protocol/Uint64.ts"
@@ -95,7 +96,7 @@ describe("golden: every frame", () => {
   it("comes whole out of one stream of all of them, cut anywhere", () => {
     const stream = Buffer.from(frames.map((frame) => frame.hex).join(""), "hex")
     for (const size of [1, 7, 100, 1460, stream.length]) {
-      const splitter = new Frame.FrameSplitter()
+      const splitter = new FrameSplitter()
       const seen: Array<string> = []
       for (let at = 0; at < stream.length; at += size) {
         assert.isUndefined(splitter.push(stream.subarray(at, at + size), (frame) => seen.push(hexOf(frame))))

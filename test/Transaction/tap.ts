@@ -5,6 +5,7 @@ import { Deferred, Effect, Layer } from "effect"
 import * as Net from "node:net"
 import { NodeTransport, PulsarClient, Transport } from "../../src/index.ts"
 import * as Frame from "../../src/Protocol/Frame.ts"
+import { FrameSplitter } from "../../src/Protocol/FrameSplitter.ts"
 import type { BaseCommand } from "../../src/Protocol/PulsarApiGenerated.js"
 import { type CommandName, nameOf } from "../../src/testing/internal/script.ts"
 
@@ -18,7 +19,7 @@ export const tap = Effect.fnUntraced(function*(serviceUrl: string) {
   const rules = new Map<CommandName, Rule>()
   const sockets = new Set<Net.Socket>()
   const pump = (from: Net.Socket, to: Net.Socket) => {
-    const splitter = new Frame.FrameSplitter()
+    const splitter = new FrameSplitter()
     const cut = () => [from, to].forEach((socket) => socket.destroy())
     sockets.add(from)
     from.setNoDelay().on("error", cut).on("close", cut).on("data", (bytes: Buffer) =>

@@ -6,6 +6,7 @@
 import { Effect, Option, Queue, type Scope } from "effect"
 import { Socket } from "effect/socket"
 import * as Frame from "../../src/Protocol/Frame.ts"
+import { FrameSplitter } from "../../src/Protocol/FrameSplitter.ts"
 import type {
   BaseCommand,
   BaseCommandInput,
@@ -63,7 +64,7 @@ export const make = Effect.fnUntraced(
   function*(socket: Socket.Socket): Effect.fn.Return<RawClient, never, Scope.Scope> {
     const scope = yield* Effect.scope
     const queue = yield* Queue.unbounded<Received, "closed">()
-    const splitter = new Frame.FrameSplitter(200 * 1024 * 1024)
+    const splitter = new FrameSplitter(200 * 1024 * 1024)
     const kept: Array<Received> = []
     const opened = yield* Effect.orDie(Socket.readerBytes(socket))
     const writer = yield* socket.writer

@@ -3,6 +3,7 @@
  * answered in requests.ts, producing.ts, consuming.ts and transacting.ts.
  */
 import * as Frame from "../../Protocol/Frame.ts"
+import { FrameSplitter } from "../../Protocol/FrameSplitter.ts"
 import type {
   BaseCommand,
   BaseCommandInput,
@@ -79,7 +80,7 @@ export class Connection implements Link, Session, ScriptConnection {
   readonly creating = new Map<string, Creation>()
   readonly wire: Wire
   private readonly recentlyClosed = new Map<number, number>()
-  private readonly splitter: Frame.FrameSplitter
+  private readonly splitter: FrameSplitter
   private readonly outbox: Outbox
   private state: "Fresh" | "Connected" | "Closed" = "Fresh"
   private connect: CommandConnect | undefined
@@ -96,7 +97,7 @@ export class Connection implements Link, Session, ScriptConnection {
     this.wire = wire
     this.outbox = new Outbox(wire, broker.outgoing)
     // The limit is for the whole frame; the splitter's is without the four bytes of the size.
-    this.splitter = new Frame.FrameSplitter(broker.options.maxMessageSize + Frame.frameOverhead - 4)
+    this.splitter = new FrameSplitter(broker.options.maxMessageSize + Frame.frameOverhead - 4)
     this.cancelDeadline = broker.schedule(handshakeMillis, () => this.close())
   }
 
