@@ -130,7 +130,7 @@ const makeAll = Effect.fnUntraced(function*<A>(
       const each = Effect.forEach(sessions, ({ path }) => Effect.exit(path.flush), { concurrency: "unbounded" })
       return Effect.flatMap(each, (exits) => exits.find(Exit.isFailure) ?? Effect.void)
     }),
-    lastSequenceId: Effect.sync(() => Math.max(...sessions.map((session) => session.path.lastSequenceId))),
+    lastSequenceId: Effect.sync(() => Math.max(...sessions.map((session) => session.path.sequenceIds.last))),
     pendingMessages: Effect.sync(() => sessions.reduce((sum, session) => sum + session.path.pendingMessages, 0))
   }, () => ({ _id: "Producer", topic: settings.topic, name: sessions[0].name, connection: board }))
 })

@@ -114,8 +114,6 @@ export const encodedSize = (fields: Fields | undefined): number => {
 
 /** The settings that decide about sizes and frames. */
 export interface EntrySettings {
-  /** The messages of a batch, not compressed. Their callers may have changed their own bytes since. */
-  readonly batchBody?: Uint8Array | undefined
   readonly topic: string
   readonly producerId: number
   readonly compression: Compression.CompressionType

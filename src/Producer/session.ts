@@ -85,7 +85,7 @@ export class ProducerSession implements ProducerHandler {
     this.clock = deps.clock
     this.lookup = deps.lookup
     this.entries = new EntryWriter(settings, () => this.clock.currentTimeMillisUnsafe(), deps.encryption)
-    const onWritable = () => this.path.writable()
+    const onWritable = () => this.path.resending.writable()
     this.path = new SendPath({
       settings,
       budget: deps.budget,
@@ -121,7 +121,7 @@ export class ProducerSession implements ProducerHandler {
   onReceipt(receipt: CommandSendReceipt): void {
     const { messageId } = receipt
     const isDuplicate = messageId == null || Uint64.isMax(messageId.ledgerId)
-    if (this.path.receipt(Uint64.toNumber(receipt.sequenceId), isDuplicate ? undefined : messageId)) return
+    if (this.path.receipts.onReceipt(Uint64.toNumber(receipt.sequenceId), isDuplicate ? undefined : messageId)) return
     this.life.connection?.die(this.error(
       new PulsarError.ProtocolError({
         message: "a receipt skipped a message that was sent before; reconnecting to send it again"
@@ -132,7 +132,7 @@ export class ProducerSession implements ProducerHandler {
   onSendError(command: CommandSendError): void {
     const error = this.error(ServerError.toMessageReason(command.error, command.message))
     if (ServerError.ofMessage(error) === "ends") return this.fail(error)
-    if (this.path.refusedBy(Uint64.toNumber(command.sequenceId), command.error, error)) return
+    if (this.path.receipts.onRefusal(Uint64.toNumber(command.sequenceId), command.error, error)) return
     this.life.lose({ error })
   }
 
@@ -169,7 +169,9 @@ export class ProducerSession implements ProducerHandler {
     this.topicEpoch = undefined
     this.isSwitching = this.opened
     if (this.settings.onSwitch === "fail") this.path.failAll(this.switched("the old cluster may have the message"))
-    else this.path.leaveCluster(this.switched("the beginning of the stream is on the old cluster, so send it again"))
+    else {this.path.resending.leaveCluster(
+        this.switched("the beginning of the stream is on the old cluster, so send it again")
+      )}
     this.path.run()
   }
 
@@ -180,9 +182,9 @@ export class ProducerSession implements ProducerHandler {
 
   /** An earlier run under this name may have counted further on the new cluster, which would drop our next messages. */
   private skipUsedIds(last: number): void {
-    if (last <= this.path.lastSequenceId || this.settings.initialSequenceId !== undefined) return
+    if (last <= this.path.sequenceIds.last || this.settings.initialSequenceId !== undefined) return
     this.path.failAll(this.switched("that cluster's deduplication knows the sequence id, so send the message again"))
-    this.path.startAt(last, last)
+    this.path.sequenceIds.startAt(last, last)
   }
 
   /** Creates the producer on a connection, and sends again what is pending. See `SessionState.open`. */
@@ -235,7 +237,7 @@ export class ProducerSession implements ProducerHandler {
     const isQueued = accessMode === WaitForExclusive
     return this.life.open(connection, isQueued ? Effect.raceFirst(created, queueAnew) : created, () => {
       // First what is pending, then what may be sent meanwhile.
-      this.path.writeAll()
+      this.path.resending.writeAll()
       this.path.run()
     }).pipe(
       Effect.tapError(({ reason }) =>
@@ -257,12 +259,12 @@ export class ProducerSession implements ProducerHandler {
     if (!this.opened) {
       this.opened = true
       const last = Uint64.toNumber(success.lastSequenceId)
-      this.path.startAt(this.settings.initialSequenceId ?? last, last)
+      this.path.sequenceIds.startAt(this.settings.initialSequenceId ?? last, last)
     }
     if (this.isSwitching) this.skipUsedIds(Uint64.toNumber(success.lastSequenceId))
     this.isSwitching = false
-    this.path.deduplicatesChunks = BrokerVersion.deduplicatesChunks(connection.serverVersion)
-    this.path.limitTo(connection.maxMessageSize)
+    this.path.receipts.deduplicatesChunks = BrokerVersion.deduplicatesChunks(connection.serverVersion)
+    this.path.resending.limitTo(connection.maxMessageSize)
   }
 
   // ---- close ---------------------------------------------------------------------------------------------------

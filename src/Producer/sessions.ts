@@ -105,7 +105,7 @@ export const openSessions = Effect.fnUntraced(
             : Partitions.guardOf(internals.lookup, session.settings, Math.max(partitions, partition + 1)),
           fail: (error) => error.reason._tag === "TopicNotFoundError" ? onDeleted(error) : session.fail(error)
         })
-        const { lastSequenceId } = session.path
+        const lastSequenceId = session.path.sequenceIds.last
         if (lastSequenceId >= Number.MAX_SAFE_INTEGER) {
           // The next one would be the same number, and the broker would drop every message as a duplicate.
           const message =
