@@ -36,7 +36,7 @@ describe("NodeTransport", () => {
         Scope.provide(scope)
       )
       broker.stopReading()
-      for (let i = 0; i < 32; i++) connection.write(new Uint8Array(1024 * 1024))
+      for (let i = 0; i < 32; i++) connection.outbox.write(new Uint8Array(1024 * 1024))
       yield* Effect.yieldNow
       connection.send({ type: type.PING, ping: {} })
       yield* Scope.close(scope, Exit.void)

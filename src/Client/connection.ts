@@ -7,36 +7,26 @@
  * Dispatch is synchronous and plain: bytes come in, handlers are called, frames that handlers write are gathered and
  * leave as one write at the end of the microtask.
  */
-import type * as Arr from "effect/Array"
 import * as Cause from "effect/Cause"
 import * as Deferred from "effect/Deferred"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Scope from "effect/Scope"
-import * as Socket from "effect/socket/Socket"
-import { Buffer } from "node:buffer"
+import type * as Socket from "effect/socket/Socket"
 import type * as Auth from "../Auth.ts"
 import { callUserCode, resolve } from "../internal/callUserCode.ts"
 import { readTargets } from "../internal/readTargets.ts"
 import * as Frame from "../Protocol/Frame.ts"
 import { FrameSplitter } from "../Protocol/FrameSplitter.ts"
-import type {
-  BaseCommand,
-  BaseCommandInput,
-  CommandActiveConsumerChange,
-  CommandCloseConsumer,
-  CommandCloseProducer,
-  CommandMessage,
-  CommandSendError,
-  CommandSendReceipt,
-  CommandTopicMigrated
-} from "../Protocol/PulsarApiGenerated.js"
+import type { BaseCommand, BaseCommandInput } from "../Protocol/PulsarApiGenerated.js"
 import * as Uint64 from "../Protocol/Uint64.ts"
 import * as PulsarError from "../PulsarError.ts"
 import { type TlsOptions, Transport } from "../Transport.ts"
 import * as Errors from "./connectionErrors.ts"
 import { Credentials, tlsOf } from "./credentials.ts"
+import { Handlers } from "./handlers.ts"
+import { Outbox } from "./outbox.ts"
 import { type Answer, answerTypeOf, readAnswer, type Request } from "./requests.ts"
 import * as ServerError from "./serverError.ts"
 import * as ServiceUrl from "./serviceUrl.ts"
@@ -47,38 +37,6 @@ export const protocolVersion = 21
 const autoConsumeSince = 21
 /** The version of the protocol that brought ACK_RESPONSE. */
 const ackReceiptsSince = 17
-
-/** What the broker says to a producer. Called synchronously; must not throw. */
-export interface ProducerHandler {
-  onReceipt(receipt: CommandSendReceipt): void
-  onSendError(error: CommandSendError): void
-  onClosed(command: CommandCloseProducer): void
-  onMigrated(command: CommandTopicMigrated): void
-  onConnectionLost(error: PulsarError.PulsarError): void
-}
-
-/** What the broker says to a consumer. Called synchronously; must not throw. */
-export interface ConsumerHandler {
-  readonly reader: { onMessage(command: CommandMessage, body: Uint8Array | undefined): void }
-  /** After the last message of one read: the moment to hand over, acknowledge and ask for more in bulk. */
-  readonly buffer: { onReadEnd(): void }
-  onClosed(command: CommandCloseConsumer): void
-  onActiveChange(command: CommandActiveConsumerChange): void
-  onEndOfTopic(): void
-  onMigrated(command: CommandTopicMigrated): void
-  onConnectionLost(error: PulsarError.PulsarError): void
-}
-
-/** Somebody who wants to know which topics come and go. Called synchronously; must not throw. */
-export interface TopicWatcher {
-  onChange(topics: ReadonlyArray<string>): void
-  onConnectionLost(error: PulsarError.PulsarError): void
-}
-
-/** A session that only asks, and has to know when its connection ends. Called synchronously; must not throw. */
-export interface ConnectionObserver {
-  onConnectionLost(error: PulsarError.PulsarError): void
-}
 
 /** How to reach and greet one broker. */
 export interface ConnectionOptions {
@@ -107,13 +65,6 @@ interface PendingRequest {
   queued: boolean
 }
 
-/**
- * With so many bytes to write no further entry is taken. A broker that throttles producers stops reading: what is here
- * then is bounded by nobody else. Commands are small, and taken always.
- */
-const highWaterBytes = 1024 * 1024
-/** A frame's parts are written in order; parts this small are copied together first, which is cheaper than a longer writev. */
-const smallPart = 2048
 /** The broker's word that it wants fresh credentials on a live connection is an AUTH_CHALLENGE; any data is answered alike. */
 const clientFeatures = {
   supportsAuthRefresh: true,
@@ -152,25 +103,15 @@ export class Connection {
   /** Why the connection is lost. */
   lost: PulsarError.PulsarError | undefined
 
+  readonly handlers = new Handlers((command) => this.onCommand(command))
+  readonly outbox: Outbox
   readonly splitter = new FrameSplitter()
   private readonly requests = new Map<number, PendingRequest>()
   /** The requests for lists of topics that have no answer yet, also those that nobody waits for any more. */
   private readonly awaitedLists = new Set<number>()
-  private readonly producers = new Map<number, ProducerHandler>()
-  private readonly consumers = new Map<number, ConsumerHandler>()
-  private readonly watchers = new Map<number, TopicWatcher>()
-  private readonly observers = new Set<ConnectionObserver>()
-  private readonly touched = new Set<ConsumerHandler>()
   private readonly handshake = Deferred.makeUnsafe<void, PulsarError.PulsarError>()
   private readonly runFork: (effect: Effect.Effect<unknown>) => unknown
   private readonly scope: Scope.Closeable
-  private writer: Socket.Writer | undefined
-  private outbox: Array<Uint8Array> = []
-  private flushing = false
-  /** The bytes in `outbox`, and those that the socket has not taken yet. */
-  private unwritten = 0
-  /** Those whose entries were not taken. */
-  private readonly heldUp = new Set<() => void>()
   private nextRequestId = 0
   private heard = false
   private rejectedLookups = 0
@@ -188,65 +129,13 @@ export class Connection {
     this.credentials = new Credentials(options.auth)
     this.scope = scope
     this.runFork = runFork
+    this.outbox = new Outbox(runFork, (cause) => this.die(Errors.lost(this.name, "writing failed", cause)))
     this.name = ServiceUrl.format(options.address) +
       (options.proxyToBroker === undefined ? "" : ` (proxy to ${options.proxyToBroker})`)
   }
 
-  // ---- writing -------------------------------------------------------------------------------------------------
-
-  /** Queues a frame's bytes. Everything queued in one microtask leaves as one write. */
-  write(bytes: Uint8Array): void {
-    // Without a writer there was no CONNECT yet, and nothing may go before it.
-    if (this.state === "Lost" || this.writer === undefined) return
-    this.outbox.push(bytes)
-    this.unwritten += bytes.length
-    if (!this.flushing) {
-      this.flushing = true
-      queueMicrotask(this.flush)
-    }
-  }
-
-  /** Queues an entry. False when too much is queued: it isn't taken, and `onWritable` is called when it would be. */
-  writeEntry(frame: Frame.EntryFrame, onWritable: () => void): boolean {
-    if (this.unwritten >= highWaterBytes) {
-      this.heldUp.add(onWritable)
-      return false
-    }
-    this.write(frame.head)
-    if (frame.payload.length > 0) this.write(frame.payload)
-    return true
-  }
-
-  /** In turn, so that one with much to write doesn't keep the others waiting. */
-  private letWrite(): void {
-    for (const onWritable of this.heldUp) {
-      if (this.unwritten >= highWaterBytes) return
-      this.heldUp.delete(onWritable)
-      onWritable()
-    }
-  }
-
   send(command: BaseCommandInput): void {
-    this.write(Frame.encodeCommand(command))
-  }
-
-  private readonly flush = (): void => {
-    if (this.outbox.length === 0 || this.writer === undefined || this.state === "Lost") {
-      this.flushing = false
-      return
-    }
-    const parts = join(this.outbox)
-    const bytes = this.unwritten
-    this.outbox = []
-    this.runFork(
-      Effect.onExit(this.writer.writeAll(parts), (exit) => {
-        if (Exit.isFailure(exit)) this.die(Errors.lost(this.name, "writing failed", exit.cause))
-        this.unwritten -= bytes
-        this.letWrite()
-        this.flush()
-        return Effect.void
-      }).pipe(Effect.ignore)
-    )
+    this.outbox.write(Frame.encodeCommand(command))
   }
 
   // ---- requests ------------------------------------------------------------------------------------------------
@@ -365,34 +254,6 @@ export class Connection {
     }
   }
 
-  // ---- handlers ------------------------------------------------------------------------------------------------
-
-  addProducer(id: number, handler: ProducerHandler): void {
-    this.producers.set(id, handler)
-  }
-  addConsumer(id: number, handler: ConsumerHandler): void {
-    this.consumers.set(id, handler)
-  }
-  addWatcher(id: number, watcher: TopicWatcher): void {
-    this.watchers.set(id, watcher)
-  }
-  removeWatcher(id: number): void {
-    this.watchers.delete(id)
-  }
-  addObserver(observer: ConnectionObserver): void {
-    this.observers.add(observer)
-  }
-  removeObserver(observer: ConnectionObserver): void {
-    this.observers.delete(observer)
-  }
-  /** Removes a handler, unless another took its id since. */
-  removeProducer(id: number, handler: ProducerHandler): void {
-    if (this.producers.get(id) === handler) this.producers.delete(id)
-  }
-  removeConsumer(id: number, handler: ConsumerHandler): void {
-    if (this.consumers.get(id) === handler) this.consumers.delete(id)
-  }
-
   // ---- reading -------------------------------------------------------------------------------------------------
 
   /** Takes what one read of the socket gave. */
@@ -403,10 +264,7 @@ export class Connection {
       if (error !== undefined) this.die(Errors.notFrames(this.name, error))
       if (this.state === "Lost") return
     }
-    if (this.touched.size > 0) {
-      for (const handler of this.touched) handler.buffer.onReadEnd()
-      this.touched.clear()
-    }
+    this.handlers.onReadEnd()
   }
 
   /** A large frame's bytes have been copied, and nobody looks at them any more. */
@@ -418,21 +276,12 @@ export class Connection {
     if (this.state === "Lost") return
     const decoded = Frame.decodeFrame(frame)
     if (decoded._tag === "Failure") return this.die(Errors.nonsense(this.name, decoded.failure.message))
-    this.dispatch(decoded.success.command, decoded.success.body)
+    this.handlers.dispatch(decoded.success.command, decoded.success.body)
   }
 
-  private dispatch(command: BaseCommand, body: Uint8Array | undefined): void {
+  /** A command that is for no session. */
+  private onCommand(command: BaseCommand): void {
     switch (command.type) {
-      case Frame.CommandType.MESSAGE: {
-        const handler = this.consumers.get(Uint64.toNumber(command.message!.consumerId))
-        if (handler === undefined) return
-        this.touched.add(handler)
-        return handler.reader.onMessage(command.message!, body)
-      }
-      case Frame.CommandType.SEND_RECEIPT:
-        return this.producers.get(Uint64.toNumber(command.sendReceipt!.producerId))?.onReceipt(command.sendReceipt!)
-      case Frame.CommandType.SEND_ERROR:
-        return this.producers.get(Uint64.toNumber(command.sendError!.producerId))?.onSendError(command.sendError!)
       case Frame.CommandType.PING:
         return this.send({ type: Frame.CommandType.PONG, pong: {} })
       case Frame.CommandType.PONG:
@@ -463,35 +312,6 @@ export class Connection {
         }
         return this.reject(Uint64.toNumber(requestId), error, message ?? "")
       }
-      case Frame.CommandType.WATCH_TOPIC_UPDATE: {
-        const { deletedTopics, newTopics, watcherId } = command.watchTopicUpdate!
-        return this.watchers.get(Uint64.toNumber(watcherId))?.onChange([...newTopics, ...deletedTopics])
-      }
-      case Frame.CommandType.CLOSE_PRODUCER: {
-        const id = Uint64.toNumber(command.closeProducer!.producerId)
-        const handler = this.producers.get(id)
-        // The broker has dropped it already, whatever it is told now.
-        this.producers.delete(id)
-        return handler?.onClosed(command.closeProducer!)
-      }
-      case Frame.CommandType.CLOSE_CONSUMER: {
-        const id = Uint64.toNumber(command.closeConsumer!.consumerId)
-        const handler = this.consumers.get(id)
-        this.consumers.delete(id)
-        return handler?.onClosed(command.closeConsumer!)
-      }
-      case Frame.CommandType.ACTIVE_CONSUMER_CHANGE: {
-        const change = command.activeConsumerChange!
-        return this.consumers.get(Uint64.toNumber(change.consumerId))?.onActiveChange(change)
-      }
-      case Frame.CommandType.REACHED_END_OF_TOPIC:
-        return this.consumers.get(Uint64.toNumber(command.reachedEndOfTopic!.consumerId))?.onEndOfTopic()
-      case Frame.CommandType.TOPIC_MIGRATED: {
-        const migrated = command.topicMigrated!
-        const id = Uint64.toNumber(migrated.resourceId)
-        // A newer broker may move other kinds of resource, whose ids are their own.
-        return [this.producers, this.consumers][migrated.resourceType]?.get(id)?.onMigrated(migrated)
-      }
       default: {
         const answer = readAnswer(command)
         if (answer !== undefined) return this.onAnswer(answer, command)
@@ -509,7 +329,7 @@ export class Connection {
     this.stage = "credentials"
     return Effect.flatMap(this.credentials.show, (credentials) => {
       this.stage = "answer"
-      this.writer = writer
+      if (this.state !== "Lost") this.outbox.open(writer)
       this.send({
         type: Frame.CommandType.CONNECT,
         connect: {
@@ -585,57 +405,24 @@ export class Connection {
    * written, if the peer takes it.
    */
   readonly close: Effect.Effect<void> = Effect.suspend(() => {
-    const rest = this.outbox
-    const { writer } = this
-    if (!this.end(Errors.closed(this.name)) || writer === undefined || rest.length === 0) return Effect.void
-    return Effect.ignore(Effect.raceFirst(writer.writeAll(join(rest)), Effect.sleep(drainMillis)))
+    const writeRest = this.outbox.close()
+    this.end(Errors.closed(this.name))
+    return writeRest === undefined ? Effect.void : Effect.ignore(Effect.raceFirst(writeRest, Effect.sleep(drainMillis)))
   })
 
   private end(error: PulsarError.PulsarError): boolean {
     if (this.state === "Lost") return false
     this.state = "Lost"
     this.lost = error
-    this.outbox = []
-    this.heldUp.clear()
+    this.outbox.close()
     // Out of the pool before anybody is told: whoever hears of it may ask for another connection at once.
     this.options.onLost()
     resolve(this.handshake, Effect.fail(error))
     for (const { onAnswer } of this.requests.values()) callUserCode(() => onAnswer(Exit.fail(error)))
     this.requests.clear()
-    const handlers = [
-      ...this.producers.values(),
-      ...this.consumers.values(),
-      ...this.watchers.values(),
-      ...this.observers
-    ]
-    this.producers.clear()
-    this.consumers.clear()
-    this.watchers.clear()
-    this.observers.clear()
-    this.touched.clear()
-    for (const handler of handlers) handler.onConnectionLost(error)
+    this.handlers.onConnectionLost(error)
     return true
   }
-}
-
-/** Copies runs of small parts together; large ones are written as they are. `parts` is not empty. */
-const join = (parts: Array<Uint8Array>): Arr.NonEmptyArray<Uint8Array> => {
-  const out: Array<Uint8Array> = []
-  let run: Array<Uint8Array> = []
-  const endRun = () => {
-    if (run.length > 0) out.push(run.length === 1 ? run[0] : Buffer.concat(run))
-    run = []
-  }
-  for (const part of parts) {
-    if (part.length <= smallPart) {
-      run.push(part)
-    } else {
-      endRun()
-      out.push(part)
-    }
-  }
-  endRun()
-  return out as Arr.NonEmptyArray<Uint8Array>
 }
 
 /**

@@ -10,7 +10,8 @@ import * as Frame from "../Protocol/Frame.ts"
 import { type BaseCommand, pulsar } from "../Protocol/PulsarApiGenerated.js"
 import type { PulsarError } from "../PulsarError.ts"
 import * as TopicName from "../TopicName.ts"
-import type { Connection, ConnectionObserver } from "./connection.ts"
+import type { Connection } from "./connection.ts"
+import type { ConnectionObserver } from "./handlers.ts"
 import type { Request } from "./requests.ts"
 import { SessionState } from "./sessionState.ts"
 
@@ -25,8 +26,8 @@ export class CoordinatorSession implements ConnectionObserver {
   readonly id: number
   readonly topic: string
   readonly life = new SessionState({
-    add: (connection) => connection.addObserver(this),
-    remove: (connection) => connection.removeObserver(this)
+    add: (connection) => connection.handlers.addObserver(this),
+    remove: (connection) => connection.handlers.removeObserver(this)
   })
   /** The failure of the last attempt to open the session, until an attempt succeeds. */
   failure: PulsarError | undefined

@@ -16,6 +16,7 @@ import * as PulsarError from "../PulsarError.ts"
 import * as TopicName from "../TopicName.ts"
 import type * as Connection from "./connection.ts"
 import type { ConnectionPool, Target } from "./connectionPool.ts"
+import type { TopicWatcher } from "./handlers.ts"
 import { makeIsListed } from "./listedTopics.ts"
 import * as ServerError from "./serverError.ts"
 import * as ServiceHosts from "./serviceHosts.ts"
@@ -59,7 +60,7 @@ export interface Lookup {
    */
   readonly watchTopics: (
     query: TopicQuery,
-    watcher: Connection.TopicWatcher
+    watcher: TopicWatcher
   ) => Effect.Effect<void, PulsarError.PulsarError, Scope.Scope>
   /**
    * A broker named by another broker: where it is reached. Undefined when none is named, or none that can be dialled
@@ -281,10 +282,10 @@ export const make = (pool: ConnectionPool, options: Options): Lookup => {
           if (!connection.watchesTopics) return Effect.void
           const watcherId = connection.takeRequestId()
           return Effect.acquireRelease(
-            Effect.sync(() => connection.addWatcher(watcherId, watcher)),
+            Effect.sync(() => connection.handlers.addWatcher(watcherId, watcher)),
             () =>
               Effect.sync(() => {
-                connection.removeWatcher(watcherId)
+                connection.handlers.removeWatcher(watcherId)
                 connection.send({
                   type: Frame.CommandType.WATCH_TOPIC_LIST_CLOSE,
                   watchTopicListClose: { requestId: connection.takeRequestId(), watcherId }

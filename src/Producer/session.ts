@@ -10,7 +10,8 @@ import * as Effect from "effect/Effect"
 import type * as Fiber from "effect/Fiber"
 import type * as Scope from "effect/Scope"
 import * as BrokerVersion from "../Client/brokerVersion.ts"
-import type { Connection, ProducerHandler } from "../Client/connection.ts"
+import type { Connection } from "../Client/connection.ts"
+import type { ProducerHandler } from "../Client/handlers.ts"
 import type { Lookup } from "../Client/lookup.ts"
 import type { MemoryBudget } from "../Client/memoryBudget.ts"
 import * as ServerError from "../Client/serverError.ts"
@@ -93,15 +94,15 @@ export class ProducerSession implements ProducerHandler {
       encryption: deps.encryption,
       events: new ChunkEvents(settings, () => this.name, deps.emit),
       now: () => monotonicMillis(this.clock),
-      write: (frame) => this.life.connection?.writeEntry(frame, onWritable) ?? false,
+      write: (frame) => this.life.connection?.outbox.writeEntry(frame, onWritable) ?? false,
       afterBatchDelay: (f) => {
         this.timer = deps.runFork(Effect.andThen(Effect.sleep(settings.batching!.maxDelay), Effect.sync(f)))
       }
     })
     const { producerId } = settings
     this.life = new SessionState({
-      add: (connection) => connection.addProducer(producerId, this),
-      remove: (connection) => connection.removeProducer(producerId, this),
+      add: (connection) => connection.handlers.addProducer(producerId, this),
+      remove: (connection) => connection.handlers.removeProducer(producerId, this),
       close: (requestId) => ({ type: Frame.CommandType.CLOSE_PRODUCER, closeProducer: { producerId, requestId } })
     })
     this.schemas = new ProducerSchemas(settings, this.life)

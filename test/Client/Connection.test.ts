@@ -6,6 +6,7 @@ import { assert, describe, it } from "@effect/vitest"
 import { Clock, Deferred, Duration, Effect, Exit, Fiber, Scope } from "effect"
 import { TestClock } from "effect/testing"
 import type * as Connection from "../../src/Client/connection.ts"
+import type { ConsumerHandler, ProducerHandler } from "../../src/Client/handlers.ts"
 import type { Request } from "../../src/Client/requests.ts"
 import * as PulsarError from "../../src/PulsarError.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
@@ -31,7 +32,7 @@ const recorder = () => {
       onClosed: note("closed"),
       onMigrated: note("migrated"),
       onConnectionLost: (error: PulsarError.PulsarError) => void told.push(`lost ${error.reason._tag}`)
-    } satisfies Connection.ProducerHandler,
+    } satisfies ProducerHandler,
     consumer: {
       reader: { onMessage: note("message") },
       buffer: { onReadEnd: note("readEnd") },
@@ -40,7 +41,7 @@ const recorder = () => {
       onEndOfTopic: note("endOfTopic"),
       onMigrated: note("migrated"),
       onConnectionLost: (error: PulsarError.PulsarError) => void told.push(`lost ${error.reason._tag}`)
-    } satisfies Connection.ConsumerHandler
+    } satisfies ConsumerHandler
   }
 }
 
@@ -150,7 +151,7 @@ const deliver = Effect.fnUntraced(function*(
   size: number
 ) {
   const { consumer, told } = recorder()
-  connection.addConsumer(1, consumer)
+  connection.handlers.addConsumer(1, consumer)
   const body = TestBroker.encodeEntry({ producerName: "p", sequenceId: 0, publishTime: 1 }, new Uint8Array(size))
   broker.connections[0].sendEntry(
     { type: type.MESSAGE, message: { consumerId: 1, messageId: { ledgerId: 1, entryId: 1 } } },
@@ -331,7 +332,7 @@ describe("keep-alive", () => {
           keepAliveInterval: Duration.seconds(1),
           onLost: () => void lost.push(1)
         })
-        connection.addProducer(1, producer)
+        connection.handlers.addProducer(1, producer)
         broker.on("UNSUBSCRIBE", 1, TestBroker.drop)
         yield* TestClock.adjust(3000 + silentFrom)
         broker.on("PING", "always", TestBroker.drop)
@@ -375,8 +376,8 @@ describe("the end", () => {
       const broker = yield* memory()
       const { consumer, producer, told } = recorder()
       const connection = yield* connect(broker, { onLost: () => void told.push("onLost") })
-      connection.addProducer(1, producer)
-      connection.addConsumer(1, consumer)
+      connection.handlers.addProducer(1, producer)
+      connection.handlers.addConsumer(1, consumer)
       const first = PulsarError.make("x", new PulsarError.ProtocolError({ message: "first" }))
       connection.die(first)
       connection.die(PulsarError.make("x", new PulsarError.ConnectionError({ message: "second" })))
@@ -394,7 +395,7 @@ describe("the end", () => {
       const told: Array<string> = []
       const { producer } = recorder()
       const again = PulsarError.make("x", new PulsarError.ConnectionError({ message: "again" }))
-      connection.addProducer(1, {
+      connection.handlers.addProducer(1, {
         ...producer,
         onConnectionLost: (error) => {
           told.push(error.message)
@@ -424,7 +425,7 @@ describe("the end", () => {
       const { producer, told } = recorder()
       const scope = yield* Scope.make()
       const connection = yield* Scope.provide(connect(broker), scope)
-      connection.addProducer(1, producer)
+      connection.handlers.addProducer(1, producer)
       connection.send({ type: type.CLOSE_PRODUCER, closeProducer: { producerId: 1, requestId: 99 } })
       yield* Scope.close(scope, Exit.void)
       assert.deepStrictEqual(namesOf(broker), ["CONNECT", "CLOSE_PRODUCER"])
@@ -442,7 +443,7 @@ describe("the end", () => {
       const scope = yield* Scope.make()
       const connection = yield* Scope.provide(connect(broker), scope)
       broker.stopReading()
-      connection.write(new Uint8Array(1024 * 1024))
+      connection.outbox.write(new Uint8Array(1024 * 1024))
       yield* settle
       connection.send({ type: type.PING, ping: {} })
       const fiber = yield* start(Scope.close(scope, Exit.void))
@@ -460,9 +461,9 @@ describe("the end", () => {
       const scope = yield* Scope.make()
       const connection = yield* Scope.provide(connect(broker), scope)
       const { consumer, told } = recorder()
-      connection.addConsumer(1, consumer)
+      connection.handlers.addConsumer(1, consumer)
       broker.stopReading()
-      connection.write(new Uint8Array(1024 * 1024))
+      connection.outbox.write(new Uint8Array(1024 * 1024))
       yield* settle
       connection.send({ type: type.PING, ping: {} })
       const fiber = yield* start(Scope.close(scope, Exit.void))
@@ -477,7 +478,7 @@ describe("the end", () => {
       const broker = yield* memory()
       const old = yield* connect(broker)
       const { consumer, told } = recorder()
-      old.addConsumer(1, consumer)
+      old.handlers.addConsumer(1, consumer)
       broker.connections[0].sendBytes(new Uint8Array([0, 0, 0, 50, 0, 0, 0, 40, 8, 9]))
       yield* settle
       broker.dropConnections()
@@ -496,7 +497,7 @@ describe("the end", () => {
       const broker = yield* memory()
       const connection = yield* connect(broker)
       const { consumer } = recorder()
-      connection.addConsumer(1, {
+      connection.handlers.addConsumer(1, {
         ...consumer,
         onEndOfTopic: () => {
           throw new Error("a bug")

@@ -108,7 +108,7 @@ describe("leaving", () => {
       let next: Fiber.Fiber<unknown, PulsarError.PulsarError> | undefined
       const context = yield* Effect.context<Scope.Scope>()
       // Asks for another one from inside the news of the loss.
-      old.addProducer(1, {
+      old.handlers.addProducer(1, {
         onReceipt: () => {},
         onSendError: () => {},
         onClosed: () => {},
@@ -178,7 +178,7 @@ describe("leaving", () => {
       const idle = yield* Effect.scoped(pool.get(targetOf(broker)))
       // It has something to write that nobody reads, so that closing it takes a second.
       broker.stopReading()
-      idle.write(new Uint8Array(1024 * 1024))
+      idle.outbox.write(new Uint8Array(1024 * 1024))
       yield* settle
       idle.send({ type: type.PING, ping: {} })
       yield* TestClock.adjust("1 second")

@@ -4,7 +4,7 @@
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Exit, Fiber, Scope } from "effect"
-import type * as Connection from "../../src/Client/connection.ts"
+import type { ConsumerHandler, ProducerHandler } from "../../src/Client/handlers.ts"
 import * as Frame from "../../src/Protocol/Frame.ts"
 import type { BaseCommandInput } from "../../src/Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../../src/PulsarError.ts"
@@ -71,7 +71,7 @@ const mutated = (next: () => number): Uint8Array => {
   return frame
 }
 
-const silent = (): Connection.ProducerHandler & Connection.ConsumerHandler => ({
+const silent = (): ProducerHandler & ConsumerHandler => ({
   onReceipt: () => {},
   onSendError: () => {},
   reader: { onMessage: () => {} },
@@ -97,8 +97,8 @@ describe("dispatch", () => {
           const scope = yield* Scope.make()
           const connection = yield* Scope.provide(connect(broker), scope)
           const link = broker.connections.at(-1)!
-          connection.addProducer(1, silent())
-          connection.addConsumer(1, silent())
+          connection.handlers.addProducer(1, silent())
+          connection.handlers.addConsumer(1, silent())
           const requests = yield* Effect.forEach([0, 1, 2], () =>
             start(Effect.exit(connection.request("unsubscribe", "t", (requestId) => ({
               type: type.UNSUBSCRIBE,

@@ -16,7 +16,7 @@ const timers = () => process.getActiveResourcesInfo().filter((kind) => kind === 
 
 /** How much a connection, its client's scope and its broker hold. */
 const held = (scope: Scope.Scope, connection: Connection.Connection, broker: TestBroker.TestBroker) => {
-  const inside = connection as unknown as { producers: Map<number, unknown>; consumers: Map<number, unknown> }
+  const inside = connection.handlers as unknown as { producers: Map<number, unknown>; consumers: Map<number, unknown> }
   const { state } = scope as unknown as { state: { finalizers?: Map<unknown, unknown> } }
   return {
     fibers: liveFibers(),

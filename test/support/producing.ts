@@ -147,6 +147,8 @@ export class FakeConnection {
   readonly maxMessageSize: number
   /** How many more entries it takes now. */
   room = Infinity
+  readonly handlers = this
+  readonly outbox = this
   private onWritable: (() => void) | undefined
 
   constructor(maxMessageSize: number) {

@@ -8,8 +8,9 @@ import * as Deferred from "effect/Deferred"
 import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
-import type { Connection, ConsumerHandler } from "../../Client/connection.ts"
+import type { Connection } from "../../Client/connection.ts"
 import type { Target } from "../../Client/connectionPool.ts"
+import type { ConsumerHandler } from "../../Client/handlers.ts"
 import type { Lookup } from "../../Client/lookup.ts"
 import { autoConsume, withStoredEquivalent } from "../../Client/schemas.ts"
 import * as ServerError from "../../Client/serverError.ts"
@@ -123,9 +124,9 @@ export class Subscription implements ConsumerHandler {
     this.deps = deps
     const { consumerId } = settings
     this.life = new SessionState({
-      add: (connection) => connection.addConsumer(consumerId, this),
+      add: (connection) => connection.handlers.addConsumer(consumerId, this),
       remove: (connection) => {
-        connection.removeConsumer(consumerId, this)
+        connection.handlers.removeConsumer(consumerId, this)
         this.isChosen = false
         this.reportActive()
       },

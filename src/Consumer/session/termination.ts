@@ -5,7 +5,8 @@
 import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
 import { randomUUID } from "node:crypto"
-import type { Connection, ConsumerHandler } from "../../Client/connection.ts"
+import type { Connection } from "../../Client/connection.ts"
+import type { ConsumerHandler } from "../../Client/handlers.ts"
 import { resolve } from "../../internal/callUserCode.ts"
 import { CommandType } from "../../Protocol/Frame.ts"
 import { pulsar } from "../../Protocol/PulsarApiGenerated.js"
@@ -27,10 +28,10 @@ export const isTerminated = Effect.fnUntraced(
       onConnectionLost: no
     }
     yield* Effect.acquireRelease(
-      Effect.sync(() => connection.addConsumer(consumerId, listener)),
+      Effect.sync(() => connection.handlers.addConsumer(consumerId, listener)),
       () =>
         Effect.sync(() => {
-          connection.removeConsumer(consumerId, listener)
+          connection.handlers.removeConsumer(consumerId, listener)
           connection.send({
             type: CommandType.CLOSE_CONSUMER,
             closeConsumer: { consumerId, requestId: connection.takeRequestId() }
