@@ -26,6 +26,16 @@ const registries = new WeakMap<object, Map<string, Series>>()
 
 const ignore = () => {}
 
+/**
+ * A metric remembers the key of its last series only. When consumers take turns, each update would sort and print the
+ * attributes again. The key's format is Effect's own, so an empty registry is asked for it.
+ */
+const registryKeyOf = (metric: Metric.Histogram<number>, context: Context.Context<never>): string => {
+  const registry: Context.Service.Shape<typeof Metric.MetricRegistry> = new Map()
+  metric.valueUnsafe(Context.add(context, Metric.MetricRegistry, registry))
+  return [...registry.keys()][0]
+}
+
 export class Meter {
   private readonly attributes: Attributes
   private readonly context: Context.Context<never>
@@ -99,9 +109,14 @@ export class Meter {
     const { context } = this
     const bound = Metric.withAttributes(byConvention(metric, context), this.attributes)
     this.join(metric, {}, () => 0, (metric) => () => Metric.removeUnsafe(metric, context))
+    const registry = Context.get(context, Metric.MetricRegistry)
+    let key: string | undefined
     return (value) => {
       // It would be there again, and nobody's.
-      if (!this.isClosed) bound.updateUnsafe(value, context)
+      if (this.isClosed) return
+      const series = registry.get(key ??= registryKeyOf(bound, context))
+      if (series === undefined) bound.updateUnsafe(value, context)
+      else series.hooks.update(value, context)
     }
   }
 
