@@ -102,6 +102,8 @@ export class Connection {
   state: "Handshaking" | "Ready" | "Lost" = "Handshaking"
   /** Why the connection is lost. */
   lost: PulsarError.PulsarError | undefined
+  /** A handler sets this during a read, so that the application gets a turn before the next read. */
+  yieldsAfterRead = false
 
   readonly handlers = new Handlers((command) => this.onCommand(command))
   readonly outbox: Outbox
@@ -259,6 +261,7 @@ export class Connection {
   /** Takes what one read of the socket gave. */
   onRead(chunks: ReadonlyArray<Uint8Array>): void {
     this.heard = true
+    this.yieldsAfterRead = false
     for (const chunk of chunks) {
       const error = this.splitter.push(chunk, this.onFrame)
       if (error !== undefined) this.die(Errors.notFrames(this.name, error))
@@ -452,6 +455,7 @@ export const make = Effect.fnUntraced(function*(
       while (connection.state !== "Lost") {
         const chunks = yield* reader.pull
         connection.onRead(chunks as ReadonlyArray<Uint8Array>)
+        if (connection.yieldsAfterRead) yield* Effect.yieldNow
       }
     }).pipe(
       Effect.catch((error) =>

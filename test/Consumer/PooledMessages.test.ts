@@ -3,8 +3,9 @@
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Schema, Stream } from "effect"
-import type * as Consumer from "../../src/Consumer.ts"
+import { Codec, Consumer, NodeTransport, Producer, PulsarClient, Topic } from "../../src/index.ts"
 import type { Message } from "../../src/Message.ts"
+import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { settle, stage } from "../support/consuming.ts"
 
 const start = Effect.fnUntraced(function*(options: Partial<Consumer.Options<string>> = {}) {
@@ -38,6 +39,30 @@ describe("poolMessages", () => {
         assert.strictEqual(new Set(messages.map(({ payload }) => payload!.buffer)).size, poolMessages ? 1 : 3)
       }))
   }
+
+  it.live("a backlog of large messages needs one buffer, when the handler doesn't wait", () =>
+    Effect.gen(function*() {
+      const { serviceUrl } = yield* TestBroker.make({ maxMessageSize: 600_000 })
+      const topic = Topic.make("t", { codec: Codec.bytes })
+      const sent = Array.from({ length: 8 }, (_, i) => Buffer.alloc(4_700_000, i))
+      const buffers = new Set<ArrayBufferLike>()
+      yield* Effect.gen(function*() {
+        yield* (yield* Producer.make({ topic, sending: "chunk" })).sendAll(sent)
+        const consumer = yield* Consumer.make({
+          topic,
+          subscription: "s",
+          initialPosition: "earliest",
+          poolMessages: true
+        })
+        for (const bytes of sent) {
+          const message = yield* consumer.receive
+          assert.isTrue(bytes.equals(message.value))
+          buffers.add(message.value.buffer)
+          yield* consumer.ack(message)
+        }
+      }).pipe(Effect.scoped, Effect.provide(PulsarClient.layer({ serviceUrl })), Effect.provide(NodeTransport.layer))
+      assert.strictEqual(buffers.size, 1)
+    }))
 
   it.effect.prop("a message keeps its bytes until its acknowledgement, whatever is acknowledged and how often", {
     steps: Schema.Array(Schema.Struct({

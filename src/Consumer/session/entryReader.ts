@@ -110,6 +110,11 @@ interface Deps {
   readonly letters: Letters | undefined
 }
 
+/**
+ * Node reads megabytes before the application gets a turn, so the next message would always need a second buffer. A pooled
+ * message of this size ends the turn. Smaller turns would slow the connection down in a busy process.
+ */
+const yieldAfterBytes = 4 * 1024 * 1024
 const validation = pulsar.proto.CommandAck.ValidationError
 const shared = pulsar.proto.CommandSubscribe.SubType.Shared
 
@@ -355,6 +360,13 @@ export class EntryReader {
     this.deps.timers.startIn("stall", this.stalls?.begin())
   }
 
+  private lendBuffer(received: DeliveredEntry, payload: Uint8Array): void {
+    if (this.spare === undefined || !ChunkPlacement.isPlaced(payload)) return
+    received.reuseBuffer = this.spare.lend(payload.buffer)
+    const { connection } = this.deps.subscription
+    if (connection !== undefined && payload.length >= yieldAfterBytes) connection.yieldsAfterRead = true
+  }
+
   /** The broker has stalled if a message is half assembled, nothing came, and the topic has more than what is here. */
   lookForStall(): void {
     const { buffer, subscription, timers } = this.deps
@@ -403,7 +415,7 @@ export class EntryReader {
           const payload = ChunkPlacement.join(output.payloads)
           const received = this.receivedParts(output, undefined)
           received.ackGuard?.release(allOf(received))
-          if (ChunkPlacement.isPlaced(payload)) received.reuseBuffer = this.spare?.lend(payload.buffer)
+          this.lendBuffer(received, payload)
           buffer.addMessage(new Message<never>(received, -1, payload, undefined, -1, output.permits), output.heldBytes)
           break
         }
