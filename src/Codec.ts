@@ -28,6 +28,7 @@ import { makeProtobuf, type ProtobufType, type ProtobufValue } from "./Codec/pro
 import { faultOf } from "./Codec/registration.ts"
 import { makeSchemaEncoder } from "./Codec/schemaEncoder.ts"
 import type { DecodeContext, SchemaInfo, SchemaType } from "./Codec/SchemaInfo.ts"
+import { makeTextEncode } from "./Codec/textEncoding.ts"
 import { DecodeError, EncodeError, invalidConfig, type InvalidConfigError, type PulsarError } from "./PulsarError.ts"
 
 export type {
@@ -251,10 +252,9 @@ const encoder = new TextEncoder()
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true })
 const noData = new Uint8Array(0)
 
-const encodeText = (value: string): Effect.Effect<Uint8Array, EncodeError> =>
-  typeof value === "string"
-    ? Effect.succeed(encoder.encode(value))
-    : Effect.fail(new EncodeError({ message: `expected a string, got ${typeof value}` }))
+const encodeText = makeTextEncode((value: string) =>
+  typeof value === "string" ? value : new EncodeError({ message: `expected a string, got ${typeof value}` })
+)
 
 const decodeText = (bytes: Uint8Array | null): Result.Result<string, DecodeError> => {
   if (bytes === null) return Result.fail(tombstone)
@@ -468,14 +468,12 @@ export const json = <A, I>(schema: Schema.Codec<A, I>, options: JsonOptions = {}
   return make({
     contentType: "application/json",
     schemaInfo: jsonSchemaInfo(schema, options),
-    encode: (value) => {
+    encode: makeTextEncode((value: A) => {
       const result = encode(value)
       return result._tag === "Success"
-        ? Effect.succeed(encoder.encode(result.success))
-        : Effect.fail(
-          new EncodeError({ message: `the value doesn't fit its schema: ${result.failure}`, cause: result.failure })
-        )
-    },
+        ? result.success
+        : new EncodeError({ message: `the value doesn't fit its schema: ${result.failure}`, cause: result.failure })
+    }),
     decode: (bytes) => {
       const text = decodeText(bytes)
       if (text._tag === "Failure") return Effect.fail(text.failure)

@@ -13,6 +13,7 @@ import * as Stream from "effect/Stream"
 import type { ByteSource, Codec, DecodeContext } from "../Codec.ts"
 import { immediateExit, isEffect } from "../internal/immediateExit.ts"
 import * as PulsarError from "../PulsarError.ts"
+import { pooledFormOf } from "./textEncoding.ts"
 
 type Services = Context.Context<never>
 
@@ -56,7 +57,13 @@ export const encoder = <A>(
   made: Services,
   fail: (reason: PulsarError.EncodeError) => PulsarError.PulsarError
 ) => {
-  const encode = settled((value: A) => codec.encode(value), made, (cause) => fail(typed(cause, encodingDied)))
+  // `onUnsent` is shown the bytes.
+  const pooled = codec.onUnsent === undefined ? pooledFormOf(codec.encode) : undefined
+  const encode = settled(
+    pooled ?? ((value: A) => codec.encode(value)),
+    made,
+    (cause) => fail(typed(cause, encodingDied))
+  )
   const encodeAndKeep = (value: A, kept: Array<Uint8Array | null>) =>
     Effect.mapEager(encode(value), (bytes) => {
       kept.push(bytes)
@@ -105,7 +112,7 @@ export const streamEncoder = <A>(
 
 export const decoder = <A>(codec: Pick<Codec<A>, "decode">, made: Services) =>
   settled(
-    (bytes: Uint8Array | null, context: DecodeContext | undefined) => codec.decode(bytes, context),
+    (bytes: Uint8Array | null, context: DecodeContext) => codec.decode(bytes, context),
     made,
     (cause) => typed(cause, decodingDied)
   )

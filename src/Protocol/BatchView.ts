@@ -5,6 +5,7 @@
  * somebody asks, and that can't fail any more. The generated codec judges any metadata that is not written in the usual way.
  */
 import * as Result from "effect/Result"
+import { asBuffer } from "../internal/bytes.ts"
 import { OwningReader } from "./OwningReader.ts"
 import { pulsar, type SingleMessageMetadata } from "./PulsarApiGenerated.js"
 import { maxProperties, tags, tooManyProperties } from "./SingleMessage.ts"
@@ -20,6 +21,7 @@ const decodeMetadata = (bytes: Uint8Array, start: number): SingleMessageMetadata
   pulsar.proto.SingleMessageMetadata.decode(new OwningReader(bytes, start + 4), readU32(bytes, start))
 
 export class BatchView {
+  /** A Buffer, or the generated codec would make one for each message. */
   private readonly bytes: Uint8Array
   private readonly buffer: ArrayBufferLike
   /** One more than there are messages: the last one is the batch's end. */
@@ -39,7 +41,7 @@ export class BatchView {
   static read(bytes: Uint8Array, count: number): Result.Result<BatchView, string> {
     // The smallest message takes six bytes: a count that can't be true costs no memory.
     if (!(count >= 1 && count * 6 <= bytes.length)) return Result.fail(`${count} messages in ${bytes.length} bytes`)
-    const view = new BatchView(bytes, count)
+    const view = new BatchView(asBuffer(bytes), count)
     const scanner = new MetadataScanner(bytes)
     let at = view.starts[0] = 0
     for (let i = 0; i < count; i++) {

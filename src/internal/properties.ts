@@ -9,5 +9,9 @@ export const recordOf = (properties: Properties | undefined): Properties =>
     : properties ?? {}
 
 /** Properties as they travel. */
-export const pairsOf = (properties: Properties | undefined): Array<{ readonly key: string; readonly value: string }> =>
-  Object.entries(recordOf(properties)).map(([key, value]) => ({ key, value }))
+export const pairsOf = (
+  properties: Properties | undefined
+): Array<{ readonly key: string; readonly value: string }> => {
+  const record = recordOf(properties)
+  return Object.keys(record).map((key) => ({ key, value: record[key] }))
+}
