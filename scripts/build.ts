@@ -1,15 +1,15 @@
 /**
  * Builds `dist`: the code in a few bundled files, and one declaration file for each source file.
  *
- * Node spends more time on finding and linking small modules than on running them. So all code that the index imports goes
- * into one file, and each public module exports its part of that file. Code behind an `import()` gets files of its own.
+ * Node spends more time on finding and linking small modules than on running them. So the code that the index imports goes
+ * into three files, and each public module exports its part of them. Code behind an `import()` gets files of its own.
  * Dependencies are not bundled. Types are not checked here, because npm runs this script for every install from the sources.
  */
 import { spawnSync } from "node:child_process"
 import { chmodSync, copyFileSync, globSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { createRequire } from "node:module"
-import { dirname, isAbsolute, join } from "node:path"
-import { build, type ChunkingContext } from "rolldown"
+import { dirname, isAbsolute, join, relative } from "node:path"
+import { build } from "rolldown"
 
 const root = join(import.meta.dirname, "..")
 const sources = join(root, "src")
@@ -19,16 +19,15 @@ const tsc = join(dirname(createRequire(import.meta.url).resolve("typescript/pack
 const indexed = globSync("*.ts", { cwd: sources }).filter((file) => file !== "index.ts")
 const entries = [...indexed, ...globSync("testing/*.ts", { cwd: sources })]
 
-/** The files that an import of the index loads. */
-const findEagerFiles = (graph: ChunkingContext): ReadonlySet<string> => {
-  const files = new Set(indexed.map((file) => join(sources, file)))
-  for (const file of files) graph.getModuleInfo(file)?.importedIds.forEach((imported) => files.add(imported))
-  return files
+/** A source file goes into the first bundle whose public modules import it. */
+const bundles = {
+  client: ["PulsarClient.ts", "NodeTransport.ts", "Auth.ts", "Topic.ts", "Codec.ts", "Producer.ts"],
+  consumer: ["Consumer.ts"],
+  extras: indexed
 }
 
 rmSync(dist, { recursive: true, force: true })
 
-let eager: ReadonlySet<string> | undefined
 await build({
   input: {
     ...Object.fromEntries(entries.map((file) => [file.replace(/\.ts$/, ""), join(sources, file)])),
@@ -43,11 +42,13 @@ await build({
     dir: dist,
     chunkFileNames: "bundled/[name].js",
     codeSplitting: {
-      groups: [{
-        debugName: "client",
-        name: (file, graph) => (eager ??= findEagerFiles(graph)).has(file) ? "client" : null
-      }]
+      groups: Object.entries(bundles).map(([name, modules]) => ({
+        name,
+        test: (file) => modules.includes(relative(sources, file))
+      }))
     },
+    // One other character would make Node decode the file slowly, and keep it with two bytes a character.
+    charset: "ascii",
     comments: { jsdoc: false },
     minifyInternalExports: false,
     sourcemap: true,

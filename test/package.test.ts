@@ -113,20 +113,30 @@ describe("the package", () => {
     assert.match(lines[3], /^InvalidConfigError: compression "lz4" needs .* lz4-napi .* not installed/)
   })
 
-  it(
-    "loads few modules beside Effect's core, and no HTTP client, command line or TestBroker",
-    { timeout: 30_000 },
-    () => {
-      const listModules = `import "effect/Config"; import "effect/Stream"; import { registerHooks } from "node:module"
+  /** The files that these imports load beside Effect's core, one on each line. */
+  const filesLoadedBy = (...modules: ReadonlyArray<string>): string => {
+    const listFiles = `import "effect/Config"; import "effect/Stream"; import { registerHooks } from "node:module"
       registerHooks({ load: (url, context, next) => (url.startsWith("file:") && console.log(url), next(url, context)) })
-      await import("effect-pulsar")`
-      const run = node("--input-type=module", "--eval", listModules)
-      assert.strictEqual(run.stderr, "")
-      assert.include(run.stdout, "dist/bundled/client.js")
-      assert.notMatch(run.stdout, /HttpClient|HttpRouter|\/cli\/|TestBroker|(effect|platform-node)\/dist\/index/)
-      assert.isBelow(run.stdout.split("\n").length, 90, run.stdout)
-    }
-  )
+      for (const name of ${JSON.stringify(modules)}) await import(name)`
+    const run = node("--input-type=module", "--eval", listFiles)
+    assert.strictEqual(run.stderr, "")
+    return run.stdout
+  }
+
+  it("loads few modules, and no HTTP client, command line or TestBroker", { timeout: 30_000 }, () => {
+    const files = filesLoadedBy("effect-pulsar")
+    assert.include(files, "dist/bundled/client.js")
+    assert.notMatch(files, /HttpClient|HttpRouter|\/cli\/|TestBroker|(effect|platform-node)\/dist\/index/)
+    assert.isBelow(files.split("\n").length, 90, files)
+  })
+
+  it("loads the consumer and the claim check only for a program that imports them", { timeout: 30_000 }, () => {
+    const bundlesOf = (...names: ReadonlyArray<string>) =>
+      filesLoadedBy(...names.map((name) => `effect-pulsar/${name}`)).match(/(?<=bundled\/)\w+(?=\.js)/g)?.toSorted()
+    assert.deepStrictEqual(bundlesOf("Auth", "Codec", "NodeTransport", "Producer", "PulsarClient", "Topic"), ["client"])
+    assert.deepStrictEqual(bundlesOf("Consumer"), ["client", "consumer"])
+    assert.deepStrictEqual(bundlesOf("ClaimCheck"), ["client", "consumer", "extras"])
+  })
 
   it("has what its pages link to", () => {
     for (const page of globSync(["*.md", "*/*.md"], { cwd: installed })) {
