@@ -29,6 +29,7 @@ const workloads = [
   { name: "produce 1 KiB", size: 1024, count: 400_000, ...producing },
   { name: "consume 100 B", size: 100, count: 1_000_000, ...consuming },
   { name: "consume 1 KiB", size: 1024, count: 400_000, ...consuming },
+  { name: "produce unbatched", size: 1024, count: 100_000, mode: "produce-nobatch", variants: ["send"] },
   { name: "produce 25 MB", size: 25_000_000, count: 40, mode: "chunked-produce", variants: ["send"] },
   {
     name: "consume 25 MB",
@@ -73,7 +74,7 @@ const prepareTopic = async (workload: Workload, producer: ReadonlyArray<string>)
   if (broker === undefined) return `nb-size${size}-${mode.startsWith("chunked") ? "chunk5000000" : "batch100"}`
   const topic = uniqueName()
   await broker.createTopic(topic)
-  if (mode.endsWith("produce")) return topic
+  if (mode.includes("produce")) return topic
   await broker.createSubscription(topic, "keep", "earliest")
   await runDriver(producer, topic, { ...workload, mode: mode.replace("consume", "produce") })
   return topic

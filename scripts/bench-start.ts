@@ -4,7 +4,8 @@
  *     node scripts/bench-start.ts SERVICE_URL [OTHER_CHECKOUT...]
  *
  * Each checkout must be built. The checkouts take turns, and each figure is a median. "cached" has Node's compile cache,
- * and "bundled" is the same program in one file with all its imports.
+ * and "bundled" is the same program in one file with all its imports. "trimmed" bundles only the code of this package that
+ * the program can reach, and shows what loading the rest later could save.
  */
 import { spawnSync } from "node:child_process"
 import { mkdirSync, writeFileSync } from "node:fs"
@@ -16,8 +17,8 @@ if (serviceUrl === undefined) throw new Error("usage: node scripts/bench-start.t
 const checkouts = [join(import.meta.dirname, ".."), ...others.map((folder) => resolve(folder))]
 const rounds = 15
 
+const modules = ["Codec", "NodeTransport", "Producer", "PulsarClient", "Topic"]
 const receipt = `
-  import { Codec, NodeTransport, Producer, PulsarClient, Topic } from "effect-pulsar"
   import * as Effect from "effect/Effect"
   await Producer.make({ topic: Topic.make("bench-start", { codec: Codec.string }) }).pipe(
     Effect.flatMap((producer) => producer.send("first")),
@@ -33,6 +34,8 @@ const programs = {
     `for (const name of ["Effect", "Stream", "Schema", "Config"]) await import("effect/" + name)`,
   "import": `await import("effect-pulsar")`,
   "first receipt": `await import("./receipt.mjs")`,
+  "first receipt, single modules": `await import("./modules.mjs")`,
+  "first receipt, trimmed": `await import("./trimmed/receipt.js")`,
   "first receipt, cached":
     `process.getBuiltinModule("module").enableCompileCache(".cache/start")\nawait import("./receipt.mjs")`,
   "first receipt, bundled": `await import("./bundled/receipt.js")`,
@@ -55,8 +58,13 @@ const median = (values: ReadonlyArray<number>) => Math.round(values.toSorted((a,
 for (const folder of checkouts) {
   const input = join(folder, ".cache/receipt.mjs")
   mkdirSync(join(folder, ".cache"), { recursive: true })
-  writeFileSync(input, receipt)
-  await build({ input, platform: "node", output: { dir: join(folder, ".cache/bundled"), comments: false } })
+  writeFileSync(input, `import { ${modules} } from "effect-pulsar"${receipt}`)
+  const singleImports = modules.map((name) => `import * as ${name} from "effect-pulsar/${name}"`)
+  writeFileSync(join(folder, ".cache/modules.mjs"), singleImports.join("\n") + receipt)
+  const bundle = (name: string, external: Array<RegExp>) =>
+    build({ input, external, platform: "node", output: { dir: join(folder, ".cache", name), comments: false } })
+  await bundle("bundled", [])
+  await bundle("trimmed", [/^(@?effect|protobufjs|uuid)(\/|$)/])
 }
 
 console.log(`ms of CPU (ms passed) | ${checkouts.join(" | ")}`)
