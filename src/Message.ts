@@ -14,6 +14,7 @@ import type { SchemaInfo } from "./Codec.ts"
 import type { DeliveredEntry } from "./Consumer/session/deliveredEntry.ts"
 import type { EncryptionContext } from "./Encryption.ts"
 import { contextOf } from "./Encryption/EncryptionContext.ts"
+import { fromPairs } from "./internal/properties.ts"
 import { MessageId } from "./MessageId.ts"
 import { BatchView } from "./Protocol/BatchView.ts"
 import type { MessageMetadata, SingleMessageMetadata } from "./Protocol/PulsarApiGenerated.js"
@@ -155,7 +156,7 @@ export class Envelope {
   get properties(): Readonly<Record<string, string>> {
     const pairs = this.received.batchSize > 0 ? this.single?.properties ?? [] : this.metadata.properties
     // Defined, not assigned: a property may be called __proto__.
-    return Object.fromEntries(pairs.map(({ key, value }) => [key, value]))
+    return fromPairs(pairs)
   }
 
   /** When the producer sent it, in milliseconds since 1970. */

@@ -6,7 +6,7 @@ import type * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import type * as Socket from "effect/socket/Socket"
-import { Buffer } from "node:buffer"
+import { joinSmallParts } from "../internal/bytes.ts"
 import type * as Frame from "../Protocol/Frame.ts"
 
 /**
@@ -98,22 +98,5 @@ export class Outbox {
   }
 }
 
-/** Copies runs of small parts together; large ones are written as they are. `parts` is not empty. */
-const join = (parts: Array<Uint8Array>): Arr.NonEmptyArray<Uint8Array> => {
-  const out: Array<Uint8Array> = []
-  let run: Array<Uint8Array> = []
-  const endRun = () => {
-    if (run.length > 0) out.push(run.length === 1 ? run[0] : Buffer.concat(run))
-    run = []
-  }
-  for (const part of parts) {
-    if (part.length <= smallPart) {
-      run.push(part)
-    } else {
-      endRun()
-      out.push(part)
-    }
-  }
-  endRun()
-  return out as Arr.NonEmptyArray<Uint8Array>
-}
+/** `parts` is not empty. */
+const join = (parts: Array<Uint8Array>) => joinSmallParts(parts, smallPart) as Arr.NonEmptyArray<Uint8Array>

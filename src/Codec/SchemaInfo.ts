@@ -6,6 +6,7 @@
  * @since 0.1.0
  */
 import { asBuffer } from "../internal/bytes.ts"
+import { fromPairs } from "../internal/properties.ts"
 import type { Schema } from "../Protocol/PulsarApiGenerated.js"
 
 /**
@@ -99,7 +100,7 @@ export const fromWire = ({ name, properties, schemaData, type }: Schema): Schema
     type: known[0] as SchemaType,
     name,
     data: schemaData,
-    properties: Object.fromEntries(properties.map(({ key, value }) => [key, value]))
+    properties: fromPairs(properties)
   }
 }
 

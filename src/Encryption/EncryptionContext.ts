@@ -4,6 +4,7 @@
  */
 import type { KeyObject } from "node:crypto"
 import type { EncryptedKey, EncryptedPart, EncryptionContext } from "../Encryption.ts"
+import { fromPairs } from "../internal/properties.ts"
 import * as Compression from "../Protocol/Compression.ts"
 import type { EncryptionKeys, MessageMetadata } from "../Protocol/PulsarApiGenerated.js"
 import type { EncryptionError } from "../PulsarError.ts"
@@ -29,7 +30,7 @@ export const keysOf = (keys: ReadonlyArray<EncryptionKeys>): ReadonlyArray<Encry
     name: key,
     value,
     // Defined, not assigned: a name may be __proto__.
-    metadata: Object.fromEntries(metadata.map(({ key, value }) => [key, value]))
+    metadata: fromPairs(metadata)
   }))
 
 /** The entry is decrypted. Its metadata forgets the encryption. */

@@ -1,6 +1,6 @@
 /**
- * The sends that one send path has under way, and the only ways to end them. Whoever ends a send here frees all that it
- * held. Its caller hears of it later, in `SendPath.run`.
+ * The sends that one send path has under way, shared by its parts, and the steps that settle or fail them. Callers hear of
+ * the outcome later, in `SendPath.run`.
  */
 import type { MemoryBudget } from "../Client/memoryBudget.ts"
 import type * as Frame from "../Protocol/Frame.ts"

@@ -4,6 +4,7 @@
 import * as Option from "effect/Option"
 import * as Result from "effect/Result"
 import * as Schema from "effect/Schema"
+import { fromPairs } from "../internal/properties.ts"
 import { MessageId } from "../MessageId.ts"
 import { readBatch } from "../Protocol/BatchView.ts"
 import * as Uint64 from "../Protocol/Uint64.ts"
@@ -54,7 +55,7 @@ export const messagesOf = (
       messageId: new MessageId(ledgerId, entryId, partition, index, batch.length),
       payload: metadata?.nullValue ? null : payload,
       key: metadata !== undefined && Object.hasOwn(metadata, "partitionKey") ? metadata.partitionKey : undefined,
-      properties: Object.fromEntries(metadata?.properties.map(({ key, value }) => [key, value]) ?? []),
+      properties: fromPairs(metadata?.properties ?? []),
       eventTime: (metadata && Uint64.toNumber(metadata.eventTime)) || undefined
     })))
 }

@@ -15,3 +15,7 @@ export const pairsOf = (
   const record = recordOf(properties)
   return Object.keys(record).map((key) => ({ key, value: record[key] }))
 }
+
+/** The properties of a message or a command. A key like `__proto__` becomes a property like any other. */
+export const fromPairs = (pairs: ReadonlyArray<{ readonly key: string; readonly value: string }>): Properties =>
+  Object.fromEntries(pairs.map(({ key, value }) => [key, value]))

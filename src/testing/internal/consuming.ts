@@ -2,6 +2,7 @@
  * Answers to what consumers send: SUBSCRIBE, FLOW, ACK, SEEK and the like.
  */
 import { autoConsume } from "../../Client/schemas.ts"
+import { fromPairs } from "../../internal/properties.ts"
 import { CommandType } from "../../Protocol/Frame.ts"
 import type {
   CommandSubscribe,
@@ -144,7 +145,7 @@ const onSubscribe: Handler = (connection, command) => {
       priority: subscribe.priorityLevel,
       isAutoConsume: subscribe.schema?.type === autoConsume.type,
       epoch: Object.hasOwn(subscribe, "consumerEpoch") ? Uint64.toNumber(subscribe.consumerEpoch) : undefined,
-      metadata: Object.fromEntries(subscribe.metadata.map(({ key, value }) => [key, value])),
+      metadata: fromPairs(subscribe.metadata),
       ranges: subscribe.keySharedMeta?.hashRanges ?? []
     })
     connection.consumers.set(id, { consumer, subscription, topic })

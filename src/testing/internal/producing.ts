@@ -1,6 +1,7 @@
 /**
  * Answers to PRODUCER, SEND and CLOSE_PRODUCER.
  */
+import { fromPairs } from "../../internal/properties.ts"
 import { CommandType } from "../../Protocol/Frame.ts"
 import type { CommandSend, Long, MessageMetadata, U64Input } from "../../Protocol/PulsarApiGenerated.js"
 import * as Uint64 from "../../Protocol/Uint64.ts"
@@ -67,7 +68,7 @@ const onProducer: Handler = (connection, command) => {
     epoch: Uint64.toNumber(request.epoch),
     accessMode: accessModes[request.producerAccessMode] ?? "Shared",
     topicEpoch: Object.hasOwn(request, "topicEpoch") ? Uint64.toNumber(request.topicEpoch) : undefined,
-    metadata: Object.fromEntries(request.metadata.map(({ key, value }) => [key, value]))
+    metadata: fromPairs(request.metadata)
   }
   const open = (topicEpoch: number | undefined): void => {
     connection.creating.delete(`producer ${id}`)

@@ -2,6 +2,7 @@
  * How bytes leave the broker: gathered until the end of the present turn of the event loop and written at once, or cut
  * into pieces, or held back, as a test wishes. Any transport will do that can write, end and pause.
  */
+import { joinSmallParts } from "../../internal/bytes.ts"
 
 /** A connection's way out, and the brake on its way in. */
 export interface Wire {
@@ -67,7 +68,7 @@ export class Outbox {
     for (const action of afterwards) action()
     if (parts.length === 0) return
     const { pieceSize } = this.mode
-    if (pieceSize === undefined) return this.wire.write(joined(parts))
+    if (pieceSize === undefined) return this.wire.write(joinSmallParts(parts, smallPart))
     const all = Buffer.concat(parts)
     for (let at = 0; at < all.length; at += pieceSize) this.wire.write([all.subarray(at, at + pieceSize)])
   }
@@ -80,23 +81,4 @@ export class Outbox {
       this.flush()
     })
   }
-}
-
-const joined = (parts: ReadonlyArray<Uint8Array>): ReadonlyArray<Uint8Array> => {
-  const out: Array<Uint8Array> = []
-  let small: Array<Uint8Array> = []
-  const join = () => {
-    if (small.length > 0) out.push(small.length === 1 ? small[0] : Buffer.concat(small))
-    small = []
-  }
-  for (const part of parts) {
-    if (part.length < smallPart) {
-      small.push(part)
-    } else {
-      join()
-      out.push(part)
-    }
-  }
-  join()
-  return out
 }

@@ -2,6 +2,7 @@
  * The paths below `subscription/` of TestBroker's admin API.
  */
 import * as Result from "effect/Result"
+import { fromPairs } from "../../../internal/properties.ts"
 import * as Compression from "../../../Protocol/Compression.ts"
 import * as Uint64 from "../../../Protocol/Uint64.ts"
 import type { Consumer } from "../consumer.ts"
@@ -17,7 +18,7 @@ const peekAt = (entry: Entry): Response => {
   const isEncrypted = metadata.encryptionKeys.length > 0
   const headers = Object.entries({
     "message-id": `${entry.ledgerId}:${entry.entryId}`,
-    property: JSON.stringify(Object.fromEntries(metadata.properties.map(({ key, value }) => [key, value]))),
+    property: JSON.stringify(fromPairs(metadata.properties)),
     "publish-time": new Date(Uint64.toNumber(metadata.publishTime)).toJSON(),
     "event-time": new Date(Uint64.toNumber(metadata.eventTime)).toJSON(),
     "null-value": metadata.nullValue,
