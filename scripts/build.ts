@@ -22,7 +22,7 @@ const entries = [...indexed, ...globSync("testing/*.ts", { cwd: sources })]
 /** A source file goes into the first bundle whose public modules import it. */
 const bundles = {
   client: ["PulsarClient.ts", "NodeTransport.ts", "Auth.ts", "Topic.ts", "Codec.ts", "Producer.ts"],
-  consumer: ["Consumer.ts"],
+  consumer: ["Consumer.ts", "Reader.ts", "TableView.ts", "Chunking.ts"],
   extras: indexed
 }
 

@@ -135,7 +135,7 @@ describe("the package", () => {
       filesLoadedBy(...names.map((name) => `effect-pulsar/${name}`)).match(/(?<=bundled\/)\w+(?=\.js)/g)?.toSorted()
     assert.deepStrictEqual(bundlesOf("Auth", "Codec", "NodeTransport", "Producer", "PulsarClient", "Topic"), ["client"])
     assert.deepStrictEqual(bundlesOf("Consumer"), ["client", "consumer"])
-    assert.deepStrictEqual(bundlesOf("ClaimCheck"), ["client", "consumer", "extras"])
+    assert.deepStrictEqual(bundlesOf("ClaimCheck"), ["client", "extras"])
   })
 
   it("has what its pages link to", () => {
