@@ -50,6 +50,7 @@ const followingLookup = (current: () => Lookup): Lookup => ({
   broker: (...args) => Effect.suspend(() => current().broker(...args)),
   partitions: (...args) => Effect.suspend(() => current().partitions(...args)),
   existingPartitions: (...args) => Effect.suspend(() => current().existingPartitions(...args)),
+  reportsMissingTopics: () => current().reportsMissingTopics(),
   topics: (...args) => Effect.suspend(() => current().topics(...args)),
   watchTopics: (...args) => Effect.suspend(() => current().watchTopics(...args)),
   assigned: (...args) => current().assigned(...args),

@@ -52,6 +52,8 @@ export interface Lookup {
   readonly partitions: (topic: string, inBackground?: boolean) => Effect.Effect<number, PulsarError.PulsarError>
   /** The same number, without making the topic: a `TopicNotFoundError` instead. An old broker makes it all the same. */
   readonly existingPartitions: (topic: string, inBackground?: boolean) => Effect.Effect<number, PulsarError.PulsarError>
+  /** False when the broker that was asked last is so old that only its list of topics shows a missing one. */
+  readonly reportsMissingTopics: () => boolean
   /** The topics that there are now. `known` itself, when there are no others; then, too, nobody waits for the answer. */
   readonly topics: (query: TopicQuery, known?: TopicList) => Effect.Effect<TopicList, PulsarError.PulsarError>
   /**
@@ -259,6 +261,7 @@ export const make = (pool: ConnectionPool, options: Options): Lookup => {
     partitions,
     existingPartitions: (topic, inBackground) =>
       Effect.tap(partitions(topic, inBackground, false), () => requirePartition(topic)),
+    reportsMissingTopics: () => reportsMissingTopics,
     topics: ({ expression, isPersistent, namespace }, known) =>
       anyHost(home, (target) =>
         ask(target, (connection) =>

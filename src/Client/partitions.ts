@@ -32,7 +32,7 @@ export const interval = (
 
 /** The number of a topic's partitions, if it is still the topic that had `known`. Otherwise a `TopicNotFoundError`. */
 const countUnlessDeleted = (
-  lookup: Lookup,
+  lookup: Pick<Lookup, "existingPartitions">,
   topic: string,
   known: number,
   inBackground = false
@@ -52,7 +52,7 @@ const lookMillis = 500
 
 /** The supervisor's check before a session is opened again. `known` are the partitions that its topic had. */
 export const guardOf = (
-  lookup: Lookup,
+  lookup: Pick<Lookup, "existingPartitions" | "reportsMissingTopics">,
   { baseTopic, topic }: { readonly baseTopic: string; readonly topic: string },
   known: number
 ) =>
@@ -61,9 +61,12 @@ export const guardOf = (
     for (let waited = 0; waited < deletionMillis; waited += lookMillis) {
       yield* countUnlessDeleted(lookup, baseTopic, known)
       if (known === 0 || topic.startsWith("non-persistent:")) return
-      if (
-        yield* Effect.catchIf(Effect.as(lookup.existingPartitions(topic), true), isGone, () => Effect.succeed(false))
-      ) return
+      const isThere = yield* lookup.existingPartitions(topic).pipe(
+        Effect.as(true),
+        Effect.catchIf(isGone, () => Effect.succeed(false))
+      )
+      // An old broker still lists a partition while deleting it, and would make it again. So it is asked twice.
+      if (isThere && (waited > 0 || lookup.reportsMissingTopics())) return
       yield* Effect.sleep(lookMillis)
     }
   })

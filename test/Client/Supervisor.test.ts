@@ -43,6 +43,7 @@ const rig = Effect.fnUntraced(function*(
             return target("owner")
           }),
         partitions: () => Effect.succeed(0),
+        reportsMissingTopics: () => true,
         existingPartitions: () => Effect.succeed(0),
         topics: () => Effect.succeed({ topics: [], hash: "" }),
         watchTopics: () => Effect.void,
