@@ -155,7 +155,6 @@ export class Envelope {
 
   get properties(): Readonly<Record<string, string>> {
     const pairs = this.received.batchSize > 0 ? this.single?.properties ?? [] : this.metadata.properties
-    // Defined, not assigned: a property may be called __proto__.
     return fromPairs(pairs)
   }
 

@@ -29,7 +29,6 @@ export const keysOf = (keys: ReadonlyArray<EncryptionKeys>): ReadonlyArray<Encry
   keys.map(({ key, metadata, value }) => ({
     name: key,
     value,
-    // Defined, not assigned: a name may be __proto__.
     metadata: fromPairs(metadata)
   }))
 
