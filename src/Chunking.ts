@@ -11,13 +11,13 @@
  * @category options
  * @since 0.1.0
  */
-export type { ChunkOptions } from "./Chunking/ChunkAssembler.ts"
+export type { ChunkOptions } from "./Chunking/chunkAssembler.ts"
 
 /**
  * @category models
  * @since 0.1.0
  */
-export type { IncompleteReason } from "./Chunking/ChunkAssembly.ts"
+export type { IncompleteReason } from "./Chunking/reducer.ts"
 
 /**
  * The events about chunks, for a `Telemetry` handler.
@@ -25,13 +25,13 @@ export type { IncompleteReason } from "./Chunking/ChunkAssembly.ts"
  * @category models
  * @since 0.1.0
  */
-export type { ChunkEvent, ConsumerChunkEvent, DiscardReason, ProducerChunkEvent } from "./Chunking/ChunkTelemetry.ts"
+export type { ChunkEvent, ConsumerChunkEvent, DiscardReason, ProducerChunkEvent } from "./Chunking/chunkTelemetry.ts"
 
 /**
  * @category errors
  * @since 0.1.0
  */
-export { ChunkSplitError } from "./Chunking/ChunkSplitter.ts"
+export { ChunkSplitError } from "./Chunking/chunkSplitter.ts"
 
 /**
  * The reducer that puts chunks together.
@@ -39,7 +39,7 @@ export { ChunkSplitError } from "./Chunking/ChunkSplitter.ts"
  * @category modules
  * @since 0.1.0
  */
-export * as Assembly from "./Chunking/ChunkAssembly.ts"
+export * as Assembly from "./Chunking/reducer.ts"
 
 /**
  * The arithmetic that cuts a message into chunks.
@@ -47,4 +47,4 @@ export * as Assembly from "./Chunking/ChunkAssembly.ts"
  * @category modules
  * @since 0.1.0
  */
-export * as Splitter from "./Chunking/ChunkSplitter.ts"
+export * as Splitter from "./Chunking/chunkSplitter.ts"

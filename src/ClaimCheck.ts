@@ -15,7 +15,7 @@ import { NodeInspectSymbol } from "effect/Inspectable"
 import * as Option from "effect/Option"
 import * as Stream from "effect/Stream"
 import { randomUUID } from "node:crypto"
-import * as Content from "./ClaimCheck/Content.ts"
+import * as Content from "./ClaimCheck/content.ts"
 import {
   type ClaimCheckError,
   ClaimDigestError,
@@ -27,8 +27,8 @@ import {
   ClaimStoreError,
   type StoreError
 } from "./ClaimCheck/errors.ts"
-import * as Framing from "./ClaimCheck/Framing.ts"
-import * as StoreCalls from "./ClaimCheck/StoreCalls.ts"
+import * as Framing from "./ClaimCheck/framing.ts"
+import * as StoreCalls from "./ClaimCheck/storeCalls.ts"
 import { ClaimCheckStore, type Store } from "./ClaimCheckStore.ts"
 import type { ByteSource, Codec, DecodeContext, Unsent } from "./Codec.ts"
 import { asPlain } from "./internal/bytes.ts"

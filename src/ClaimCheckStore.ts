@@ -15,10 +15,10 @@ import type * as KeyValueStore from "effect/persistence/KeyValueStore"
 import type * as PlatformError from "effect/PlatformError"
 import * as Stream from "effect/Stream"
 import { Buffer } from "node:buffer"
-import * as Content from "./ClaimCheck/Content.ts"
+import * as Content from "./ClaimCheck/content.ts"
 import { ClaimNotFoundError, ClaimStoreError, type StoreError } from "./ClaimCheck/errors.ts"
-import * as FileSystemStore from "./ClaimCheck/FileSystemStore.ts"
-import { shown } from "./ClaimCheck/Framing.ts"
+import * as FileSystemStore from "./ClaimCheck/fileSystemStore.ts"
+import { shown } from "./ClaimCheck/framing.ts"
 
 export type {
   /**

@@ -15,7 +15,7 @@ import type { ByteStream, Options, StreamOptions } from "./Consumer/options.ts"
 import type { PulsarClient } from "./PulsarClient.ts"
 import type * as PulsarError from "./PulsarError.ts"
 
-export type { ActiveState } from "./Consumer/activity.ts"
+export type { ActiveState } from "./Consumer/activeState.ts"
 export type { RunTransactionsOptions } from "./Consumer/options.ts"
 
 export type {
@@ -51,7 +51,7 @@ export {
    * @since 0.1.0
    */
   sentWith
-} from "./Consumer/deadLetter.ts"
+} from "./Consumer/deadLetter/policy.ts"
 export type {
   /**
    * @category models

@@ -16,7 +16,7 @@ import * as Order_ from "effect/Order"
 import * as Result from "effect/Result"
 import type { MessageIdData, MessageIdDataInput } from "./Protocol/PulsarApiGenerated.js"
 import { pulsar } from "./Protocol/PulsarApiGenerated.js"
-import * as Uint64 from "./Protocol/Uint64.ts"
+import * as Uint64 from "./Protocol/uint64.ts"
 
 /**
  * @category type IDs

@@ -21,9 +21,9 @@ import {
   type SendStreamOptions,
   settingsOf
 } from "./Producer/options.ts"
+import type { Deduplicated, SendReceipt } from "./Producer/pipeline/pendingSend.ts"
+import { makeSender } from "./Producer/prepareMessage.ts"
 import type { Producer } from "./Producer/producer.ts"
-import { makeSender } from "./Producer/sender.ts"
-import type { Deduplicated, SendReceipt } from "./Producer/sendGroup.ts"
 import { openSessions } from "./Producer/sessions.ts"
 import * as SendSink from "./Producer/sink.ts"
 import { traceSends } from "./Producer/tracing.ts"
@@ -45,7 +45,7 @@ export type {
 }
 
 export type { HashingScheme, Routing } from "./Producer/router.ts"
-export type { CompressionType } from "./Protocol/Compression.ts"
+export type { CompressionType } from "./Protocol/compression.ts"
 
 export type {
   /**

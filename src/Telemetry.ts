@@ -14,9 +14,9 @@
  * @since 0.1.0
  */
 import * as Context from "effect/Context"
-import type { ChunkEvent } from "./Chunking/ChunkTelemetry.ts"
+import type { ChunkEvent } from "./Chunking/chunkTelemetry.ts"
 import type { ConnectionEvent } from "./ConnectionState.ts"
-import type { EncryptionEvent } from "./Encryption/EncryptionTelemetry.ts"
+import type { EncryptionEvent } from "./Encryption/encryptionTelemetry.ts"
 
 export type {
   /**
@@ -24,7 +24,7 @@ export type {
    * @since 0.1.0
    */
   EncryptionEvent
-} from "./Encryption/EncryptionTelemetry.ts"
+} from "./Encryption/encryptionTelemetry.ts"
 
 export { MetricConvention } from "./internal/metricNames.ts"
 

@@ -61,6 +61,13 @@ describe("imports", () => {
   })
 })
 
+describe("file names", () => {
+  it("begin with a capital letter only for modules that users can import", () => {
+    const capitalized = [...imports.keys()].filter((file) => /\/[A-Z][^/]*$/.test(file) && !file.includes("Generated"))
+    assert.deepStrictEqual(capitalized, ["testing/TestBroker.ts"])
+  })
+})
+
 describe("metrics", () => {
   it("are all updated under the naming convention", () => {
     const direct = [...imports.keys()].filter((file) =>

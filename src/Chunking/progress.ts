@@ -2,9 +2,9 @@
  * How far the chunked messages of a topic are, for metrics and the inspector. Pure.
  */
 import * as HashMap from "effect/HashMap"
-import type { State } from "./ChunkAssembly.ts"
-import { type Assembly, ofTopic } from "./internal/assembly.ts"
+import { type Assembly, ofTopic } from "./internal/partialMessage.ts"
 import * as Slots from "./internal/slots.ts"
+import type { State } from "./reducer.ts"
 
 const missingOf = ({ numChunks, slots }: Assembly<unknown>): ReadonlyArray<readonly [number, number]> => {
   const missing: Array<readonly [number, number]> = []

@@ -3,7 +3,7 @@
  */
 import * as Duration from "effect/Duration"
 import type * as Socket from "effect/socket/Socket"
-import type { FrameError } from "../Protocol/Frame.ts"
+import type { FrameError } from "../Protocol/frame.ts"
 import * as PulsarError from "../PulsarError.ts"
 
 export const lost = (name: string, what: string, cause?: unknown): PulsarError.PulsarError =>

@@ -6,7 +6,7 @@
  */
 import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
-import * as Frame from "../Protocol/Frame.ts"
+import * as Frame from "../Protocol/frame.ts"
 import { type BaseCommand, pulsar } from "../Protocol/PulsarApiGenerated.js"
 import type { PulsarError } from "../PulsarError.ts"
 import * as TopicName from "../TopicName.ts"

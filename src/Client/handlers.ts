@@ -1,7 +1,7 @@
 /**
  * The sessions on one connection, by their ids. Each gets the broker's commands for it, and hears once of the connection's end.
  */
-import { CommandType } from "../Protocol/Frame.ts"
+import { CommandType } from "../Protocol/frame.ts"
 import type {
   BaseCommand,
   CommandActiveConsumerChange,
@@ -12,7 +12,7 @@ import type {
   CommandSendReceipt,
   CommandTopicMigrated
 } from "../Protocol/PulsarApiGenerated.js"
-import * as Uint64 from "../Protocol/Uint64.ts"
+import * as Uint64 from "../Protocol/uint64.ts"
 import type * as PulsarError from "../PulsarError.ts"
 
 /** What the broker says to a producer. Called synchronously; must not throw. */

@@ -7,7 +7,7 @@ import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import type * as Socket from "effect/socket/Socket"
 import { joinSmallParts } from "../internal/bytes.ts"
-import type * as Frame from "../Protocol/Frame.ts"
+import type * as Frame from "../Protocol/frame.ts"
 
 /**
  * With so many bytes to write no further entry is taken. A broker that throttles producers stops reading: what is here

@@ -4,9 +4,9 @@
  *
  * The table sends nothing and waits for nothing; `connection.ts` does. ERROR refuses any request, and has no row.
  */
-import { CommandType } from "../Protocol/Frame.ts"
+import { CommandType } from "../Protocol/frame.ts"
 import { type BaseCommand, type BaseCommandInput, type Long, pulsar } from "../Protocol/PulsarApiGenerated.js"
-import * as Uint64 from "../Protocol/Uint64.ts"
+import * as Uint64 from "../Protocol/uint64.ts"
 
 /** An answer that is no success: a refusal, or `"queued"`, after which the real answer comes without a deadline. */
 type Objection = { readonly error: number; readonly message: string } | "queued"

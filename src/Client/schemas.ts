@@ -4,7 +4,7 @@
 import * as Effect from "effect/Effect"
 import { Buffer } from "node:buffer"
 import { asBuffer } from "../internal/bytes.ts"
-import { CommandType } from "../Protocol/Frame.ts"
+import { CommandType } from "../Protocol/frame.ts"
 import type { Schema } from "../Protocol/PulsarApiGenerated.js"
 import type { PulsarError } from "../PulsarError.ts"
 import type { Connection } from "./connection.ts"

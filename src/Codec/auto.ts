@@ -10,7 +10,7 @@ import { type KeyValue, pairDecoder, saysSeparated } from "./keyValue.ts"
 import { failDecoding, tombstone } from "./mismatch.ts"
 import { rootShapeOf } from "./protobuf/nativeSchema.ts"
 import { readMessage } from "./protobuf/wire.ts"
-import { type DecodeContext, perSchema, type SchemaInfo, type SchemaType } from "./SchemaInfo.ts"
+import { type DecodeContext, perSchema, type SchemaInfo, type SchemaType } from "./schemaInfo.ts"
 
 /**
  * A message's value, with the type and the schema that its writer used.

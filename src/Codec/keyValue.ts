@@ -10,7 +10,7 @@ import { asBuffer, asPlain } from "../internal/bytes.ts"
 import { type DecodeError, EncodeError } from "../PulsarError.ts"
 import { failDecoding, mismatch, tombstone } from "./mismatch.ts"
 import { isObject } from "./plainData.ts"
-import { type DecodeContext, isSchemaType, perSchema, type SchemaInfo } from "./SchemaInfo.ts"
+import { type DecodeContext, isSchemaType, perSchema, type SchemaInfo } from "./schemaInfo.ts"
 
 /**
  * @category models

@@ -8,7 +8,7 @@ import type { Schema } from "../Protocol/PulsarApiGenerated.js"
 import { parseType } from "./avro/type.ts"
 import { splitParts, splitSchema } from "./keyValue.ts"
 import { rootShapeOf } from "./protobuf/nativeSchema.ts"
-import { fromWire, isSchemaType, perSchema, type SchemaInfo } from "./SchemaInfo.ts"
+import { fromWire, isSchemaType, perSchema, type SchemaInfo } from "./schemaInfo.ts"
 
 /** The fault of a schema that a broker would answer with silence or a closed connection, or store though nobody can use it. */
 export const faultOf = perSchema((schema): string | undefined => {

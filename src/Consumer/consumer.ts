@@ -8,7 +8,7 @@ import type * as ConnectionState from "../ConnectionState.ts"
 import type { Delivery, Envelope, Message } from "../Message.ts"
 import type * as MessageId from "../MessageId.ts"
 import type * as PulsarError from "../PulsarError.ts"
-import type { ActiveState } from "./activity.ts"
+import type { ActiveState } from "./activeState.ts"
 import type { ReceiveBatchOptions, RunOptions, RunTransactionsOptions } from "./options.ts"
 import type { Destination, TopicMessageId } from "./position.ts"
 

@@ -10,12 +10,12 @@ import * as Effect from "effect/Effect"
 import * as Stream from "effect/Stream"
 import type { Delivery } from "../Message.ts"
 import type { PulsarError } from "../PulsarError.ts"
-import type { Letters } from "./letters.ts"
-import { Loan } from "./loan.ts"
-import type { ReceiveQueue } from "./receiveQueue.ts"
+import type { Letters } from "./deadLetter/writer.ts"
+import type { ReceiveQueue } from "./delivery.ts"
 import type { MessageQueue, Undecoded } from "./session/messageQueue.ts"
 import type { Sessions } from "./sessions.ts"
 import type { Checked } from "./settings.ts"
+import { Loan } from "./unsettledMessages.ts"
 
 interface Deps {
   readonly letters: Letters | undefined

@@ -5,8 +5,8 @@ import * as Effect from "effect/Effect"
 import * as Metric from "effect/Metric"
 import type * as Scope from "effect/Scope"
 import { progressOf } from "../Chunking/progress.ts"
-import { type Activity, showView } from "../Client/activity.ts"
-import { type Meter, metered } from "../internal/Meter.ts"
+import { type Activity, showView } from "../Client/inspectorViews.ts"
+import { type Meter, metered } from "../internal/meter.ts"
 import type { ConsumerSession } from "./session/session.ts"
 
 const received = Metric.counter("pulsar_consumer_received", {

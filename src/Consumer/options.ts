@@ -4,12 +4,12 @@
  */
 import type * as Duration from "effect/Duration"
 import type * as Stream from "effect/Stream"
-import type * as ChunkAssembler from "../Chunking/ChunkAssembler.ts"
+import type * as ChunkAssembler from "../Chunking/chunkAssembler.ts"
 import type * as Encryption from "../Encryption.ts"
 import type { Message } from "../Message.ts"
 import type * as MessageId from "../MessageId.ts"
 import type * as PulsarError from "../PulsarError.ts"
-import type * as DeadLetter from "./deadLetter.ts"
+import type * as DeadLetter from "./deadLetter/policy.ts"
 import type { KeySharedOptions } from "./keyShared.ts"
 import type { Topics } from "./topics.ts"
 

@@ -10,7 +10,7 @@ import * as Duration from "effect/Duration"
 import * as Result from "effect/Result"
 import * as MessageId from "../MessageId.ts"
 import type { MessageIdDataInput } from "../Protocol/PulsarApiGenerated.js"
-import * as Uint64 from "../Protocol/Uint64.ts"
+import * as Uint64 from "../Protocol/uint64.ts"
 
 /**
  * A position on a topic: one of its ends, a message, a time (a `Date`, milliseconds since 1970, or so long ago).

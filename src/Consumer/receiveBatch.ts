@@ -10,9 +10,9 @@ import * as Result from "effect/Result"
 import { undoOnFailure } from "../internal/undoOnFailure.ts"
 import type { Message } from "../Message.ts"
 import { invalidConfig, type PulsarError } from "../PulsarError.ts"
+import type { ReceiveQueue } from "./delivery.ts"
 import { terminatedError } from "./errors.ts"
 import type { ReceiveBatchOptions } from "./options.ts"
-import type { ReceiveQueue } from "./receiveQueue.ts"
 
 interface Limits {
   readonly maxMessages: number

@@ -5,7 +5,7 @@
  */
 import * as Equal from "effect/Equal"
 import * as Result from "effect/Result"
-import type * as SchemaInfo from "../Codec/SchemaInfo.ts"
+import type * as SchemaInfo from "../Codec/schemaInfo.ts"
 import type { MessageId } from "../MessageId.ts"
 import type * as Topic from "../Topic.ts"
 import * as TopicName from "../TopicName.ts"

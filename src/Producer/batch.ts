@@ -5,9 +5,9 @@
  */
 import { MessageId } from "../MessageId.ts"
 import type { MessageIdData } from "../Protocol/PulsarApiGenerated.js"
-import { BatchWriter, encodeMetadata, plainOverhead } from "../Protocol/SingleMessage.ts"
-import * as Uint64 from "../Protocol/Uint64.ts"
-import { type Fields, type Messages, payloadOf, type SendGroup } from "./sendGroup.ts"
+import { BatchWriter, encodeMetadata, plainOverhead } from "../Protocol/singleMessage.ts"
+import * as Uint64 from "../Protocol/uint64.ts"
+import { type Fields, type Messages, payloadOf, type SendGroup } from "./pipeline/pendingSend.ts"
 
 /**
  * Batches by key: each entry has messages of one key only, so that a Key_Shared subscription can give every key to its

@@ -1,8 +1,8 @@
 /** The events of a producer about the chunks it sends. Nothing is made when nobody listens. */
-import * as ChunkTelemetry from "../Chunking/ChunkTelemetry.ts"
+import * as ChunkTelemetry from "../Chunking/chunkTelemetry.ts"
 import type { TelemetryEvent } from "../Telemetry.ts"
 import type { Settings } from "./options.ts"
-import type { OwnEntryMessage } from "./ownEntryMessage.ts"
+import type { OwnEntryMessage } from "./unbatchedMessage.ts"
 
 export class ChunkEvents {
   private readonly settings: Settings

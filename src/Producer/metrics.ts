@@ -4,8 +4,8 @@
 import type * as Effect from "effect/Effect"
 import * as Metric from "effect/Metric"
 import type * as Scope from "effect/Scope"
-import { type Activity, showView } from "../Client/activity.ts"
-import { metered } from "../internal/Meter.ts"
+import { type Activity, showView } from "../Client/inspectorViews.ts"
+import { metered } from "../internal/meter.ts"
 import type { ProducerSession } from "./session.ts"
 
 const pending = Metric.gauge("pulsar_producer_pending_messages", {

@@ -7,7 +7,7 @@ import type * as Stream from "effect/Stream"
 import type * as ConnectionState from "../ConnectionState.ts"
 import type * as PulsarError from "../PulsarError.ts"
 import type { SendOptions, SendStreamOptions } from "./options.ts"
-import type { SendReceipt } from "./sendGroup.ts"
+import type { SendReceipt } from "./pipeline/pendingSend.ts"
 
 /**
  * @category models

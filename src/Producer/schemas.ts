@@ -14,7 +14,7 @@ import { getOrCreateSchema, getSchema, noSchemaType, withStoredEquivalent } from
 import type { SessionState } from "../Client/sessionState.ts"
 import type { AutoProduce } from "../Codec.ts"
 import { meansTheSame } from "../Codec/registration.ts"
-import { fromWire, identityOf, type SchemaInfo, toWire } from "../Codec/SchemaInfo.ts"
+import { fromWire, identityOf, type SchemaInfo, toWire } from "../Codec/schemaInfo.ts"
 import { immediateExit } from "../internal/immediateExit.ts"
 import type { Schema } from "../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../PulsarError.ts"

@@ -17,7 +17,7 @@ import type { MemoryBudget } from "../Client/memoryBudget.ts"
 import * as ServerError from "../Client/serverError.ts"
 import { SessionState } from "../Client/sessionState.ts"
 import { monotonicMillis } from "../internal/monotonicMillis.ts"
-import * as Frame from "../Protocol/Frame.ts"
+import * as Frame from "../Protocol/frame.ts"
 import {
   type BaseCommand,
   type CommandCloseProducer,
@@ -28,15 +28,15 @@ import {
   pulsar,
   type Schema
 } from "../Protocol/PulsarApiGenerated.js"
-import * as Uint64 from "../Protocol/Uint64.ts"
+import * as Uint64 from "../Protocol/uint64.ts"
 import * as PulsarError from "../PulsarError.ts"
 import type { TelemetryEvent } from "../Telemetry.ts"
 import { ChunkEvents } from "./chunkEvents.ts"
 import type { PayloadEncryption } from "./encryption.ts"
-import { EntryWriter } from "./entries.ts"
+import { EntryWriter } from "./entryWriter.ts"
 import type { Settings } from "./options.ts"
+import { SendPath } from "./pipeline/pipeline.ts"
 import { ProducerSchemas } from "./schemas.ts"
-import { SendPath } from "./sendPath.ts"
 
 /** How long `close` waits for receipts where the sends themselves may wait for ever. */
 const longestClose = Duration.seconds(30)

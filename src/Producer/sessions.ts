@@ -2,7 +2,7 @@
  * The sessions of a producer, one on each partition: opened together, joined by those of new partitions, and closed
  * together.
  *
- * No message passes through here; `sender.ts` chooses a session for each.
+ * No message passes through here; `prepareMessage.ts` chooses a session for each.
  */
 import * as Clock from "effect/Clock"
 import * as Duration from "effect/Duration"

@@ -7,11 +7,11 @@
  */
 import * as Effect from "effect/Effect"
 import { callUserCode } from "../internal/callUserCode.ts"
-import { Fifo } from "../internal/Fifo.ts"
+import { Fifo } from "../internal/fifo.ts"
 import type { PulsarError } from "../PulsarError.ts"
 import type { OpenTransaction, SendParticipant } from "../Transaction/openTransaction.ts"
-import type { Entry } from "./entries.ts"
-import type { SendGroup } from "./sendGroup.ts"
+import type { Entry } from "./entryWriter.ts"
+import type { SendGroup } from "./pipeline/pendingSend.ts"
 import { isOf } from "./unconfirmedEntries.ts"
 
 /** The send path, as far as a transaction needs it. */

@@ -5,7 +5,7 @@
  * Receipts are matched strictly in order: all chunks of a message share a sequence id, so an id alone does not say
  * which entry is meant (protocol/wire.md 1.5 tells what brokers send).
  */
-import { Fifo } from "../internal/Fifo.ts"
+import { Fifo } from "../internal/fifo.ts"
 
 /** An entry, as far as the queue needs it. */
 export interface Pending {

@@ -3,7 +3,7 @@
  */
 import * as Effect from "effect/Effect"
 import { Buffer } from "node:buffer"
-import type { SchemaInfo } from "../Codec/SchemaInfo.ts"
+import type { SchemaInfo } from "../Codec/schemaInfo.ts"
 import type { PulsarError } from "../PulsarError.ts"
 import * as TopicName from "../TopicName.ts"
 import type { Schemas } from "./admin.ts"

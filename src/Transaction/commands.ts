@@ -12,9 +12,9 @@ import type { Coordinators } from "../Client/coordinators.ts"
 import { hasCode } from "../Client/coordinatorSession.ts"
 import type { Request } from "../Client/requests.ts"
 import { monotonicMillis } from "../internal/monotonicMillis.ts"
-import { CommandType } from "../Protocol/Frame.ts"
+import { CommandType } from "../Protocol/frame.ts"
 import { type Long, pulsar } from "../Protocol/PulsarApiGenerated.js"
-import * as Uint64 from "../Protocol/Uint64.ts"
+import * as Uint64 from "../Protocol/uint64.ts"
 import * as PulsarError from "../PulsarError.ts"
 
 /** A transaction's id, in the two fields that every command has for it. */

@@ -6,7 +6,7 @@
  */
 import * as Effect from "effect/Effect"
 import { callUserCode } from "../internal/callUserCode.ts"
-import { Fifo } from "../internal/Fifo.ts"
+import { Fifo } from "../internal/fifo.ts"
 import type { PulsarError } from "../PulsarError.ts"
 
 interface Waiter {

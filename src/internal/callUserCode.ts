@@ -8,7 +8,7 @@
  */
 import type * as Deferred from "effect/Deferred"
 import type * as Effect from "effect/Effect"
-import { Fifo } from "./Fifo.ts"
+import { Fifo } from "./fifo.ts"
 
 const maxDepth = 16
 let depth = 0

@@ -1,6 +1,6 @@
 import { assert, describe, it } from "@effect/vitest"
-import * as ChunkAssembly from "../../src/Chunking/ChunkAssembly.ts"
-import { encodeMetadata } from "../../src/Protocol/Frame.ts"
+import * as ChunkAssembly from "../../src/Chunking/reducer.ts"
+import { encodeMetadata } from "../../src/Protocol/frame.ts"
 import type { MessageMetadataInput } from "../../src/Protocol/PulsarApiGenerated.js"
 import { pulsar } from "../../src/Protocol/PulsarApiGenerated.js"
 import { Consumer, id, policies, source } from "./support.ts"

@@ -6,11 +6,11 @@
  */
 import { assert, describe, it } from "@effect/vitest"
 import * as Schema from "effect/Schema"
-import * as ChunkAssembly from "../../src/Chunking/ChunkAssembly.ts"
-import * as ChunkSplitter from "../../src/Chunking/ChunkSplitter.ts"
-import type * as ChunkTelemetry from "../../src/Chunking/ChunkTelemetry.ts"
-import { isRead, isUntaken } from "../../src/Chunking/internal/assembly.ts"
+import * as ChunkSplitter from "../../src/Chunking/chunkSplitter.ts"
+import type * as ChunkTelemetry from "../../src/Chunking/chunkTelemetry.ts"
+import { isRead, isUntaken } from "../../src/Chunking/internal/partialMessage.ts"
 import * as Slots from "../../src/Chunking/internal/slots.ts"
+import * as ChunkAssembly from "../../src/Chunking/reducer.ts"
 import type { EntryId } from "../../src/MessageId.ts"
 import { assertSums, contentOf, fingerprint, heldEntries, id, pendingOf, piece, policies, source } from "./support.ts"
 

@@ -1,5 +1,5 @@
 import { assert, describe, it } from "@effect/vitest"
-import * as ChunkAssembly from "../../src/Chunking/ChunkAssembly.ts"
+import * as ChunkAssembly from "../../src/Chunking/reducer.ts"
 import { Consumer, policies, source, text } from "./support.ts"
 
 describe("permits", () => {

@@ -1,8 +1,8 @@
 import { assert, describe, it } from "@effect/vitest"
 import * as Schema from "effect/Schema"
-import * as ChunkAssembly from "../../src/Chunking/ChunkAssembly.ts"
-import * as ChunkPlacement from "../../src/Chunking/ChunkPlacement.ts"
-import * as ChunkSplitter from "../../src/Chunking/ChunkSplitter.ts"
+import * as ChunkPlacement from "../../src/Chunking/chunkPlacement.ts"
+import * as ChunkSplitter from "../../src/Chunking/chunkSplitter.ts"
+import * as ChunkAssembly from "../../src/Chunking/reducer.ts"
 import { contentOf, piece, source } from "./support.ts"
 
 const config = { ...ChunkAssembly.defaultConfig, maxPendingChunkBytes: 0 }

@@ -4,7 +4,7 @@
  */
 import { assert, describe, it } from "@effect/vitest"
 import * as Schema from "effect/Schema"
-import * as ChunkAssembly from "../../src/Chunking/ChunkAssembly.ts"
+import * as ChunkAssembly from "../../src/Chunking/reducer.ts"
 import { contentOf, id, piece, source, text } from "./support.ts"
 
 const runs = Number(process.env["CHUNK_HISTORIES"] ?? 2000)

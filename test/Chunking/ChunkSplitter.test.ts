@@ -1,8 +1,8 @@
 import { assert, describe, it } from "@effect/vitest"
 import * as Result from "effect/Result"
 import * as Schema from "effect/Schema"
-import * as ChunkSplitter from "../../src/Chunking/ChunkSplitter.ts"
-import { encodeMetadata } from "../../src/Protocol/Frame.ts"
+import * as ChunkSplitter from "../../src/Chunking/chunkSplitter.ts"
+import { encodeMetadata } from "../../src/Protocol/frame.ts"
 import type { MessageMetadataInput } from "../../src/Protocol/PulsarApiGenerated.js"
 import { pulsar } from "../../src/Protocol/PulsarApiGenerated.js"
 

@@ -3,7 +3,7 @@
  */
 import { assert, describe, it } from "@effect/vitest"
 import * as Schema from "effect/Schema"
-import * as Memory from "../../src/Chunking/internal/memory.ts"
+import * as Memory from "../../src/Chunking/internal/lruMap.ts"
 import * as Slots from "../../src/Chunking/internal/slots.ts"
 
 const int = (minimum: number, maximum: number) => Schema.Int.check(Schema.isBetween({ minimum, maximum }))

@@ -4,11 +4,11 @@
  */
 import { assert } from "@effect/vitest"
 import * as HashMap from "effect/HashMap"
-import * as ChunkAssembly from "../../src/Chunking/ChunkAssembly.ts"
-import * as ChunkSplitter from "../../src/Chunking/ChunkSplitter.ts"
-import type { ConsumerChunkEvent, ConsumerSource } from "../../src/Chunking/ChunkTelemetry.ts"
-import { type Assembly, isRead } from "../../src/Chunking/internal/assembly.ts"
+import * as ChunkSplitter from "../../src/Chunking/chunkSplitter.ts"
+import type { ConsumerChunkEvent, ConsumerSource } from "../../src/Chunking/chunkTelemetry.ts"
+import { type Assembly, isRead } from "../../src/Chunking/internal/partialMessage.ts"
 import * as Slots from "../../src/Chunking/internal/slots.ts"
+import * as ChunkAssembly from "../../src/Chunking/reducer.ts"
 import type { EntryId } from "../../src/MessageId.ts"
 import * as EntrySet from "../../src/MessageId/entrySet.ts"
 

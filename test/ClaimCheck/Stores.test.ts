@@ -13,7 +13,7 @@ import { once } from "node:events"
 import { readdirSync, readFileSync, statSync, utimesSync, writeFileSync } from "node:fs"
 import { basename, join } from "node:path"
 import { fileURLToPath } from "node:url"
-import * as FileSystemStore from "../../src/ClaimCheck/FileSystemStore.ts"
+import * as FileSystemStore from "../../src/ClaimCheck/fileSystemStore.ts"
 import { ClaimCheck, ClaimCheckStore, Codec } from "../../src/index.ts"
 
 const writer = fileURLToPath(new URL("writer.ts", import.meta.url))

@@ -5,7 +5,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Exit, Fiber, Scope } from "effect"
 import type { ConsumerHandler, ProducerHandler } from "../../src/Client/handlers.ts"
-import * as Frame from "../../src/Protocol/Frame.ts"
+import * as Frame from "../../src/Protocol/frame.ts"
 import type { BaseCommandInput } from "../../src/Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../../src/PulsarError.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"

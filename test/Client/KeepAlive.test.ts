@@ -4,7 +4,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Fiber } from "effect"
 import { TestClock } from "effect/testing"
-import { CommandType as type } from "../../src/Protocol/Frame.ts"
+import { CommandType as type } from "../../src/Protocol/frame.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { connectionTo, consumer, producer, start } from "../support/memoryClient.ts"
 

@@ -3,7 +3,7 @@
  */
 import { assert, it } from "@effect/vitest"
 import { Effect } from "effect"
-import { CommandType } from "../../src/Protocol/Frame.ts"
+import { CommandType } from "../../src/Protocol/frame.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { consumer, start, topicName } from "../support/memoryClient.ts"
 

@@ -6,7 +6,7 @@ import { Effect, Fiber } from "effect"
 import * as Schema from "effect/Schema"
 import { TestClock } from "effect/testing"
 import * as ServiceHosts from "../../src/Client/serviceHosts.ts"
-import { CommandType } from "../../src/Protocol/Frame.ts"
+import { CommandType } from "../../src/Protocol/frame.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { clientOf, connectionTo, producer, start, targetOf, urlOf } from "../support/memoryClient.ts"
 

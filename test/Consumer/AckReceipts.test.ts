@@ -5,7 +5,7 @@ import { assert, describe, it } from "@effect/vitest"
 import { Effect, Exit, Fiber, Result, Scope } from "effect"
 import { TestClock } from "effect/testing"
 import * as MessageId from "../../src/MessageId.ts"
-import { CommandType as type } from "../../src/Protocol/Frame.ts"
+import { CommandType as type } from "../../src/Protocol/frame.ts"
 import type { PulsarError } from "../../src/PulsarError.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import {

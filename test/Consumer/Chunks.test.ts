@@ -5,7 +5,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Exit, Scope } from "effect"
 import { TestClock } from "effect/testing"
-import * as Compression from "../../src/Protocol/Compression.ts"
+import * as Compression from "../../src/Protocol/compression.ts"
 import { pulsar } from "../../src/Protocol/PulsarApiGenerated.js"
 import {
   acksOf,

@@ -3,8 +3,8 @@
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Clock, Deferred, Effect, Schema, Scope } from "effect"
-import * as DeadLetter from "../../src/Consumer/deadLetter.ts"
-import { Letters, maxLetterBytes, maxLetters } from "../../src/Consumer/letters.ts"
+import * as DeadLetter from "../../src/Consumer/deadLetter/policy.ts"
+import { Letters, maxLetterBytes, maxLetters } from "../../src/Consumer/deadLetter/writer.ts"
 import { newBatch } from "../../src/Consumer/session/ackedDuplicates.ts"
 import { ClusterHistory } from "../../src/Consumer/session/clusterHistory.ts"
 import { DeliveredEntry, type Session } from "../../src/Consumer/session/deliveredEntry.ts"

@@ -4,7 +4,7 @@
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Schema } from "effect"
-import { DueEntries } from "../../src/Consumer/session/dueEntries.ts"
+import { DueEntries } from "../../src/Consumer/session/delayQueue.ts"
 import type { EntryId } from "../../src/MessageId.ts"
 
 const entry = (entryId: number, ledgerId = 1): EntryId => ({ ledgerId: BigInt(ledgerId), entryId: BigInt(entryId) })

@@ -3,7 +3,7 @@
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Schema } from "effect"
-import { HandlerOrder } from "../../src/Consumer/handlerOrder.ts"
+import { HandlerOrder } from "../../src/Consumer/run/handlerOrder.ts"
 
 interface Item {
   readonly lane: string | undefined

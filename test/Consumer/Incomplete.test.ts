@@ -5,7 +5,7 @@ import { assert, describe, it } from "@effect/vitest"
 import { Effect, Logger, References, Stream } from "effect"
 import { TestClock } from "effect/testing"
 import type * as Consumer from "../../src/Consumer.ts"
-import * as Compression from "../../src/Protocol/Compression.ts"
+import * as Compression from "../../src/Protocol/compression.ts"
 import { pulsar } from "../../src/Protocol/PulsarApiGenerated.js"
 import { Telemetry, type TelemetryEvent } from "../../src/Telemetry.ts"
 import {

@@ -1,7 +1,7 @@
 /** A dead letter says why it was written, and gives no data away. */
 import { assert, describe, it } from "@effect/vitest"
 import { Data, Effect, Result, Schema } from "effect"
-import { maxMessageLength, messageOf, tagOf } from "../../src/Consumer/failureText.ts"
+import { maxMessageLength, messageOf, tagOf } from "../../src/Consumer/deadLetter/failureText.ts"
 import { Codec, Consumer, Producer, Topic } from "../../src/index.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 

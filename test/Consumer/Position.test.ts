@@ -7,7 +7,7 @@ import * as TopicPosition from "../../src/Consumer/position.ts"
 import { Cursor } from "../../src/Consumer/session/cursor.ts"
 import { compareEntries, type EntryId, MessageId } from "../../src/MessageId.ts"
 import * as Ids from "../../src/MessageId.ts"
-import * as Uint64 from "../../src/Protocol/Uint64.ts"
+import * as Uint64 from "../../src/Protocol/uint64.ts"
 
 const int = (minimum: number, maximum: number) => Schema.Int.check(Schema.isBetween({ minimum, maximum }))
 

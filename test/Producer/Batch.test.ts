@@ -1,8 +1,8 @@
 import { assert, describe, it } from "@effect/vitest"
 import * as Schema from "effect/Schema"
 import { BatchContainer, movedAtOf } from "../../src/Producer/batch.ts"
-import { CallGroup, type Fields } from "../../src/Producer/sendGroup.ts"
-import { readBatch } from "../../src/Protocol/BatchView.ts"
+import { CallGroup, type Fields } from "../../src/Producer/pipeline/pendingSend.ts"
+import { readBatch } from "../../src/Protocol/batchView.ts"
 import { filled } from "../support/producing.ts"
 
 const noFields: Fields = {

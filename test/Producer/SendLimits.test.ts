@@ -4,7 +4,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Exit, Fiber } from "effect"
 import { TestClock } from "effect/testing"
-import * as Frame from "../../src/Protocol/Frame.ts"
+import * as Frame from "../../src/Protocol/frame.ts"
 import type { PulsarError } from "../../src/PulsarError.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { bytesTopic, filled, sends, start, textTopic } from "../support/producing.ts"

@@ -1,7 +1,7 @@
 /** `producer.sink`: a stream of values becomes messages in its order, many at a time, however they come. */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Stream } from "effect"
-import { readBatch } from "../../src/Protocol/BatchView.ts"
+import { readBatch } from "../../src/Protocol/batchView.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { start, textTopic } from "../support/producing.ts"
 

@@ -1,6 +1,6 @@
 import { assert, describe, it } from "@effect/vitest"
 import * as Schema from "effect/Schema"
-import { crc32c } from "../../src/Protocol/Checksum.ts"
+import { crc32c } from "../../src/Protocol/checksum.ts"
 
 describe("Checksum", () => {
   // The first from the catalogue of CRC algorithms, the others from RFC 3720, appendix B.4.

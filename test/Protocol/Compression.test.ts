@@ -4,7 +4,7 @@ import * as Fiber from "effect/Fiber"
 import * as Result from "effect/Result"
 import * as Schema from "effect/Schema"
 import * as zlib from "node:zlib"
-import * as Compression from "../../src/Protocol/Compression.ts"
+import * as Compression from "../../src/Protocol/compression.ts"
 import { pulsar } from "../../src/Protocol/PulsarApiGenerated.js"
 
 const codecs = ["none", "lz4", "zlib", "zstd", "snappy"] as const

@@ -5,7 +5,7 @@ import { assert, describe, it } from "@effect/vitest"
 import { Effect, Fiber, Option } from "effect"
 import { TestClock } from "effect/testing"
 import { pulsar } from "../../src/Protocol/PulsarApiGenerated.js"
-import * as Uint64 from "../../src/Protocol/Uint64.ts"
+import * as Uint64 from "../../src/Protocol/uint64.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { consumer, producer, start, topicName } from "../support/memoryClient.ts"
 

@@ -1,12 +1,12 @@
 import { assert, describe, it } from "@effect/vitest"
 import * as Result from "effect/Result"
 import * as Schema from "effect/Schema"
-import { crc32c } from "../../src/Protocol/Checksum.ts"
-import * as Frame from "../../src/Protocol/Frame.ts"
-import { FrameSplitter } from "../../src/Protocol/FrameSplitter.ts"
+import { crc32c } from "../../src/Protocol/checksum.ts"
+import * as Frame from "../../src/Protocol/frame.ts"
+import { FrameSplitter } from "../../src/Protocol/frameSplitter.ts"
 import type { BaseCommandInput, MessageMetadata, MessageMetadataInput } from "../../src/Protocol/PulsarApiGenerated.js"
 import { pulsar } from "../../src/Protocol/PulsarApiGenerated.js"
-import * as Uint64 from "../../src/Protocol/Uint64.ts"
+import * as Uint64 from "../../src/Protocol/uint64.ts"
 
 const { BrokerEntryMetadata, CommandAck } = pulsar.proto
 const Type = Frame.CommandType

@@ -4,7 +4,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { crc32c as nativeCrc32c } from "@node-rs/crc32"
 import { Schema } from "effect"
-import * as Compression from "../../src/Protocol/Compression.ts"
+import * as Compression from "../../src/Protocol/compression.ts"
 import * as JsFallbacks from "../../src/Protocol/jsFallbacks.ts"
 
 const codecs = { lz4: JsFallbacks.unpackLz4, snappy: JsFallbacks.unpackSnappy } as const

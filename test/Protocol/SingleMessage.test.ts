@@ -4,9 +4,9 @@
 import { assert, describe, it } from "@effect/vitest"
 import * as Result from "effect/Result"
 import * as Schema from "effect/Schema"
-import { BatchView, readBatch } from "../../src/Protocol/BatchView.ts"
+import { BatchView, readBatch } from "../../src/Protocol/batchView.ts"
 import { pulsar, type SingleMessageMetadataInput } from "../../src/Protocol/PulsarApiGenerated.js"
-import { BatchWriter, encodeMetadata, plainOverhead } from "../../src/Protocol/SingleMessage.ts"
+import { BatchWriter, encodeMetadata, plainOverhead } from "../../src/Protocol/singleMessage.ts"
 
 const codec = pulsar.proto.SingleMessageMetadata
 

@@ -4,8 +4,8 @@
 import { Deferred, Effect, Layer } from "effect"
 import * as Net from "node:net"
 import { NodeTransport, PulsarClient, Transport } from "../../src/index.ts"
-import * as Frame from "../../src/Protocol/Frame.ts"
-import { FrameSplitter } from "../../src/Protocol/FrameSplitter.ts"
+import * as Frame from "../../src/Protocol/frame.ts"
+import { FrameSplitter } from "../../src/Protocol/frameSplitter.ts"
 import type { BaseCommand } from "../../src/Protocol/PulsarApiGenerated.js"
 import { type CommandName, nameOf } from "../../src/testing/internal/script.ts"
 

@@ -3,7 +3,7 @@
  * messages, and for each delivery. It decodes what passes and changes nothing.
  */
 import { createWriteStream, type WriteStream } from "node:fs"
-import * as Frame from "../../src/Protocol/Frame.ts"
+import * as Frame from "../../src/Protocol/frame.ts"
 import type { BaseCommand, CommandSubscribe, MessageIdData } from "../../src/Protocol/PulsarApiGenerated.js"
 import { pulsar } from "../../src/Protocol/PulsarApiGenerated.js"
 import type { Direction } from "./Schedule.ts"

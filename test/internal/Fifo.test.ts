@@ -1,6 +1,6 @@
 import { assert, describe, it } from "@effect/vitest"
 import * as Schema from "effect/Schema"
-import { Fifo } from "../../src/internal/Fifo.ts"
+import { Fifo } from "../../src/internal/fifo.ts"
 
 describe("Fifo", () => {
   it.prop("does what an array does", {

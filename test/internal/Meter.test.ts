@@ -1,6 +1,6 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Context, Metric } from "effect"
-import { Meter } from "../../src/internal/Meter.ts"
+import { Meter } from "../../src/internal/meter.ts"
 
 const histogram = Metric.histogram("h", { boundaries: [1, 10] })
 

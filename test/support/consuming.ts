@@ -15,8 +15,8 @@ import type {
   MessageMetadataInput,
   SingleMessageMetadataInput
 } from "../../src/Protocol/PulsarApiGenerated.js"
-import * as SingleMessage from "../../src/Protocol/SingleMessage.ts"
-import * as Uint64 from "../../src/Protocol/Uint64.ts"
+import * as SingleMessage from "../../src/Protocol/singleMessage.ts"
+import * as Uint64 from "../../src/Protocol/uint64.ts"
 import * as PulsarClient from "../../src/PulsarClient.ts"
 import type { PulsarError } from "../../src/PulsarError.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"

@@ -13,9 +13,9 @@ import * as Codec from "../../src/Codec.ts"
 import * as Producer from "../../src/Producer.ts"
 import type { PayloadEncryption } from "../../src/Producer/encryption.ts"
 import type { Settings } from "../../src/Producer/options.ts"
-import type { Item, SendReceipt } from "../../src/Producer/sendGroup.ts"
+import type { Item, SendReceipt } from "../../src/Producer/pipeline/pendingSend.ts"
 import { ProducerSession } from "../../src/Producer/session.ts"
-import * as Frame from "../../src/Protocol/Frame.ts"
+import * as Frame from "../../src/Protocol/frame.ts"
 import {
   type BaseCommand,
   type BaseCommandInput,

@@ -5,8 +5,8 @@
  */
 import { Effect, Option, Queue, type Scope } from "effect"
 import { Socket } from "effect/socket"
-import * as Frame from "../../src/Protocol/Frame.ts"
-import { FrameSplitter } from "../../src/Protocol/FrameSplitter.ts"
+import * as Frame from "../../src/Protocol/frame.ts"
+import { FrameSplitter } from "../../src/Protocol/frameSplitter.ts"
 import type {
   BaseCommand,
   BaseCommandInput,
@@ -17,7 +17,7 @@ import type {
   MessageMetadata,
   MessageMetadataInput
 } from "../../src/Protocol/PulsarApiGenerated.js"
-import * as Uint64 from "../../src/Protocol/Uint64.ts"
+import * as Uint64 from "../../src/Protocol/uint64.ts"
 
 export type Name = keyof typeof Frame.CommandType
 

@@ -5,9 +5,9 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { TestClock } from "effect/testing"
-import { CommandType as type } from "../../src/Protocol/Frame.ts"
+import { CommandType as type } from "../../src/Protocol/frame.ts"
 import type { CommandSubscribeInput } from "../../src/Protocol/PulsarApiGenerated.js"
-import * as Uint64 from "../../src/Protocol/Uint64.ts"
+import * as Uint64 from "../../src/Protocol/uint64.ts"
 import * as Raw from "./RawClient.ts"
 import {
   closeConsumer,

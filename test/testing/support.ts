@@ -2,9 +2,9 @@
  * What the tests of TestBroker share: a broker in memory, clients of it, a producer and consumers in a few words.
  */
 import { Effect } from "effect"
-import { CommandType as type } from "../../src/Protocol/Frame.ts"
+import { CommandType as type } from "../../src/Protocol/frame.ts"
 import type { CommandSubscribeInput, MessageMetadataInput } from "../../src/Protocol/PulsarApiGenerated.js"
-import * as Uint64 from "../../src/Protocol/Uint64.ts"
+import * as Uint64 from "../../src/Protocol/uint64.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import * as Raw from "./RawClient.ts"
 

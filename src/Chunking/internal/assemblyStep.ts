@@ -6,9 +6,10 @@ import * as HashMap from "effect/HashMap"
 import * as Option from "effect/Option"
 import type { EntryId } from "../../MessageId.ts"
 import * as EntrySet from "../../MessageId/entrySet.ts"
-import type { AskAgain, Chunk, Config, FlowLost, IncompleteReason, Output, State } from "../ChunkAssembly.ts"
-import * as ChunkTelemetry from "../ChunkTelemetry.ts"
-import type { ConsumerSource, DiscardReason } from "../ChunkTelemetry.ts"
+import * as ChunkTelemetry from "../chunkTelemetry.ts"
+import type { ConsumerSource, DiscardReason } from "../chunkTelemetry.ts"
+import type { AskAgain, Chunk, Config, FlowLost, IncompleteReason, Output, State } from "../reducer.ts"
+import * as Memory from "./lruMap.ts"
 import {
   ageOf,
   allEntriesOf,
@@ -26,8 +27,7 @@ import {
   redeliveriesOf,
   withChunk,
   withoutBytes
-} from "./assembly.ts"
-import * as Memory from "./memory.ts"
+} from "./partialMessage.ts"
 import * as Slots from "./slots.ts"
 
 /** How many runs of neighbouring entries a remembered message may have on average. One is what to expect. */

@@ -5,9 +5,9 @@
  * messages given up for each other, few of them would ever be whole.
  */
 import * as HashMap from "effect/HashMap"
-import type { Config, Output, State } from "../ChunkAssembly.ts"
-import { type Assembly, byProgress, isRead } from "./assembly.ts"
+import type { Config, Output, State } from "../reducer.ts"
 import { AssemblyStep } from "./assemblyStep.ts"
+import { type Assembly, byProgress, isRead } from "./partialMessage.ts"
 
 /**
  * Of one topic's messages, in the order of their progress, the one that stays: the last, or the first begun of those that

@@ -6,7 +6,7 @@
  */
 import * as Schema from "effect/Schema"
 import * as SchemaAST from "effect/SchemaAST"
-import { declaredAs, onTheWire, toAvroName } from "../AvroDefinition.ts"
+import { declaredAs, onTheWire, toAvroName } from "../avroDefinition.ts"
 import { inField, mismatch } from "../mismatch.ts"
 import { branchesOf, type Field, nameOf, type RecordType, type Type } from "./type.ts"
 

@@ -6,7 +6,7 @@
  */
 import protobuf from "protobufjs/minimal.js"
 import type { Long } from "../../Protocol/PulsarApiGenerated.js"
-import * as Uint64 from "../../Protocol/Uint64.ts"
+import * as Uint64 from "../../Protocol/uint64.ts"
 import { inField, maxDepth, mismatch, tooDeep } from "../mismatch.ts"
 import { type PlainObject, setOwn, utf8 } from "../plainData.ts"
 

@@ -3,9 +3,9 @@
  * of it is settled. Every settlement goes through here, so that an entry is settled once.
  */
 import type * as Deferred from "effect/Deferred"
-import type { ChunkInfo } from "../../Chunking/ChunkInfo.ts"
+import type { ChunkInfo } from "../../Chunking/chunkInfo.ts"
 import { before, compareEntries, type EntryId, lastOf, type MessageId } from "../../MessageId.ts"
-import type { CompressionError } from "../../Protocol/Compression.ts"
+import type { CompressionError } from "../../Protocol/compression.ts"
 import type { BrokerEntryMetadata, MessageMetadata } from "../../Protocol/PulsarApiGenerated.js"
 import type { PulsarError } from "../../PulsarError.ts"
 import { type Acked, mark } from "./ackedDuplicates.ts"

@@ -1,14 +1,14 @@
 /**
  * The one queue that all sessions of a consumer put their messages into, still without values.
  *
- * The queue gives no permit back and decodes nothing; `receiveQueue.ts` does both on the way out. Unlike Effect's
+ * The queue gives no permit back and decodes nothing; `delivery.ts` does both on the way out. Unlike Effect's
  * `Queue` it takes messages back at its front, also after its end.
  */
 import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import type * as Scheduler from "effect/Scheduler"
 import { callUserCode } from "../../internal/callUserCode.ts"
-import { Fifo } from "../../internal/Fifo.ts"
+import { Fifo } from "../../internal/fifo.ts"
 import type { IncompleteMessage, Message } from "../../Message.ts"
 import type * as PulsarError from "../../PulsarError.ts"
 import type { Session } from "./deliveredEntry.ts"

@@ -3,7 +3,7 @@
  * long queue costs little more than its bytes, and most messages are gone before the next garbage collection.
  */
 import { Message } from "../../Message.ts"
-import type { BatchView } from "../../Protocol/BatchView.ts"
+import type { BatchView } from "../../Protocol/batchView.ts"
 import type { DeliveredEntry } from "./deliveredEntry.ts"
 
 /** The memory that a property takes beside its characters, in bytes. */

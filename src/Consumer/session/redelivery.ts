@@ -6,10 +6,10 @@
  */
 import * as Effect from "effect/Effect"
 import { compareEntries, type EntryId, firstOf, lastOf } from "../../MessageId.ts"
-import type { Letters } from "../letters.ts"
+import type { Letters } from "../deadLetter/writer.ts"
 import type { DelayOf, Settings } from "../settings.ts"
+import { DueEntries } from "./delayQueue.ts"
 import { allOf, type DeliveredEntry } from "./deliveredEntry.ts"
-import { DueEntries } from "./dueEntries.ts"
 import type { ReceiveStats } from "./stats.ts"
 import type { RunFork, Timers } from "./timers.ts"
 

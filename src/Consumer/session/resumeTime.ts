@@ -4,9 +4,9 @@
  *
  * Messages are taken in bulk and used one by one. So the oldest unsettled message counts, and not the last one taken.
  */
-import { Fifo } from "../../internal/Fifo.ts"
+import { Fifo } from "../../internal/fifo.ts"
 import * as MessageId from "../../MessageId.ts"
-import * as Uint64 from "../../Protocol/Uint64.ts"
+import * as Uint64 from "../../Protocol/uint64.ts"
 import type { PublishTime, TopicPosition } from "../position.ts"
 import type { DeliveredEntry } from "./deliveredEntry.ts"
 

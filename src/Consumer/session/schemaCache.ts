@@ -9,7 +9,7 @@ import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
 import type { Connection } from "../../Client/connection.ts"
 import { getSchema, noSchemaType, type Stored } from "../../Client/schemas.ts"
-import { fromWire, type SchemaInfo } from "../../Codec/SchemaInfo.ts"
+import { fromWire, type SchemaInfo } from "../../Codec/schemaInfo.ts"
 import { monotonicMillis } from "../../internal/monotonicMillis.ts"
 import { DecodeError, type PulsarError } from "../../PulsarError.ts"
 

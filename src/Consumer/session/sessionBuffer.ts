@@ -7,7 +7,7 @@
  */
 import type * as Clock from "effect/Clock"
 import { monotonicMillis } from "../../internal/monotonicMillis.ts"
-import * as Uint64 from "../../Protocol/Uint64.ts"
+import * as Uint64 from "../../Protocol/uint64.ts"
 import type { Settings } from "../settings.ts"
 import type { Session } from "./deliveredEntry.ts"
 import { type MessageQueue, type Queued, type Undecoded, unpack } from "./messageQueue.ts"

@@ -2,7 +2,7 @@
  * The counts of a consumer session, as plain numbers: they are read when somebody looks at the metrics, and a message costs
  * nothing but an addition.
  */
-import type { IncompleteReason } from "../../Chunking/ChunkAssembly.ts"
+import type { IncompleteReason } from "../../Chunking/reducer.ts"
 
 export class ReceiveStats {
   /** Messages that came, each time. */

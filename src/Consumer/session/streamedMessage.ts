@@ -13,7 +13,7 @@ import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Stream from "effect/Stream"
-import { Fifo } from "../../internal/Fifo.ts"
+import { Fifo } from "../../internal/fifo.ts"
 import * as PulsarError from "../../PulsarError.ts"
 
 /** The permits and bytes that a chunk that is taken, or dropped, gives back. */

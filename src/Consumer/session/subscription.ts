@@ -19,7 +19,7 @@ import { meansTheSame } from "../../Codec/registration.ts"
 import { resolve } from "../../internal/callUserCode.ts"
 import { withTimeLimit } from "../../internal/withTimeLimit.ts"
 import * as MessageId from "../../MessageId.ts"
-import * as Frame from "../../Protocol/Frame.ts"
+import * as Frame from "../../Protocol/frame.ts"
 import {
   type CommandActiveConsumerChange,
   type CommandCloseConsumer,
@@ -29,7 +29,7 @@ import {
   pulsar,
   type Schema
 } from "../../Protocol/PulsarApiGenerated.js"
-import * as Uint64 from "../../Protocol/Uint64.ts"
+import * as Uint64 from "../../Protocol/uint64.ts"
 import * as PulsarError from "../../PulsarError.ts"
 import * as TopicPosition from "../position.ts"
 import type { Settings } from "../settings.ts"

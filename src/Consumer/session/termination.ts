@@ -8,7 +8,7 @@ import { randomUUID } from "node:crypto"
 import type { Connection } from "../../Client/connection.ts"
 import type { ConsumerHandler } from "../../Client/handlers.ts"
 import { resolve } from "../../internal/callUserCode.ts"
-import { CommandType } from "../../Protocol/Frame.ts"
+import { CommandType } from "../../Protocol/frame.ts"
 import { pulsar } from "../../Protocol/PulsarApiGenerated.js"
 import type { Settings } from "../settings.ts"
 

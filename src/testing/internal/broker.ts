@@ -3,7 +3,7 @@
  * cluster's. Whoever makes one gives it a clock; it has no timers of its own.
  */
 import type * as Effect from "effect/Effect"
-import { CommandType } from "../../Protocol/Frame.ts"
+import { CommandType } from "../../Protocol/frame.ts"
 import type { BaseCommandInput } from "../../Protocol/PulsarApiGenerated.js"
 import { makeLog } from "./boundedLog.ts"
 import type { Cluster, Urls } from "./cluster.ts"

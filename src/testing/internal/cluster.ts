@@ -3,7 +3,7 @@
  * are stored. No connections here.
  */
 import { assignTopic } from "../../Client/coordinatorSession.ts"
-import { CommandType } from "../../Protocol/Frame.ts"
+import { CommandType } from "../../Protocol/frame.ts"
 import type { BaseCommandInput } from "../../Protocol/PulsarApiGenerated.js"
 import type { Link } from "./consumer.ts"
 import { type CoordinatorOptions, Coordinators } from "./coordinators.ts"

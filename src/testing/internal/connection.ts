@@ -2,8 +2,8 @@
  * One client's connection: frames in and out, the handshake, pings, and what lives on it. The commands themselves are
  * answered in requests.ts, producing.ts, consuming.ts and transacting.ts.
  */
-import * as Frame from "../../Protocol/Frame.ts"
-import { FrameSplitter } from "../../Protocol/FrameSplitter.ts"
+import * as Frame from "../../Protocol/frame.ts"
+import { FrameSplitter } from "../../Protocol/frameSplitter.ts"
 import type {
   BaseCommand,
   BaseCommandInput,

@@ -3,7 +3,7 @@
  */
 import { autoConsume } from "../../Client/schemas.ts"
 import { fromPairs } from "../../internal/properties.ts"
-import { CommandType } from "../../Protocol/Frame.ts"
+import { CommandType } from "../../Protocol/frame.ts"
 import type {
   CommandSubscribe,
   KeySharedMeta,
@@ -12,7 +12,7 @@ import type {
   U64Input
 } from "../../Protocol/PulsarApiGenerated.js"
 import { pulsar } from "../../Protocol/PulsarApiGenerated.js"
-import * as Uint64 from "../../Protocol/Uint64.ts"
+import * as Uint64 from "../../Protocol/uint64.ts"
 import type { Connection, ConsumerPlace, Handler } from "./connection.ts"
 import { Consumer, subTypes } from "./consumer.ts"
 import { type EntryLog, type Position, positionOf } from "./entryLog.ts"

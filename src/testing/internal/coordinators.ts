@@ -3,7 +3,7 @@
  * A coordinator forgets a transaction at its end, as a real one does.
  */
 import type { Long } from "../../Protocol/PulsarApiGenerated.js"
-import * as Uint64 from "../../Protocol/Uint64.ts"
+import * as Uint64 from "../../Protocol/uint64.ts"
 import type { Topic, TopicContext } from "./topic.ts"
 import type { TransactionRef } from "./transactionBuffer.ts"
 

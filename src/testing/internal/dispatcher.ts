@@ -4,8 +4,8 @@
  *
  * Dispatching is synchronous: whatever could be dispatched has been when a method returns. Time comes from outside.
  */
-import * as Frame from "../../Protocol/Frame.ts"
-import * as Uint64 from "../../Protocol/Uint64.ts"
+import * as Frame from "../../Protocol/frame.ts"
+import * as Uint64 from "../../Protocol/uint64.ts"
 import type { Consumer, SubType } from "./consumer.ts"
 import { bitsSet, type Cursor } from "./cursor.ts"
 import type { Entry, EntryLog } from "./entryLog.ts"

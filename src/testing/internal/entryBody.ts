@@ -1,7 +1,7 @@
 /**
  * The body of an entry: what stands behind the command in a frame that carries one. Pure.
  */
-import * as Frame from "../../Protocol/Frame.ts"
+import * as Frame from "../../Protocol/frame.ts"
 import type { MessageMetadataInput } from "../../Protocol/PulsarApiGenerated.js"
 
 /** How the body of an entry is made. */

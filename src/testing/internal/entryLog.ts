@@ -5,7 +5,7 @@
  * No sockets, no clock, no idea of subscriptions: who needs an entry still is told by `dropBefore`.
  */
 import type { MessageIdData, MessageMetadata } from "../../Protocol/PulsarApiGenerated.js"
-import * as Uint64 from "../../Protocol/Uint64.ts"
+import * as Uint64 from "../../Protocol/uint64.ts"
 
 export interface Entry {
   readonly index: number

@@ -1,7 +1,7 @@
 /**
  * The hashes that decide who gets what: murmur3 for Key_Shared and Failover, CRC32C for topic lists. Pure.
  */
-import { crc32c } from "../../Protocol/Checksum.ts"
+import { crc32c } from "../../Protocol/checksum.ts"
 
 const encoder = new TextEncoder()
 

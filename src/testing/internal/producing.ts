@@ -2,9 +2,9 @@
  * Answers to PRODUCER, SEND and CLOSE_PRODUCER.
  */
 import { fromPairs } from "../../internal/properties.ts"
-import { CommandType } from "../../Protocol/Frame.ts"
+import { CommandType } from "../../Protocol/frame.ts"
 import type { CommandSend, Long, MessageMetadata, U64Input } from "../../Protocol/PulsarApiGenerated.js"
-import * as Uint64 from "../../Protocol/Uint64.ts"
+import * as Uint64 from "../../Protocol/uint64.ts"
 import type { Connection, Handler } from "./connection.ts"
 import { codeOf, type ServerErrorName } from "./refusal.ts"
 import { takesSchema } from "./requests.ts"

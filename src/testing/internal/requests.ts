@@ -3,10 +3,10 @@
  */
 import { autoConsume, noSchemaType, versionOf } from "../../Client/schemas.ts"
 import { splitParts } from "../../Codec/keyValue.ts"
-import { fromWire } from "../../Codec/SchemaInfo.ts"
-import { CommandType } from "../../Protocol/Frame.ts"
+import { fromWire } from "../../Codec/schemaInfo.ts"
+import { CommandType } from "../../Protocol/frame.ts"
 import type { Schema } from "../../Protocol/PulsarApiGenerated.js"
-import * as Uint64 from "../../Protocol/Uint64.ts"
+import * as Uint64 from "../../Protocol/uint64.ts"
 import type { Connection, Handler } from "./connection.ts"
 import { topicsHash } from "./hash.ts"
 import { codeOf, refusal } from "./refusal.ts"

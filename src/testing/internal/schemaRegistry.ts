@@ -12,7 +12,7 @@ import { splitSchema } from "../../Codec/keyValue.ts"
 import { utf8 } from "../../Codec/plainData.ts"
 import { rootShapeOf } from "../../Codec/protobuf/nativeSchema.ts"
 import { meansTheSame } from "../../Codec/registration.ts"
-import { fromWire, type SchemaInfo } from "../../Codec/SchemaInfo.ts"
+import { fromWire, type SchemaInfo } from "../../Codec/schemaInfo.ts"
 import type { Schema } from "../../Protocol/PulsarApiGenerated.js"
 import { type Refusal, refusal } from "./refusal.ts"
 

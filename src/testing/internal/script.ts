@@ -2,7 +2,7 @@
  * The rules by which a test makes the broker misbehave: which command of a kind, and what becomes of it.
  */
 import type * as Effect from "effect/Effect"
-import { CommandType } from "../../Protocol/Frame.ts"
+import { CommandType } from "../../Protocol/frame.ts"
 import type { BaseCommand, BaseCommandInput, MessageMetadata } from "../../Protocol/PulsarApiGenerated.js"
 import { codeOf, type ServerErrorName } from "./refusal.ts"
 

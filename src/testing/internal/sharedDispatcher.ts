@@ -6,7 +6,7 @@
  * Key_Shared gives every key an owner. When the owner changes, a key waits until the last one has acknowledged
  * everything of it. Both put what can't be dispatched now on a replay list, which is looked at before new entries are.
  */
-import * as Uint64 from "../../Protocol/Uint64.ts"
+import * as Uint64 from "../../Protocol/uint64.ts"
 import type { Consumer } from "./consumer.ts"
 import { deliver, type Dispatcher, type DispatcherContext, passOver, tellEnd } from "./dispatcher.ts"
 import type { Entry } from "./entryLog.ts"

@@ -4,7 +4,7 @@
  * The kind of a subscription is its consumers' kind: with none connected the next one may bring another.
  */
 import type { MessageIdData } from "../../Protocol/PulsarApiGenerated.js"
-import * as Uint64 from "../../Protocol/Uint64.ts"
+import * as Uint64 from "../../Protocol/uint64.ts"
 import { type BoundedLog, makeLog } from "./boundedLog.ts"
 import type { Consumer, SubType } from "./consumer.ts"
 import { type AckSet, Cursor } from "./cursor.ts"

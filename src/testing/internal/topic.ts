@@ -3,7 +3,7 @@
  * client hears of them are the connection's.
  */
 import type { MessageMetadata } from "../../Protocol/PulsarApiGenerated.js"
-import * as Uint64 from "../../Protocol/Uint64.ts"
+import * as Uint64 from "../../Protocol/uint64.ts"
 import type { Consumer, Link } from "./consumer.ts"
 import { type Entry, EntryLog } from "./entryLog.ts"
 import { type Refusal, refusal } from "./refusal.ts"

@@ -2,9 +2,9 @@
  * Answers to the commands that clients send to a transaction coordinator.
  */
 import { assignTopic } from "../../Client/coordinatorSession.ts"
-import { CommandType } from "../../Protocol/Frame.ts"
+import { CommandType } from "../../Protocol/frame.ts"
 import { type Long, pulsar } from "../../Protocol/PulsarApiGenerated.js"
-import * as Uint64 from "../../Protocol/Uint64.ts"
+import * as Uint64 from "../../Protocol/uint64.ts"
 import type { Broker } from "./broker.ts"
 import type { Handler } from "./connection.ts"
 import { nameOfTransaction, type Transaction, type TransactionFields } from "./coordinators.ts"

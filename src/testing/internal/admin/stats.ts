@@ -1,7 +1,7 @@
 /**
  * TestBroker's statistics in the form of the admin API. TestBroker computes no rates.
  */
-import * as Uint64 from "../../../Protocol/Uint64.ts"
+import * as Uint64 from "../../../Protocol/uint64.ts"
 import * as Inspect from "../inspect.ts"
 import type { Subscription } from "../subscription.ts"
 import type { Topic } from "../topic.ts"

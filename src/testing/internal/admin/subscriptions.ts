@@ -3,8 +3,8 @@
  */
 import * as Result from "effect/Result"
 import { fromPairs } from "../../../internal/properties.ts"
-import * as Compression from "../../../Protocol/Compression.ts"
-import * as Uint64 from "../../../Protocol/Uint64.ts"
+import * as Compression from "../../../Protocol/compression.ts"
+import * as Uint64 from "../../../Protocol/uint64.ts"
 import type { Consumer } from "../consumer.ts"
 import type { Entry, Position } from "../entryLog.ts"
 import { storedEntry } from "../inspect.ts"

@@ -1,7 +1,7 @@
 /**
  * The paths of TestBroker's admin API for one topic and its schemas.
  */
-import * as SchemaInfo from "../../../Codec/SchemaInfo.ts"
+import * as SchemaInfo from "../../../Codec/schemaInfo.ts"
 import { policiesOf } from "../../../PulsarAdmin/policies.ts"
 import * as TopicName from "../../../TopicName.ts"
 import type { Cluster } from "../cluster.ts"

@@ -1,0 +1,102 @@
+/**
+ * Calls of a store that may hang, die, or not let itself be interrupted: all of that is a failure of the store, and never
+ * holds up who called it. A write to a hung network mount, say, ends when it likes.
+ */
+import * as Cause from "effect/Cause"
+import * as Duration from "effect/Duration"
+import * as Effect from "effect/Effect"
+import * as Fiber from "effect/Fiber"
+import * as Queue from "effect/Queue"
+import * as Stream from "effect/Stream"
+import type { Store } from "../ClaimCheckStore.ts"
+import { useRunDetached } from "../internal/runDetached.ts"
+import type { Content } from "./content.ts"
+import { ClaimStoreError, type StoreError } from "./errors.ts"
+import { shown } from "./framing.ts"
+
+/** What is asked of the store, and how long it may take. The key of a stream that is being put isn't known yet: `""`. */
+export interface Call {
+  readonly key: string
+  readonly operation: ClaimStoreError["operation"]
+  readonly timeout: Duration.Duration
+}
+
+const failure = ({ key, operation }: Call, why: string, cause?: unknown) =>
+  new ClaimStoreError({
+    key,
+    operation,
+    message: `${operation} of ${key === "" ? "a stream" : shown(key)}: the store ${why}`,
+    ...(cause === undefined ? undefined : { cause })
+  })
+
+const tookTooLong = (call: Call) => failure(call, `took more than ${Duration.format(call.timeout)}`)
+
+const typed = <E>(call: Call, cause: Cause.Cause<E>): E | ClaimStoreError => {
+  const error = Cause.findErrorOption(cause)
+  if (error._tag === "Some") return error.value
+  const defect = Cause.squash(cause)
+  return failure(call, `died: ${defect}`, defect)
+}
+
+const inTime = <A, E, R>(call: Call, effect: Effect.Effect<A, E, R>): Effect.Effect<A, E | ClaimStoreError, R> =>
+  Effect.timeoutOrElse(effect, { duration: call.timeout, orElse: () => Effect.fail(tookTooLong(call)) })
+
+/** Starts the store's work, for `use`. What is wrong with the store is a failure. */
+const start = <A, E, R, B, E2, R2>(
+  call: Call,
+  work: () => Effect.Effect<A, E, R>,
+  use: (fiber: Fiber.Fiber<A, E | ClaimStoreError>) => Effect.Effect<B, E2, R2>
+): Effect.Effect<B, E2, R | R2> =>
+  useRunDetached(Effect.catchCause(Effect.suspend(work), (cause) => Effect.fail(typed(call, cause))), use)
+
+/** One call, in time. */
+export const once = <A, E>(call: Call, work: () => Effect.Effect<A, E>): Effect.Effect<A, E | ClaimStoreError> =>
+  start(call, work, (fiber) => inTime(call, Fiber.join(fiber)))
+
+/** An object in pieces. The store has the time of the call for each of them. */
+export const read = (call: Call, store: Store): Stream.Stream<Uint8Array, StoreError> =>
+  Stream.unwrap(Effect.gen(function*() {
+    const pieces = yield* Queue.bounded<Uint8Array, StoreError | Cause.Done>(1)
+    yield* Effect.acquireRelease(
+      Effect.forkDetach(Stream.runIntoQueue(Stream.suspend(() => store.getStream(call.key)), pieces)),
+      (fiber) => Effect.sync(() => fiber.interruptUnsafe())
+    )
+    return Stream.fromQueue(pieces).pipe(
+      Stream.timeoutOrElse({ duration: call.timeout, orElse: () => Stream.fail(tookTooLong(call)) }),
+      Stream.catchCause((cause) => Stream.fail(typed(call, cause)))
+    )
+  }))
+
+/** The end of a stream may mean all of it: it is synced then, or put as a whole. The time is for so many bytes. */
+const bytesInTime = 64 * 1024 * 1024
+
+/**
+ * Puts a stream. The store has the time of the call for each piece, and at the end for each 64 MiB; the stream itself has
+ * any. `failed` makes the error of what the store does wrong.
+ */
+export const write = <E, R, E2>(
+  call: Call,
+  store: Store,
+  bytes: Stream.Stream<Uint8Array, E, R>,
+  keyOf: (content: Content) => string,
+  failed: (error: StoreError) => E2
+): Effect.Effect<string, E | E2, R> =>
+  Effect.flatMap(
+    Queue.bounded<Uint8Array, Cause.Done>(1),
+    (pieces) =>
+      start(call, () => store.putStream(Stream.fromQueue(pieces), keyOf), (fiber) => {
+        const key = Fiber.join(fiber)
+        const feed = Effect.gen(function*() {
+          let length = 0
+          yield* Stream.runForEach(bytes, (piece) => {
+            length += piece.length
+            return Effect.mapError(inTime(call, Queue.offer(pieces, piece)), failed)
+          })
+          yield* Queue.end(pieces)
+          const timeout = Duration.times(call.timeout, 1 + Math.floor(length / bytesInTime))
+          return yield* Effect.mapError(inTime({ ...call, timeout }, key), failed)
+        })
+        // A store that fails is heard at once, whatever the stream is waiting for.
+        return Effect.raceFirst(feed, Effect.andThen(Effect.mapError(key, failed), Effect.never))
+      })
+  )

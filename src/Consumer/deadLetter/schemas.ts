@@ -1,0 +1,75 @@
+/**
+ * The schema that a letter is sent with: its writer's, so that the next reader can resolve the bytes.
+ *
+ * No schema holds a letter back. Where the schema is gone or refused, the letter goes out as plain bytes.
+ */
+import * as Effect from "effect/Effect"
+import * as Codec from "../../Codec.ts"
+import { faultOf } from "../../Codec/registration.ts"
+import { identityOf, type SchemaInfo } from "../../Codec/schemaInfo.ts"
+import type { Envelope } from "../../Message.ts"
+import type { Producer, SendOptions } from "../../Producer.ts"
+import type { PulsarError } from "../../PulsarError.ts"
+import { SchemaVersion } from "../session/schemaCache.ts"
+import { writerSchemaProperty } from "../session/writerSchemas.ts"
+
+export interface LetterSchema {
+  /** Letters with the same key share a producer. */
+  readonly key: string
+  readonly info: Effect.Effect<SchemaInfo | undefined, PulsarError>
+  /** Names the schema on its own topic, for a letter whose topic refuses the schema. */
+  readonly reference?: string | undefined
+}
+
+interface Codecs {
+  /** Letters of several topics meet on one topic. */
+  readonly isShared: boolean
+  readonly needsSchema: boolean
+  readonly schemaFor: (letterTopic: string) => SchemaInfo | undefined
+}
+
+export const schemaOfLetter = (
+  message: Envelope,
+  letterTopic: string,
+  { isShared, needsSchema, schemaFor }: Codecs
+): LetterSchema => {
+  const source = message.received.session.schemas.sourceOf(message.received)
+  const hasVersion = source instanceof SchemaVersion
+  // The codec's schema may stand in only where no reader relies on it for the meaning of the bytes.
+  if (!needsSchema && (isShared || !hasVersion)) return { key: "", info: Effect.sync(() => schemaFor(letterTopic)) }
+  if (!hasVersion) return { key: "", info: Effect.succeed(undefined) }
+  const reference = `${source.version} ${source.topic}`
+  const known = needsSchema ? source.answer?.schema : undefined
+  return {
+    // A version can come to name another schema.
+    key: known === undefined ? reference : `${reference} ${identityOf(known)}`,
+    info: Effect.catchIf(
+      message.schema,
+      ({ reason }) => reason._tag === "DecodeError",
+      () => Effect.succeed(undefined)
+    ),
+    reference
+  }
+}
+
+type Payload = Uint8Array | null
+
+const raw = Codec.nullable(Codec.bytes)
+/** The producer has the topic's schema, which a namespace may demand, and its messages have no version. */
+const unversioned: Codec.Codec<Payload> = { ...raw, autoProduce: { from: "message", schemaOf: () => undefined } }
+
+export const produceWithSchema = <R>(
+  produce: (codec: Codec.Codec<Payload>) => Effect.Effect<Producer<Payload>, PulsarError, R>,
+  schemaInfo: SchemaInfo | undefined,
+  reference: string | undefined
+): Effect.Effect<Pick<Producer<Payload>, "send">, PulsarError, R> => {
+  const isRefused = ({ reason }: PulsarError) => reason._tag === "IncompatibleSchemaError"
+  const plain = Effect.catchIf(produce(raw), isRefused, () => produce(unversioned))
+  if (schemaInfo === undefined || faultOf(schemaInfo) !== undefined) return plain
+  const added = reference === undefined ? undefined : { [writerSchemaProperty]: reference }
+  return Effect.catchIf(produce({ ...raw, schemaInfo }), isRefused, () =>
+    Effect.map(plain, ({ send }) => ({
+      send: (payload: Payload, letter?: SendOptions) =>
+        send(payload, { ...letter, properties: { ...letter?.properties, ...added } })
+    })))
+}

@@ -1,0 +1,150 @@
+/**
+ * Data keys and key sources: a fresh data key encrypted for every recipient, and the data key of a message found with
+ * whichever private key can be had.
+ *
+ * A key source is somebody else's code: what it fails with, dies of or never gives is an `EncryptionError` that names the
+ * key. It keeps nothing; how long a data key lives and who remembers it is the producer's and the consumer's business.
+ */
+import * as Cause from "effect/Cause"
+import type * as Duration from "effect/Duration"
+import * as Effect from "effect/Effect"
+import * as Redacted from "effect/Redacted"
+import type { KeyObject } from "node:crypto"
+import type { EncryptedKey, PrivateKeys, PublicKey, PublicKeys } from "../Encryption.ts"
+import { runDetached } from "../internal/runDetached.ts"
+import { encodeMetadata } from "../Protocol/frame.ts"
+import type { EncryptionKeysInput } from "../Protocol/PulsarApiGenerated.js"
+import { EncryptionError } from "../PulsarError.ts"
+import * as Cipher from "./cipher.ts"
+import * as KeyWrap from "./keyWrap.ts"
+
+/** A data key that entries are sealed with. */
+export interface DataKey {
+  readonly key: KeyObject
+  /** What travels with every entry: the data key, encrypted for each recipient. */
+  readonly recipients: ReadonlyArray<EncryptionKeysInput>
+  /** What an entry is larger by: recipients, IV and tag, in bytes. */
+  readonly overhead: number
+}
+
+/** A key's name in a message, of which the first characters are enough. */
+const shown = (name: string): string => JSON.stringify(name.length > 100 ? `${name.slice(0, 100)}...` : name)
+
+/** A key from its source, whatever the source does. */
+const ask = <A>(
+  kind: "private" | "public",
+  keyName: string,
+  key: () => Effect.Effect<A, unknown>
+): Effect.Effect<A, EncryptionError> =>
+  Effect.matchCauseEffect(runDetached(Effect.suspend(key)), {
+    onSuccess: Effect.succeed,
+    onFailure: (cause) => {
+      const failure = Cause.squash(cause)
+      const told = failure instanceof Error ? failure.message : String(failure)
+      const message = `the ${kind} key ${shown(keyName)} can't be had: ${told}`
+      return Effect.fail(new EncryptionError({ message, kind: "source", keyName, cause: failure }))
+    }
+  })
+
+const inTime = <A>(
+  effect: Effect.Effect<A, EncryptionError>,
+  timeout: Duration.Duration,
+  names: ReadonlyArray<string>
+): Effect.Effect<A, EncryptionError> =>
+  Effect.timeoutOrElse(effect, {
+    duration: timeout,
+    orElse: () =>
+      Effect.fail(
+        new EncryptionError({
+          message: `the key source gave no answer in time, asked for ${names.map(shown).join(", ")}`,
+          kind: "source",
+          ...(names.length === 1 ? { keyName: names[0] } : undefined)
+        })
+      )
+  })
+
+const unfit = (kind: "private" | "public", keyName: string, message: string): EncryptionError =>
+  new EncryptionError({
+    message: `the ${kind} key ${shown(keyName)} is of no use: ${message}`,
+    kind: "key",
+    keyName
+  })
+
+/** A fresh data key for these recipients: all of them, or none. */
+export const make = (
+  keyNames: ReadonlyArray<string>,
+  keys: PublicKeys,
+  timeout: Duration.Duration
+): Effect.Effect<DataKey, EncryptionError> =>
+  inTime(
+    Effect.gen(function*() {
+      const bytes = Cipher.randomDataKey()
+      const recipients = yield* Effect.forEach(keyNames, (keyName) =>
+        Effect.gen(function*() {
+          // What it gives is looked at in there, too: it may be anything.
+          const { metadata, pem } = yield* ask(
+            "public",
+            keyName,
+            () => Effect.map(keys.publicKey(keyName), ({ metadata, pem }) => ({ metadata: entriesOf(metadata), pem }))
+          )
+          const key = KeyWrap.publicKey(pem)
+          if (key._tag === "Failure") return yield* unfit("public", keyName, key.failure)
+          const value = KeyWrap.wrap(key.success, bytes)
+          if (value._tag === "Failure") return yield* unfit("public", keyName, value.failure)
+          return {
+            key: keyName,
+            value: value.success,
+            metadata
+          }
+        }), { concurrency: "unbounded" })
+      return { key: Cipher.toKey(bytes), recipients, overhead: overheadOf(recipients) }
+    }),
+    timeout,
+    keyNames
+  )
+
+const entriesOf = (metadata: PublicKey["metadata"] = {}) =>
+  Object.entries(metadata).map(([key, value]) => ({ key, value: String(value) }))
+
+const overheadOf = (recipients: ReadonlyArray<EncryptionKeysInput>): number =>
+  encodeMetadata({
+    producerName: "",
+    sequenceId: 0,
+    publishTime: 0,
+    encryptionKeys: recipients,
+    encryptionParam: new Uint8Array(Cipher.ivSize)
+  }).length + Cipher.tagSize
+
+/** Recipients of one message that are tried: whoever sends it may name any number. */
+export const maxTried = 100
+
+/** The data key that was encrypted for all of these, with the first private key that can be had and fits. */
+export const recover = (
+  wrapped: ReadonlyArray<EncryptedKey>,
+  keys: PrivateKeys,
+  timeout: Duration.Duration
+): Effect.Effect<KeyObject, EncryptionError> => {
+  const tryFrom = (at: number, failed: ReadonlyArray<EncryptionError>): Effect.Effect<KeyObject, EncryptionError> => {
+    if (at === wrapped.length || at === maxTried) return Effect.fail(all(failed))
+    const { metadata, name, value } = wrapped[at]
+    return ask("private", name, () => Effect.map(keys.privateKey(name, metadata), Redacted.value)).pipe(
+      Effect.flatMap((pem) => {
+        const key = KeyWrap.privateKey(pem)
+        if (key._tag === "Failure") return Effect.fail(unfit("private", name, key.failure))
+        const bytes = KeyWrap.unwrap(key.success, value)
+        if (bytes._tag === "Failure") return Effect.fail(unfit("private", name, bytes.failure))
+        return Effect.succeed(Cipher.toKey(bytes.success))
+      }),
+      Effect.catch((error) => tryFrom(at + 1, [...failed, error]))
+    )
+  }
+  return inTime(tryFrom(0, []), timeout, wrapped.slice(0, maxTried).map(({ name }) => name))
+}
+
+const all = (failed: ReadonlyArray<EncryptionError>): EncryptionError =>
+  failed.length === 1 ? failed[0] : new EncryptionError({
+    message: failed.map(({ message }) => message).join("; "),
+    // Asking again can help as long as a source failed.
+    kind: failed.some(({ kind }) => kind === "source") ? "source" : "key",
+    cause: failed[0]
+  })

@@ -1,0 +1,44 @@
+/**
+ * Protects a message from a caller that fills its buffer again before the receipt.
+ *
+ * A small payload is copied. A large one would double the memory, so samples of it are compared before it is framed; from
+ * then on the frame's checksum gives a change away.
+ */
+import { Buffer } from "node:buffer"
+import { InvalidConfigError } from "../PulsarError.ts"
+import type { Item } from "./pipeline/pendingSend.ts"
+
+const maxCopiedBytes = 1024 * 1024
+const samples = 64
+const sampleBytes = 64
+
+/** Makes a message independent of its caller's buffer, or able to notice a change. */
+export const protect = (item: Item): Item => {
+  const { payload } = item
+  if (payload === null || item.protection !== undefined) return item
+  if (payload.length > maxCopiedBytes) item.protection = fingerprintOf(payload)
+  else {
+    item.payload = Buffer.from(payload)
+    item.protection = "own"
+  }
+  return item
+}
+
+export const hasChanged = ({ payload, protection }: Item): boolean =>
+  typeof protection === "number" && protection !== fingerprintOf(payload!)
+
+export const changedError = (): InvalidConfigError =>
+  new InvalidConfigError({
+    message:
+      "the payload changed while it was being sent; leave a buffer above 1 MiB alone until its receipt, or send a copy"
+  })
+
+/** FNV-1a over evenly spread samples, both ends among them. */
+const fingerprintOf = (bytes: Uint8Array): number => {
+  let hash = 0x811c9dc5
+  for (let sample = 0; sample < samples; sample++) {
+    const start = Math.floor((bytes.length - sampleBytes) * sample / (samples - 1))
+    for (let at = start; at < start + sampleBytes; at++) hash = Math.imul(hash ^ bytes[at], 0x01000193)
+  }
+  return hash
+}

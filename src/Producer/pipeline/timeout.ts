@@ -1,0 +1,43 @@
+/**
+ * The send timeout: which sends are late, and the reason that each caller is given.
+ */
+import * as Duration from "effect/Duration"
+import * as PulsarError from "../../PulsarError.ts"
+import type { OpenBatch } from "./openBatch.ts"
+import type { Deps, SendState } from "./state.ts"
+
+/** Fails the sends that have not moved within the timeout. False when there are none. */
+export const failLateSends = ({ now, settings }: Deps, state: SendState, batch: OpenBatch): boolean => {
+  const timeout = Duration.toMillis(settings.sendTimeout)
+  if (timeout === 0 || state.sends.size === 0) return false
+  const deadline = now() - timeout
+  const { current } = state
+  const isBehindEncoding = state.queue.isEncoding
+  const expired = state.pending.expire(deadline)
+  const waiting = state.queue.expire(deadline)
+  const batched = batch.container.count > 0 && batch.container.movedAt <= deadline
+  // A chunked message that can't even get room for its next chunk has nothing pending that could expire.
+  const stuck = current !== undefined && current.group.movedAt <= deadline && !state.isPending(current)
+    ? [current]
+    : []
+  if (expired.length === 0 && waiting.length === 0 && !batched && stuck.length === 0) return false
+  const late = (message: string) => state.error(new PulsarError.TimeoutError({ message, afterMillis: timeout }))
+  // One error for all of a kind: a thousand sends may be late at once.
+  if (stuck.length > 0 && stuck[0].isIncomplete) {
+    state.failEntries([], late(`the stream gave nothing for ${timeout} ms`), stuck)
+  }
+  const noReceipt = late(`no receipt within ${timeout} ms`)
+  state.failEntries(expired, noReceipt, stuck)
+  const behind = current?.feed !== undefined
+    ? late(`waited ${timeout} ms behind a message that comes from a stream; give streams a producer of their own`)
+    : isBehindEncoding
+    ? late(`waited ${timeout} ms behind a value that is being encoded`)
+    : noReceipt
+  state.failLine(
+    waiting.filter(({ items }) => items === undefined),
+    late(`encoding the value took more than ${timeout} ms`)
+  )
+  state.failLine(waiting.filter(({ items }) => items !== undefined), behind)
+  if (batched) batch.fail(noReceipt)
+  return true
+}

@@ -1,0 +1,291 @@
+/**
+ * `send`, `sendAll` and `sendStream`: a value's options are checked, its partition is chosen, and it is encoded and, when
+ * it travels alone, compressed.
+ *
+ * The sender keeps no message and knows no connection: from `submit` on a message is the send path's.
+ */
+import * as Clock from "effect/Clock"
+import * as Duration from "effect/Duration"
+import * as Effect from "effect/Effect"
+import * as Exit from "effect/Exit"
+import * as Fiber from "effect/Fiber"
+import * as Random from "effect/Random"
+import type * as Stream from "effect/Stream"
+import * as ChunkSplitter from "../Chunking/chunkSplitter.ts"
+import * as CodecRun from "../Codec/codecRun.ts"
+import { asBuffer } from "../internal/bytes.ts"
+import { immediateExit } from "../internal/immediateExit.ts"
+import { monotonicMillis } from "../internal/monotonicMillis.ts"
+import * as Compression from "../Protocol/compression.ts"
+import { PulsarClient } from "../PulsarClient.ts"
+import * as PulsarError from "../PulsarError.ts"
+import { CurrentTransaction, notAllowed, type OpenTransaction } from "../Transaction/openTransaction.ts"
+import { ByteStreamSource, exactly, whileReading } from "./byteStream.ts"
+import { type Checked, fieldsOf, type Options, type SendOptions, type SendStreamOptions } from "./options.ts"
+import { first, isItem, type Prepared, SendParts, submit, submitOne } from "./partitionFanOut.ts"
+import { changedError, hasChanged, protect } from "./payloadGuard.ts"
+import type { Fields, Item, Resume, SendReceipt } from "./pipeline/pendingSend.ts"
+import type { SendPath } from "./pipeline/pipeline.ts"
+import type { Producer } from "./producer.ts"
+import * as Router from "./router.ts"
+import type { ProducerSession } from "./session.ts"
+
+/** Payloads from this size on are compressed on another thread, so that heartbeats and other traffic go on. */
+const asyncCompressionBytes = 1024 * 1024
+/** The Java client's factor: keyless messages change their partition every so many batch delays. */
+const switchEveryBatchDelays = 10
+
+const noOwnSequenceId = "sequenceId can't be chosen in a transaction: the id stays used after an abort, and " +
+  "deduplication would drop the next try; leave it out"
+
+export const makeSender = Effect.fnUntraced(
+  function*<A>(options: Options<A>, settings: Checked, sessions: ReadonlyArray<ProducerSession>) {
+    const clock = yield* Clock.Clock
+    const { internals } = yield* PulsarClient
+    const { codec } = options.topic
+    const route = Router.make({
+      routing: options.routing ?? "roundRobin",
+      hashingScheme: options.hashingScheme ?? "javaStringHash",
+      switchMillis: settings.batching === undefined
+        ? 0
+        : Math.max(1, Duration.toMillis(settings.batching.maxDelay) * switchEveryBatchDelays),
+      start: yield* Random.nextIntBetween(0, 0x7fffffff)
+    })
+
+    const fail = (reason: PulsarError.Reason): PulsarError.PulsarError =>
+      PulsarError.make("send", reason, settings.topic)
+
+    const refusalIn = (transaction: OpenTransaction, fields: Fields | undefined) =>
+      fields?.sequenceId === undefined
+        ? transaction.refusal("send", internals, settings.topic)
+        : notAllowed("send", noOwnSequenceId, settings.topic)
+
+    const sessionFor = (
+      fields: Fields | undefined,
+      transaction: OpenTransaction | undefined
+    ): ProducerSession | PulsarError.PulsarError => {
+      const refusal = transaction && refusalIn(transaction, fields)
+      if (refusal !== undefined) return refusal
+      if (sessions.length === 1 && typeof options.routing !== "function") return sessions[0]
+      let index: number
+      try {
+        index = route(fields?.partitionKey, sessions.length, monotonicMillis(clock))
+      } catch (cause) {
+        return fail(new PulsarError.InvalidConfigError({ message: `the routing function threw: ${cause}` }))
+      }
+      return sessions[index] ?? fail(
+        new PulsarError.InvalidConfigError({
+          message: `the routing function named partition ${index} of ${sessions.length}`
+        })
+      )
+    }
+
+    const context = yield* Effect.context<never>()
+    const encode = CodecRun.encoder(codec, context, fail)
+    const encodeStream = CodecRun.streamEncoder(codec, context, fail)
+    const watched = CodecRun.watcher(codec, context)
+
+    const encodeKey = CodecRun.keyEncoder(codec, context)
+    const { autoProduce } = codec
+    const noFields = fieldsOf({}, clock) as Fields
+
+    /** The fields of a send's options, with the key that the codec makes of the value. */
+    const fieldsFor = (value: A, given: Fields | undefined | string): Fields | undefined | PulsarError.PulsarError => {
+      if (typeof given === "string") return fail(new PulsarError.InvalidConfigError({ message: given }))
+      const key = encodeKey?.(value)
+      if (key === undefined) return given
+      if (key instanceof PulsarError.EncodeError) return fail(key)
+      if (given?.partitionKey !== undefined) {
+        return fail(
+          new PulsarError.InvalidConfigError({ message: "the codec sets the message's key; leave out the option key" })
+        )
+      }
+      return {
+        ...given ?? noFields,
+        partitionKey: key === null ? undefined : asBuffer(key).toString("base64"),
+        partitionKeyB64Encoded: key !== null,
+        nullPartitionKey: key === null || undefined
+      }
+    }
+
+    const itemFor = (
+      session: ProducerSession,
+      value: A,
+      fields: Fields | undefined,
+      kept: Array<Uint8Array | null> | undefined
+    ): Prepared => {
+      const encoded = encode(value, kept)
+      const exit = autoProduce === undefined ? immediateExit(encoded) : undefined
+      return exit?._tag === "Success"
+        ? prepare(session, exit.value, fields)
+        : itemAfter(encoded, session, value, fields)
+    }
+
+    const itemAfter = (
+      encoded: ReturnType<typeof encode>,
+      session: ProducerSession,
+      value: A,
+      fields: Fields | undefined
+    ): Prepared =>
+      Effect.flatMapEager(
+        encoded,
+        (bytes) =>
+          autoProduce === undefined ? effectOf(prepare(session, bytes, fields)) : Effect.flatMapEager(
+            session.schemas.forValue(value, autoProduce),
+            (schema) => effectOf(prepare(session, bytes, { ...fields ?? noFields, schema }))
+          )
+      )
+
+    const ownTime = codec.hasOwnTimeout === true
+
+    const sendItem = (
+      session: ProducerSession,
+      item: Prepared,
+      transaction: OpenTransaction | undefined
+    ): Effect.Effect<SendReceipt, PulsarError.PulsarError> => {
+      if (transaction === undefined && isItem(item)) return submitOne(session.path, item)
+      const parts = new SendParts(1, session.path, ownTime, transaction)
+      return parts.put(0, item) ?? Effect.map(submit(parts), first)
+    }
+
+    /** Runs in the caller's fiber. A message that can't join a batch at once resumes the caller with the rest of its way. */
+    const beginSend = (
+      value: A,
+      sendOptions: SendOptions | undefined,
+      kept: Array<Uint8Array | null> | undefined,
+      resume: Resume<SendReceipt>
+    ): void => {
+      const transaction = Fiber.getCurrent()!.getRef(CurrentTransaction)
+      const fields = fieldsFor(value, fieldsOf(sendOptions, clock))
+      if (fields instanceof PulsarError.PulsarError) return resume(Effect.fail(fields))
+      const session = sessionFor(fields, transaction)
+      if (session instanceof PulsarError.PulsarError) return resume(Effect.fail(session))
+      const item = itemFor(session, value, fields, kept)
+      if (transaction === undefined && isItem(item) && session.path.joinBatch(item, resume)) return
+      resume(sendItem(session, item, transaction))
+    }
+
+    const sendOne = (value: A, sendOptions?: SendOptions, kept?: Array<Uint8Array | null>) =>
+      Effect.callback<SendReceipt, PulsarError.PulsarError>((resume) => beginSend(value, sendOptions, kept, resume))
+
+    const send: Producer<A>["send"] = codec.onUnsent === undefined
+      ? (value, sendOptions) => sendOne(value, sendOptions)
+      : (value, sendOptions) => Effect.suspend(() => watched((kept) => sendOne(value, sendOptions, kept)))
+
+    const sendBytes = <E, R>(
+      stream: Stream.Stream<Uint8Array, E, R>,
+      sendOptions: SendStreamOptions,
+      encode: typeof encodeStream
+    ): Effect.Effect<SendReceipt, PulsarError.PulsarError | E, R> =>
+      Effect.withFiber((fiber) => {
+        const transaction = fiber.getRef(CurrentTransaction)
+        const refuse = (reason: PulsarError.Reason) => Effect.fail(fail(reason))
+        const { length } = sendOptions
+        if (!settings.topic.startsWith("persistent:")) {
+          return refuse(
+            new PulsarError.NotAllowedError({
+              message: "a stream can't be sent to a non-persistent topic, which may lose single chunks; use send"
+            })
+          )
+        }
+        if (!(Number.isSafeInteger(length) && length >= 0)) {
+          return refuse(
+            new PulsarError.InvalidConfigError({ message: `length is ${length}; it must be a whole number >= 0` })
+          )
+        }
+        const fields = fieldsOf(sendOptions, clock)
+        if (typeof fields === "string") return refuse(new PulsarError.InvalidConfigError({ message: fields }))
+        if (encode !== undefined) {
+          const value = { bytes: exactly(stream, length, settings.topic), length }
+          return watched((kept) =>
+            Effect.flatMap(
+              encode(value, kept),
+              ({ bytes, length }) => sendBytes(bytes, { ...sendOptions, length }, undefined)
+            )
+          )
+        }
+        if (length > ChunkSplitter.maxTotalSize) {
+          return refuse(
+            new PulsarError.MessageTooLargeError({
+              message:
+                `a message of ${length} bytes is longer than the protocol can say, ${ChunkSplitter.maxTotalSize}; ` +
+                `store the bytes elsewhere and send their address (a claim check)`,
+              size: length,
+              limit: ChunkSplitter.maxTotalSize
+            })
+          )
+        }
+        const session = sessionFor(fields, transaction)
+        if (session instanceof PulsarError.PulsarError) return Effect.fail(session)
+        const feed = new ByteStreamSource(length)
+        const item: Item = { payload: new Uint8Array(0), fields, alone: length, feed }
+        const tooLarge = session.entries.checkSize(length, fields, item)
+        if (tooLarge !== undefined) return Effect.fail(tooLarge)
+        return whileReading(sendItem(session, item, transaction), stream, feed, session.settings.topic)
+      })
+
+    /** Every message with its partition, or the first failure, when nothing is sent. */
+    const partsOf = (
+      values: ReadonlyArray<A>,
+      sendOptions: SendOptions | ((value: A, index: number) => SendOptions) | undefined,
+      kept: Array<Uint8Array | null> | undefined,
+      transaction: OpenTransaction | undefined
+    ): SendParts | Exit.Exit<never, PulsarError.PulsarError> => {
+      const paths: Array<SendPath> | undefined = sessions.length === 1 ? undefined : new Array(values.length)
+      const parts = new SendParts(values.length, paths ?? sessions[0].path, ownTime, transaction)
+      const common = typeof sendOptions === "function" ? undefined : fieldsOf(sendOptions, clock)
+      for (let i = 0; i < values.length; i++) {
+        const given = typeof sendOptions === "function" ? fieldsOf(sendOptions(values[i], i), clock) : common
+        const fields = fieldsFor(values[i], given)
+        if (fields instanceof PulsarError.PulsarError) return Exit.fail(fields)
+        const session = sessionFor(fields, transaction)
+        if (session instanceof PulsarError.PulsarError) return Exit.fail(session)
+        if (paths !== undefined) paths[i] = session.path
+        const failure = parts.put(i, itemFor(session, values[i], fields, kept))
+        if (failure !== undefined) return failure
+      }
+      return parts
+    }
+
+    const sendAll: Producer<A>["sendAll"] = (values, sendOptions) =>
+      values.length === 0
+        ? Effect.succeed([])
+        : Effect.withFiber((fiber) =>
+          watched((kept) => {
+            const parts = partsOf(values, sendOptions, kept, fiber.getRef(CurrentTransaction))
+            return parts instanceof SendParts ? submit(parts) : parts
+          })
+        )
+
+    const sendStream: Producer<A>["sendStream"] = (stream, sendOptions) => sendBytes(stream, sendOptions, encodeStream)
+    return { send, sendAll, sendStream }
+  }
+)
+
+const effectOf = (prepared: Prepared) => isItem(prepared) ? Exit.succeed(prepared) : prepared
+
+const prepare = (session: ProducerSession, bytes: Uint8Array | null, fields: Fields | undefined): Prepared =>
+  session.entries.placement(bytes === null ? 0 : bytes.length, fields) === "batch"
+    ? { payload: bytes, fields, alone: undefined, protection: undefined }
+    : prepareAlone(session, bytes, fields)
+
+const prepareAlone = (session: ProducerSession, bytes: Uint8Array | null, fields: Fields | undefined): Prepared => {
+  const { settings } = session
+  const size = bytes === null ? 0 : bytes.length
+  const finish = (payload: Uint8Array | null): Prepared => {
+    const error = session.entries.checkSize(payload === null ? 0 : payload.length, fields)
+    return error === undefined
+      ? protect({ payload, fields, alone: size, protection: payload === bytes ? undefined : "own" })
+      : Exit.fail(error)
+  }
+  if (bytes === null || size === 0 || settings.compression === "none") return finish(bytes)
+  if (size < asyncCompressionBytes) return finish(Compression.compress(settings.compression, bytes))
+  const plain = protect({ payload: bytes, fields, alone: size })
+  return Effect.flatMap(
+    Compression.compressAsync(settings.compression, plain.payload!),
+    (compressed) =>
+      hasChanged(plain)
+        ? Exit.fail(PulsarError.make("send", changedError(), settings.topic))
+        : effectOf(finish(compressed))
+  )
+}

@@ -1,0 +1,180 @@
+/**
+ * Reads the messages of a batch where they lie. `singleMessage.ts` describes the format.
+ *
+ * One pass checks the whole batch and notes three numbers for each message. A payload's view and the metadata are made when
+ * somebody asks, and that can't fail any more. The generated codec judges any metadata that is not written in the usual way.
+ */
+import * as Result from "effect/Result"
+import { asBuffer } from "../internal/bytes.ts"
+import { OwningReader } from "./owningReader.ts"
+import { pulsar, type SingleMessageMetadata } from "./PulsarApiGenerated.js"
+import { maxProperties, tags, tooManyProperties } from "./singleMessage.ts"
+import { readU32 } from "./uint32.ts"
+
+/** A message's traits are these flags, plus `oneProperty` for each property. */
+const hasMetadata = 1
+const isNull = 2
+const isCompactedOut = 4
+const oneProperty = 8
+
+const decodeMetadata = (bytes: Uint8Array, start: number): SingleMessageMetadata =>
+  pulsar.proto.SingleMessageMetadata.decode(new OwningReader(bytes, start + 4), readU32(bytes, start))
+
+export class BatchView {
+  /** A Buffer, or the generated codec would make one for each message. */
+  private readonly bytes: Uint8Array
+  private readonly buffer: ArrayBufferLike
+  /** One more than there are messages: the last one is the batch's end. */
+  private readonly starts: Array<number>
+  private readonly sequenceIds: Array<number>
+  private readonly traits: Array<number>
+
+  private constructor(bytes: Uint8Array, count: number) {
+    this.bytes = bytes
+    this.buffer = bytes.buffer
+    this.starts = new Array(count + 1)
+    this.sequenceIds = new Array(count)
+    this.traits = new Array(count)
+  }
+
+  /** Fails when the bytes don't hold exactly `count` messages. */
+  static read(bytes: Uint8Array, count: number): Result.Result<BatchView, string> {
+    // The smallest message takes six bytes: a count that can't be true costs no memory.
+    if (!(count >= 1 && count * 6 <= bytes.length)) return Result.fail(`${count} messages in ${bytes.length} bytes`)
+    const view = new BatchView(asBuffer(bytes), count)
+    const scanner = new MetadataScanner(bytes)
+    let at = view.starts[0] = 0
+    for (let i = 0; i < count; i++) {
+      if (bytes.length - at < 4) return Result.fail(`the batch ends after ${i} of ${count} messages`)
+      const end = at + 4 + readU32(bytes, at)
+      if (end > bytes.length) return Result.fail(`the metadata of message ${i} is larger than the batch`)
+      try {
+        if (!scanner.scan(at + 4, end)) scanner.adopt(decodeMetadata(bytes, at))
+      } catch (cause) {
+        return Result.fail(`the metadata of message ${i} can't be read: ${(cause as Error).message}`)
+      }
+      view.sequenceIds[i] = scanner.sequenceId
+      view.traits[i] = scanner.traits
+      const properties = view.propertyCountAt(i)
+      if (properties > maxProperties) return Result.fail(`message ${i} has ${tooManyProperties(properties)}`)
+      const { payloadSize } = scanner
+      if (payloadSize < 0 || payloadSize > bytes.length - end) {
+        return Result.fail(`message ${i} says it has ${payloadSize} bytes, the batch has ${bytes.length - end} left`)
+      }
+      at = view.starts[i + 1] = end + payloadSize
+    }
+    if (at < bytes.length) return Result.fail(`${bytes.length - at} bytes are left behind ${count} messages`)
+    return Result.succeed(view)
+  }
+
+  payloadAt(index: number): Uint8Array {
+    const start = this.starts[index] + 4 + readU32(this.bytes, this.starts[index])
+    return new Uint8Array(this.buffer, this.bytes.byteOffset + start, this.starts[index + 1] - start)
+  }
+
+  /** Undefined for a message that has nothing but a payload and a sequence id below 2^49. */
+  metadataAt(index: number): SingleMessageMetadata | undefined {
+    return (this.traits[index] & hasMetadata) === 0 ? undefined : decodeMetadata(this.bytes, this.starts[index])
+  }
+
+  /** -1 when the message doesn't say. */
+  sequenceIdAt(index: number): number {
+    return this.sequenceIds[index]
+  }
+
+  /** The bytes that the message takes in the batch. */
+  sizeAt(index: number): number {
+    return this.starts[index + 1] - this.starts[index]
+  }
+
+  propertyCountAt(index: number): number {
+    return Math.floor(this.traits[index] / oneProperty)
+  }
+
+  isNullAt(index: number): boolean {
+    return (this.traits[index] & isNull) !== 0
+  }
+
+  isCompactedOutAt(index: number): boolean {
+    return (this.traits[index] & isCompactedOut) !== 0
+  }
+}
+
+/** Finds the three numbers in the metadata of one message after the other, without making an object. */
+class MetadataScanner {
+  payloadSize = -1
+  sequenceId = -1
+  traits = 0
+  private readonly bytes: Uint8Array
+  private at = 0
+
+  constructor(bytes: Uint8Array) {
+    this.bytes = bytes
+  }
+
+  /** False for anything unusual. */
+  scan(start: number, end: number): boolean {
+    this.payloadSize = this.sequenceId = -1
+    this.traits = 0
+    this.at = start
+    while (this.at < end) {
+      const tag = this.bytes[this.at++]
+      const value = this.readVarint(end)
+      if (value < 0) return false
+      if (tag === tags.payloadSize) this.payloadSize = value
+      else if (tag === tags.sequenceId) this.sequenceId = value
+      else if (this.skipField(tag, value, end)) this.traits |= hasMetadata
+      else return false
+    }
+    return this.at === end
+  }
+
+  /** Takes the numbers from decoded metadata. */
+  adopt(metadata: SingleMessageMetadata): void {
+    const { compactedOut, nullValue, payloadSize, properties, sequenceId } = metadata
+    this.payloadSize = payloadSize
+    this.sequenceId = Object.hasOwn(metadata, "sequenceId") ? sequenceId.high * 2 ** 32 + (sequenceId.low >>> 0) : -1
+    this.traits = hasMetadata + (nullValue ? isNull : 0) + (compactedOut ? isCompactedOut : 0) +
+      properties.length * oneProperty
+  }
+
+  /** `value` is the field's number, or its length. */
+  private skipField(tag: number, value: number, end: number): boolean {
+    if (tag === tags.eventTime || tag === tags.partitionKeyB64Encoded) return true
+    const fieldEnd = this.at + value
+    if (fieldEnd > end) return false
+    if (tag === tags.properties) {
+      this.traits += oneProperty
+      return this.skipText(tags.propertyKey, fieldEnd) && this.skipText(tags.propertyValue, fieldEnd) &&
+        this.at === fieldEnd && this.traits < maxProperties * oneProperty
+    }
+    this.at = fieldEnd
+    return tag === tags.partitionKey || tag === tags.orderingKey
+  }
+
+  private skipText(tag: number, end: number): boolean {
+    const length = this.bytes[this.at++] === tag ? this.readVarint(end) : -1
+    this.at += length
+    return length >= 0 && this.at <= end
+  }
+
+  /** -1 for one that is cut short, padded with zeros, or 2^49 and above. */
+  private readVarint(end: number): number {
+    let value = 0
+    for (let shift = 0; this.at < end && shift < 49; shift += 7) {
+      const byte = this.bytes[this.at++]
+      value += shift < 28 ? (byte & 127) << shift : (byte & 127) * (1 << (shift - 28)) * 2 ** 28
+      if (byte < 128) return byte === 0 && shift > 0 ? -1 : value
+    }
+    return -1
+  }
+}
+
+/** Every message of a batch as an object. The payloads are views. */
+export const readBatch = (bytes: Uint8Array, count: number) =>
+  Result.map(BatchView.read(bytes, count), (view) =>
+    Array.from({ length: count }, (_, i) => ({
+      payload: view.payloadAt(i),
+      metadata: view.metadataAt(i),
+      sequenceId: view.sequenceIdAt(i)
+    })))

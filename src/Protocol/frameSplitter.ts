@@ -1,0 +1,131 @@
+/**
+ * Cuts a byte stream into frames, however it was split on its way. Each byte is copied once at most.
+ *
+ * The frames that arrived whole in one read share a buffer: keep a payload for long and you keep them all. A frame's bytes
+ * don't change, unless its holder gives it back.
+ */
+import { Buffer } from "node:buffer"
+import { defaultMaxMessageSize, FrameError, frameOverhead } from "./frame.ts"
+import { readU32 } from "./uint32.ts"
+
+/** Frames from this size on are worth keeping for the next one, and so many of them. */
+const minRecycledSize = 64 * 1024
+/** As many as a reader of a large message has at a time: with fewer, each read that comes in bursts leaves garbage. */
+const maxSpareBuffers = 4
+/** A frame of this size takes several reads anyway, so a read that ends with it costs nothing. */
+const largeFrameSize = 512 * 1024
+/** The frames of equal chunks differ by a few bytes, because ids grow. With this margin they fit one buffer. */
+const marginBytes = 256
+
+/**
+ * `limit` is the largest frame that is accepted, without its own size field. It is checked on the size field alone,
+ * before a byte is allocated for the frame.
+ */
+export class FrameSplitter {
+  limit: number
+  private readonly prefix = new Uint8Array(4)
+  private prefixLength = 0
+  private partial: Uint8Array | undefined
+  private filled = 0
+  /** The buffers that were allocated here and are in somebody's hands. */
+  private readonly lent = new WeakSet<ArrayBufferLike>()
+  private readonly spare: Array<Buffer> = []
+  private failed: FrameError | undefined
+
+  constructor(limit: number = defaultMaxMessageSize + frameOverhead) {
+    this.limit = limit
+  }
+
+  /** The missing rest of a large frame. Bytes that are read into its beginning and then pushed are not copied. */
+  get room(): Uint8Array | undefined {
+    return this.partial === undefined || this.partial.length < largeFrameSize
+      ? undefined
+      : this.partial.subarray(this.filled)
+  }
+
+  /**
+   * Takes the next bytes and calls `onFrame` for each frame they complete, in order. The frames stay as they are; the bytes
+   * are not looked at again, and their buffer may be used for the next ones. After an error the splitter is
+   * done and only repeats it: the rest of the stream has no frame boundaries any more.
+   */
+  push(chunk: Uint8Array, onFrame: (frame: Uint8Array) => void): FrameError | undefined {
+    if (this.failed !== undefined) return this.failed
+    let at = 0
+    let copy: Uint8Array | undefined
+    let copiedFrom = 0
+    while (at < chunk.length) {
+      if (this.partial !== undefined) {
+        const n = Math.min(this.partial.length - this.filled, chunk.length - at)
+        if (chunk.buffer !== this.partial.buffer) this.partial.set(chunk.subarray(at, at + n), this.filled)
+        this.filled += n
+        at += n
+        if (this.filled === this.partial.length) {
+          const frame = this.partial
+          this.partial = undefined
+          onFrame(frame)
+        }
+        continue
+      }
+      let size: number
+      if (this.prefixLength === 0 && chunk.length - at >= 4) {
+        size = readU32(chunk, at)
+        at += 4
+      } else {
+        this.prefix[this.prefixLength++] = chunk[at++]
+        if (this.prefixLength < 4) continue
+        this.prefixLength = 0
+        size = readU32(this.prefix, 0)
+      }
+      if (size > this.limit) {
+        return this.failed = new FrameError({
+          kind: "TooLarge",
+          size,
+          message: `a frame of ${size} bytes was announced; the limit is ${this.limit}`
+        })
+      }
+      if (size < 4) {
+        return this.failed = new FrameError({ kind: "Malformed", message: `a frame of ${size} bytes holds no command` })
+      }
+      if (chunk.length - at >= size) {
+        if (copy === undefined) {
+          copy = Buffer.from(chunk.subarray(at, endOfWholeFrames(chunk, at + size)))
+          copiedFrom = at
+        }
+        onFrame(copy.subarray(at - copiedFrom, at - copiedFrom + size))
+        at += size
+      } else {
+        this.partial = this.allocate(size)
+        this.filled = 0
+      }
+    }
+    return undefined
+  }
+
+  /**
+   * Takes the buffer of a large frame back, to be used for another one. Only whoever knows that nobody looks at any
+   * byte of it any more may call this; a view that isn't of a frame's own buffer is ignored. Fresh pages from the
+   * operating system cost more than copying a chunk into them.
+   */
+  recycle(view: Uint8Array): void {
+    if (!this.lent.delete(view.buffer) || this.spare.length === maxSpareBuffers) return
+    this.spare.push(Buffer.from(view.buffer as ArrayBuffer))
+  }
+
+  private allocate(size: number): Uint8Array {
+    if (size < minRecycledSize) return Buffer.allocUnsafeSlow(size)
+    const index = this.spare.findIndex((buffer) => buffer.length >= size && buffer.length <= size * 2)
+    const buffer = index < 0 ? Buffer.allocUnsafeSlow(size + marginBytes) : this.spare.splice(index, 1)[0]
+    this.lent.add(buffer.buffer)
+    return buffer.subarray(0, size)
+  }
+}
+
+/** The end of the last whole frame. `at` is the start of a size field. */
+const endOfWholeFrames = (bytes: Uint8Array, at: number): number => {
+  while (at + 4 <= bytes.length) {
+    const end = at + 4 + readU32(bytes, at)
+    if (end > bytes.length) break
+    at = end
+  }
+  return at
+}
