@@ -286,6 +286,7 @@ export const settleFailed = (message: Envelope, action: FailureAction, letters: 
   const { batchIndex, received } = message
   if (received.session.history.isForeign(received.epoch)) return { becomes: "it stays on its old cluster" }
   if (received.isSettled(batchIndex)) return { becomes: "it was acknowledged before" }
+  if (received.isRejected(batchIndex) && action === "ack") return { becomes: "its handler has nacked it" }
   if (action === "ack") {
     received.ack(batchIndex)
     return { becomes: "it is acknowledged" }

@@ -15,6 +15,7 @@ import { redelivery } from "./redelivery.ts"
 import { refusals } from "./refusals.ts"
 import { schemas } from "./schemas.ts"
 import { sending } from "./sending.ts"
+import { settling } from "./settling.ts"
 import { small, storms } from "./storms.ts"
 import { streams } from "./streams.ts"
 import { subscriptions } from "./subscriptions.ts"
@@ -41,6 +42,7 @@ storms("storms on the TestBroker", () => broker, small)
 subscriptions("subscriptions on the TestBroker", () => broker)
 streams("streams on the TestBroker", () => broker)
 sending("sending to the TestBroker", () => broker)
+settling("settling on the TestBroker", () => broker)
 schemas("schemas on the TestBroker", () => broker)
 redelivery("redelivery on the TestBroker", () => broker)
 activity("activity on the TestBroker", () => broker)

@@ -13,6 +13,7 @@ import { redelivery } from "./redelivery.ts"
 import { refusals } from "./refusals.ts"
 import { schemas } from "./schemas.ts"
 import { sending } from "./sending.ts"
+import { settling } from "./settling.ts"
 import { full, small, storms } from "./storms.ts"
 import { streams } from "./streams.ts"
 import { subscriptions } from "./subscriptions.ts"
@@ -36,6 +37,7 @@ describe.skipIf("missing" in given)("a real Pulsar", () => {
   subscriptions("subscriptions on Pulsar", () => broker)
   streams("streams on Pulsar", () => broker)
   sending("sending to Pulsar", () => broker)
+  settling("settling on Pulsar", () => broker)
   schemas("schemas on Pulsar", () => broker)
   redelivery("redelivery on Pulsar", () => broker)
   ownership("ownership on Pulsar", () => broker)

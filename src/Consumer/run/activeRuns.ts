@@ -116,7 +116,7 @@ export class Runs<A> {
         poll: () => incoming.poll(),
         isMoot: (message) => !isOpen(message) || letters?.joins(message) === true,
         succeeded: ({ batchIndex, received }) => {
-          if (!received.isSettled(batchIndex)) received.ack(batchIndex)
+          if (!received.isSettled(batchIndex) && !received.isRejected(batchIndex)) received.ack(batchIndex)
         },
         failed: (message, action) => settleFailed(message, action, letters),
         // What the application has thought of is no news.

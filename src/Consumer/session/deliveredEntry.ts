@@ -226,6 +226,11 @@ export class DeliveredEntry {
     if (this.claims?.delete(batchIndex) === true && !this.isDone) this.session.onReturned(this)
   }
 
+  /** Whether the application has nacked this message, or its letter is in flight. */
+  isRejected(batchIndex: number): boolean {
+    return this.nacked?.has(batchIndex) === true || this.claims?.has(batchIndex) === true
+  }
+
   /** Whether a message of it is claimed. */
   get isClaimed(): boolean {
     return this.claims !== undefined && this.claims.size > 0
@@ -338,10 +343,8 @@ export class DeliveredEntry {
    */
   nack(batchIndex: number): void {
     if (this.isSettled(batchIndex) || this.claims?.has(batchIndex) === true) return
-    if (this.batchSize > 0) {
-      this.nacked ??= new Set()
-      this.nacked.add(batchIndex)
-    }
+    this.nacked ??= new Set()
+    this.nacked.add(batchIndex)
     if (this.isAskedFor) return
     this.isAskedFor = true
     this.session.stats.nacked++
