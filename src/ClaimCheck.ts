@@ -291,9 +291,13 @@ class Wrapped<A> implements ClaimCheck<A> {
     this.encodeKey = delegate.encodeKey
     this.loaded = delegate.loaded
     this.autoProduce = delegate.autoProduce
-    const frame = (bytes: Uint8Array | null) => bytes === null ? Exit.succeed(null) : this.frame(bytes)
     // Fields, not methods: other codecs are made of this one by spreading it.
     this.encode = (value) => {
+      const frame = (bytes: Uint8Array | null) =>
+        bytes === null
+          ? Exit.succeed(null)
+          // The delegate may reuse its buffer while the store still reads it.
+          : this.frame(bytes, bytes === value || bytes.length < threshold ? bytes : new Uint8Array(bytes))
       const encoded = delegate.encode(value)
       const exit = immediateExit(encoded)
       return exit === undefined
@@ -321,14 +325,14 @@ class Wrapped<A> implements ClaimCheck<A> {
     })
   }
 
-  private frame(bytes: Uint8Array): Effect.Effect<Uint8Array, EncodeError> {
+  private frame(bytes: Uint8Array, stored = bytes): Effect.Effect<Uint8Array, EncodeError> {
     const remember = (message: Uint8Array) => {
       if (this.delegate.onUnsent !== undefined) this.own.set(message, bytes)
       return message
     }
     return bytes.length < this.threshold
       ? Exit.succeed(remember(Framing.inline(bytes)))
-      : Effect.mapBoth(this.store(bytes), { onFailure: notStored, onSuccess: (key) => remember(Framing.claim(key)) })
+      : Effect.mapBoth(this.store(stored), { onFailure: notStored, onSuccess: (key) => remember(Framing.claim(key)) })
   }
 
   private frameStream<E, R>(value: ByteSource<E, R>): Effect.Effect<ByteSource<E, R> | Uint8Array, E | EncodeError, R> {

@@ -12,7 +12,10 @@ import * as Fiber from "effect/Fiber"
 import * as Random from "effect/Random"
 import type * as Stream from "effect/Stream"
 import * as ChunkSplitter from "../Chunking/chunkSplitter.ts"
+import { bytes as bytesCodec } from "../Codec.ts"
 import * as CodecRun from "../Codec/codecRun.ts"
+import { ownBytes } from "../Codec/ownBytes.ts"
+import { pooledFormOf } from "../Codec/textEncoding.ts"
 import { asBuffer } from "../internal/bytes.ts"
 import { immediateExit } from "../internal/immediateExit.ts"
 import { monotonicMillis } from "../internal/monotonicMillis.ts"
@@ -82,6 +85,11 @@ export const makeSender = Effect.fnUntraced(
 
     const context = yield* Effect.context<never>()
     const encode = CodecRun.encoder(codec, context, fail)
+    /** For `sendAll`, which encodes all its values before the first one joins a batch. */
+    const encodeOneOfMany: typeof encode =
+      codec.encode === bytesCodec.encode || pooledFormOf(codec.encode) !== undefined
+        ? encode
+        : (value, kept) => ownBytes(encode(value, kept), value)
     const encodeStream = CodecRun.streamEncoder(codec, context, fail)
     const watched = CodecRun.watcher(codec, context)
 
@@ -112,9 +120,8 @@ export const makeSender = Effect.fnUntraced(
       session: ProducerSession,
       value: A,
       fields: Fields | undefined,
-      kept: Array<Uint8Array | null> | undefined
+      encoded: ReturnType<typeof encode>
     ): Prepared => {
-      const encoded = encode(value, kept)
       const exit = autoProduce === undefined ? immediateExit(encoded) : undefined
       return exit?._tag === "Success"
         ? prepare(session, exit.value, fields)
@@ -160,7 +167,7 @@ export const makeSender = Effect.fnUntraced(
       if (fields instanceof PulsarError.PulsarError) return resume(Effect.fail(fields))
       const session = sessionFor(fields, transaction)
       if (session instanceof PulsarError.PulsarError) return resume(Effect.fail(session))
-      const item = itemFor(session, value, fields, kept)
+      const item = itemFor(session, value, fields, encode(value, kept))
       if (transaction === undefined && isItem(item) && session.path.joinBatch(item, resume)) return
       resume(sendItem(session, item, transaction))
     }
@@ -234,6 +241,7 @@ export const makeSender = Effect.fnUntraced(
       const paths: Array<SendPath> | undefined = sessions.length === 1 ? undefined : new Array(values.length)
       const parts = new SendParts(values.length, paths ?? sessions[0].path, ownTime, transaction)
       const common = typeof sendOptions === "function" ? undefined : fieldsOf(sendOptions, clock)
+      const encodeEach = values.length === 1 ? encode : encodeOneOfMany
       for (let i = 0; i < values.length; i++) {
         const given = typeof sendOptions === "function" ? fieldsOf(sendOptions(values[i], i), clock) : common
         const fields = fieldsFor(values[i], given)
@@ -241,7 +249,7 @@ export const makeSender = Effect.fnUntraced(
         const session = sessionFor(fields, transaction)
         if (session instanceof PulsarError.PulsarError) return Exit.fail(session)
         if (paths !== undefined) paths[i] = session.path
-        const failure = parts.put(i, itemFor(session, values[i], fields, kept))
+        const failure = parts.put(i, itemFor(session, values[i], fields, encodeEach(values[i], kept)))
         if (failure !== undefined) return failure
       }
       return parts
