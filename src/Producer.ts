@@ -87,7 +87,7 @@ export type {
 const sinkMessages = 1000
 
 /** Waits for the caller's sends that stand at their transaction's gate. No send path knows them yet. */
-const waitingSends = Effect.flatMap(CurrentTransaction, (transaction) => transaction?.gate.pass([]) ?? Effect.void)
+const waitingSends = Effect.flatMap(CurrentTransaction, (transaction) => transaction?.gate.passed ?? Effect.void)
 
 /**
  * Makes a producer. Succeeds when the broker has accepted it (one on each partition); from then on it reconnects by

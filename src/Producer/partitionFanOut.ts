@@ -12,7 +12,7 @@ import * as Exit from "effect/Exit"
 import type * as Fiber from "effect/Fiber"
 import { immediateExit, isEffect } from "../internal/immediateExit.ts"
 import * as PulsarError from "../PulsarError.ts"
-import type { OpenTransaction } from "../Transaction/openTransaction.ts"
+import { notAllowed, type OpenTransaction } from "../Transaction/openTransaction.ts"
 import { protect } from "./payloadGuard.ts"
 import type { Item, SendGroup, SendReceipt } from "./pipeline/pendingSend.ts"
 import type { SendPath } from "./pipeline/pipeline.ts"
@@ -77,6 +77,12 @@ interface Part {
   readonly places: ReadonlyArray<number> | undefined
 }
 
+const interruptedSend =
+  "a send was interrupted before all of it was queued, so its transaction is aborted; wait for the " +
+  "send inside the transaction"
+
+const isStreaming = ({ items }: SendGroup): boolean => items?.[0].feed !== undefined
+
 /** One call of `send` or `sendAll`. */
 class SendCall {
   private readonly parts: Array<Part> = []
@@ -126,7 +132,14 @@ class SendCall {
     this.resume(receipts)
   }
 
-  abandon(): void {
+  /** Nobody hears that messages were withdrawn, so a transaction must not commit without them. */
+  interrupt(): void {
+    const cut = this.parts.find(({ group }) => !group.settled && (group.waiting > 0 || isStreaming(group)))
+    cut?.group.transaction?.doomBy(notAllowed("send", interruptedSend, cut.path.topic))
+    this.abandon()
+  }
+
+  private abandon(): void {
     this.isOver = true
     // Nobody waits for a codec that can't be interrupted.
     this.encoding?.interruptUnsafe()
@@ -163,9 +176,9 @@ export const submitOne = (path: SendPath, item: Item): Effect.Effect<SendReceipt
   Effect.map(enterPath(path, [item]), first)
 
 /** The usual call: one partition, and nothing to wait for. */
-const enterPath = (path: SendPath, items: Array<Item>, transaction?: OpenTransaction): Receipts =>
+const enterPath = (path: SendPath, items: Array<Item>): Receipts =>
   Effect.callback((resume) => {
-    const group = path.enter(items.length, resume, false, transaction)
+    const group = path.enter(items.length, resume)
     path.ready(group, items)
     return Effect.sync(() => path.abandon(group))
   })
@@ -173,30 +186,30 @@ const enterPath = (path: SendPath, items: Array<Item>, transaction?: OpenTransac
 export const first = (receipts: ReadonlyArray<SendReceipt>): SendReceipt => receipts[0]
 
 /** Sends; succeeds with the receipts, in the order of the messages. */
-export const submit = (shipment: SendParts): Receipts => {
-  const { paths, transaction } = shipment
+export const submit = (parts: SendParts): Receipts => {
+  const { encoding, items, paths, transaction } = parts
+  const waits = transaction !== undefined || encoding.length > 0
+  if (!waits && !Array.isArray(paths)) return enterPath(paths as SendPath, items)
   // They wait before they reach their path, which protects the others.
-  if (transaction !== undefined || shipment.encoding.length > 0) shipment.items.forEach(protect)
-  if (transaction === undefined) return enter(shipment)
-  const partitions = Array.from(new Set([paths].flat()), ({ topic }) => topic)
-  return Effect.andThen(transaction.gate.pass(partitions), enter(shipment))
-}
-
-const enter = (shipment: SendParts): Receipts => {
-  const { encoding, items, paths, transaction } = shipment
-  if (encoding.length > 0) {
-    return Effect.contextWith((context: Context.Context<never>) =>
-      Effect.callback((resume) => {
-        const call = new SendCall(shipment, resume)
-        call.encode(shipment, context)
-        return Effect.sync(() => call.abandon())
+  if (waits) items.forEach(protect)
+  return Effect.contextWith((context: Context.Context<never>) =>
+    Effect.callback((resume) => {
+      let call: SendCall | undefined
+      let isInterrupted = false
+      // A send that is interrupted at the gate still enters, as it would have if the coordinator had known its partition.
+      const enter = (error?: PulsarError.PulsarError) => {
+        if (error !== undefined) return resume(Effect.fail(error))
+        call = new SendCall(parts, resume)
+        if (encoding.length > 0) call.encode(parts, context)
+        else call.ready(items)
+        if (isInterrupted) call.interrupt()
+      }
+      if (transaction === undefined) enter()
+      else transaction.gate.pass(Array.from(new Set([paths].flat()), ({ topic }) => topic), enter)
+      return Effect.sync(() => {
+        isInterrupted = true
+        call?.interrupt()
       })
-    )
-  }
-  if (!Array.isArray(paths)) return enterPath(paths as SendPath, items, transaction)
-  return Effect.callback((resume) => {
-    const call = new SendCall(shipment, resume)
-    call.ready(items)
-    return Effect.sync(() => call.abandon())
-  })
+    })
+  )
 }

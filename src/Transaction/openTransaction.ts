@@ -1,7 +1,7 @@
 /**
  * One transaction from its beginning to its outcome: who takes part, why it can't commit any more, and the order of its end.
  *
- * A commit waits for the receipts of all sends, then writes the acknowledgements, then asks the coordinator. An abort takes
+ * A commit waits for the sends at the gate and for the receipts of all sends, then writes the acknowledgements, then asks the coordinator. An abort takes
  * the sends back, waits until no frame is under way, then asks the coordinator. A broker accepts a frame that comes after the
  * end, and that frame blocks the topic's readers.
  *
@@ -132,6 +132,9 @@ export class OpenTransaction implements Closable {
   readonly commit: Effect.Effect<void, Failure> = Effect.suspend(() => this.commitOrAbort())
 
   private readonly commitOrAbort = Effect.fnUntraced({ self: this }, function*(this: OpenTransaction) {
+    if (this.doomed === undefined) {
+      yield* Effect.catch(this.gate.passed, (error) => Effect.sync(() => this.doomBy(error)))
+    }
     if (this.doomed === undefined) {
       this.stopWork("Committing")
       yield* this.prepareInTime()

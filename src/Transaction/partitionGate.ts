@@ -5,13 +5,16 @@
  * sends of everybody else.
  */
 import * as Effect from "effect/Effect"
-import { callUserCode } from "../internal/callUserCode.ts"
+import { callUserCode, callUserCodeWith } from "../internal/callUserCode.ts"
 import { Fifo } from "../internal/fifo.ts"
 import type { PulsarError } from "../PulsarError.ts"
 
+/** Called once: without an error when the caller may pass. */
+type OnTurn = (error?: PulsarError) => void
+
 interface Waiter {
   readonly partitions: ReadonlyArray<string>
-  readonly resume: (effect: Effect.Effect<void, PulsarError>) => void
+  readonly onTurn: OnTurn
 }
 
 /** Tells the coordinator of partitions, and calls back with the failure or with nothing. */
@@ -27,22 +30,25 @@ export class PartitionGate {
     this.register = register
   }
 
-  /** Waits until the coordinator knows these partitions, and all earlier callers have passed. */
-  pass(partitions: ReadonlyArray<string>): Effect.Effect<void, PulsarError> {
-    return Effect.callback((resume) => {
-      if (this.waiters.length === 0 && this.knows(partitions)) return resume(Effect.void)
-      this.waiters.push({ partitions, resume })
-      const fresh = partitions.filter((partition) => !this.asked.has(partition))
-      for (const partition of fresh) this.asked.add(partition)
-      if (fresh.length > 0) this.register(fresh, (error) => this.onAnswer(fresh, error))
-    })
+  /** Calls back when the coordinator knows these partitions, and all earlier callers have passed. */
+  pass(partitions: ReadonlyArray<string>, onTurn: OnTurn): void {
+    if (this.waiters.length === 0 && this.knows(partitions)) return onTurn()
+    this.waiters.push({ partitions, onTurn })
+    const fresh = partitions.filter((partition) => !this.asked.has(partition))
+    for (const partition of fresh) this.asked.add(partition)
+    if (fresh.length > 0) this.register(fresh, (error) => this.onAnswer(fresh, error))
   }
 
+  /** Waits until all sends that are at the gate now have reached their producers. */
+  readonly passed: Effect.Effect<void, PulsarError> = Effect.callback((resume) =>
+    this.pass([], (error) => resume(error === undefined ? Effect.void : Effect.fail(error)))
+  )
+
   /** Fails all callers that wait. */
-  turnAway(error: () => PulsarError): void {
+  turnAway(errorOf: () => PulsarError): void {
     if (this.waiters.length === 0) return
-    const failure = Effect.fail(error())
-    for (const { resume } of this.waiters.clear()) callUserCode(() => resume(failure))
+    const error = errorOf()
+    for (const { onTurn } of this.waiters.clear()) callUserCodeWith(onTurn, error)
   }
 
   private knows(partitions: ReadonlyArray<string>): boolean {
@@ -56,8 +62,7 @@ export class PartitionGate {
     }
     for (const partition of partitions) this.known.add(partition)
     while (this.waiters.length > 0 && this.knows(this.waiters.peek()!.partitions)) {
-      const { resume } = this.waiters.shift()!
-      callUserCode(() => resume(Effect.void))
+      callUserCode(this.waiters.shift()!.onTurn)
     }
   }
 }

@@ -43,6 +43,25 @@ export const transactions = (name: string, getBroker: () => Broker) =>
       yield* allAcked(broker, input.name)
     })
 
+    for (const fork of ["forkScoped", "forkChild"] as const) {
+      test(`a commit includes the first send to a partition that ${fork} has started`, function*() {
+        const { consumer, feed, output, producer } = yield* pipeline()
+        yield* feed("a")
+        const message = yield* consumer.receive
+        const send = (Effect[fork] as typeof Effect.forkScoped)(producer.send("o"), { startImmediately: true })
+        yield* committed(Effect.andThen(send, consumer.ack(message)))
+        assert.deepStrictEqual(yield* contentOf(output), ["o"])
+      })
+    }
+
+    test("a send that is interrupted while it waits for the producer's queue aborts the transaction", function*() {
+      const output = textTopic()
+      const producer = yield* Producer.make({ topic: output, maxPendingMessages: 1 })
+      const send = Effect.forkChild(producer.sendAll(numbered(5)), { startImmediately: true })
+      assert.strictEqual(yield* outcomeOf(committed(send)), "NotAllowedError")
+      assert.deepStrictEqual(yield* contentOf(output), [])
+    })
+
     test("one transaction spans partitions and subscriptions, and names each once", function*(broker, wire) {
       const topic = textTopic()
       yield* Effect.promise(() => broker.createPartitionedTopic(topic.name, 3))
