@@ -44,6 +44,18 @@ describe("a silent broker", () => {
       }))
   }
 
+  it.effect("a non-durable Shared subscription is kept while its only backlog is a delayed message", () =>
+    Effect.gen(function*() {
+      const { broker, consume, plain } = yield* stage()
+      const consumer = yield* consume({ type: "shared", durable: false, receiverQueueSize: 1 })
+      plain("delayed", { deliverAtTime: 100_000 })
+      plain("plain")
+      yield* consumer.ack(yield* consumer.receive)
+      yield* pass(110)
+      assert.deepStrictEqual(yield* rest(consumer), ["delayed"])
+      assert.lengthOf(commandsOf(broker, "SUBSCRIBE"), 1)
+    }))
+
   it.effect("a forgotten consumer subscribes again", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()

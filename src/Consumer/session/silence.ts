@@ -161,9 +161,11 @@ export class SilenceWatch {
   /** A permit makes a broker read again. Subscribing anew is the last resort, and only when no message comes twice by it. */
   private nudge(spell: Spell, last: EntryId, holdsNothing: boolean, connection: Connection): void {
     const { buffer, subscription, timers } = this.deps
+    const { durable, singleActive } = this.settings
     const isGranted = buffer.grantExtra()
+    // The broker drops a non-durable subscription with its consumer, and only the broker knows its delayed messages.
     const isLastResort = ++spell.nudges === nudgesToResubscribe &&
-      (this.settings.singleActive || spell.nudge === undefined)
+      (singleActive || (durable && spell.nudge === undefined))
     if (isLastResort && holdsNothing) subscription.beginAnew(connection)
     else if (!isGranted) return
     spell.nudge = { at: timers.now, last }
