@@ -5,11 +5,12 @@
  * theirs fail. One that nobody borrows is closed after `connectionMaxIdle`.
  */
 import * as Cause from "effect/Cause"
+import * as Context from "effect/Context"
 import * as Deferred from "effect/Deferred"
 import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as RcMap from "effect/RcMap"
-import type * as Scope from "effect/Scope"
+import * as Scope from "effect/Scope"
 import type * as Auth from "../Auth.ts"
 import { resolve } from "../internal/callUserCode.ts"
 import * as PulsarError from "../PulsarError.ts"
@@ -61,7 +62,8 @@ interface Place {
 export const make = Effect.fnUntraced(function*(
   options: Options
 ): Effect.fn.Return<ConnectionPool, never, Scope.Scope | Transport> {
-  const runFork = Effect.runForkWith(yield* Effect.context<never>())
+  const context = yield* Effect.context<Transport>()
+  const runFork = Effect.runForkWith(context)
   const places = new Map<string, Place>()
   const open = new Set<Connection.Connection>()
   let abandoned: PulsarError.PulsarError | undefined
@@ -104,7 +106,10 @@ export const make = Effect.fnUntraced(function*(
         made = Deferred.makeUnsafe()
         resolve(before, Effect.void)
         return connection
-      }),
+      }).pipe(
+        // RcMap would prefer the services of whoever happens to ask first, such as another Transport.
+        Effect.provideContext(Context.omit(Scope.Scope)(context))
+      ),
     idleTimeToLive: options.connectionMaxIdle
   })
   let closed = false

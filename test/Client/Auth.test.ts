@@ -365,14 +365,10 @@ describe("Auth: where secrets come from", () => {
         ConfigProvider.fromUnknown({ TOKEN: secret })
       )
       assert.deepStrictEqual(sentTokens(broker), [secret])
-      const other = yield* start({ token: secret }, { auth })
-      const reason = reasonOf(
-        yield* Effect.exit(Effect.provideService(
-          Effect.scoped(connectionTo(other.client, other.broker)),
-          ConfigProvider.ConfigProvider,
-          ConfigProvider.fromUnknown({})
-        ))
+      const other = yield* start({ token: secret }, { auth }).pipe(
+        Effect.provideService(ConfigProvider.ConfigProvider, ConfigProvider.fromUnknown({}))
       )
+      const reason = reasonOf(yield* Effect.exit(Effect.scoped(connectionTo(other.client, other.broker))))
       assert.strictEqual(reason._tag, "AuthenticationError")
     }).pipe(Effect.provideService(ConfigProvider.ConfigProvider, ConfigProvider.fromUnknown({ TOKEN: secret }))))
 

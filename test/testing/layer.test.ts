@@ -10,12 +10,21 @@ import * as Producer from "../../src/Producer.ts"
 import * as Reader from "../../src/Reader.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import * as Topic from "../../src/Topic.ts"
+import { Transport } from "../../src/Transport.ts"
 import { logs } from "../support/logs.ts"
 
 const topic = Topic.make("t", { codec: Codec.string })
 const files = Topic.make("files", { codec: Codec.bytes })
 
 describe("TestBroker.layer", () => {
+  it.effect("connects with its own transport when the caller has another one", () =>
+    Effect.flatMap(Producer.make({ topic }), (producer) => producer.send("a")).pipe(
+      Effect.map((receipt) => assert.strictEqual(receipt._tag, "MessageId")),
+      Effect.scoped,
+      Effect.provide(TestBroker.layer()),
+      Effect.provideService(Transport, { connect: () => Effect.die("the caller's transport was used") })
+    ))
+
   it.effect.each<Producer.SendingOptions>([
     {},
     { batching: { maxDelay: "1 hour", maxMessages: 10 } },
