@@ -14,6 +14,7 @@ import type * as Scope from "effect/Scope"
 import * as Stream from "effect/Stream"
 import type { DecodeContext } from "./Codec.ts"
 import type * as ConnectionState from "./ConnectionState.ts"
+import { standalone } from "./internal/bytes.ts"
 import { withInspection } from "./internal/withInspection.ts"
 import type { Message } from "./Message.ts"
 import { PulsarClient } from "./PulsarClient.ts"
@@ -76,9 +77,9 @@ export const make = Effect.fnUntraced(function*<A>(
       codec: {
         schemaInfo: codec.schemaInfo,
         needsSchema: codec.needsSchema,
-        // What deletes a key for the broker's compaction deletes it here.
+        // What deletes a key for the broker's compaction deletes it here. A value may be a view, and must not keep its batch.
         decode: (bytes: Uint8Array | null, context?: DecodeContext) =>
-          bytes === null || bytes.length === 0 ? Effect.succeed(null) : codec.decode(bytes, context)
+          bytes === null || bytes.length === 0 ? Effect.succeed(null) : codec.decode(standalone(bytes), context)
       }
     },
     start: "earliest",

@@ -11,7 +11,7 @@
 import * as HashMap from "effect/HashMap"
 import * as Option from "effect/Option"
 import { Buffer } from "node:buffer"
-import { asPlain } from "../internal/bytes.ts"
+import { standalone } from "../internal/bytes.ts"
 import { isSound, keyOf, ofTopic } from "./internal/partialMessage.ts"
 import * as Slots from "./internal/slots.ts"
 import type { Chunk, Config, State } from "./reducer.ts"
@@ -35,9 +35,14 @@ const bufferFor = (
   const isEnough = (bytes: number) => bytes * credit >= totalSize
   if (isEnough(arrived) || !isEnough(arrived + payload.length)) return undefined
   if (Math.ceil(totalSize / payload.length) !== numChunks) return undefined
-  const buffer = spare?.take(totalSize) ?? Buffer.allocUnsafeSlow(totalSize).buffer
-  made.set(buffer, { chunkSize: payload.length, totalSize })
-  return buffer
+  try {
+    const buffer = spare?.take(totalSize) ?? Buffer.allocUnsafeSlow(totalSize).buffer
+    made.set(buffer, { chunkSize: payload.length, totalSize })
+    return buffer
+  } catch {
+    // No memory now. The chunks stay apart, and `join` tries again.
+    return undefined
+  }
 }
 
 /** A chunk's payload at its place in its message's buffer; or as it came, when it has none. */
@@ -60,15 +65,15 @@ export const place = <M>(config: Config, state: State<M>, chunk: Chunk<M>, spare
   return placed
 }
 
-/** The chunks of a message in one piece: in the buffer that most of them lie in, if there is one. */
+/** The chunks of a message in one piece: in the buffer that most of them lie in, if there is one. Throws without memory. */
 export const join = (payloads: ReadonlyArray<Uint8Array>): Uint8Array => {
   const buffer = payloads.find(isPlaced)?.buffer
   let end = 0
   for (const payload of payloads) {
-    if (payload.buffer === buffer && payload.byteOffset !== end) return asPlain(Buffer.concat(payloads))
+    if (payload.buffer === buffer && payload.byteOffset !== end) return standalone(Buffer.concat(payloads))
     end += payload.length
   }
-  if (buffer === undefined || end !== made.get(buffer)!.totalSize) return asPlain(Buffer.concat(payloads))
+  if (buffer === undefined || end !== made.get(buffer)!.totalSize) return standalone(Buffer.concat(payloads))
   const whole = new Uint8Array(buffer, 0, end)
   let start = 0
   for (const payload of payloads) {

@@ -16,7 +16,7 @@ import { bytes as bytesCodec } from "../Codec.ts"
 import * as CodecRun from "../Codec/codecRun.ts"
 import { ownBytes } from "../Codec/ownBytes.ts"
 import { pooledFormOf } from "../Codec/textEncoding.ts"
-import { asBuffer } from "../internal/bytes.ts"
+import { asBuffer, isTransferred } from "../internal/bytes.ts"
 import { immediateExit } from "../internal/immediateExit.ts"
 import { monotonicMillis } from "../internal/monotonicMillis.ts"
 import * as Compression from "../Protocol/compression.ts"
@@ -37,6 +37,9 @@ import type { ProducerSession } from "./session.ts"
 const asyncCompressionBytes = 1024 * 1024
 /** The Java client's factor: keyless messages change their partition every so many batch delays. */
 const switchEveryBatchDelays = 10
+
+const transferred =
+  "the payload's buffer was transferred, to a worker thread for example, and is empty; transfer a copy"
 
 const noOwnSequenceId = "sequenceId can't be chosen in a transaction: the id stays used after an abort, and " +
   "deduplication would drop the next try; leave it out"
@@ -273,7 +276,9 @@ export const makeSender = Effect.fnUntraced(
 const effectOf = (prepared: Prepared) => isItem(prepared) ? Exit.succeed(prepared) : prepared
 
 const prepare = (session: ProducerSession, bytes: Uint8Array | null, fields: Fields | undefined): Prepared =>
-  session.entries.placement(bytes === null ? 0 : bytes.length, fields) === "batch"
+  isTransferred(bytes)
+    ? Exit.fail(PulsarError.make("send", new PulsarError.EncodeError({ message: transferred }), session.settings.topic))
+    : session.entries.placement(bytes === null ? 0 : bytes.length, fields) === "batch"
     ? { payload: bytes, fields, alone: undefined, protection: undefined }
     : prepareAlone(session, bytes, fields)
 

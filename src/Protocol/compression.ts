@@ -9,14 +9,14 @@
  * This module doesn't decide what is worth compressing, and knows nothing of entries, batches and chunks.
  *
  * LZ4 and Snappy are native packages, loaded on first use. Without their binaries both can still be read, see
- * {@link Portable}; a producer that wants to write them isn't made.
+ * `jsFallbacks.ts`; a producer that wants to write them isn't made.
  */
 import * as Data from "effect/Data"
 import * as Effect from "effect/Effect"
 import * as Result from "effect/Result"
 import { Buffer } from "node:buffer"
 import * as zlib from "node:zlib"
-import { asBuffer, asPlain } from "../internal/bytes.ts"
+import { asBuffer, standalone } from "../internal/bytes.ts"
 import * as JsFallbacks from "./jsFallbacks.ts"
 import * as NativePackages from "./nativePackages.ts"
 import { pulsar } from "./PulsarApiGenerated.js"
@@ -74,6 +74,16 @@ interface Codec {
 const packages = { lz4: "lz4-napi", snappy: "snappy" } as const
 
 const native = (type: "lz4" | "snappy"): Codec | undefined => NativePackages.load(packages[type])
+
+/** From this size on, the memory for a native codec's output is tried first. */
+const probedBytes = 16 * 1024 * 1024
+
+/** A native codec ends the process when it gets no memory. This throws a `RangeError` instead. */
+const nativeWithRoom = (type: "lz4" | "snappy", size: number): Codec | undefined => {
+  // The LZ4 package copies its output once. The transfer frees the memory at once.
+  if (size >= probedBytes) new ArrayBuffer(type === "lz4" ? 2 * size : size).transfer(0)
+  return native(type)
+}
 
 /** What keeps this installation from compressing with a codec. A producer asks once, when it is made. */
 export const missing = (type: CompressionType): string | undefined => {
@@ -197,13 +207,17 @@ const snappySize = (bytes: Uint8Array): number | undefined => {
   return undefined
 }
 
+/** What a byte of deflate gives at most, and a byte of Zstandard: a block of four bytes repeats one 128 KiB times. */
+const zlibMaxRatio = 1032
+const zstdMaxRatio = 32_768
+
 /**
- * One byte of room is left behind the announced size, so that zlib need not ask for a second buffer to find the end.
- * The first buffer grows with the bytes that came, not with the size that was announced.
+ * The output gets one buffer, which is allocated in the call. Node would join several buffers in a callback, where a lack
+ * of memory is an uncaught exception. One byte of room is left, so that Node needs no second buffer to find the end.
  */
-const inflateOptions = (bytes: Uint8Array, uncompressedSize: number) => ({
+const inflateOptions = (bytes: Uint8Array, uncompressedSize: number, maxRatio: number) => ({
   maxOutputLength: Math.max(1, uncompressedSize),
-  chunkSize: Math.max(64, Math.min(uncompressedSize + 1, Math.max(0x10000, bytes.length * 256)))
+  chunkSize: Math.max(64, Math.min(uncompressedSize, bytes.length * maxRatio) + 1)
 })
 
 /**
@@ -211,7 +225,7 @@ const inflateOptions = (bytes: Uint8Array, uncompressedSize: number) => ({
  * stream that stops early is no error here; a payload that was cut short is found by its size.
  */
 const zlibOptions = (bytes: Uint8Array, uncompressedSize: number) => ({
-  ...inflateOptions(bytes, uncompressedSize),
+  ...inflateOptions(bytes, uncompressedSize, zlibMaxRatio),
   finishFlush: zlib.constants.Z_SYNC_FLUSH
 })
 
@@ -220,7 +234,7 @@ const zlibOptions = (bytes: Uint8Array, uncompressedSize: number) => ({
  * asks for more than the payload's size; 8 MiB is what every decoder should offer.
  */
 const zstdOptions = (bytes: Uint8Array, uncompressedSize: number) => ({
-  ...inflateOptions(bytes, uncompressedSize),
+  ...inflateOptions(bytes, uncompressedSize, zstdMaxRatio),
   params: {
     [zlib.constants.ZSTD_d_windowLogMax]: Math.max(23, Math.min(31, Math.ceil(Math.log2(uncompressedSize || 1))))
   }
@@ -251,10 +265,12 @@ export const decompress = (
 const decompressors: Readonly<
   Record<Exclude<CompressionType, "none">, (bytes: Uint8Array, uncompressedSize: number) => Uint8Array>
 > = {
-  lz4: (bytes, size) => native("lz4")?.uncompressSync(lz4WithPrefix(bytes, size)) ?? JsFallbacks.unpackLz4(bytes, size),
+  lz4: (bytes, size) =>
+    nativeWithRoom("lz4", size)?.uncompressSync(lz4WithPrefix(bytes, size)) ?? JsFallbacks.unpackLz4(bytes, size),
   zlib: (bytes, size) => zlib.inflateSync(bytes, zlibOptions(bytes, size)),
   zstd: (bytes, size) => zlib.zstdDecompressSync(bytes, zstdOptions(bytes, size)),
-  snappy: (bytes, size) => native("snappy")?.uncompressSync(asBuffer(bytes)) ?? JsFallbacks.unpackSnappy(bytes, size)
+  snappy: (bytes, size) =>
+    nativeWithRoom("snappy", size)?.uncompressSync(asBuffer(bytes)) ?? JsFallbacks.unpackSnappy(bytes, size)
 }
 
 /** {@link decompress} on a thread of libuv's pool; see {@link compressAsync}. */
@@ -278,21 +294,16 @@ export const decompressAsync = (
         )
       // zlib gives an empty buffer beside an error
       const node = (error: Error | null, out: Uint8Array) => done(error, error ? undefined : out)
-      switch (type) {
-        case "zlib":
-          zlib.inflate(bytes, zlibOptions(bytes, uncompressedSize), node)
-          return
-        case "zstd":
-          zlib.zstdDecompress(bytes, zstdOptions(bytes, uncompressedSize), node)
-          return
-        case "lz4":
-        case "snappy": {
-          const codec = native(type)
-          // Plain JavaScript has no other thread to do it on.
-          if (codec === undefined) return resume(Effect.fromResult(decompress(wire, bytes, uncompressedSize, limit)))
-          codec.uncompress(type === "lz4" ? lz4WithPrefix(bytes, uncompressedSize) : asBuffer(bytes))
-            .then((out) => done(undefined, out), (error: unknown) => done(error, undefined))
-        }
+      try {
+        if (type === "zlib") return zlib.inflate(bytes, zlibOptions(bytes, uncompressedSize), node)
+        if (type === "zstd") return zlib.zstdDecompress(bytes, zstdOptions(bytes, uncompressedSize), node)
+        const codec = nativeWithRoom(type, uncompressedSize)
+        // Plain JavaScript has no other thread to do it on.
+        if (codec === undefined) return resume(Effect.fromResult(decompress(wire, bytes, uncompressedSize, limit)))
+        codec.uncompress(type === "lz4" ? lz4WithPrefix(bytes, uncompressedSize) : asBuffer(bytes))
+          .then((out) => done(undefined, out), (error: unknown) => done(error, undefined))
+      } catch (error) {
+        done(error, undefined)
       }
     })
   })
@@ -304,7 +315,7 @@ const sizeMismatch = (size: number | string, announced: number) =>
   fail("SizeMismatch", `the payload has ${size} bytes where ${announced} were announced`)
 
 const sized = (out: Uint8Array, announced: number): Result.Result<Uint8Array, CompressionError> =>
-  out.length === announced ? Result.succeed(asPlain(out)) : sizeMismatch(out.length, announced)
+  out.length === announced ? Result.succeed(standalone(out)) : sizeMismatch(out.length, announced)
 
 /** An exception of a codec. A wrong size is told apart from wrong bytes where the codec does. */
 const failed = (type: CompressionType, cause: unknown, announced: number): Result.Result<never, CompressionError> => {

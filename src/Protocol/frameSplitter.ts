@@ -1,13 +1,19 @@
 /**
  * Cuts a byte stream into frames, however it was split on its way. Each byte is copied once at most.
  *
- * The frames that arrived whole in one read share a buffer: keep a payload for long and you keep them all. A frame's bytes
- * don't change, unless its holder gives it back.
+ * Small frames that arrived in one read share a buffer, which can't be transferred. Every other frame has its own buffer.
+ * No buffer comes from Node's pool, because the application sees them. A frame's bytes don't change, unless its holder gives
+ * it back.
  */
 import { Buffer } from "node:buffer"
+import { forbidTransfer } from "../internal/bytes.ts"
 import { defaultMaxMessageSize, FrameError, frameOverhead } from "./frame.ts"
 import { readU32 } from "./uint32.ts"
 
+/** Frames from this size on get their own buffer. For smaller ones a buffer would cost more than the rest of their way. */
+const minOwnSize = 4 * 1024
+/** The size of a shared buffer, and so the most memory that a small message can keep in use. */
+const maxSharedSize = 16 * 1024
 /** Frames from this size on are worth keeping for the next one, and so many of them. */
 const minRecycledSize = 64 * 1024
 /** As many as a reader of a large message has at a time: with fewer, each read that comes in bursts leaves garbage. */
@@ -51,8 +57,8 @@ export class FrameSplitter {
   push(chunk: Uint8Array, onFrame: (frame: Uint8Array) => void): FrameError | undefined {
     if (this.failed !== undefined) return this.failed
     let at = 0
-    let copy: Uint8Array | undefined
-    let copiedFrom = 0
+    let shared: Uint8Array | undefined
+    let sharedFrom = 0
     while (at < chunk.length) {
       if (this.partial !== undefined) {
         const n = Math.min(this.partial.length - this.filled, chunk.length - at)
@@ -86,12 +92,12 @@ export class FrameSplitter {
       if (size < 4) {
         return this.failed = new FrameError({ kind: "Malformed", message: `a frame of ${size} bytes holds no command` })
       }
-      if (chunk.length - at >= size) {
-        if (copy === undefined) {
-          copy = Buffer.from(chunk.subarray(at, endOfWholeFrames(chunk, at + size)))
-          copiedFrom = at
+      if (size < minOwnSize && chunk.length - at >= size) {
+        if (shared === undefined || at >= sharedFrom + shared.length) {
+          shared = sharedCopy(chunk.subarray(at, endOfSmallFrames(chunk, at + size, at + maxSharedSize)))
+          sharedFrom = at
         }
-        onFrame(copy.subarray(at - copiedFrom, at - copiedFrom + size))
+        onFrame(shared.subarray(at - sharedFrom, at - sharedFrom + size))
         at += size
       } else {
         this.partial = this.allocate(size)
@@ -114,18 +120,26 @@ export class FrameSplitter {
   private allocate(size: number): Uint8Array {
     if (size < minRecycledSize) return Buffer.allocUnsafeSlow(size)
     const index = this.spare.findIndex((buffer) => buffer.length >= size && buffer.length <= size * 2)
-    const buffer = index < 0 ? Buffer.allocUnsafeSlow(size + marginBytes) : this.spare.splice(index, 1)[0]
+    const buffer = index < 0 ? Buffer.allocUnsafeSlow(size + marginBytes).fill(0, size) : this.spare.splice(index, 1)[0]
     this.lent.add(buffer.buffer)
     return buffer.subarray(0, size)
   }
 }
 
-/** The end of the last whole frame. `at` is the start of a size field. */
-const endOfWholeFrames = (bytes: Uint8Array, at: number): number => {
+/** The end of a run of small whole frames, at `limit` at most. `at` is the start of a size field. */
+const endOfSmallFrames = (bytes: Uint8Array, at: number, limit: number): number => {
   while (at + 4 <= bytes.length) {
-    const end = at + 4 + readU32(bytes, at)
-    if (end > bytes.length) break
+    const size = readU32(bytes, at)
+    const end = at + 4 + size
+    if (size >= minOwnSize || end > bytes.length || end > limit) break
     at = end
   }
   return at
+}
+
+const sharedCopy = (bytes: Uint8Array): Uint8Array => {
+  const copy = Buffer.allocUnsafeSlow(bytes.length)
+  copy.set(bytes)
+  forbidTransfer(copy.buffer)
+  return copy
 }

@@ -209,7 +209,8 @@ describe("Compression of a sender that errs", () => {
         const before = held()
         const packed = Compression.compress(type, textOf(100))
         assert.strictEqual(yield* both(Compression.toWire(type), packed, size), "SizeMismatch")
-        assert.isBelow(held() - before, mebibyte, type)
+        // A byte of Zstandard can stand for 32 KiB.
+        assert.isBelow(held() - before, type === "zstd" ? 8 * mebibyte : mebibyte, type)
       }
       // What the native packages allocate and free again can't be seen: who refuses can.
       const lz4 = decompress("lz4", Compression.compress("lz4", textOf(100)), size)

@@ -13,6 +13,7 @@ import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Stream from "effect/Stream"
+import { forbidTransfer } from "../../internal/bytes.ts"
 import { Fifo } from "../../internal/fifo.ts"
 import * as PulsarError from "../../PulsarError.ts"
 
@@ -155,7 +156,10 @@ export class StreamedMessage {
     const { at, chunkId, payload } = item
     item.at = Math.min(at + pieceBytes, payload.length)
     if (at === 0) this.events.onTaken(chunkId)
-    if (this.reuseBuffers) return payload.subarray(at, item.at)
+    if (this.reuseBuffers) {
+      forbidTransfer(payload.buffer)
+      return payload.subarray(at, item.at)
+    }
     const piece = new Uint8Array(payload.subarray(at, item.at))
     if (item.at === payload.length) this.free(item)
     return piece
