@@ -32,6 +32,7 @@ import * as StoreCalls from "./ClaimCheck/storeCalls.ts"
 import { ClaimCheckStore, type Store } from "./ClaimCheckStore.ts"
 import type { ByteSource, Codec, DecodeContext, Unsent } from "./Codec.ts"
 import { asPlain } from "./internal/bytes.ts"
+import { reportFetched } from "./internal/fetchedBytes.ts"
 import { immediateExit } from "./internal/immediateExit.ts"
 import { runDetached } from "./internal/runDetached.ts"
 import { DecodeError, EncodeError } from "./PulsarError.ts"
@@ -375,7 +376,10 @@ class Wrapped<A> implements ClaimCheck<A> {
     if (framed._tag === "Foreign") return Exit.fail(undecodable(framingError(framed)))
     return this.fetch(framed.key).pipe(
       Effect.mapError(undecodable),
-      Effect.flatMap((object) => this.delegate.decode(object, context))
+      Effect.flatMap((object) => {
+        reportFetched(context, object.length)
+        return this.delegate.decode(object, context)
+      })
     )
   }
 

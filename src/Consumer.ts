@@ -16,7 +16,7 @@ import type { PulsarClient } from "./PulsarClient.ts"
 import type * as PulsarError from "./PulsarError.ts"
 
 export type { ActiveState } from "./Consumer/activeState.ts"
-export type { RunTransactionsOptions } from "./Consumer/options.ts"
+export type { RunBatchesOptions, RunTransactionsOptions } from "./Consumer/options.ts"
 
 export type {
   /**

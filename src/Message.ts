@@ -5,7 +5,9 @@
  * @since 0.1.0
  */
 import type * as Effect from "effect/Effect"
+import * as Equal from "effect/Equal"
 import * as Formatter from "effect/Formatter"
+import * as Hash from "effect/Hash"
 import { NodeInspectSymbol } from "effect/Inspectable"
 import { Buffer } from "node:buffer"
 import type { ChunkInfo } from "./Chunking/chunkInfo.ts"
@@ -14,6 +16,7 @@ import type { SchemaInfo } from "./Codec.ts"
 import type { DeliveredEntry } from "./Consumer/session/deliveredEntry.ts"
 import type { EncryptionContext } from "./Encryption.ts"
 import { contextOf } from "./Encryption/encryptionContext.ts"
+import { standalone } from "./internal/bytes.ts"
 import { fromPairs } from "./internal/properties.ts"
 import { MessageId } from "./MessageId.ts"
 import { BatchView } from "./Protocol/batchView.ts"
@@ -42,14 +45,16 @@ export class Envelope {
   /** The index in the batch, -1 outside a batch. */
   readonly batchIndex: number
   /**
-   * The bytes as they were sent, decrypted and decompressed. A view; copy what you keep for long. `null` for a tombstone, and for a
-   * message whose bytes are read as they come.
+   * The bytes as they were sent, decrypted and decompressed. `null` for a tombstone, and for a streamed message.
+   *
+   * This is a view: its `buffer` may hold other bytes from the broker. Copy it with `slice()` before you keep it for long, or
+   * pass it to a worker thread.
    */
   payload: Uint8Array | null
-  /** The message's own metadata in a batch, or the batch until somebody looks. */
-  private source: SingleMessageMetadata | BatchView | undefined
+  /** The message's own metadata in a batch, or the batch until somebody looks. `#` fields stay writable in a frozen message. */
+  #source: SingleMessageMetadata | BatchView | undefined
   private readonly ownSequenceId: number
-  private id: MessageId | undefined
+  #id: MessageId | undefined
   /** @internal The broker's permits that are given back when the message is handed over. */
   permits: number
   /** @internal What it counts for in the bytes that wait for the application; 0 once it is handed over. */
@@ -69,29 +74,43 @@ export class Envelope {
     this.received = received
     this.batchIndex = batchIndex
     this.payload = payload
-    this.source = source
+    this.#source = source
     this.ownSequenceId = ownSequenceId
     this.permits = permits
   }
 
   /** @internal The same message, without a value. */
   undecodable(error: DecodeError): UndecodableMessage {
-    const { batchIndex, isReady, ownSequenceId, payload, received, source } = this
-    const message = new UndecodableMessage(received, batchIndex, payload, source, ownSequenceId, 0)
+    const { batchIndex, isReady, ownSequenceId, payload, received } = this
+    const message = new UndecodableMessage(received, batchIndex, payload, this.#source, ownSequenceId, 0)
     return Object.assign(message, { error, isReady })
   }
 
   /** @internal The same message as it waited in the queue: it keeps no value in memory. */
   undecoded(): Message<never> {
-    const { batchIndex, ownSequenceId, payload, received, source } = this
-    const message = new Message<never>(received, batchIndex, payload, source, ownSequenceId, 0)
+    const { batchIndex, ownSequenceId, payload, received } = this
+    const message = new Message<never>(received, batchIndex, payload, this.#source, ownSequenceId, 0)
     message.isReady = this.isReady
     return message
   }
 
+  /** @internal As `undecoded`, and it keeps no other message's bytes in memory either. */
+  compacted(): Message<never> {
+    const { batchIndex, ownSequenceId, payload, received, single } = this
+    const bytes = payload === null ? null : standalone(payload)
+    const message = new Message<never>(received, batchIndex, bytes, single, ownSequenceId, 0)
+    message.isReady = this.isReady
+    return message
+  }
+
+  /** @internal The bytes that it keeps in memory: all of a buffer that it shares. */
+  get buffer(): ArrayBufferLike | undefined {
+    return this.#source instanceof BatchView ? this.#source.buffer : this.payload?.buffer
+  }
+
   private get single(): SingleMessageMetadata | undefined {
-    if (this.source instanceof BatchView) this.source = this.source.metadataAt(this.batchIndex)
-    return this.source
+    if (this.#source instanceof BatchView) this.#source = this.#source.metadataAt(this.batchIndex)
+    return this.#source
   }
 
   private get metadata(): MessageMetadata {
@@ -104,10 +123,10 @@ export class Envelope {
    */
   get messageId(): MessageId {
     // One that is read as it comes grows until it is whole.
-    if (this.id === undefined || this.received.flow?.isComplete === false) {
+    if (this.#id === undefined || this.received.flow?.isComplete === false) {
       const { batchSize, entries, partition } = this.received
       const last = entries[entries.length - 1]
-      this.id = new MessageId(
+      this.#id = new MessageId(
         last.ledgerId,
         last.entryId,
         partition,
@@ -115,9 +134,9 @@ export class Envelope {
         batchSize,
         this.received.chunk === undefined ? undefined : entries
       )
-      this.received.named(this.id)
+      this.received.named(this.#id)
     }
-    return this.id
+    return this.#id
   }
 
   /** The topic, with its partition on a partitioned one. */
@@ -263,6 +282,16 @@ export class Envelope {
 
   toString(): string {
     return Formatter.format(this.toJSON())
+  }
+
+  /** @internal Messages are equal by reference. A structural comparison would walk into the session. */
+  [Equal.symbol](that: Equal.Equal): boolean {
+    return this === that
+  }
+
+  /** @internal */
+  [Hash.symbol](): number {
+    return Hash.random(this)
   }
 
   /** @internal */

@@ -74,6 +74,8 @@ export interface Options<A> {
   readonly receiverQueueSize?: number | undefined
   /** Bytes that may wait here, not yet read, over all partitions. 0: any number. Default 64 MiB. */
   readonly maxReceiveBytes?: number | undefined
+  /** The largest size that a message or batch is decompressed to, in bytes. A larger one is undecodable. Default 2 GiB. */
+  readonly maxUncompressedSize?: number | undefined
   /**
    * How encrypted messages are decrypted, see the consumer's option. With `onFailure: "fail"`, the default, a message that
    * can't be is asked for again, for as long as the reader is there, and `messagesToEnd` waits for it.
@@ -174,7 +176,7 @@ const open = Effect.fnUntraced(function*<A>(
 
   /** A stream that waits for its end looks whether it is there. */
   const waiting = new Set<() => void>()
-  const { consumer, deadline, incoming, queue, sessions } = yield* openConsumer<A>({
+  const { consumer, deadline, receiveQueue, queue, sessions } = yield* openConsumer<A>({
     topic: options.topic,
     subscription,
     type: "exclusive",
@@ -184,6 +186,7 @@ const open = Effect.fnUntraced(function*<A>(
     readCompacted: options.readCompacted,
     receiverQueueSize: options.receiverQueueSize,
     maxReceiveBytes: options.maxReceiveBytes,
+    maxUncompressedSize: options.maxUncompressedSize,
     encryption: options.encryption,
     chunks: options.chunks,
     partitionUpdateInterval: options.partitionUpdateInterval,
@@ -289,7 +292,7 @@ const open = Effect.fnUntraced(function*<A>(
         const noRoom = reason === "queue_full" || (reason === "memory_limit" && size <= maxChunkedMessageSize)
         if (noRoom ? onIncomplete !== "ack" : onIncomplete === "redeliver") {
           void runFork(Effect.logWarning(`${topic}: message ${messageId} is asked for again: ${why}`))
-          delivery.received.nack(delivery.batchIndex)
+          receiveQueue.nack(delivery)
         } else {
           warn(delivery, why)
           settle(delivery)
@@ -307,14 +310,14 @@ const open = Effect.fnUntraced(function*<A>(
   const next = Effect.suspend(() => {
     let taken: Message<A> | undefined
     const take: Effect.Effect<Message<A>, PulsarError.PulsarError | Cause.Done> = Effect.flatMap(
-      incoming.take(1, ([delivery]) => delivery),
+      receiveQueue.take(1, ([delivery]) => delivery),
       (delivery) => {
         const admitted = whole(delivery)
         if (admitted === undefined) return take
         return PulsarError.isPulsarError(admitted) ? Effect.fail(admitted) : Effect.succeed(taken = admitted)
       }
     )
-    return undoOnFailure(take, () => taken && incoming.putBackSettled(taken))
+    return undoOnFailure(take, () => taken && receiveQueue.putBackSettled(taken))
   })
 
   const stream = <B>(
@@ -342,7 +345,7 @@ const open = Effect.fnUntraced(function*<A>(
       })
 
       // They are the stream's at once, whatever becomes of a race that they come out of.
-      const take = Effect.map(incoming.take(incoming.most, (deliveries) => deliveries), (deliveries) => {
+      const take = Effect.map(receiveQueue.take(receiveQueue.most, (deliveries) => deliveries), (deliveries) => {
         taken = deliveries
         at = 0
       })
@@ -378,7 +381,7 @@ const open = Effect.fnUntraced(function*<A>(
           return Effect.flatMap(more, () => pull)
         }
       )
-      yield* Effect.addFinalizer(() => Effect.sync(() => incoming.putBack(taken.slice(at))))
+      yield* Effect.addFinalizer(() => Effect.sync(() => receiveQueue.putBack(taken.slice(at))))
       return Stream.fromPull(Effect.succeed(pull))
     }))
 

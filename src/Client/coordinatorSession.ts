@@ -31,6 +31,7 @@ export class CoordinatorSession implements ConnectionObserver {
   })
   /** The failure of the last attempt to open the session, until an attempt succeeds. */
   failure: PulsarError | undefined
+  wasConnected = false
 
   constructor(id: number) {
     this.id = id
@@ -53,6 +54,7 @@ export class CoordinatorSession implements ConnectionObserver {
     }), within)
     return this.life.open(connection, loaded, () => {
       this.failure = undefined
+      this.wasConnected = true
     })
   }
 

@@ -113,7 +113,10 @@ export class Coordinators {
         if (change._tag === "Reconnecting" && change.failed) session.failure = change.error
       },
       // A refusal ends the session, so that its callers hear of it at once. The next caller starts a new one.
-      isFinal: (error) => !error.isRetryable && ServerError.lineOf(error).create === "fails",
+      // Credentials that have worked may be refused for a moment, while they are renewed.
+      isFinal: (error) =>
+        !error.isRetryable && ServerError.lineOf(error).create === "fails" &&
+        !(session.wasConnected && error.reason._tag === "AuthenticationError"),
       fail: (error) => this.end(session, error.reason._tag === "NotAllowedError" ? noTransactions() : error)
     }).pipe(Scope.provide(this.scope), Effect.setContext(this.context))
   }

@@ -9,7 +9,7 @@ import type { Delivery, Envelope, Message } from "../Message.ts"
 import type * as MessageId from "../MessageId.ts"
 import type * as PulsarError from "../PulsarError.ts"
 import type { ActiveState } from "./activeState.ts"
-import type { ReceiveBatchOptions, RunOptions, RunTransactionsOptions } from "./options.ts"
+import type { ReceiveBatchOptions, RunBatchesOptions, RunOptions, RunTransactionsOptions } from "./options.ts"
 import type { Destination, TopicMessageId } from "./position.ts"
 
 /**
@@ -56,6 +56,18 @@ export interface Consumer<out A> {
     options?: RunOptions<A, E>
   ) => Effect.Effect<void, PulsarError.PulsarError, R>
   /**
+   * Handles messages in groups, for a bulk insert for example. A success acknowledges the group. After a failure the handler is
+   * called again with each half, until the bad messages fail alone, as they would in `run`. So the handler must be atomic, or safe
+   * to repeat.
+   *
+   * A timeout, or an error whose `isRetryable` is true, fails the whole group without halving. A message becomes a dead letter
+   * only after it has failed alone.
+   */
+  readonly runBatches: <E, R>(
+    handler: (messages: ReadonlyArray<Message<A>>) => Effect.Effect<unknown, E, R>,
+    options?: RunBatchesOptions<A, E>
+  ) => Effect.Effect<void, PulsarError.PulsarError, R>
+  /**
    * Handles every message exactly once, as far as Pulsar topics are concerned. The handler gets several messages in a
    * transaction. When it succeeds, its sends commit together with the acknowledgements of all these messages. Otherwise
    * the transaction aborts, and the messages come again after `nackDelay`. The handler may run more than once for a message.
@@ -93,7 +105,7 @@ export interface Consumer<out A> {
   /**
    * The message is wanted again, after `nackDelay` or `nackBackoff`; a chunked one whole, one of a batch with its batch.
    * Acknowledging it before then calls it off. On Exclusive and Failover all comes again that isn't acknowledged. By id
-   * as for `ack`, with a redelivery count of 0.
+   * as for `ack`.
    */
   readonly nack: (
     message: Envelope | MessageId.MessageId | TopicMessageId

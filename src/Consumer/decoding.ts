@@ -9,19 +9,26 @@ import * as Exit from "effect/Exit"
 import * as Stream from "effect/Stream"
 import type { DecodeContext, SchemaInfo } from "../Codec.ts"
 import * as CodecRun from "../Codec/codecRun.ts"
+import { type CountsFetched, onFetched } from "../internal/fetchedBytes.ts"
 import type { Message } from "../Message.ts"
 import * as PulsarError from "../PulsarError.ts"
 import type * as Topic from "../Topic.ts"
 import * as TopicName from "../TopicName.ts"
 import * as DeadLetter from "./deadLetter/policy.ts"
+import type { Decode } from "./prepareDelivery.ts"
 import * as Topics from "./topics.ts"
 
 /** A payload that is here in one piece, as a stream. */
 export const asByteStream = ({ payload }: Message<never>): Exit.Exit<any> =>
   Exit.succeed(payload === null ? Stream.empty : Stream.succeed(payload))
 
+const fetched = new WeakMap<Message<unknown>, number>()
+
+/** The bytes that the codec has fetched for a message, beside its payload. */
+export const fetchedBytesOf = (message: Message<unknown>): number => fetched.get(message) ?? 0
+
 /** The key and the version are looked up only for a codec that reads them. */
-class MessageContext implements DecodeContext {
+class MessageContext implements DecodeContext, CountsFetched {
   readonly schema: SchemaInfo | undefined
   readonly #message: Message<never>
 
@@ -34,12 +41,14 @@ class MessageContext implements DecodeContext {
     return this.#message.schemaVersion
   }
 
+  [onFetched](bytes: number): void {
+    fetched.set(this.#message, fetchedBytesOf(this.#message) + bytes)
+  }
+
   get key() {
     return this.#message.hasNullKey ? null : this.#message.sentKey
   }
 }
-
-type Decode<A> = (message: Message<never>) => Effect.Effect<A, PulsarError.DecodeError>
 
 const decoderWith = <A>(codec: Topic.Readable<A>["codec"], services: Context.Context<never>): Decode<A> => {
   const run = CodecRun.decoder(codec, services)

@@ -1,40 +1,39 @@
 /**
- * The application's side of the consumer's queue: messages wait in one queue over all partitions, and this is the way
- * out of it. There permits go back, payloads are decompressed and decoded, and what isn't a whole message goes the way
- * that the options say.
+ * The way from the consumer's receiver queue to the application, and back.
  *
- * It knows nothing of connections, and settles nothing that the application has seen. What was taken and seen by nobody
- * goes back to the front.
+ * A message is *taken* from the queue, which returns its permit and decodes it, and is then *delivered*. Between the two a
+ * loop may hold it. This file raises those events and applies the options for undecodable and incomplete messages. It knows
+ * nothing of connections.
  */
 import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
-import { immediateExit } from "../internal/immediateExit.ts"
+import { isTransferred } from "../internal/bytes.ts"
+import { isEffect } from "../internal/immediateExit.ts"
 import { undoOnFailure } from "../internal/undoOnFailure.ts"
 import type { Delivery, Envelope, Message } from "../Message.ts"
-import * as Compression from "../Protocol/compression.ts"
-import * as PulsarError from "../PulsarError.ts"
+import type * as PulsarError from "../PulsarError.ts"
 import type { Letters } from "./deadLetter/writer.ts"
+import { type MessageHolder, MessageIndex } from "./messageIndex.ts"
 import type { Options } from "./options.ts"
+import { type Decode, prepare, type Prepared } from "./prepareDelivery.ts"
+import { raise, stateOf } from "./session/deliveredEntry.ts"
 import type { MessageQueue, Undecoded } from "./session/messageQueue.ts"
+import { Event, State } from "./session/messageState.ts"
 import type { ConsumerSession } from "./session/session.ts"
 import type { Checked } from "./settings.ts"
-import { wantAgain } from "./settlement.ts"
-import { isOpen, type Loan } from "./unsettledMessages.ts"
+import type { Overflow, UnsettledMessages } from "./unsettledMessages.ts"
 
-/** Every message taken, none at the end of the topic. */
+/** Fails with `Done` at the end of the topic. */
 export type Taking<A> = Effect.Effect<A, PulsarError.PulsarError | Cause.Done>
 
-type HandOver<A> = Delivery<A> | undefined | Effect.Effect<Delivery<A> | undefined>
-
 interface Settings extends Pick<Checked, "receiverQueueSize" | "maxUncompressedSize"> {
-  /** The fate of messages that can't be decoded, or aren't whole. */
   readonly onUndecodable: Options<never>["onUndecodable"]
   readonly onIncomplete: NonNullable<Options<never>["chunks"]>["onIncomplete"]
 }
 
 interface TakeOptions {
   /** Whether a message is to be taken alone. */
-  readonly isApart?: ((message: Undecoded) => boolean) | undefined
+  readonly isApart?: ((message: Envelope) => boolean) | undefined
   /** Whether an empty queue is the end for this taker. */
   readonly isOver?: (() => boolean) | undefined
 }
@@ -43,36 +42,32 @@ interface Deps<out A> {
   readonly queue: MessageQueue
   readonly sessions: () => ReadonlyArray<ConsumerSession>
   readonly letters: Letters | undefined
-  readonly decode: (message: Message<never>) => Effect.Effect<A, PulsarError.DecodeError>
+  readonly decode: Decode<A>
   readonly runFork: (effect: Effect.Effect<void>) => unknown
 }
 
-/** The error of a message that is still encrypted. */
-const encrypted = (message: Envelope): PulsarError.DecodeError => {
-  const cause = message.encryption?.error
-  return new PulsarError.DecodeError(
-    cause === undefined
-      ? { message: "the message is encrypted; to decrypt it the consumer needs the option encryption" }
-      : { message: `the message is encrypted: ${cause.message}`, cause }
-  )
-}
-/** The decompressed bytes that are handed over at once, but for a single message that is larger. */
-const handOverBytes = 8 * 1024 * 1024
-/** Payloads from this size on are decompressed on another thread. */
-const asyncDecompressionBytes = 1024 * 1024
+/** The queue, as far as settling a message needs it. */
+export type Returns = Pick<ReceiveQueue<unknown>, "find" | "nack" | "putBack">
 
-export class ReceiveQueue<A> {
-  /** Messages taken at once: half the window, so that the broker can refill while they are handled. */
+/** The decompressed bytes that are taken at once, but for a single message that is larger. */
+const maxTakenBytes = 8 * 1024 * 1024
+
+export class ReceiveQueue<A> implements MessageHolder {
+  /** The most messages to take at once: half the window, so that the broker can refill it while they are handled. */
   readonly most: number
-  /** The next message. */
+  /** Takes the next message. */
   readonly next: Taking<Message<A>>
-  /** The loans of the Streams that run. */
-  readonly loans = new Set<Loan>()
-  /** Sessions whose messages a Stream has left unsettled, and that only the broker still has. */
-  private overdrawn: ReadonlyArray<ConsumerSession> = []
-  /** The hand-over that `poll` found it had to wait for. The next taker goes on with it. */
+  /** Takes the next message and delivers it. */
+  readonly receive: Taking<Message<A>>
+  /** The unsettled messages of each Stream that runs. */
+  readonly streams = new Set<UnsettledMessages>()
+  /** The messages at the front of the queue that were put back. */
+  private readonly returned = new MessageIndex()
+  /** The messages that ended Streams could not keep, so that only the broker has them. */
+  private overflows: ReadonlyArray<Overflow> = []
+  /** The preparation that `poll` could not wait for. The next taker goes on with it. */
   private begun: { readonly message: Undecoded; readonly rest: Effect.Effect<Delivery<A> | undefined> } | undefined
-  /** Messages that a reader acknowledged and then could not hand over. */
+  /** Messages that a reader acknowledged and then could not return, because it was interrupted. */
   private readonly unseen = new WeakSet<Envelope>()
   private readonly settings: Settings
   private readonly deps: Deps<A>
@@ -82,59 +77,26 @@ export class ReceiveQueue<A> {
     this.deps = deps
     this.most = Math.max(1, settings.receiverQueueSize >> 1)
     this.next = this.take(1, (deliveries) => this.wholeOnly(deliveries)[0])
+    this.receive = this.take(1, (deliveries) => this.deliverWhole(deliveries)[0])
   }
 
-  /** Puts messages that were taken and not seen by anybody back to the front. What comes again anyway is left out. */
-  putBack(messages: ReadonlyArray<Delivery<unknown>>): void {
-    const open = messages.filter((message) =>
-      isOpen(message) || (this.unseen.has(message) && !message.received.session.comesAgain(message.received))
-    ) as ReadonlyArray<Undecoded>
-    if (open.length === 0) return
-    for (let i = open.length - 1; i >= 0; i--) open[i].received.session.onPutBack(open[i])
-    const { letters } = this.deps
-    if (letters !== undefined) { for (const message of open) letters.takenBack(message) }
-    this.deps.queue.putBack(open)
-  }
+  // ---- taking --------------------------------------------------------------------------------------------------
 
-  /** Puts back a message that a reader has acknowledged already. */
-  putBackSettled(message: Message<A>): void {
-    this.unseen.add(message)
-    this.putBack([message])
-  }
-
-  /** A Stream has ended: its unsettled messages go to the next taker. */
-  takeBack(loan: Loan): void {
-    this.loans.delete(loan)
-    const { open, overdrawn } = loan
-    for (const { received } of open) {
-      // Bytes that were read as they came are gone.
-      if (received.flow?.isBegun === true) received.nack(-1)
-      // The Stream's application may still acknowledge it while the next taker reads.
-      received.reuseBuffer = undefined
-    }
-    this.putBack(open.map((message) => message._tag === "Incomplete" ? message : message.undecoded()))
-    if (overdrawn.size === 0) return
-    // They are asked for when somebody takes again: until then the application may still acknowledge them.
-    this.overdrawn = this.deps.sessions().filter((session) =>
-      overdrawn.has(session) || this.overdrawn.includes(session)
-    )
-    this.deps.queue.wakeTakers()
-  }
-
-  /** The next message, if it can be had without waiting. */
-  poll(): Message<A> | undefined {
-    const { letters, queue } = this.deps
-    while (!queue.isEmpty && this.overdrawn.length === 0) {
+  /** Takes the next message if that needs no waiting. It stops before a message that `accepts` turns down. */
+  poll(accepts?: (message: Envelope) => boolean): Message<A> | undefined {
+    const { queue } = this.deps
+    while (!queue.isEmpty && this.overflows.length === 0 && accepts?.(queue.peek()!) !== false) {
       const message = queue.shift()!
-      const delivery = this.handOver(message)
+      if (!this.takeOne(message)) continue
+      const delivery = this.prepare(message)
       if (delivery === undefined) continue
-      if (delivery !== message && Effect.isEffect(delivery)) {
+      if (delivery !== message && isEffect(delivery)) {
         this.begun = { message, rest: delivery }
-        return void this.putBack([message])
+        raise(message, Event.putBack)
+        return void this.requeue([message])
       }
-      letters?.handed(delivery)
       if (delivery._tag === "Message") return delivery
-      this.wholeOnly([delivery])
+      this.skip(delivery)
     }
     return undefined
   }
@@ -150,51 +112,72 @@ export class ReceiveQueue<A> {
   ): Taking<B> {
     const { queue } = this.deps
     return Effect.suspend(() => {
-      let taken: Array<Undecoded> = []
+      let taken: Array<Delivery<A>> = []
+      const finish = (): Taking<B> => {
+        const kept = taken.length === 0 ? undefined : keep(taken)
+        return kept === undefined ? Effect.suspend(look) : Effect.succeed(kept)
+      }
       const look = (): Taking<B> => {
-        if (this.overdrawn.length > 0) this.askForOverdrawn()
-        taken = this.shiftWithinBytes(max, isApart)
-        if (taken.length === 0) return queue.ending ?? (isOver?.() === true ? Cause.done() : this.afterChange(look))
-        return Effect.flatMap(
-          this.handOverAll(taken, keep),
-          (kept) => kept === undefined ? look() : Effect.succeed(kept)
-        )
+        if (this.overflows.length > 0) this.redeliverOverflows()
+        taken = []
+        if (queue.isEmpty) return queue.ending ?? (isOver?.() === true ? Cause.done() : this.afterChange(look))
+        const waiting = this.takeInto(taken, max, isApart)
+        return waiting === undefined ? finish() : Effect.flatMap(waiting, (delivery) => {
+          taken.pop()
+          if (delivery !== undefined) taken.push(delivery)
+          return finish()
+        })
       }
       return undoOnFailure(Effect.suspend(look), () => this.putBack(taken))
     })
   }
 
-  private askForOverdrawn(): void {
-    const sessions = this.overdrawn
-    this.overdrawn = []
-    for (const session of sessions) session.redeliverUnacknowledged()
-  }
-
-  /** The application gets everything, and settles what isn't a message, too. */
-  readonly everything = (deliveries: Array<Delivery<A>>): Array<Delivery<A>> => {
-    for (const { batchIndex, received } of deliveries) received.handOver(batchIndex)
-    return deliveries
-  }
-
-  /** Applies the policy to what isn't a message. */
-  readonly wholeOnly = (deliveries: Array<Delivery<A>>): Array<Message<A>> => {
-    if (deliveries.every((delivery) => delivery._tag === "Message")) return deliveries as Array<Message<A>>
-    return deliveries.filter((delivery): delivery is Message<A> => {
-      if (delivery._tag === "Message") return true
-      const { received } = delivery
-      const why = delivery._tag === "Undecodable" ? delivery.error.message : `incomplete: ${delivery.reason}`
-      this.deps.runFork(Effect.logWarning(`${delivery.topic}: message ${delivery.messageId} is passed over: ${why}`))
-      const reason = delivery._tag === "Undecodable" ? "undecodable" : "incomplete"
-      const choice = delivery._tag === "Undecodable" ? this.settings.onUndecodable : this.settings.onIncomplete
-      if (choice === "ack") received.ack(delivery.batchIndex)
-      else if (choice !== "deadLetter" || this.deps.letters?.write(delivery, reason) !== true) {
-        wantAgain(delivery, this.deps.letters)
+  /**
+   * Takes queued messages, few at a time if they are large. It stops after a message whose value has to be waited for, and returns
+   * that wait: a fetched value may be large, which its message doesn't tell.
+   */
+  private takeInto(
+    taken: Array<Delivery<A>>,
+    max: number,
+    isApart: TakeOptions["isApart"]
+  ): Effect.Effect<Delivery<A> | undefined> | undefined {
+    const { queue } = this.deps
+    let bytes = 0
+    while (taken.length < max && !queue.isEmpty) {
+      const message = queue.peek()!
+      bytes += sizeOnceTaken(message)
+      if (taken.length > 0 && (bytes > maxTakenBytes || isApart?.(taken[0]) || isApart?.(message))) break
+      if (!this.takeOne(queue.shift()!)) continue
+      const delivery = this.prepare(message)
+      if (delivery !== message && isEffect(delivery)) {
+        taken.push(message)
+        return delivery
       }
-      return false
-    })
+      if (delivery !== undefined) taken.push(delivery)
+    }
+    return undefined
   }
 
-  /** With a queue of zero it is a receiver who lets the broker send; with any other, waiting changes nothing. */
+  /** A message has left the queue. False when nobody is to get it. */
+  private takeOne(message: Undecoded): boolean {
+    const { received } = message
+    // The first message that was not put back shows that no such message is left.
+    if (!this.returned.isEmpty && !this.returned.delete(message)) this.returned.clear()
+    received.session.onTaken(message)
+    if (raise(message, Event.take) !== "handOut") return this.unseen.has(message)
+    if (received.flow?.isLost === true || this.deps.letters?.joins(message) === true) return false
+    return !this.redeliverIfSpent(message)
+  }
+
+  private prepare(message: Undecoded): Prepared<A> {
+    const { begun } = this
+    this.begun = undefined
+    return begun?.message === message
+      ? begun.rest
+      : prepare(message, this.deps.decode, this.settings.maxUncompressedSize)
+  }
+
+  /** With a queue of zero it is a waiting receiver that lets the broker send. */
   private afterChange<B>(look: () => Taking<B>): Taking<B> {
     const { changed } = this.deps.queue
     if (this.settings.receiverQueueSize > 0) return Effect.flatMap(changed, look)
@@ -216,140 +199,118 @@ export class ReceiveQueue<A> {
     })
   }
 
-  /** Large messages are handed over few at a time: each may be decompressed, and is in memory until it is handled. */
-  private shiftWithinBytes(max: number, isApart: TakeOptions["isApart"]): Array<Undecoded> {
-    const { queue } = this.deps
-    const messages: Array<Undecoded> = []
-    let bytes = 0
-    while (messages.length < max && !queue.isEmpty) {
-      const message = queue.peek()!
-      const { payload, received } = message
-      bytes += Math.max(payload?.length ?? 0, isPart(received) ? 0 : received.metadata[0].uncompressedSize)
-      if (messages.length > 0 && (bytes > handOverBytes || isApart?.(messages[0]) || isApart?.(message))) break
-      messages.push(queue.shift()!)
-    }
-    return messages
+  // ---- delivering ----------------------------------------------------------------------------------------------
+
+  /** Gives a held message to the application. False when it was settled meanwhile, or is being redelivered. */
+  readonly deliver = (message: Envelope): boolean => {
+    const { letters } = this.deps
+    if (letters?.joins(message) === true || raise(message, Event.deliver) === undefined) return false
+    letters?.onDelivered(message)
+    return true
   }
 
-  /** Messages that it doesn't get to are taken out of `messages`, and go back. */
-  private handOverAll<B>(messages: Array<Undecoded>, keep: (deliveries: Array<Delivery<A>>) => B): Effect.Effect<B> {
-    const out: Array<Delivery<A>> = []
-    let at = 0
-    /** Goes on up to one that has to be waited for. */
-    const advance = (): Effect.Effect<Delivery<A> | undefined> | undefined => {
-      while (at < messages.length) {
-        const message = messages[at++]
-        const delivery = this.handOver(message)
-        if (delivery !== message && Effect.isEffect(delivery)) return delivery
-        if (delivery !== undefined) out.push(delivery)
-      }
-      return undefined
-    }
-    const handed = () => {
-      const { letters } = this.deps
-      if (letters !== undefined) { for (const delivery of out) letters.handed(delivery) }
-      return keep(out)
-    }
-    const first = advance()
-    if (first === undefined) return Effect.succeed(handed())
-    return Effect.gen({ self: this }, function*() {
-      for (let waiting: typeof first | undefined = first; waiting !== undefined; waiting = advance()) {
-        const delivery = yield* waiting
-        if (delivery !== undefined) out.push(delivery)
-        // A value that was fetched may be large, which its message doesn't tell: there is one at a time.
-        if (out.length > 0) break
-      }
-      this.putBack(messages.splice(at))
-      return handed()
-    })
+  /** Delivers the messages, and applies the options to the rest. */
+  readonly deliverWhole = (deliveries: Array<Delivery<A>>): Array<Message<A>> =>
+    this.wholeOnly(deliveries).filter(this.deliver)
+
+  /** Delivers everything. The application settles undecodable and incomplete messages too. */
+  readonly deliverEverything = (deliveries: Array<Delivery<A>>): Array<Delivery<A>> => {
+    for (const { batchIndex, received } of deliveries) received.ackGuard?.unspare(received, batchIndex)
+    return deliveries.filter(this.deliver)
   }
 
-  /**
-   * Turns what was received into what is handed over: permits go back, bytes are decompressed and decoded. Undefined
-   * when nothing is left to hand over.
-   */
-  private handOver(message: Undecoded): HandOver<A> {
-    const { received } = message
-    const { begun } = this
-    this.begun = undefined
-    received.session.onTaken(message)
-    // Settled while it waited here: a Stream had emitted it before it ended.
-    if (received.isHandled(message.batchIndex) && !this.unseen.has(message)) return undefined
-    // Cut off before anybody began to read it.
-    if (received.flow?.isLost === true) return undefined
-    if (message._tag === "Incomplete") return message
-    if (begun?.message === message) return begun.rest
-    const metadata = received.metadata[0]
-    const { payload } = message
-    const isPlain = received.batchSize > 0 || metadata.compression === 0 || metadata.encryptionKeys.length > 0
-    if (payload === null || message.isReady || (isPlain && received.chunk === undefined)) return this.decode(message)
-    return this.decompress(message, payload, isPlain)
+  /** Applies the options to what isn't a message. */
+  readonly wholeOnly = (deliveries: Array<Delivery<A>>): Array<Message<A>> => {
+    if (deliveries.every(isMessage)) return deliveries
+    for (const delivery of deliveries) if (delivery._tag !== "Message") this.skip(delivery)
+    return deliveries.filter(isMessage)
   }
 
-  private decompress(message: Message<never>, payload: Uint8Array, isPlain: boolean): HandOver<A> {
-    const { received } = message
-    const { chunk, metadata: [metadata] } = received
-    const ready = (payload: Uint8Array) => {
-      message.payload = payload
-      message.isReady = true
-      if (chunk !== undefined) received.session.onWhole(received, payload.length)
-      return this.decode(message)
-    }
-    if (isPlain) return ready(payload)
-    const { compression, uncompressedSize } = metadata
-    const { maxUncompressedSize } = this.settings
-    if (payload.length < asyncDecompressionBytes && uncompressedSize < asyncDecompressionBytes) {
-      const plain = Compression.decompress(compression, payload, uncompressedSize, maxUncompressedSize)
-      if (plain._tag === "Success") return ready(plain.success)
-      received.session.onUnread(received, plain.failure)
-      return undefined
-    }
-    return Effect.matchEffect(
-      Compression.decompressAsync(compression, payload, uncompressedSize, maxUncompressedSize),
-      {
-        onSuccess: (payload) => {
-          const decoded = ready(payload)
-          return Effect.isEffect(decoded) ? decoded : Effect.succeed(decoded)
-        },
-        onFailure: (error) =>
-          Effect.sync(() => {
-            received.session.onUnread(received, error)
-            return undefined
-          })
-      }
+  private skip(delivery: Exclude<Delivery<A>, Message<A>>): void {
+    const { letters, runFork } = this.deps
+    const [reason, choice, why] = delivery._tag === "Undecodable"
+      ? ["undecodable", this.settings.onUndecodable, delivery.error.message] as const
+      : ["incomplete", this.settings.onIncomplete, `incomplete: ${delivery.reason}`] as const
+    runFork(Effect.logWarning(`${delivery.topic}: message ${delivery.messageId} is passed over: ${why}`))
+    if (choice === "ack") delivery.received.ack(delivery.batchIndex)
+    else if (choice !== "deadLetter" || letters?.write(delivery, reason) !== true) this.nack(delivery)
+  }
+
+  // ---- giving back ---------------------------------------------------------------------------------------------
+
+  /** Requests the redelivery of a message, or writes its dead letter after its last delivery. */
+  readonly nack = (message: Envelope): void => {
+    if (this.deps.letters?.deadLetterIfExhausted(message) !== true) raise(message, Event.nack)
+  }
+
+  /** Bytes that were streamed or transferred are gone, and only the broker can deliver them again. True when that is the case. */
+  redeliverIfSpent(message: Envelope): boolean {
+    const isSpent = message.received.flow?.isBegun === true || isTransferred(message.payload)
+    if (isSpent) raise(message, Event.nack)
+    return isSpent
+  }
+
+  /** Puts the unsettled ones of these messages at the front of the queue, in their order. */
+  putBack(messages: ReadonlyArray<Delivery<unknown>>): void {
+    this.requeue(
+      messages
+        .filter((message) => raise(message, Event.putBack) === "requeue" || this.isUnseen(message))
+        // A new object, because the application may keep or freeze the one that it had.
+        .map((message) =>
+          message._tag === "Incomplete" || this.unseen.has(message) ? message as Undecoded : message.undecoded()
+        )
     )
   }
 
-  private decode(message: Message<never>): Delivery<A> | Effect.Effect<Delivery<A>> {
-    const { flow } = message.received
-    // Only a streaming consumer's messages have one, and A is ByteStream there.
-    if (flow !== undefined) return Object.assign(message as Message<unknown>, { value: flow.stream }) as Message<A>
-    const { batchIndex, received } = message
-    if (received.metadata[0].encryptionKeys.length > 0) {
-      received.withhold(batchIndex)
-      return message.undecodable(encrypted(message))
+  /** Puts back a message that a reader has acknowledged already. */
+  putBackSettled(message: Message<A>): void {
+    this.unseen.add(message)
+    this.putBack([message])
+  }
+
+  private isUnseen(message: Envelope): boolean {
+    return this.unseen.has(message) && !message.received.session.comesAgain(message.received)
+  }
+
+  private requeue(messages: ReadonlyArray<Undecoded>): void {
+    if (messages.length === 0) return
+    for (const message of messages.toReversed()) {
+      message.received.session.onPutBack(message)
+      this.returned.add(message)
     }
-    const decoded = this.deps.decode(message)
-    const exit = immediateExit(decoded)
-    return exit?._tag === "Success" ? withValue(message, exit.value) : this.awaitValue(message, decoded)
+    this.deps.queue.putBack(messages)
   }
 
-  private awaitValue(message: Message<never>, decoded: ReturnType<Deps<A>["decode"]>): Effect.Effect<Delivery<A>> {
-    // Others may acknowledge what lies behind it before it is here; or it never is.
-    message.received.withhold(message.batchIndex)
-    return Effect.match(decoded, {
-      onSuccess: (value) => withValue(message, value),
-      onFailure: (error) => message.undecodable(error)
-    })
+  /** A Stream has ended: its unsettled messages go to the next taker. */
+  onStreamEnded(unsettled: UnsettledMessages): void {
+    this.streams.delete(unsettled)
+    const messages = unsettled.all.filter((message) => !this.redeliverIfSpent(message))
+    const oldest = messages.find((message) => stateOf(message) === State.delivered)
+    this.putBack(messages.filter((message) => message !== oldest))
+    if (oldest !== undefined) {
+      oldest.received.session.onStreamEnded(oldest)
+      this.putBack([oldest])
+    }
+    if (unsettled.overflows.size === 0) return
+    // They are requested when somebody takes again. Until then the application may still acknowledge them.
+    this.overflows = [...this.overflows, ...unsettled.overflows.values()]
+    this.deps.queue.wakeTakers()
+  }
+
+  private redeliverOverflows(): void {
+    const needed = new Set(this.overflows.filter((it) => it.needsRedelivery).map(({ session }) => session))
+    this.overflows = []
+    for (const session of this.deps.sessions()) if (needed.has(session)) session.redeliverUnacknowledged()
+  }
+
+  /** The messages with this key that a Stream has emitted, or that were put back. */
+  find(key: string): ReadonlyArray<Envelope> {
+    return [this.returned, ...this.streams].flatMap((holder) => holder.find(key))
   }
 }
 
-/** The message, for the application. */
-const withValue = <A>(message: Message<never>, value: A): Message<A> => {
-  message.received.handOver(message.batchIndex)
-  ;(message as { value: A }).value = value
-  return message
-}
+const isMessage = <A>(delivery: Delivery<A>): delivery is Message<A> => delivery._tag === "Message"
 
-/** Whether the payload is decompressed already, or comes later. */
-const isPart = ({ batchSize, flow }: Undecoded["received"]): boolean => batchSize > 0 || flow !== undefined
+/** A message of a batch is decompressed already, and the bytes of a streamed message come later. */
+const sizeOnceTaken = ({ payload, received: { batchSize, flow, metadata } }: Envelope): number =>
+  Math.max(payload?.length ?? 0, batchSize > 0 || flow !== undefined ? 0 : metadata[0].uncompressedSize)

@@ -1,6 +1,6 @@
 /**
- * `consumer.messages` and `consumer.deliveries`. Each run of such a Stream has a loan, which goes back to the queue however
- * the Stream ends.
+ * `consumer.messages` and `consumer.deliveries`. Each run of such a Stream keeps its unsettled messages, which go back to the
+ * queue however the Stream ends.
  *
  * A broker announces the end of a terminated topic only when everything is acknowledged. A Stream whose application
  * acknowledges after its end would wait for ever, so a Stream that holds the whole backlog asks.
@@ -8,14 +8,14 @@
 import * as Arr from "effect/Array"
 import * as Effect from "effect/Effect"
 import * as Stream from "effect/Stream"
-import type { Delivery } from "../Message.ts"
+import type { Delivery, Envelope } from "../Message.ts"
 import type { PulsarError } from "../PulsarError.ts"
 import type { Letters } from "./deadLetter/writer.ts"
 import type { ReceiveQueue } from "./delivery.ts"
-import type { MessageQueue, Undecoded } from "./session/messageQueue.ts"
+import type { MessageQueue } from "./session/messageQueue.ts"
 import type { Sessions } from "./sessions.ts"
 import type { Checked } from "./settings.ts"
-import { Loan } from "./unsettledMessages.ts"
+import { UnsettledMessages } from "./unsettledMessages.ts"
 
 interface Deps {
   readonly letters: Letters | undefined
@@ -29,36 +29,40 @@ const firstPauseMillis = 1000
 const longestPauseMillis = 60_000
 
 export const messageStreams =
-  <A>(incoming: ReceiveQueue<A>, deps: Deps) =>
-  <B extends Delivery<A>>(keep: (deliveries: Array<Delivery<A>>) => Array<B>): Stream.Stream<B, PulsarError> => {
+  <A>(receiveQueue: ReceiveQueue<A>, deps: Deps) =>
+  <B extends Delivery<A>>(deliver: (deliveries: Array<Delivery<A>>) => Array<B>): Stream.Stream<B, PulsarError> => {
     const { letters, queue, sessions, settings } = deps
-    // A last delivery is handed over alone: a message that nobody has seen must not become a dead letter.
-    const isApart = letters === undefined ? undefined : (message: Undecoded) => letters.isLast(message)
+    // A last delivery is emitted alone: a message that nobody has seen must not become a dead letter.
+    const isApart = letters === undefined ? undefined : (message: Envelope) => letters.isLast(message)
     // With an ack timeout one by one: the time of a message must not begin while it waits for those before it.
-    const atOnce = settings.ackTimeoutOf === undefined ? incoming.most : 1
+    const most = settings.ackTimeoutOf === undefined ? receiveQueue.most : 1
+    const keep = (deliveries: Array<Delivery<A>>) => {
+      const delivered = deliver(deliveries)
+      return Arr.isArrayNonEmpty(delivered) ? delivered : undefined
+    }
     return Stream.unwrap(Effect.gen(function*() {
       let isOver = false
       const end = Effect.sync(() => {
         isOver = true
         queue.wakeTakers()
       })
-      const loan = new Loan()
-      yield* Effect.addFinalizer(() => Effect.sync(() => incoming.takeBack(loan)))
-      incoming.loans.add(loan)
-      if (sessions.canEnd) yield* Effect.forkScoped(Effect.andThen(untilAllLent(loan, deps), end))
-      const take = incoming.take(atOnce, (deliveries) => {
-        const kept = keep(deliveries)
-        return Arr.isArrayNonEmpty(kept) ? kept : undefined
-      }, { isApart, isOver: () => isOver })
+      const unsettled = new UnsettledMessages()
+      yield* Effect.addFinalizer(() => Effect.sync(() => receiveQueue.onStreamEnded(unsettled)))
+      receiveQueue.streams.add(unsettled)
+      if (sessions.canEnd) yield* Effect.forkScoped(Effect.andThen(untilBacklogIsEmitted(unsettled, deps), end))
+      const options = { isApart, isOver: () => isOver }
+      let emitted = 0
       const pull = Effect.suspend(() => {
-        loan.shrink()
-        return Effect.flatMap(take, (kept) => {
-          if (incoming.loans.has(loan)) {
-            loan.add(kept)
-            return Effect.succeed(kept)
+        unsettled.shrink()
+        // The pulls double in size, so a Stream that ends early has decoded at most twice what it used.
+        return Effect.flatMap(receiveQueue.take(Math.min(most, emitted + 1), keep, options), (delivered) => {
+          if (receiveQueue.streams.has(unsettled)) {
+            unsettled.add(delivered)
+            emitted += delivered.length
+            return Effect.succeed(delivered)
           }
           // An operator's fiber has outlived the Stream.
-          incoming.putBack(kept)
+          receiveQueue.putBack(delivered)
           return Effect.interrupt
         })
       })
@@ -66,22 +70,21 @@ export const messageStreams =
     }))
   }
 
-/** Waits until all topics are terminated, and the loan is all that is left of them. */
-const untilAllLent = Effect.fnUntraced(function*(loan: Loan, { queue, sessions }: Deps) {
-  const isAllLent = Effect.gen(function*() {
-    const counts = loan.countEntries()
-    if (counts.size === 0 && loan.overdrawn.size === 0) return false
+/** Waits until all topics are terminated, and the Stream's unsettled messages are all that is left of them. */
+const untilBacklogIsEmitted = Effect.fnUntraced(function*(unsettled: UnsettledMessages, { queue, sessions }: Deps) {
+  const isAllEmitted = Effect.gen(function*() {
+    const counts = unsettled.countEntries()
+    if (counts.size === 0) return false
     for (const session of sessions.all) {
-      const lent = loan.overdrawn.has(session) ? "uncounted" : counts.get(session) ?? 0
-      if (!session.ended && !(yield* session.isReadToEnd(lent))) return false
+      if (!session.ended && !(yield* session.isReadToEnd(counts.get(session) ?? 0))) return false
     }
     return true
   })
   for (let pause = firstPauseMillis;;) {
-    const { pulls } = loan
+    const { pulls } = unsettled
     yield* Effect.sleep(pause)
-    if (loan.pulls !== pulls) continue
-    if (queue.isEmpty && (yield* isAllLent)) return
+    if (unsettled.pulls !== pulls) continue
+    if (queue.isEmpty && (yield* isAllEmitted)) return
     pause = Math.min(longestPauseMillis, 2 * pause)
   }
 })

@@ -22,13 +22,13 @@ import { Activity } from "./activeState.ts"
 import type { Consumer } from "./consumer.ts"
 import { Letters, openLetters } from "./deadLetter/writer.ts"
 import { asByteStream, decoderOf } from "./decoding.ts"
-import { ReceiveQueue } from "./delivery.ts"
+import { ReceiveQueue, type Taking } from "./delivery.ts"
 import { closedError, terminatedError } from "./errors.ts"
+import { gather, limitsOf } from "./gather.ts"
 import { messageStreams } from "./messageStream.ts"
 import { type Mode, sessionOpener } from "./openSession.ts"
 import type { Options } from "./options.ts"
 import * as TopicPosition from "./position.ts"
-import { receiveBatch } from "./receiveBatch.ts"
 import { Runs } from "./run/activeRuns.ts"
 import { seekCallsOf } from "./seek.ts"
 import { MessageQueue } from "./session/messageQueue.ts"
@@ -43,7 +43,7 @@ export interface Opened<A> {
   readonly consumer: Consumer<A>
   readonly sessions: ReadonlyArray<ConsumerSession>
   readonly queue: MessageQueue
-  readonly incoming: ReceiveQueue<A>
+  readonly receiveQueue: ReceiveQueue<A>
   /** Until when all of it is to be made. */
   readonly deadline: Supervisor.Deadline
 }
@@ -92,7 +92,7 @@ export const open = Effect.fnUntraced(function*<A>(
   if (unfit !== undefined) return yield* PulsarError.invalidConfig("subscribe", unfit, topic)
 
   const letters = policy === undefined ? undefined : yield* openLetters(policy, selection, options.consumerName, emit)
-  const incoming: ReceiveQueue<A> = new ReceiveQueue<A>({
+  const receiveQueue: ReceiveQueue<A> = new ReceiveQueue<A>({
     ...settings,
     onUndecodable: options.onUndecodable,
     onIncomplete: options.chunks?.onIncomplete
@@ -104,7 +104,7 @@ export const open = Effect.fnUntraced(function*<A>(
     runFork
   })
 
-  const runs = new Runs(options, topic, { clock, incoming, internals, letters, queue })
+  const runs = new Runs(options, topic, { clock, receiveQueue, internals, letters, queue })
   const activity = new Activity()
   const openSession = yield* sessionOpener(options, mode, {
     activity,
@@ -147,25 +147,32 @@ export const open = Effect.fnUntraced(function*<A>(
     sessions,
     letters,
     client: internals,
-    loans: incoming.loans
+    receiveQueue,
+    running: runs.running
   })
-  const streamOf = messageStreams(incoming, { letters, queue, sessions, settings })
+  const streamOf = messageStreams(receiveQueue, { letters, queue, sessions, settings })
+  const failAtEnd = <B>(operation: string, taking: Taking<B>) =>
+    Effect.catchIf(taking, Cause.isDone, () => Effect.fail(terminatedError(operation, topic)))
   const consumer = withInspection<Consumer<A>>({
     topic,
     subscription: options.subscription,
     connection: board,
     active: activity.changes,
     activeState: Effect.sync(() => activity.state),
-    messages: streamOf(incoming.wholeOnly),
-    deliveries: streamOf(incoming.everything),
-    receive: Effect.catchIf(
-      incoming.next,
-      Cause.isDone,
-      () => Effect.fail(terminatedError("receive", topic))
-    ),
-    receiveBatch: (batchOptions = {}) => receiveBatch(incoming, batchOptions, topic),
+    messages: streamOf(receiveQueue.deliverWhole),
+    deliveries: streamOf(receiveQueue.deliverEverything),
+    receive: failAtEnd("receive", receiveQueue.receive),
+    receiveBatch: (batchOptions = {}) => {
+      const limits = limitsOf(batchOptions, 100)
+      if (limits._tag === "Failure") {
+        return Effect.fail(PulsarError.invalidConfig("receiveBatch", limits.failure, topic))
+      }
+      const rules = { ...limits.success, waitsForFirst: false }
+      return failAtEnd("receiveBatch", gather(receiveQueue, queue, rules, receiveQueue.deliverWhole))
+    },
     run: runs.run,
-    runTransactions: (handler, runOptions = {}) => runs.runTransactions(handler, runOptions, settlement),
+    runBatches: runs.runBatches,
+    runTransactions: runs.runTransactions(settlement),
     ack: settlement.ack,
     ackAll: settlement.ackAll,
     ackCumulative: settlement.ackCumulative,
@@ -175,7 +182,7 @@ export const open = Effect.fnUntraced(function*<A>(
     ...(yield* seekCallsOf(sessions, selection)),
     ...sessionCallsOf(sessions, letters, shut, topic)
   }, () => ({ _id: "Consumer", topic, subscription: options.subscription, connection: board }))
-  return { consumer, sessions: sessions.all, queue, incoming, deadline }
+  return { consumer, sessions: sessions.all, queue, receiveQueue, deadline }
 })
 
 /** The option that doesn't go with so many partitions, as a sentence for the user. */
@@ -202,7 +209,7 @@ const sessionCallsOf = (
   redeliverUnacknowledged: Effect.suspend(() => {
     if (sessions.isClosed) return Effect.fail(closedError("redeliverUnacknowledged", topic))
     // What came often enough is written first, or it would come once more.
-    return Effect.map(letters?.takeEverything ?? Effect.void, () => {
+    return Effect.map(letters?.deadLetterAllDelivered ?? Effect.void, () => {
       for (const session of sessions.all) session.redeliverUnacknowledged()
     })
   }),

@@ -69,7 +69,7 @@ interface Shared {
   readonly emit: ((event: TelemetryEvent) => void) | undefined
   readonly queue: MessageQueue
   readonly letters: Letters | undefined
-  readonly runs: Pick<Runs<unknown>, "countAtWork">
+  readonly runs: Pick<Runs<unknown>, "countHandlers">
 }
 
 /** Gives the function that opens a session, paused, for the lifetime of its scope. */
@@ -178,7 +178,7 @@ export const sessionOpener = Effect.fnUntraced(
         )
         yield* Effect.addFinalizer(() => session.close)
         const name = reading?.name ?? options.subscription
-        const atWork = () => runs.countAtWork(session)
+        const atWork = () => runs.countHandlers(session)
         yield* Metrics.register(session, name, atWork)
         yield* Metrics.inspect(session, name, atWork, internals.activity)
         return session

@@ -138,6 +138,11 @@ export interface Options<A> {
    * broker is asked for no more than what is likely to fit, but for one entry a partition. 0: any number. Default 64 MiB.
    */
   readonly maxReceiveBytes?: number | undefined
+  /**
+   * The largest size that a message or a batch is decompressed to, in bytes. A few kilobytes on the wire can stand for gigabytes.
+   * A larger message is undecodable, and no memory is allocated for it. Default 2 GiB, the most that the protocol allows.
+   */
+  readonly maxUncompressedSize?: number | undefined
   /** Begin as if `pause` had been called. Default false. */
   readonly startPaused?: boolean | undefined
   /** How acknowledgements are gathered into one command. Default up to 1000 of them or for 100 milliseconds. */
@@ -265,11 +270,35 @@ export interface RunOptions<in A, in E> {
 }
 
 /**
+ * The options of `consumer.runBatches`.
+ *
+ * @category models
+ * @since 0.1.0
+ */
+export interface RunBatchesOptions<in A, in E> extends Pick<RunOptions<A, E>, "drainTimeout"> {
+  /** The most messages in one call of the handler. Default 100. */
+  readonly maxMessages?: number | undefined
+  /** The most bytes of payload in one call. A single message may be larger. Default 10 MiB. */
+  readonly maxBytes?: number | undefined
+  /** How long the first message waits for others. Default 100 milliseconds. */
+  readonly maxWait?: Duration.Input | undefined
+  /** The number of calls at the same time. Above 1 there is no order. Default 1. */
+  readonly concurrency?: number | undefined
+  /**
+   * The action for a message that has failed, as in `run`. Default `"nack"`. After a timeout or a retryable error it is called for
+   * each message of the group. A message that it would acknowledge or dead-letter then is first tried alone.
+   */
+  readonly onFailure?: ((error: E, message: Message<A>) => FailureAction) | undefined
+}
+
+/**
+ * The options of `consumer.runTransactions`.
+ *
  * @category models
  * @since 0.1.0
  */
 export interface RunTransactionsOptions {
-  /** A transaction takes no further entry once it has so many messages. A batch is never cut. Default 500. */
+  /** A transaction takes no further entry once it has so many messages. Only `batchIndexAck` lets it cut a batch. Default 500. */
   readonly maxMessages?: number | undefined
   /** The same limit for the bytes of the payloads. Default 10 MiB. */
   readonly maxBytes?: number | undefined

@@ -11,6 +11,7 @@ import { faultOf } from "../Codec/registration.ts"
 import type * as Encryption from "../Encryption.ts"
 import { pairsOf } from "../internal/properties.ts"
 import { sealingOf } from "../Producer/options.ts"
+import { largestUncompressedSize } from "../Protocol/compression.ts"
 import { type CommandSubscribeInput, pulsar, type Schema } from "../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../PulsarError.ts"
 import * as DeadLetter from "./deadLetter/policy.ts"
@@ -198,6 +199,10 @@ export const settingsOf = <A>(
   if (!(Number.isSafeInteger(maxReceiveBytes) && maxReceiveBytes >= 0)) {
     return invalid(`maxReceiveBytes is ${maxReceiveBytes}; it must be a whole number of at least 0`)
   }
+  const { maxUncompressedSize = largestUncompressedSize } = options
+  if (!(Number.isSafeInteger(maxUncompressedSize) && maxUncompressedSize > 0)) {
+    return invalid(`maxUncompressedSize is ${maxUncompressedSize}; it must be a whole number above 0`)
+  }
   const ackGroupSize = options.ackGrouping?.maxMessages ?? 1000
   if (!(Number.isSafeInteger(ackGroupSize) && ackGroupSize > 0)) {
     return invalid(`ackGrouping.maxMessages is ${ackGroupSize}; it must be a whole number above 0`)
@@ -297,6 +302,6 @@ export const settingsOf = <A>(
     writesIncomplete: options.chunks?.onIncomplete === "deadLetter" && options.deliverIncomplete !== true,
     spareBytes: (options.chunks?.maxPendingChunkBytes ?? ChunkAssembly.defaultConfig.maxPendingChunkBytes) || Infinity,
     decryption,
-    maxUncompressedSize: 0x7fff_ffff
+    maxUncompressedSize: Math.min(maxUncompressedSize, largestUncompressedSize)
   })
 }

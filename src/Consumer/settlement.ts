@@ -2,7 +2,7 @@
  * Settles what the application names, by message or by id: finds the session that it came from, refuses what can't be
  * meant, settles all or none, and waits for receipts where they are asked for.
  *
- * How the broker learns of it is the sessions' business.
+ * An id stands for its message wherever the client holds that message. Otherwise the session tells the broker the id alone.
  */
 import * as Deferred from "effect/Deferred"
 import * as Duration from "effect/Duration"
@@ -13,19 +13,20 @@ import * as MessageId from "../MessageId.ts"
 import * as PulsarError from "../PulsarError.ts"
 import * as TopicName from "../TopicName.ts"
 import { CurrentTransaction, type OpenTransaction, useOutside } from "../Transaction/openTransaction.ts"
-import { type Letters, noRetryTopic, wholeMillis } from "./deadLetter/writer.ts"
+import { type Letters, missingTopicFor, wholeMillis } from "./deadLetter/writer.ts"
+import type { Returns } from "./delivery.ts"
 import { closedError } from "./errors.ts"
-import type { FailureAction, SubscriptionType } from "./options.ts"
+import { idKeyOf, type MessageHolder } from "./messageIndex.ts"
+import type { SubscriptionType } from "./options.ts"
 import type { TopicMessageId } from "./position.ts"
-import type { Outcome } from "./run/workerPool.ts"
 import { ofAnotherCluster } from "./session/clusterHistory.ts"
-import type { Receipt } from "./session/deliveredEntry.ts"
+import { type Receipt, stateOf } from "./session/deliveredEntry.ts"
+import { State } from "./session/messageState.ts"
 import type { ConsumerSession } from "./session/session.ts"
 import type { Sessions } from "./sessions.ts"
 import type { Checked } from "./settings.ts"
 import * as Topics from "./topics.ts"
 import { TransactionAcks } from "./transactionAcks.ts"
-import type { Loan } from "./unsettledMessages.ts"
 
 interface Settings extends Pick<Checked, "singleActive" | "streaming"> {
   /** The topic that errors name. */
@@ -40,16 +41,14 @@ interface Deps {
   readonly sessions: Sessions
   readonly letters: Letters | undefined
   readonly client: object
-  readonly loans: ReadonlySet<Loan>
+  readonly receiveQueue: Returns
+  /** The messages whose handlers are running. */
+  readonly running: MessageHolder
 }
 
 type Settled = Effect.Effect<void, PulsarError.PulsarError>
 /** A message, or an id, with its topic or without. */
 type Named = Envelope | TopicMessageId | MessageId.MessageId
-
-/** The complaint without the option `deadLetter`. */
-const noPlaceFor = (action: FailureAction | "reconsumeLater"): string =>
-  action === "deadLetter" ? "there is no dead letter topic; set the option deadLetter" : noRetryTopic
 
 export class Settlement {
   private readonly settings: Settings
@@ -108,12 +107,8 @@ export class Settlement {
     this.settle(
       "nack",
       [message],
-      (message) => void wantAgain(message, this.deps.letters),
-      (session, id) => {
-        const message = this.deps.letters?.find(session.settings.topic, id)
-        if (message === undefined) session.negativeAcknowledgeId(id)
-        else wantAgain(message, this.deps.letters)
-      },
+      this.deps.receiveQueue.nack,
+      (session, id) => session.negativeAcknowledgeId(id),
       (session, id) => session.unfitForNack(id)
     )
 
@@ -137,10 +132,10 @@ export class Settlement {
     const sessions = this.sessionsIn(transaction, "ack", all)
     if (Effect.isEffect(sessions)) return sessions
     all.forEach((named, i) => {
-      const acks = TransactionAcks.of(transaction, sessions[i])
-      if (isMessage(named)) return acks.noteMessage(named)
-      for (const loan of this.deps.loans) loan.settleId(acks.topic, idOf(named))
-      acks.noteId(idOf(named))
+      const acks = TransactionAcks.of(transaction, sessions[i], this.deps.receiveQueue)
+      const message = isMessage(named) ? named : this.messagesOf(sessions[i], idOf(named)).at(-1)
+      if (message === undefined) acks.noteId(idOf(named))
+      else acks.noteMessage(message)
     })
     return Effect.void
   }
@@ -187,7 +182,7 @@ export class Settlement {
       const session = this.sessionOf(message)
       if (typeof session === "string") return this.notAllowed(operation, session)
       const { letters } = this.deps
-      if (letters === undefined) return this.notAllowed(operation, noPlaceFor(operation))
+      if (letters === undefined) return this.notAllowed(operation, missingTopicFor(operation))
       const transaction = fiber.getRef(CurrentTransaction)
       if (transaction === undefined) {
         return isForeign(session, message)
@@ -224,16 +219,31 @@ export class Settlement {
         sessions.push(session)
       }
       const receipts = new Set<Receipt>()
+      const note = (receipt: Receipt | undefined | void) => receipt && receipts.add(receipt)
       for (let i = 0; i < all.length; i++) {
         const named = all[i]
-        if (!isMessage(named)) {
-          for (const loan of this.deps.loans) loan.settleId(sessions[i].settings.topic, idOf(named))
+        if (isMessage(named)) {
+          note(byMessage(named))
+          continue
         }
-        const receipt = isMessage(named) ? byMessage(named) : byId(sessions[i], idOf(named))
-        if (receipt) receipts.add(receipt)
+        const held = this.messagesOf(sessions[i], idOf(named))
+        if (held.length === 0) note(byId(sessions[i], idOf(named)))
+        for (const message of held) note(byMessage(message))
       }
       return receipts.size === 0 ? Effect.void : Effect.forEach(receipts, Deferred.await, { discard: true })
     })
+  }
+
+  /** The deliveries that an id stands for, as far as the client holds them. On a non-persistent topic all ids are equal. */
+  private messagesOf(session: ConsumerSession, id: MessageId.MessageId): ReadonlyArray<Envelope> {
+    const { letters, receiveQueue, running } = this.deps
+    const { isPersistent, topic } = session.settings
+    if (!isPersistent || session.history.isForeignId(id)) return []
+    const key = idKeyOf(topic, id)
+    const held = [...running.find(key), ...receiveQueue.find(key)]
+    const kept = held.length === 0 ? letters?.find(topic, id) : undefined
+    return (kept === undefined ? held : [kept])
+      .filter((message) => message.received.session === session && stateOf(message) !== State.void)
   }
 
   /** The session that a message or id belongs to, or why there is none. */
@@ -272,39 +282,4 @@ const unfitForTransaction = (session: ConsumerSession, named: Named): string | u
   return named.received.flow?.isComplete === false
     ? "chunks of this message are still to come; in a transaction read its stream to the end first"
     : undefined
-}
-
-/** Asks for a message again. False when it has come often enough, and gets its letter instead. */
-export const wantAgain = (message: Envelope, letters: Letters | undefined): boolean => {
-  if (letters?.takes(message) === true) return false
-  message.received.nack(message.batchIndex)
-  return true
-}
-
-/** Does what was chosen for a message whose handler failed. Says what becomes of it, and why it isn't what was chosen. */
-export const settleFailed = (message: Envelope, action: FailureAction, letters: Letters | undefined): Outcome => {
-  const { batchIndex, received } = message
-  if (received.session.history.isForeign(received.epoch)) return { becomes: "it stays on its old cluster" }
-  if (received.isSettled(batchIndex)) return { becomes: "it was acknowledged before" }
-  if (received.isRejected(batchIndex) && action === "ack") return { becomes: "its handler has nacked it" }
-  if (action === "ack") {
-    received.ack(batchIndex)
-    return { becomes: "it is acknowledged" }
-  }
-  const wrong = action === "nack" ? undefined : letters === undefined ? noPlaceFor(action) : letters.unfit(action)
-  if (action === "nack" || wrong !== undefined) {
-    return {
-      becomes: wantAgain(message, letters) ? "it is asked for again" : "it goes to the dead letter topic",
-      wrong
-    }
-  }
-  switch (letters?.follow(message, action)) {
-    case "dead":
-      return { becomes: "it goes to the dead letter topic" }
-    case "later":
-      return { becomes: "it is put off" }
-    default:
-      received.nack(batchIndex)
-      return { becomes: "it is asked for again" }
-  }
 }

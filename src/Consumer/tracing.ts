@@ -1,5 +1,6 @@
 /**
- * The span in which `run` handles a message: a child of the one that it was sent in.
+ * The spans in which loops handle messages. The span that a loop is called in is never their parent, because it lives as long as
+ * the consumer.
  */
 import * as Effect from "effect/Effect"
 import * as Tracer from "effect/Tracer"
@@ -7,29 +8,49 @@ import type { Envelope } from "../Message.ts"
 import * as TopicName from "../TopicName.ts"
 import { attributesOf, parentOf, withErrorType } from "../Tracing.ts"
 
-/** Handles a message in a span of its own. What `run` is called in is no parent: it lives as long as the consumer. */
+const inSpan = <A, E, R>(
+  first: Envelope,
+  subscription: string,
+  options: Tracer.SpanOptionsNoTrace,
+  work: Effect.Effect<A, E, R>
+): Effect.Effect<A, E, R> => {
+  const topic = TopicName.baseOf(first.topic)
+  const attributes = {
+    ...attributesOf("process", topic),
+    "messaging.destination.subscription.name": subscription,
+    ...options.attributes
+  }
+  return Effect.useSpan(
+    `process ${topic}`,
+    { ...options, kind: "consumer", root: options.parent === undefined, attributes },
+    (span) => Effect.provideService(withErrorType(work, span), Tracer.ParentSpan, span)
+  )
+}
+
+/** Handles a message in a child of the span that it was sent in. */
 export const traceHandler = <A, E, R>(
   message: Envelope,
   subscription: string,
   handler: Effect.Effect<A, E, R>
 ): Effect.Effect<A, E, R> => {
-  const topic = TopicName.baseOf(message.topic)
   const { partition } = message.messageId
-  const parent = parentOf(message)
-  const options = {
-    kind: "consumer",
-    parent,
-    root: parent === undefined,
-    attributes: {
-      ...attributesOf("process", topic),
-      "messaging.destination.subscription.name": subscription,
-      "messaging.message.id": message.messageId.toString(),
-      ...(partition < 0 ? undefined : { "messaging.destination.partition.id": String(partition) })
-    }
-  } as const
-  return Effect.useSpan(
-    `process ${topic}`,
-    options,
-    (span) => Effect.provideService(withErrorType(handler, span), Tracer.ParentSpan, span)
-  )
+  const attributes = {
+    "messaging.message.id": message.messageId.toString(),
+    ...(partition < 0 ? undefined : { "messaging.destination.partition.id": String(partition) })
+  }
+  return inSpan(message, subscription, { parent: parentOf(message), attributes }, handler)
+}
+
+/** Handles a group in a span that has a link to the span of each message. */
+export const traceGroup = <A, E, R>(
+  messages: ReadonlyArray<Envelope>,
+  subscription: string,
+  work: Effect.Effect<A, E, R>
+): Effect.Effect<A, E, R> => {
+  const links = messages.flatMap((message) => {
+    const span = parentOf(message)
+    return span === undefined ? [] : [{ span, attributes: { "messaging.message.id": message.messageId.toString() } }]
+  })
+  const attributes = { "messaging.batch.message_count": messages.length }
+  return inSpan(messages[0], subscription, { links, attributes }, work)
 }

@@ -9,15 +9,17 @@ import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import type { Connection } from "../Client/connection.ts"
 import { resolve } from "../internal/callUserCode.ts"
-import type { Envelope } from "../Message.ts"
+import type { Delivery, Envelope } from "../Message.ts"
 import * as MessageId from "../MessageId.ts"
 import { CommandType } from "../Protocol/frame.ts"
 import { type MessageIdDataInput, pulsar } from "../Protocol/PulsarApiGenerated.js"
 import type { PulsarError } from "../PulsarError.ts"
 import type { Outcome } from "../Transaction/commands.ts"
 import { type AckParticipant, notAllowed, type OpenTransaction } from "../Transaction/openTransaction.ts"
+import type { Returns } from "./delivery.ts"
 import { ofAnotherCluster } from "./session/clusterHistory.ts"
-import { ackSetOf, allOf, type DeliveredEntry, entriesOf } from "./session/deliveredEntry.ts"
+import { ackSetOf, allOf, type DeliveredEntry, entriesOf, raise } from "./session/deliveredEntry.ts"
+import { Event } from "./session/messageState.ts"
 import type { ConsumerSession } from "./session/session.ts"
 import { slices } from "./session/subscription.ts"
 
@@ -40,12 +42,12 @@ export class TransactionAcks implements AckParticipant {
   private readonly session: ConsumerSession
   private readonly notes = new Map<string, Note>()
   private lastNote: Note | undefined
-  /** The messages that nobody may ask for again, or put back, until the outcome is known. */
-  private readonly claimed: Array<Envelope> = []
+  private readonly receiveQueue: Returns
   /** Set when the acknowledgements are written: waits for all answers, or for the loss of the session. */
   private answers: Effect.Effect<void> | undefined
 
-  private constructor(transaction: OpenTransaction, session: ConsumerSession) {
+  private constructor(transaction: OpenTransaction, session: ConsumerSession, receiveQueue: Returns) {
+    this.receiveQueue = receiveQueue
     this.transaction = transaction
     this.session = session
     this.topic = session.settings.topic
@@ -53,8 +55,13 @@ export class TransactionAcks implements AckParticipant {
     transaction.acks.set(session, this)
   }
 
-  static of(transaction: OpenTransaction, session: ConsumerSession): TransactionAcks {
-    return transaction.acks.get(session) as TransactionAcks | undefined ?? new TransactionAcks(transaction, session)
+  static of(
+    transaction: OpenTransaction,
+    session: ConsumerSession,
+    receiveQueue: Returns
+  ): TransactionAcks {
+    return transaction.acks.get(session) as TransactionAcks | undefined ??
+      new TransactionAcks(transaction, session, receiveQueue)
   }
 
   noteMessage(message: Envelope): void {
@@ -67,10 +74,11 @@ export class TransactionAcks implements AckParticipant {
       // The broker would see one acknowledgement, and commit the work of both copies.
       return this.doomForConflict(`message ${message.messageId} was received twice, and both copies are acknowledged`)
     }
+    if (raise(message, Event.ackInTransaction) === "conflict") {
+      return this.doomForConflict(`message ${message.messageId} is being written to a dead letter or retry topic`)
+    }
     note.messages.set(batchIndex, message)
-    if (note.received === undefined) received.setWaiting(true)
     note.received ??= received
-    if (received.claim(batchIndex)) this.claimed.push(message)
   }
 
   noteId(id: MessageId.MessageId): void {
@@ -94,8 +102,6 @@ export class TransactionAcks implements AckParticipant {
   readonly check: Effect.Effect<void, PulsarError> = Effect.suspend(() => {
     for (const { id, messages, received } of this.valid) {
       if (received === undefined) continue
-      // Another copy of the batch may have had messages acknowledged.
-      if (received.batchSize > 1 && !received.isDone && this.session.mayRepeat(received)) received.recall()
       if (received.isDone || [...messages.keys()].some((index) => received.isAcked(index))) {
         return Effect.sync(() => this.doomForConflict(`a message of entry ${id} is acknowledged already`))
       }
@@ -187,12 +193,18 @@ export class TransactionAcks implements AckParticipant {
   }
 
   end(outcome: Outcome): void {
-    if (outcome === "committed") this.session.onCommitted(() => this.acknowledge())
-    for (const { batchIndex, received } of this.claimed) received.unclaim(batchIndex)
-    for (const { received } of this.notes.values()) received?.setWaiting(false)
-    if (outcome !== "committed" && this.answers !== undefined && !Deferred.isDoneUnsafe(this.transaction.abandoned)) {
-      this.giveBack()
+    if (outcome === "committed") return this.session.onCommitted(() => this.acknowledge())
+    if (this.answers !== undefined && !Deferred.isDoneUnsafe(this.transaction.abandoned)) this.giveBack()
+    const ofEndedStreams: Array<Envelope> = []
+    for (const { messages } of this.notes.values()) {
+      for (const named of messages.values()) {
+        if (MessageId.isMessageId(named)) continue
+        const action = raise(named, Event.abort)
+        if (action === "nack") this.receiveQueue.nack(named)
+        else if (action === "putBack") ofEndedStreams.push(named)
+      }
     }
+    this.receiveQueue.putBack(ofEndedStreams as Array<Delivery<unknown>>)
   }
 
   private acknowledge(): void {
@@ -210,7 +222,7 @@ export class TransactionAcks implements AckParticipant {
     for (const note of answered) {
       // A conflict may concern a part of a batch only. The broker ignores the request for an entry that is done or held.
       if (note.answer === "conflict") this.session.negativeAcknowledgeId(note.id)
-      note.received?.comesAgain()
+      note.received?.onRedelivered()
     }
     this.session.onAborted(answered.map(entriesOfNote))
   }

@@ -1,51 +1,78 @@
 /**
  * The messages that one run of a Stream has emitted and that nobody has settled. Mutable, without an Effect runtime.
  *
- * Operators pull ahead and drop what they hold when the Stream ends, so a pull says nothing about earlier messages. Only
- * settling a message takes it off the loan. An application that never settles must not fill the memory: beyond the limits
- * the loan keeps only the session, whose broker still has the messages.
+ * Operators pull ahead and drop what they hold when the Stream ends, so a pull says nothing about earlier messages. An
+ * application that never settles must not fill the memory. Beyond the limits the oldest messages are only counted, and the
+ * broker has to redeliver them.
  */
 import type { Delivery, Envelope } from "../Message.ts"
-import { keyOf, type MessageId } from "../MessageId.ts"
-import { allOf, type DeliveredEntry, type Session } from "./session/deliveredEntry.ts"
+import { type MessageHolder, MessageIndex } from "./messageIndex.ts"
+import { allOf, type DeliveredEntry, type Session, stateOf } from "./session/deliveredEntry.ts"
+import { isUnsettled } from "./session/messageState.ts"
 
 const maxMessages = 10_000
 const maxBytes = 32 * 1024 * 1024
 
-/** Whether a message is still the application's to settle, and won't come again by itself. */
-export const isOpen = ({ batchIndex, received }: Envelope): boolean =>
-  !received.isHandled(batchIndex) && !received.session.comesAgain(received)
+/** The messages of one session that were beyond the limits. */
+export class Overflow {
+  private unsettledEntries = 0
+  private last: DeliveredEntry
 
-export class Loan {
-  /** The sessions with messages that went over the limits. */
-  readonly overdrawn = new Set<Session>()
+  constructor(first: DeliveredEntry) {
+    this.last = first
+  }
+
+  add(received: DeliveredEntry): void {
+    this.last = received
+    if (received.onSettled !== undefined) return
+    this.unsettledEntries++
+    received.onSettled = () => {
+      received.onSettled = undefined
+      this.unsettledEntries--
+    }
+  }
+
+  get session(): Session {
+    return this.last.session
+  }
+
+  /** Whether one of them may be unsettled, and would not come again without a request. */
+  get needsRedelivery(): boolean {
+    const { last, session } = this
+    return this.unsettledEntries > 0 && !session.comesAgain(last) && !session.isCoveredCumulatively(last)
+  }
+}
+
+export class UnsettledMessages implements MessageHolder {
+  readonly overflows = new Map<Session, Overflow>()
   /** The number of arrays emitted so far. */
   pulls = 0
   /** Oldest first. Those from `lastFrom` on are of the last pull. */
   private messages: Array<Delivery<unknown>> = []
   private lastFrom = 0
+  /** The size of the buffers that the messages before `lastFrom` keep in memory. */
   private bytes = 0
   private sweepAt = 0
-  /** Ids that were settled without their message, each with the length of `messages` then: a later copy isn't meant. */
-  private readonly settledIds = new Map<string, number>()
+  private readonly index = new MessageIndex()
+  private indexedUntil = 0
 
   add(messages: ReadonlyArray<Delivery<unknown>>): void {
     this.pulls++
     for (const message of messages) this.messages.push(message)
   }
 
-  settleId(topic: string, id: MessageId): void {
-    this.settledIds.set(nameOf(topic, id), this.messages.length)
-    if (this.settledIds.size > maxMessages) this.sweep()
+  find(key: string): ReadonlyArray<Envelope> {
+    while (this.indexedUntil < this.messages.length) this.index.add(this.messages[this.indexedUntil++])
+    return this.index.find(key)
   }
 
-  /** Lets go of settled messages, and of the values of the others. Its cost a message doesn't grow with the loan. */
+  /** Lets go of settled messages, and of the values of the others. The cost per message doesn't grow with their number. */
   shrink(): void {
     const { messages } = this
     for (; this.lastFrom < messages.length; this.lastFrom++) {
       const message = messages[this.lastFrom]
-      this.bytes += sizeOf(message)
-      if (message._tag === "Message" && (this.sweepAt > messages.length || isOpen(message))) {
+      this.bytes += addedBytes(messages, this.lastFrom, this.lastFrom - 1)
+      if (message._tag === "Message" && (this.sweepAt > messages.length || isUnsettled(stateOf(message)))) {
         messages[this.lastFrom] = message.undecoded()
       }
     }
@@ -53,40 +80,48 @@ export class Loan {
   }
 
   private sweep(): void {
-    const open = this.open
+    // A small message may keep its whole batch in memory. Copying it out is worth the time only at the limit.
+    const open = this.bytes <= maxBytes
+      ? this.all
+      : this.all.map((message) => message._tag === "Incomplete" ? message : message.compacted())
     let from = open.length
     let bytes = 0
-    while (from > 0 && open.length - from < maxMessages && bytes + sizeOf(open[from - 1]) <= maxBytes) {
-      bytes += sizeOf(open[--from])
+    while (from > 0 && open.length - from < maxMessages && bytes + addedBytes(open, from - 1, from) <= maxBytes) {
+      bytes += addedBytes(open, from - 1, from--)
     }
-    for (const { received } of open.splice(0, from)) this.overdrawn.add(received.session)
-    this.settledIds.clear()
+    for (const { received } of open.splice(0, from)) {
+      if (!this.overflows.has(received.session)) this.overflows.set(received.session, new Overflow(received))
+      this.overflows.get(received.session)!.add(received)
+    }
     this.messages = open
     this.lastFrom = open.length
     this.bytes = bytes
     this.sweepAt = 2 * open.length
+    if (this.indexedUntil > 0) this.index.clear()
+    this.indexedUntil = 0
   }
 
   /** The unsettled messages, oldest first. */
-  get open(): Array<Delivery<unknown>> {
-    const { messages, settledIds } = this
-    return messages.filter((message, at) =>
-      // A claimed message is the application's again when its letter fails.
-      (isOpen(message) || (message.received.isClaimed && !message.received.isSettled(message.batchIndex))) &&
-      (settledIds.size === 0 || at >= (settledIds.get(nameOf(message.topic, message.messageId)) ?? 0))
-    )
+  get all(): Array<Delivery<unknown>> {
+    return this.messages.filter((message) => isUnsettled(stateOf(message)))
   }
 
   /** The number of unsettled entries of each session, which is how a broker counts its backlog. */
-  countEntries(): ReadonlyMap<Session, number> {
+  countEntries(): ReadonlyMap<Session, number | "uncounted"> {
     const counts = new Map<Session, number>()
-    for (const entry of new Set<DeliveredEntry>(this.open.map(({ received }) => received))) {
+    for (const entry of new Set<DeliveredEntry>(this.all.map(({ received }) => received))) {
       counts.set(entry.session, (counts.get(entry.session) ?? 0) + allOf(entry).length)
     }
-    return counts
+    const uncounted = [...this.overflows.values()].filter(({ needsRedelivery }) => needsRedelivery)
+    return new Map<Session, number | "uncounted">([
+      ...counts,
+      ...uncounted.map(({ session }) => [session, "uncounted"] as const)
+    ])
   }
 }
 
-const nameOf = (topic: string, id: MessageId): string => `${topic} ${keyOf(id)}:${Math.max(0, id.batchIndex)}`
-
-const sizeOf = ({ payload }: Envelope): number => payload?.length ?? 0
+/** The memory that a message keeps beyond what its neighbour keeps. */
+const addedBytes = (messages: ReadonlyArray<Envelope>, at: number, neighbour: number): number => {
+  const { buffer } = messages[at]
+  return buffer === undefined || buffer === messages[neighbour]?.buffer ? 0 : buffer.byteLength
+}

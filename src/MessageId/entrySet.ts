@@ -81,23 +81,50 @@ export const fromEntries = (entries: ReadonlyArray<EntryId>): EntrySet => {
   return ofRuns(runs)
 }
 
-/** The same set when `entry` is in it already. */
-export const add = (self: EntrySet, entry: EntryId): EntrySet => {
+/** The runs to replace so that `entry` is in the set, or undefined when it is in it already. */
+const spliceFor = (runs: ReadonlyArray<Run>, entry: EntryId): readonly [at: number, count: number, Run] | undefined => {
   const { entryId, ledgerId } = entry
-  const at = search(self.runs, entry)
-  const next = self.runs[at]
-  if (next !== undefined && next.ledgerId === ledgerId && next.first <= entryId) return self
-  const before = self.runs[at - 1]
+  const at = search(runs, entry)
+  const next = runs[at]
+  if (next !== undefined && next.ledgerId === ledgerId && next.first <= entryId) return undefined
+  const before = runs[at - 1]
   const joinsBefore = before !== undefined && before.ledgerId === ledgerId && before.last + 1n === entryId
   const joinsNext = next !== undefined && next.ledgerId === ledgerId && next.first === entryId + 1n
-  const run = {
-    ledgerId,
-    first: joinsBefore ? before.first : entryId,
-    last: joinsNext ? next.last : entryId
+  const run = { ledgerId, first: joinsBefore ? before.first : entryId, last: joinsNext ? next.last : entryId }
+  return [joinsBefore ? at - 1 : at, (joinsBefore ? 1 : 0) + (joinsNext ? 1 : 0), run]
+}
+
+/** The same set when `entry` is in it already. */
+export const add = (self: EntrySet, entry: EntryId): EntrySet => {
+  const splice = spliceFor(self.runs, entry)
+  return splice === undefined ? self : { runs: self.runs.toSpliced(...splice), size: self.size + 1 }
+}
+
+/** A set that changes in place, for one that may have a run per message. A change at its end costs the same at any size. */
+export interface MutableEntrySet extends EntrySet {
+  readonly runs: Array<Run>
+  size: number
+}
+
+export const makeMutable = ({ runs, size }: EntrySet = empty): MutableEntrySet => ({ runs: [...runs], size })
+
+export const addInPlace = (self: MutableEntrySet, entries: ReadonlyArray<EntryId>): void => {
+  for (const entry of entries) {
+    const splice = spliceFor(self.runs, entry)
+    if (splice === undefined) continue
+    self.runs.splice(...splice)
+    self.size++
   }
-  return {
-    runs: self.runs.toSpliced(joinsBefore ? at - 1 : at, (joinsBefore ? 1 : 0) + (joinsNext ? 1 : 0), run),
-    size: self.size + 1
+}
+
+export const removeInPlace = (self: MutableEntrySet, entries: ReadonlyArray<EntryId>): void => {
+  for (const entry of entries) {
+    if (!has(self, entry)) continue
+    const at = search(self.runs, entry)
+    const { first, last, ledgerId } = self.runs[at]
+    const rest = [{ ledgerId, first, last: entry.entryId - 1n }, { ledgerId, first: entry.entryId + 1n, last }]
+    self.runs.splice(at, 1, ...rest.filter((run) => run.first <= run.last))
+    self.size--
   }
 }
 

@@ -23,7 +23,7 @@ const decodeMetadata = (bytes: Uint8Array, start: number): SingleMessageMetadata
 export class BatchView {
   /** A Buffer, or the generated codec would make one for each message. */
   private readonly bytes: Uint8Array
-  private readonly buffer: ArrayBufferLike
+  readonly buffer: ArrayBufferLike
   /** One more than there are messages: the last one is the batch's end. */
   private readonly starts: Array<number>
   private readonly sequenceIds: Array<number>
@@ -67,7 +67,14 @@ export class BatchView {
     return Result.succeed(view)
   }
 
+  /** The bytes of the whole batch. */
+  get size(): number {
+    return this.starts.at(-1)!
+  }
+
   payloadAt(index: number): Uint8Array {
+    // Empty after a transfer, where the runtime can't forbid it.
+    if (this.bytes.length === 0) return this.bytes
     const start = this.starts[index] + 4 + readU32(this.bytes, this.starts[index])
     return new Uint8Array(this.buffer, this.bytes.byteOffset + start, this.starts[index + 1] - start)
   }

@@ -164,6 +164,15 @@ export const compressAsync = (type: CompressionType, bytes: Uint8Array): Effect.
   }
 }
 
+/** The most that any client can compress into one message: Java counts the size in 31 bits. */
+export const largestUncompressedSize = 0x7fff_ffff
+
+/** Whether a payload may be sound, and is larger than a consumer wants to decompress. */
+export const isAboveLimit = (
+  { compression, uncompressedSize }: { readonly compression: number; readonly uncompressedSize: number },
+  limit: number
+): boolean => compression !== 0 && uncompressedSize > limit && uncompressedSize <= largestUncompressedSize
+
 /** What a byte of an LZ4 block gives at most: a match length goes on by 255 a byte. */
 const lz4MaxRatio = 255
 /** What a byte of raw Snappy gives at most: a copy of 64 bytes takes three. */

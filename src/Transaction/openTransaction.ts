@@ -64,7 +64,7 @@ export class OpenTransaction implements Closable {
   private readonly commands: Commands
   private state: "Open" | "Committing" | "Aborting" = "Open"
   /** The first reason why it can't commit. */
-  private doomed: Failure | undefined
+  doomed: Failure | undefined
   private readonly ended = Deferred.makeUnsafe<void>()
 
   constructor(client: object, commands: Commands) {

@@ -2,19 +2,17 @@
  * The decisions about letters: names, when, and what a letter says.
  */
 import { assert, describe, it } from "@effect/vitest"
-import { Clock, Deferred, Effect, Schema, Scope } from "effect"
+import { Clock, Deferred, Effect, Scope } from "effect"
 import * as DeadLetter from "../../src/Consumer/deadLetter/policy.ts"
 import { Letters, maxLetterBytes, maxLetters } from "../../src/Consumer/deadLetter/writer.ts"
-import { newBatch } from "../../src/Consumer/session/ackedDuplicates.ts"
-import { ClusterHistory } from "../../src/Consumer/session/clusterHistory.ts"
-import { DeliveredEntry, type Session } from "../../src/Consumer/session/deliveredEntry.ts"
-import { ReceiveStats } from "../../src/Consumer/session/stats.ts"
+import { DeliveredEntry } from "../../src/Consumer/session/deliveredEntry.ts"
 import { IncompleteMessage, Message } from "../../src/Message.ts"
 import { pulsar } from "../../src/Protocol/PulsarApiGenerated.js"
 import type { MessageMetadataInput } from "../../src/Protocol/PulsarApiGenerated.js"
 import type { TelemetryEvent } from "../../src/Telemetry.ts"
 import { stage } from "../support/consuming.ts"
 import { topicName } from "../support/memoryClient.ts"
+import { recordingSession } from "../support/recordingSession.ts"
 
 const source: DeadLetter.Source = {
   topics: [topicName],
@@ -30,27 +28,7 @@ const policyOf = (options: DeadLetter.DeadLetterOptions, of: Partial<DeadLetter.
   return policy.success
 }
 
-const session: Session = {
-  stats: new ReceiveStats(),
-  history: new ClusterHistory(),
-  epoch: 0,
-  acknowledge: () => undefined,
-  acknowledgePart: () => undefined,
-  acknowledgeAgain: () => undefined,
-  negativeAcknowledge: () => {},
-  onReturned: () => {},
-  comesAgain: () => false,
-  acknowledgeUpTo: () => undefined,
-  isCovered: () => false,
-  mayRepeat: () => false,
-  ackedOf: ({ batchSize }) => newBatch(batchSize),
-  onTaken: () => {},
-  onPutBack: () => {},
-  onBegun: () => {},
-  onWhole: () => {},
-  schemas: { sourceOf: () => ({ answer: {} }) } as never,
-  onUnread: () => {}
-}
+const { session } = recordingSession()
 
 const receivedOf = (metadata: ReadonlyArray<Partial<MessageMetadataInput>>, more: object = {}) =>
   new DeliveredEntry({
@@ -254,19 +232,23 @@ describe("letters under way", () => {
   it.effect("no more of them than the limits, whatever their number and size; a single one may be larger", () =>
     Effect.gen(function*() {
       const many = yield* lettersWith(Effect.never)
-      const taken = Array.from({ length: maxLetters + 5 }, () => many.letters.takes(sized(1)))
+      const taken = Array.from({ length: maxLetters + 5 }, () => many.letters.deadLetterIfExhausted(sized(1)))
       assert.strictEqual(taken.filter((isTaken) => isTaken).length, maxLetters)
       assert.strictEqual(many.events.length, 5)
       const large = yield* lettersWith(Effect.never)
-      assert.isTrue(large.letters.takes(sized(maxLetterBytes + 1)))
-      assert.isFalse(large.letters.takes(sized(1)))
+      assert.isTrue(large.letters.deadLetterIfExhausted(sized(maxLetterBytes + 1)))
+      assert.isFalse(large.letters.deadLetterIfExhausted(sized(1)))
       const released = yield* Deferred.make<void>()
       const two = yield* lettersWith(Deferred.await(released))
       const half = maxLetterBytes / 2
-      assert.deepStrictEqual([half, half, 1].map((size) => two.letters.takes(sized(size))), [true, true, false])
+      assert.deepStrictEqual([half, half, 1].map((size) => two.letters.deadLetterIfExhausted(sized(size))), [
+        true,
+        true,
+        false
+      ])
       yield* Deferred.succeed(released, undefined)
-      yield* two.letters.takeEverything
-      assert.isTrue(two.letters.takes(sized(half)))
+      yield* two.letters.deadLetterAllDelivered
+      assert.isTrue(two.letters.deadLetterIfExhausted(sized(half)))
     }))
 
   it.effect("what was handed over for the last time is held until it is acknowledged, and no longer", () =>
@@ -274,78 +256,11 @@ describe("letters under way", () => {
       const { letters } = yield* lettersWith(Effect.void)
       const messages = Array.from({ length: 1000 }, () => sized(1))
       for (const message of messages) {
-        letters.handed(message)
+        letters.onDelivered(message)
         assert.strictEqual(letters.find(message.topic, message.messageId), message)
         message.received.ack(-1)
         assert.isUndefined(letters.find(message.topic, message.messageId))
       }
       assert.isAtMost(letters.held, 64)
     }))
-})
-
-describe("claims", () => {
-  const actions = ["claim", "unclaim", "ack", "nack"] as const
-
-  it.prop(
-    "whatever happens in whatever order, asking for a claimed message does nothing, and each is acknowledged once",
-    [
-      Schema.Int.check(Schema.isBetween({ minimum: 0, maximum: 3 })),
-      Schema.Array(
-        Schema.Tuple([Schema.Literals(actions), Schema.Int.check(Schema.isBetween({ minimum: 0, maximum: 2 }))])
-      )
-    ],
-    ([batchSize, steps]) => {
-      let acked = 0
-      let asked = 0
-      let claimedWhenAsked = false
-      const claimed = new Set<number>()
-      const done = new Set<number>()
-      const received = receivedOf([{}], {
-        batchSize,
-        session: {
-          ...session,
-          acknowledge: () => {
-            acked++
-            return undefined
-          },
-          negativeAcknowledge: () => {
-            asked++
-          }
-        }
-      })
-      for (const [action, at] of steps) {
-        const index = batchSize === 0 ? -1 : at % batchSize
-        const before = asked
-        switch (action) {
-          case "claim": {
-            const wasHandled = received.isHandled(index)
-            assert.strictEqual(received.claim(index), !wasHandled)
-            if (!wasHandled) claimed.add(index)
-            break
-          }
-          case "unclaim": {
-            received.unclaim(index)
-            claimed.delete(index)
-            break
-          }
-          case "ack": {
-            received.ack(index)
-            done.add(index)
-            claimed.delete(index)
-            break
-          }
-          case "nack": {
-            received.nack(index)
-            if (asked > before && claimed.has(index)) claimedWhenAsked = true
-            break
-          }
-        }
-        assert.strictEqual(received.isClaimed, claimed.size > 0)
-        for (const one of claimed) assert.isTrue(received.isHandled(one))
-      }
-      assert.isFalse(claimedWhenAsked)
-      assert.isAtMost(asked, 1)
-      assert.strictEqual(acked, done.size === Math.max(1, batchSize) ? 1 : 0)
-    }
-  )
 })

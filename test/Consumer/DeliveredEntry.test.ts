@@ -1,134 +1,160 @@
 /**
- * What is settled of an entry: once, and the entry only when all of it is.
+ * The states of an entry's messages, and what the session is told about them.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Schema } from "effect"
-import { AckedDuplicates } from "../../src/Consumer/session/ackedDuplicates.ts"
-import { ClusterHistory } from "../../src/Consumer/session/clusterHistory.ts"
-import { DeliveredEntry, type Session } from "../../src/Consumer/session/deliveredEntry.ts"
-import { ReceiveStats } from "../../src/Consumer/session/stats.ts"
-import { compareEntries, type EntryId, lastOf } from "../../src/MessageId.ts"
+import { DeliveredEntry } from "../../src/Consumer/session/deliveredEntry.ts"
+import { Event, State } from "../../src/Consumer/session/messageState.ts"
 import { pulsar } from "../../src/Protocol/PulsarApiGenerated.js"
+import { recordingSession } from "../support/recordingSession.ts"
 
 const metadata = pulsar.proto.MessageMetadata.decode(
   pulsar.proto.MessageMetadata.encode({ producerName: "p", sequenceId: 0, publishTime: 1 }).finish()
 )
 
-const entry = (entryId: number): EntryId => ({ ledgerId: 1n, entryId: BigInt(entryId) })
-
-/** A session that writes down what it is asked for. */
 const recording = () => {
-  const acked: Array<string> = []
-  const upTo: Array<string> = []
-  const nacked: Array<string> = []
-  const returned: Array<string> = []
-  const parts: Array<ReadonlyArray<string>> = []
-  let covered: EntryId | undefined
-  const copies = new AckedDuplicates(true)
-  const name = (received: DeliveredEntry) => received.entries.map((one) => one.entryId).join("+")
-  const session: Session = {
-    epoch: 0,
-    stats: new ReceiveStats(),
-    history: new ClusterHistory(),
-    acknowledge: (received) => {
-      acked.push(name(received))
-      return undefined
-    },
-    acknowledgePart: (received) => {
-      parts.push(received.ackSet.map(({ high, low }) => ((BigInt(high >>> 0) << 32n) | BigInt(low >>> 0)).toString(2)))
-      return undefined
-    },
-    acknowledgeAgain: () => undefined,
-    negativeAcknowledge: (received) => void nacked.push(name(received)),
-    onReturned: (received) => void returned.push(name(received)),
-    acknowledgeUpTo: (one) => {
-      upTo.push(String(one.entryId))
-      if (covered === undefined || compareEntries(covered, one) < 0) covered = one
-      return undefined
-    },
-    isCovered: ({ entries }) => covered !== undefined && compareEntries(lastOf(entries), covered) <= 0,
-    comesAgain: () => false,
-    mayRepeat: () => false,
-    ackedOf: ({ batchSize, entries }) => copies.batchOf(entries[0], batchSize),
-    onPutBack: () => {},
-    onTaken: () => {},
-    onBegun: () => {},
-    onWhole: () => {},
-    schemas: undefined as never,
-    onUnread: () => {}
-  }
-  const received = (entries: ReadonlyArray<number>, batchSize = 0) =>
-    new DeliveredEntry({
+  const { calls, session } = recordingSession()
+  /** An entry whose first `count` messages the application has. */
+  const delivered = (entries: ReadonlyArray<number>, batchSize = 0, count = batchSize || 1) => {
+    const received = new DeliveredEntry({
       session,
       topic: "t",
       partition: -1,
-      epoch: 0,
-      entries: entries.map(entry),
+      epoch: session.epoch,
+      entries: entries.map((entryId) => ({ ledgerId: 1n, entryId: BigInt(entryId) })),
       metadata: entries.map(() => metadata),
       redeliveryCount: 0,
       batchSize
     })
-  return { acked, nacked, parts, received, returned, upTo }
+    received.countUnsettled(batchSize || 1)
+    const before = calls.length
+    for (let index = 0; index < count; index++) {
+      received.raise(batchSize === 0 ? -1 : index, Event.take)
+      received.raise(batchSize === 0 ? -1 : index, Event.deliver)
+    }
+    assert.lengthOf(calls.splice(before).filter((call) => call.startsWith("timer")), count)
+    return received
+  }
+  return { calls, delivered, session }
 }
 
-describe("Received", () => {
-  it("a message is acknowledged once, and not asked for afterwards", () => {
-    const { acked, nacked, received } = recording()
-    const one = received([5])
-    one.ack(-1)
-    one.ack(-1)
-    one.nack(-1)
-    assert.deepStrictEqual([acked, nacked], [["5"], []])
-    assert.isTrue(one.isDone && one.isSettled(-1) && one.isHandled(-1))
-  })
+const statesOf = (batch: DeliveredEntry) =>
+  Array.from({ length: batch.batchSize }, (_, index) => Object.keys(State)[batch.stateOf(index)])
 
-  it("an acknowledgement after a negative one counts", () => {
-    const { acked, nacked, received } = recording()
-    const one = received([5])
-    one.nack(-1)
-    assert.isTrue(one.isHandled(-1))
-    assert.isFalse(one.isSettled(-1))
+describe("DeliveredEntry", () => {
+  it("acknowledges a message once, and ignores a later nack", () => {
+    const { calls, delivered, session } = recording()
+    const one = delivered([5])
     one.ack(-1)
-    assert.deepStrictEqual([acked, nacked], [["5"], ["5"]])
+    one.ack(-1)
+    one.ack(-1, Event.handled)
+    one.raise(-1, Event.nack)
+    assert.deepStrictEqual(calls, ["ack 5", "confirm 5"])
     assert.isTrue(one.isDone)
+    assert.deepInclude(session.stats, { acknowledged: 1, nacked: 0, unsettled: 0 })
   })
 
-  it("a batch is asked for once, whichever of its messages are", () => {
-    const { nacked, received } = recording()
-    const batch = received([5], 3)
-    for (const i of [1, 1, 0, 2]) batch.nack(i)
-    assert.deepStrictEqual(nacked, ["5"])
-    assert.deepStrictEqual([0, 1, 2].map((i) => batch.isHandled(i)), [true, true, true])
+  it("counts an ack after a nack, but not a handler's success", () => {
+    const { calls, delivered } = recording()
+    const one = delivered([5])
+    one.raise(-1, Event.nack)
+    one.ack(-1, Event.handled)
+    assert.deepStrictEqual(calls, ["nack 5"])
+    one.ack(-1)
+    assert.deepStrictEqual(calls, ["nack 5", "ack 5"])
   })
 
-  it("a cumulative acknowledgement in the middle of a batch leaves the batch's entry", () => {
-    const { received, upTo } = recording()
-    const batch = received([5], 3)
+  it("requests one redelivery for a batch, however many of its messages are nacked", () => {
+    const { calls, delivered, session } = recording()
+    const batch = delivered([5], 3)
+    for (const index of [1, 1, 0]) batch.raise(index, Event.nack)
+    assert.deepStrictEqual(calls, ["nack 5"])
+    assert.deepStrictEqual(statesOf(batch), ["nacked", "nacked", "delivered"])
+    assert.deepInclude(session.stats, { nacked: 1, unsettled: 1 })
+  })
+
+  it("leaves a batch's entry unacknowledged after a cumulative acknowledgement in its middle", () => {
+    const { calls, delivered } = recording()
+    const batch = delivered([5], 3)
     batch.ackCumulative(1)
-    assert.deepStrictEqual(upTo, ["4"])
-    assert.deepStrictEqual([0, 1, 2].map((i) => batch.isSettled(i)), [true, true, false])
+    assert.deepStrictEqual(statesOf(batch), ["acknowledged", "acknowledged", "delivered"])
     batch.ackCumulative(2)
-    assert.deepStrictEqual(upTo, ["4", "5"])
-    assert.isTrue(batch.isDone)
+    assert.deepStrictEqual(calls, ["upTo 4", "left 100", "upTo 5"])
   })
 
-  it("of a chunked message it names the last entry, wherever the last chunk lies", () => {
-    const { received, upTo } = recording()
-    received([5, 8, 7]).ackCumulative(-1)
-    assert.deepStrictEqual(upTo, ["8"])
+  it("acknowledges a chunked message cumulatively up to its furthest chunk", () => {
+    const { calls, delivered } = recording()
+    delivered([5, 8, 7]).ackCumulative(-1)
+    assert.deepStrictEqual(calls, ["upTo 8"])
   })
 
-  it("what a cumulative acknowledgement took along is settled", () => {
-    const { acked, nacked, received } = recording()
-    const [first, second, third] = [received([1]), received([2, 3]), received([4])]
+  it("learns of a cumulative acknowledgement, a new epoch and a seek when its state is read", () => {
+    const { delivered, session } = recording()
+    const [first, second, third, fourth] = [delivered([1]), delivered([2, 3]), delivered([4]), delivered([5])]
     second.ackCumulative(-1)
-    assert.deepStrictEqual([first, second, third].map((one) => one.isSettled(-1)), [true, true, false])
-    first.nack(-1)
-    assert.deepStrictEqual([acked, nacked], [[], []])
+    assert.deepStrictEqual([first.stateOf(-1), third.stateOf(-1)], [State.acknowledged, State.delivered])
+    session.epoch++
+    assert.strictEqual(third.stateOf(-1), State.outdated)
+    session.movedAt = ++session.epoch
+    assert.deepStrictEqual([first.stateOf(-1), fourth.stateOf(-1)], [State.acknowledged, State.void])
+  })
+
+  it("shares the acknowledged messages of a batch between its copies", () => {
+    const { calls, delivered, session } = recording()
+    const old = delivered([5], 2)
+    session.epoch++
+    const copy = delivered([5], 2)
+    copy.ack(0)
+    assert.deepStrictEqual(statesOf(old), ["acknowledged", "outdated"])
+    old.ack(1)
+    assert.deepStrictEqual(calls, ["left 10", "ack 5"])
+    assert.strictEqual(session.stats.unsettled, 3, "an earlier epoch's message is not counted out")
+  })
+
+  it("times out only while the application has one of its messages, and then withdraws the queued ones", () => {
+    const { calls, delivered } = recording()
+    const idle = delivered([4], 3, 1)
+    idle.ack(0)
+    assert.isFalse(idle.timeOut())
+    assert.deepStrictEqual(statesOf(idle), ["acknowledged", "queued", "queued"])
+    const late = delivered([5], 3, 2)
+    late.ack(0)
+    assert.isTrue(late.timeOut())
+    assert.deepStrictEqual(statesOf(late), ["acknowledged", "redelivering", "redelivering"])
+    late.raise(1, Event.ackInTransaction)
+    late.raise(1, Event.abort)
+    late.raise(1, Event.nack)
+    assert.notInclude(calls, "nack 5")
+  })
+
+  it("suspends the ack timeout while a message is held or claimed", () => {
+    for (const event of [Event.hold, Event.ackInTransaction, Event.giveUp] as const) {
+      const batch = recording().delivered([5], 2)
+      assert.isFalse(batch.isTimeoutSuspended)
+      batch.raise(1, event)
+      assert.isTrue(batch.isTimeoutSuspended)
+    }
+  })
+
+  it("frees a pooled buffer at the acknowledgement, unless somebody else may still read it", () => {
+    const isFreedAfter = (event: Parameters<DeliveredEntry["raise"]>[1]) => {
+      const one = recording().delivered([5])
+      let isFreed = false
+      one.reuseBuffer = () => void (isFreed = true)
+      one.raise(-1, event)
+      one.ack(-1)
+      return isFreed
+    }
+    assert.isTrue(isFreedAfter(Event.deliver))
+    for (
+      const event of [Event.deadLetter, Event.giveUp, Event.ackInTransaction, Event.timeout, Event.putBack] as const
+    ) {
+      assert.isFalse(isFreedAfter(event))
+    }
   })
 
   it.prop(
-    "however a batch's messages are settled, its entry is acknowledged once, when and only when all are",
+    "acknowledges a batch's entry once, when and only when all its messages are acknowledged",
     {
       size: Schema.Int.check(Schema.isBetween({ minimum: 1, maximum: 70 })),
       steps: Schema.Array(Schema.Struct({
@@ -137,40 +163,37 @@ describe("Received", () => {
       }))
     },
     ({ size, steps }) => {
-      const { acked, nacked, received, upTo } = recording()
-      const batch = received([5], size)
-      const settled = new Set<number>()
-      const asked = new Set<number>()
+      const { calls, delivered } = recording()
+      const batch = delivered([5], size)
+      const count = (call: string) => calls.filter((it) => it === call).length
+      const acknowledged = new Set<number>()
+      const nacked = new Set<number>()
       for (const { at, what } of steps) {
         const index = at % size
-        const wasDone = settled.size === size
-        switch (what) {
-          case "ack":
-            batch.ack(index)
-            settled.add(index)
-            break
-          case "skip":
-            batch.skip(index)
-            settled.add(index)
-            break
-          case "nack":
-            batch.nack(index)
-            if (!settled.has(index)) asked.add(index)
-            break
-          case "cumulative":
-            batch.ackCumulative(index)
-            for (let i = 0; i <= index; i++) settled.add(i)
-            assert.strictEqual(upTo[upTo.length - 1], settled.size === size ? "5" : "4")
-            break
+        const wasDone = acknowledged.size === size
+        if (what === "nack") {
+          batch.raise(index, Event.nack)
+          if (!acknowledged.has(index)) nacked.add(index)
+        } else if (what === "cumulative") {
+          batch.ackCumulative(index)
+          for (let i = 0; i <= index; i++) acknowledged.add(i)
+          const upTo = calls.findLast((call) => call.startsWith("upTo"))
+          assert.strictEqual(upTo, acknowledged.size === size ? "upTo 5" : "upTo 4")
+        } else {
+          batch[what](index)
+          acknowledged.add(index)
         }
-        for (let i = 0; i < size; i++) {
-          assert.strictEqual(batch.isSettled(i), settled.has(i))
-          assert.strictEqual(batch.isHandled(i), settled.has(i) || asked.has(i))
-        }
-        assert.strictEqual(batch.isDone, settled.size === size)
-        if (what === "ack" && !wasDone && settled.size === size) assert.deepStrictEqual(acked, ["5"])
-        assert.isAtMost(acked.length, 1)
-        assert.strictEqual(nacked.length, asked.size > 0 ? 1 : 0)
+        assert.deepStrictEqual(
+          statesOf(batch),
+          Array.from(
+            { length: size },
+            (_, i) => acknowledged.has(i) ? "acknowledged" : nacked.has(i) ? "nacked" : "delivered"
+          )
+        )
+        assert.strictEqual(batch.isDone, acknowledged.size === size)
+        if (what === "ack" && !wasDone && batch.isDone) assert.strictEqual(count("ack 5"), 1)
+        assert.isAtMost(count("ack 5"), 1)
+        assert.strictEqual(count("nack 5"), nacked.size > 0 ? 1 : 0)
       }
     }
   )

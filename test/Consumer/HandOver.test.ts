@@ -270,7 +270,7 @@ describe("streams", () => {
       assert.strictEqual(broker.backlog(topicName, "s"), 2)
     }))
 
-  it.effect("nor what comes again by itself, since the broker was asked for all", () =>
+  it.effect("a Stream puts nothing back that the broker redelivers after a nack on Exclusive", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ nackDelay: "1 second" })
@@ -278,6 +278,7 @@ describe("streams", () => {
       yield* settle
       yield* consumer.messages.pipe(
         Stream.take(2),
+        Stream.drop(1),
         Stream.runForEach((message) => Effect.andThen(consumer.nack(message), TestClock.adjust("1 second")))
       )
       assert.deepStrictEqual(yield* rest(consumer), numbers(4))

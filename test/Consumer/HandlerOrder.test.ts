@@ -10,12 +10,10 @@ interface Item {
   readonly number: number
 }
 
-const none = { mayRepeat: () => false, isCopy: () => false, isLate: () => false }
-
 describe("HandlerOrder", () => {
   it("a message without a lane waits for nobody; others go on while a lane is at work", () => {
-    const lanes = new HandlerOrder<string>((item) => item === "-" ? undefined : item[0], 10, none)
-    assert.deepStrictEqual(["a1", "a2", "b1", "-"].map((item) => lanes.add(item)), [false, true, false, false])
+    const lanes = new HandlerOrder<string>((item) => item === "-" ? undefined : item[0], 10)
+    for (const item of ["a1", "a2", "b1", "-"]) lanes.add(item)
     assert.deepStrictEqual([lanes.start(), lanes.start(), lanes.start(), lanes.start()], ["a1", "b1", "-", undefined])
     lanes.done("b1")
     assert.isUndefined(lanes.start())
@@ -38,7 +36,7 @@ describe("HandlerOrder", () => {
       limit: Schema.Int.check(Schema.isBetween({ minimum: 1, maximum: 4 }))
     },
     ({ limit, steps }) => {
-      const lanes = new HandlerOrder<Item>(({ lane }) => lane, limit, none)
+      const lanes = new HandlerOrder<Item>(({ lane }) => lane, limit)
       const open: Array<Item> = []
       const atWork: Array<Item> = []
       let number = 0
@@ -77,30 +75,8 @@ describe("HandlerOrder", () => {
     }
   )
 
-  it("a message that comes again while it is at work waits for that, until it has taken too long", () => {
-    const late = new Set<string>()
-    const lanes = new HandlerOrder<string>(() => undefined, 10, {
-      mayRepeat: () => true,
-      isCopy: (item, other) => item[0] === other[0],
-      isLate: (item) => late.has(item)
-    })
-    const begin = (item: string) => {
-      lanes.add(item)
-      return lanes.start()
-    }
-    assert.deepStrictEqual(["a1", "b1", "a2", "b2"].map(begin), ["a1", "b1", undefined, undefined])
-    lanes.done("b1")
-    assert.strictEqual(lanes.start(), "b2")
-    // It came before somebody lost patience; the next one doesn't wait, but those behind that do.
-    late.add("a2")
-    assert.deepStrictEqual(["a3", "a4"].map(begin), ["a3", undefined])
-    assert.deepStrictEqual([...lanes.clear()].sort(), ["a2", "a4"])
-    for (const item of ["a1", "a3", "b2"]) lanes.done(item)
-    assert.isTrue(lanes.isIdle)
-  })
-
   it("what was not begun can be taken out", () => {
-    const lanes = new HandlerOrder<string>((item) => item[0], 10, none)
+    const lanes = new HandlerOrder<string>((item) => item[0], 10)
     for (const item of ["a1", "a2", "b1", "b2"]) lanes.add(item)
     assert.strictEqual(lanes.start(), "a1")
     assert.deepStrictEqual([...lanes.clear()].sort(), ["a2", "b1", "b2"])

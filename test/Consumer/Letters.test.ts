@@ -216,7 +216,7 @@ describe("dead letters", () => {
       assertAllAcked(broker)
     }))
 
-  it.effect("a message that comes again while its letter is under way gets no second letter, and both are acknowledged", () =>
+  it.effect("a copy that arrives while the dead letter is in flight is not delivered, and gets no second letter", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume(shared)
@@ -228,10 +228,8 @@ describe("dead letters", () => {
       // The source's session is lost; the producer's, on the same connection, is not.
       broker.closeConsumer({ topic: topicName })
       yield* TestClock.adjust("5 seconds")
-      const copy = yield* consumer.receive
-      // Brokers forget the count when nobody is left.
-      assert.deepStrictEqual([copy.value, copy.redeliveryCount], ["bad", 0])
-      yield* consumer.nack(copy)
+      assert.deepStrictEqual(yield* rest(consumer), [])
+      assert.strictEqual(broker.stats(topicName).subscriptions["s"].consumers[0].permits.spent, 1)
       yield* TestClock.adjust("5 seconds")
       broker.releaseReceipts()
       yield* TestClock.adjust("1 second")

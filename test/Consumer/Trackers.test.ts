@@ -8,7 +8,6 @@ import type { RedeliveryBackoff } from "../../src/Consumer/options.ts"
 import { ackSetOf } from "../../src/Consumer/session/deliveredEntry.ts"
 import { NackedEntries } from "../../src/Consumer/session/redelivery.ts"
 import { IncompleteBackoff } from "../../src/Consumer/session/redelivery.ts"
-import { type Delivered, UnackedEntries } from "../../src/Consumer/session/redelivery.ts"
 import { type Acks, UnconfirmedAcks } from "../../src/Consumer/session/unconfirmedAcks.ts"
 import { resolveBackoff } from "../../src/Consumer/settings.ts"
 import type { EntryId } from "../../src/MessageId.ts"
@@ -100,47 +99,6 @@ describe("IncompleteBackoff", () => {
     assert.strictEqual(minutes([entry(1), entry(2), entry(3)]), 2)
     for (let i = 10; i < 1010; i++) minutes([entry(i)])
     assert.deepStrictEqual([minutes([entry(1009)]), minutes([entry(3)])], [2, 0])
-  })
-})
-
-describe("UnackedEntries", () => {
-  const message = (entries: ReadonlyArray<EntryId>, redeliveryCount = 0): Delivered => ({
-    entries,
-    stale: [],
-    redeliveryCount,
-    waiting: 0,
-    comesAgain: () => {}
-  })
-
-  it("one a message, however often it is handed over; taken out by its entries; a chunked one whole", () => {
-    const tracker = new UnackedEntries(() => 1000)
-    const a = message([entry(1)])
-    tracker.add(a, 0)
-    tracker.add(a, 0)
-    assert.strictEqual(tracker.size, 1)
-    tracker.remove(a.entries)
-    assert.strictEqual(tracker.size, 0)
-    for (let i = 1; i <= 10; i++) tracker.add(message([entry(i)]), 0)
-    tracker.removeUpTo(entry(5))
-    assert.strictEqual(tracker.size, 5)
-    tracker.clear()
-    assert.strictEqual(tracker.size, 0)
-    const chunked = message([entry(1), entry(7), entry(9)])
-    tracker.add(chunked, 0)
-    tracker.removeUpTo(entry(8))
-    assert.deepStrictEqual(tracker.takeDue(999), [])
-    assert.deepStrictEqual(tracker.takeDue(1000), [chunked])
-    assert.strictEqual(tracker.nextDue, undefined)
-  })
-
-  it("the time of a batch begins with the message that was handed over last; and goes by the count", () => {
-    const tracker = new UnackedEntries((count) => 1000 + 500 * count)
-    const batch = message([entry(2)], 2)
-    tracker.add(batch, 0)
-    tracker.add(batch, 600)
-    assert.strictEqual(tracker.size, 1)
-    assert.deepStrictEqual(tracker.takeDue(2599), [])
-    assert.deepStrictEqual(tracker.takeDue(2600), [batch])
   })
 })
 

@@ -13,7 +13,7 @@ export const settling = (name: string, getBroker: () => Broker) =>
     const test = testOn(getBroker)
 
     for (const type of ["exclusive", "shared"] as const) {
-      for (const how of ["by message", "before onFailure chooses ack"] as const) {
+      for (const how of ["by message", "by id", "before onFailure chooses ack"] as const) {
         test(`${type}: run redelivers a message that its handler nacks ${how}`, (broker) =>
           Effect.gen(function*() {
             const topic = textTopic()
@@ -23,7 +23,7 @@ export const settling = (name: string, getBroker: () => Broker) =>
             yield* Effect.forkScoped(consumer.run((message) => {
               seen.push(message.value)
               if (seen.length !== 2) return Effect.void
-              const nack = consumer.nack(message)
+              const nack = consumer.nack(how === "by id" ? message.messageId : message)
               return how === "before onFailure chooses ack" ? Effect.andThen(nack, Effect.fail("no")) : nack
             }, { onFailure: () => "ack" }))
             yield* allAcked(broker, topic.name)

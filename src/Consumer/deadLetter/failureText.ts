@@ -66,5 +66,5 @@ export const messageOf = (error: unknown, payload: Uint8Array | null): string =>
     (text, [pattern, replacement]) => text.replace(pattern, (_, kept) => replacement.replace("$1", () => kept ?? gap)),
     given
   )
-  return bounded(payload === null ? cleaned : withoutQuotations(cleaned, payload))
+  return bounded(payload === null || payload.length === 0 ? cleaned : withoutQuotations(cleaned, payload))
 }

@@ -275,12 +275,17 @@ export const isPast = (policy: Policy, redeliveryCount: number): boolean => rede
 /** Why a message can't become this kind of letter. */
 export const obstacle = (
   policy: Policy,
-  { encryption, isComplete }: Envelope,
+  { encryption, isComplete, isReady, payload, received }: Envelope,
   kind: LetterReason | "later"
 ): string | undefined => {
   if (!isComplete && (kind === "later" || kind === "reconsumed")) {
     return "it is what arrived of a chunked message, and would come again as if it were whole; nack asks for its chunks, " +
       "deadLetter keeps what there is, ack is done with it"
+  }
+  const isCompressed = received.metadata[0].compression !== 0 && received.batchSize === 0 && !isReady &&
+    payload !== null
+  if (isComplete && isCompressed && encryption?.isEncrypted !== true) {
+    return "it is still compressed, because it is larger than maxUncompressedSize"
   }
   if (encryption === undefined) return undefined
   if (encryption.isEncrypted) return "it is encrypted, and without the keys that it came with nobody could read it"

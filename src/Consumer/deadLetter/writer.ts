@@ -1,17 +1,15 @@
 /**
  * Writes dead letters and retry letters: the Effect shell around `policy.ts`, one a consumer.
  *
- * A letter is written first and its message acknowledged after the receipt, so that the message is on one topic or the
- * other at any time, and on both only when something breaks in between. Whoever asks for a letter claims the message
- * (`DeliveredEntry.claim`), so that it isn't asked for again meanwhile. When the letter can't be written the message is given
- * back, and asked for again like after any negative acknowledgement. Other messages wait for nothing of this.
+ * The letter is written first, and its message is acknowledged after the receipt. So the message is always on one of the two
+ * topics, and on both only when something breaks in between. Meanwhile the message is in a `deadLettering` state. Other messages
+ * wait for nothing of this.
  *
- * Only what was handed over becomes a dead letter by its count: the broker counts what a lost connection brings back
- * too, and such a message may never have been seen.
+ * Only a message that the application got becomes a dead letter by its count. The broker also counts what a lost connection
+ * brings back, and nobody may have seen that.
  *
- * **Memory.** A message whose letter is under way is held: at most {@link maxLetters} of them, with
- * {@link maxLetterBytes}. What is beyond that is asked for again instead. And messages that were handed over for the
- * last time are held until they are settled, because what is asked for by time or by id comes without its bytes.
+ * **Memory.** At most {@link maxLetters} letters with {@link maxLetterBytes} are in flight, and further messages are
+ * redelivered instead. A message on its last delivery is kept until it is settled, because an ack timeout or an id brings no bytes.
  */
 import * as Clock from "effect/Clock"
 import * as Deferred from "effect/Deferred"
@@ -26,6 +24,7 @@ import { randomUUID } from "node:crypto"
 import * as Backoff from "../../Client/backoff.ts"
 import type * as Codec from "../../Codec.ts"
 import type { SchemaInfo } from "../../Codec/schemaInfo.ts"
+import { resolve } from "../../internal/callUserCode.ts"
 import { updateMetric } from "../../internal/metricNames.ts"
 import { monotonicMillis } from "../../internal/monotonicMillis.ts"
 import type { Envelope, UndecodableMessage } from "../../Message.ts"
@@ -39,7 +38,8 @@ import * as Topic from "../../Topic.ts"
 import * as TopicName from "../../TopicName.ts"
 import * as Transaction from "../../Transaction.ts"
 import { CurrentTransaction } from "../../Transaction/openTransaction.ts"
-import type { DeliveredEntry } from "../session/deliveredEntry.ts"
+import { type DeliveredEntry, raise, type Receipt, stateOf } from "../session/deliveredEntry.ts"
+import { Event, State, step } from "../session/messageState.ts"
 import * as Topics from "../topics.ts"
 import * as DeadLetter from "./policy.ts"
 import type { Letter } from "./policy.ts"
@@ -218,8 +218,17 @@ type Posting =
     | { readonly kind: "later"; readonly times: number; readonly delayMillis: number }
   )
 
-/** The complaint when something is put off without a place for it. */
-export const noRetryTopic = "there is no retry topic; set deadLetter.retryTopic to true, or to a name"
+const noRetryTopic = "there is no retry topic; set deadLetter.retryTopic to true, or to a name"
+
+/** The complaint about a letter for which the consumer has no topic. */
+export const missingTopicFor = (operation: "deadLetter" | "reconsumeLater"): string =>
+  operation === "deadLetter" ? "there is no dead letter topic; set the option deadLetter" : noRetryTopic
+
+/** A letter in flight, and all received copies of its message. */
+interface InFlight {
+  readonly copies: Array<Envelope>
+  readonly ended: Deferred.Deferred<void>
+}
 
 export class Letters {
   private readonly deps: Deps
@@ -228,8 +237,7 @@ export class Letters {
   private readonly later: LetterTopic | undefined
   /** The dead letter topics that have a letter of ours. */
   private readonly begun = new Set<string>()
-  /** All received copies of each message whose letter is under way. */
-  private readonly underWay = new Map<string, Array<Envelope>>()
+  private readonly inFlight = new Map<string, InFlight>()
   private bytes = 0
   /** Letters that nobody waits for. */
   private readonly writing = new Set<Fiber.Fiber<void>>()
@@ -275,60 +283,56 @@ export class Letters {
     this.errors.set(message, error)
   }
 
-  /** The application has got this message. */
-  handed(message: Envelope): void {
+  onDelivered(message: Envelope): void {
     const { received } = message
     if (!this.isLast(message)) return
-    received.holdMessage(message)
+    received.keep(message)
     this.last.set(keyOf(received.topic, lastOf(received.entries)), received)
     if (this.last.size < this.sweepAt) return
     for (const [key, one] of this.last) if (one.isDone || one.epoch !== one.session.epoch) this.last.delete(key)
     this.sweepAt = Math.max(sweepFrom, 2 * this.last.size)
   }
 
-  /** How many entries and chunked messages are kept in mind for that. */
+  /** The number of entries that are remembered for their last delivery. */
   get held(): number {
     return this.last.size
   }
 
-  /** Nobody has seen it after all. */
-  takenBack(message: Envelope): void {
-    message.received.letGo(message.batchIndex)
-  }
-
-  /** The message of an id, when it was handed over for the last time. */
+  /** The message of an id, if it is on its last delivery. */
   find(topic: string, id: MessageId): Envelope | undefined {
-    return heldOf(this.last.get(keyOf(topic, id)))?.get(id.batchIndex)
+    return keptOf(this.last.get(keyOf(topic, id)))?.get(id.batchIndex)
   }
 
-  /**
-   * A message is wanted again. When it came too often already, its dead letter is written instead. True: there is
-   * nothing left to do about it.
-   */
-  takes(message: Envelope): boolean {
-    const isWanted = this.isLast(message) ||
-      // It came again while its letter is under way, perhaps without its count.
-      this.underWay.has(copiesKeyOf(message.received, message.batchIndex))
-    return isWanted && this.write(message, "redelivered")
+  /** Writes the dead letter of a message that is nacked after its last delivery. False when it is to be redelivered. */
+  deadLetterIfExhausted(message: Envelope): boolean {
+    if (stateOf(message) === State.void) return false
+    return this.joins(message) || (this.isLast(message) && this.write(message, "redelivered"))
   }
 
-  /** As `takes`, for whatever of an entry or a chunked message has been handed over and not been settled. */
-  takesAll(received: DeliveredEntry, error?: unknown): boolean {
-    if (received.isClaimed) return true
-    const messages = [...heldOf(received)?.values() ?? []]
-    if (error !== undefined) messages.forEach((message) => this.noteError(message, error))
-    return messages.length > 0 &&
-      messages.map((message) => this.write(message, "redelivered")).every((isTaken) => isTaken)
-  }
-
-  /** As `takesAll`, for everything, and waits until it is decided about each. */
-  readonly takeEverything: Effect.Effect<void> = Effect.suspend(() => {
-    for (const received of this.last.values()) {
-      // What waits to be handled has not been seen.
-      if (received.epoch === received.session.epoch && received.waiting === 0) this.takesAll(received)
+  /** Writes the dead letters of an entry's last deliveries that the application has and has not settled. */
+  deadLetterDelivered(received: DeliveredEntry, error?: unknown): void {
+    for (const message of [...keptOf(received)?.values() ?? []]) {
+      if (stateOf(message) !== State.delivered) continue
+      if (error !== undefined) this.noteError(message, error)
+      this.write(message, "redelivered")
     }
+  }
+
+  /** The same for all entries. Waits until each letter is stored or has failed. */
+  readonly deadLetterAllDelivered: Effect.Effect<void> = Effect.suspend(() => {
+    for (const received of this.last.values()) this.deadLetterDelivered(received)
     return Effect.forEach([...this.writing], Fiber.await, { discard: true })
   })
+
+  /** Waits for the letters in flight whose messages share a batch with one of these messages. */
+  awaitNeighbours(messages: ReadonlyArray<Envelope>): Effect.Effect<void> {
+    return Effect.suspend(() => {
+      if (this.inFlight.size === 0) return Effect.void
+      const entries = new Set(messages.map(({ received }) => received))
+      const letters = [...this.inFlight.values()].filter(({ copies }) => copies.some((it) => entries.has(it.received)))
+      return Effect.forEach(letters, ({ ended }) => Deferred.await(ended), { discard: true })
+    })
+  }
 
   /**
    * Writes a dead letter, while nobody waits. False when that can't be tried now: the message is as it was. True: it
@@ -349,78 +353,87 @@ export class Letters {
     return Duration.fromInput(action.reconsumeLater)._tag === "None" ? "reconsumeLater is not a duration" : undefined
   }
 
-  /** Does what the application has chosen for a message, as `write`, and says which letter it gets; none: as it was. */
-  follow(
-    message: Envelope,
-    action: "deadLetter" | { readonly reconsumeLater: Duration.Input }
-  ): "dead" | "later" | undefined {
-    if (action === "deadLetter") return this.write(message, "requested") ? "dead" : undefined
-    const posting = this.laterOf(message, wholeMillis(Duration.fromInputUnsafe(action.reconsumeLater)))
-    if (posting === undefined || !this.background(message, posting)) return undefined
-    return posting.kind === "later" ? "later" : "dead"
+  /** Whether the action would write the message to the dead letter topic, and not to the retry topic. */
+  isFinal(message: Envelope, action: "deadLetter" | { readonly reconsumeLater: Duration.Input }): boolean {
+    return action === "deadLetter" || DeadLetter.retryLetter(this.deps.policy, message, 0).isDead
   }
 
-  /** Whether the message's letter is under way already: this copy of it shares its fate. */
+  /** Writes the letter that `onFailure` has chosen, as `write` does. */
+  follow(message: Envelope, action: "deadLetter" | { readonly reconsumeLater: Duration.Input }): boolean {
+    if (action === "deadLetter") return this.write(message, "requested")
+    const posting = this.laterOf(message, wholeMillis(Duration.fromInputUnsafe(action.reconsumeLater)))
+    return posting !== undefined && this.background(message, posting)
+  }
+
+  /** Whether the message's letter is in flight already. This copy then shares its fate. */
   joins(message: Envelope): boolean {
-    if (this.underWay.size === 0) return false
-    const { batchIndex, received } = message
-    const copies = this.underWay.get(copiesKeyOf(received, batchIndex))
-    if (copies === undefined) return false
-    if (received.claim(batchIndex)) copies.push(message)
+    if (this.inFlight.size === 0) return false
+    const letter = this.inFlight.get(copiesKeyOf(message))
+    if (letter === undefined) return false
+    if (raise(message, Event.giveUp) === "writeLetter") letter.copies.push(message.compacted())
     return true
   }
 
   private background(message: Envelope, posting: Posting): boolean {
-    // It comes again, to whoever is there.
-    if (this.isClosed || this.joins(message)) return true
-    const { batchIndex, received } = message
-    const key = copiesKeyOf(received, batchIndex)
+    if (this.isClosed) return false
+    if (this.joins(message)) return true
     const size = sizeOf(message)
-    const obstacle = DeadLetter.obstacle(this.deps.policy, message, posting.kind) ?? this.crowded(size)
-    if (obstacle !== undefined) {
-      const reason = new PulsarError.NotAllowedError({ message: obstacle })
-      this.deps.runFork(this.failed(message, posting, PulsarError.make("send", reason, posting.target.topic)))
-      return false
+    if (step(stateOf(message), Event.giveUp).action === "writeLetter") {
+      const obstacle = DeadLetter.obstacle(this.deps.policy, message, posting.kind) ?? this.whyFull(size)
+      if (obstacle !== undefined) {
+        const reason = new PulsarError.NotAllowedError({ message: obstacle })
+        this.deps.runFork(this.failed(message, posting, PulsarError.make("send", reason, posting.target.topic)))
+        return false
+      }
     }
-    if (!received.claim(batchIndex)) return true
-    const mine = [message]
-    this.underWay.set(key, mine)
+    if (raise(message, Event.giveUp) !== "writeLetter") return true
+    // The limit counts payloads, so a letter must not keep its batch or its value in memory.
+    const compacted = message.compacted()
+    const end = this.begin(compacted)
     this.bytes += size
-    const done = () => {
-      this.underWay.delete(key)
-      this.bytes -= size
-    }
-    const fiber = this.deps.runFork(Effect.matchEffect(this.post(message, posting), {
-      onSuccess: () =>
-        Effect.sync(() => {
-          done()
-          for (const { batchIndex, received } of mine) received.ack(batchIndex)
-        }),
-      onFailure: () => Effect.sync(() => this.giveBack(mine, posting.target.pause, done))
-    }))
-    this.writing.add(fiber)
-    fiber.addObserver(() => this.writing.delete(fiber))
+    const endWith = (isStored: boolean) =>
+      Effect.sync(() => {
+        this.bytes -= size
+        end(isStored)
+      })
+    const written = Effect.matchEffect(this.post(compacted, posting, this.errorOf(message)), {
+      onSuccess: () => endWith(true),
+      // A message that came again at once would fail again while its letter topic pauses.
+      onFailure: () => Effect.sync(() => this.runIn(this.pausing, delayed(endWith(false), posting.target.pause)))
+    })
+    this.runIn(this.writing, written)
     return true
   }
 
-  private crowded(size: number): string | undefined {
-    return this.underWay.size >= maxLetters || (this.underWay.size > 0 && this.bytes + size > maxLetterBytes)
-      ? `${this.underWay.size} letters with ${this.bytes} bytes wait to be written already`
+  private runIn(fibers: Set<Fiber.Fiber<void>>, effect: Effect.Effect<void>): void {
+    const fiber = this.deps.runFork(effect)
+    fibers.add(fiber)
+    fiber.addObserver(() => fibers.delete(fiber))
+  }
+
+  /** Registers a letter in flight. The returned call settles all copies of its message, and gives the first one's receipt. */
+  private begin(message: Envelope): (isStored: boolean) => Receipt | undefined {
+    const key = copiesKeyOf(message)
+    const letter: InFlight = { copies: [message], ended: Deferred.makeUnsafe() }
+    this.inFlight.set(key, letter)
+    return (isStored) => {
+      this.inFlight.delete(key)
+      const [receipt] = letter.copies.map((copy) =>
+        isStored ? copy.received.ack(copy.batchIndex) : void raise(copy, Event.letterFailed)
+      )
+      resolve(letter.ended, Effect.void)
+      return receipt
+    }
+  }
+
+  private whyFull(size: number): string | undefined {
+    return this.inFlight.size >= maxLetters || (this.inFlight.size > 0 && this.bytes + size > maxLetterBytes)
+      ? `${this.inFlight.size} letters with ${this.bytes} bytes wait to be written already`
       : undefined
   }
 
-  /** Asks for messages again, not before their topic may be tried again. */
-  private giveBack(messages: ReadonlyArray<Envelope>, pause: number, done: () => void): void {
-    const release = Effect.sync(() => {
-      done()
-      for (const { batchIndex, received } of messages) {
-        received.unclaim(batchIndex)
-        received.nack(batchIndex)
-      }
-    })
-    const fiber = this.deps.runFork(pause > 0 ? Effect.andThen(Effect.sleep(pause), release) : release)
-    this.pausing.add(fiber)
-    fiber.addObserver(() => this.pausing.delete(fiber))
+  private errorOf(message: Envelope): unknown {
+    return message._tag === "Undecodable" ? (message as UndecodableMessage).error : this.errors.get(message)
   }
 
   /** Writes the dead letter of a message, whatever its count, and acknowledges the message. */
@@ -465,46 +478,34 @@ export class Letters {
     postingOf: () => Posting | undefined
   ): Effect.Effect<void, PulsarError.PulsarError> {
     return Effect.withFiber((fiber) => {
-      const { batchIndex, received } = message
       const posting = postingOf()
       if (posting === undefined) return refused(operation, noRetryTopic, message)
       const obstacle = DeadLetter.obstacle(this.deps.policy, message, posting.kind)
       if (obstacle !== undefined) return refused(operation, obstacle, message)
-      const key = copiesKeyOf(received, batchIndex)
-      // After an abort the message counts as late, and a second try may still have it.
-      const isFree = !this.underWay.has(key) && (!received.isHandled(batchIndex) || received.isLate)
-      received.reuseBuffer = undefined
-      if (isFree && fiber.getRef(CurrentTransaction) !== undefined) return this.post(message, posting)
-      if (this.underWay.has(key) || !received.claim(batchIndex)) {
+      const isInTransaction = fiber.getRef(CurrentTransaction) !== undefined
+      const event = isInTransaction ? Event.deadLetterInTransaction : Event.deadLetter
+      if (this.inFlight.has(copiesKeyOf(message)) || raise(message, event) !== "writeLetter") {
         return refused(
           operation,
           `message ${message.messageId} is acknowledged, asked for again or on its way to another topic already`,
           message
         )
       }
-      const mine = [message]
-      this.underWay.set(key, mine)
-      const written = Effect.onExit(this.post(message, posting), (exit) =>
-        Effect.sync(() => {
-          this.underWay.delete(key)
-          if (exit._tag === "Success") return
-          received.unclaim(batchIndex)
-          for (const copy of mine.slice(1)) {
-            copy.received.unclaim(copy.batchIndex)
-            copy.received.nack(copy.batchIndex)
-          }
-        }))
-      return Effect.flatMap(written, () => {
-        const receipts = mine.map((copy) => copy.received.ack(copy.batchIndex))
-        return receipts[0] === undefined ? Effect.void : Deferred.await(receipts[0])
-      })
+      message.received.reuseBuffer = undefined
+      const written = this.post(message, posting, this.errorOf(message))
+      if (isInTransaction) return written
+      const end = this.begin(message)
+      let receipt: Receipt | undefined
+      return Effect.andThen(
+        Effect.onExit(written, (exit) => Effect.sync(() => receipt = end(Exit.isSuccess(exit)))),
+        Effect.suspend(() => receipt === undefined ? Effect.void : Deferred.await(receipt))
+      )
     })
   }
 
-  /** Writes a letter, and tells how that went. */
-  private post(message: Envelope, posting: Posting): Effect.Effect<void, PulsarError.PulsarError> {
+  /** Writes a letter, and reports how that went. `error` is why its message failed, if that is known. */
+  private post(message: Envelope, posting: Posting, error: unknown): Effect.Effect<void, PulsarError.PulsarError> {
     const { kind, target } = posting
-    const error = message._tag === "Undecodable" ? (message as UndecodableMessage).error : this.errors.get(message)
     const why = kind === "later" ? undefined : DeadLetter.failureProperties(this.deps.policy, message, kind, error)
     const letter = { ...posting.letter, properties: { ...why, ...posting.letter.properties } }
     return Effect.matchEffect(target.send(message.payload, letter, schemaOfLetter(message, target.topic, this.deps)), {
@@ -596,8 +597,11 @@ export class Letters {
   })
 }
 
-/** The messages that `handed` has left with their entry. */
-const heldOf = (received: DeliveredEntry | undefined) => received?.held as ReadonlyMap<number, Envelope> | undefined
+const delayed = (effect: Effect.Effect<void>, millis: number) => millis > 0 ? Effect.delay(effect, millis) : effect
+
+/** The messages that `onDelivered` has left with their entry. */
+const keptOf = (received: DeliveredEntry | undefined) =>
+  received?.keptMessages as ReadonlyMap<number, Envelope> | undefined
 
 const keyOf = (topic: string, { entryId, ledgerId }: EntryId, batchIndex?: number): string =>
   `${topic} ${ledgerId}:${entryId}${batchIndex === undefined ? "" : `:${batchIndex}`}`
@@ -657,5 +661,5 @@ export const openLetters = Effect.fnUntraced(function*(
 })
 
 /** The key that all copies of one message share. */
-const copiesKeyOf = ({ entries, switchesBefore, topic }: DeliveredEntry, batchIndex: number): string =>
+const copiesKeyOf = ({ batchIndex, received: { entries, switchesBefore, topic } }: Envelope): string =>
   `${switchesBefore} ${keyOf(topic, lastOf(entries), batchIndex)}`

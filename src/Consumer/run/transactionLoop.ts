@@ -1,200 +1,239 @@
 /**
- * One call of `runTransactions`: workers that gather messages, handle and acknowledge them in one transaction, and decide
- * what becomes of the messages of a transaction that didn't commit.
+ * The jobs of `consumer.runTransactions`: a group of messages is handled and acknowledged in one transaction.
  *
- * Nothing is drained at the end. An interrupted transaction aborts, and its messages go back to the queue.
+ * The messages stay held, so no ack timeout runs, and the transaction's own timeout limits the handler. A broker acknowledges a
+ * batch as a whole, so a group is cut between entries only, unless the consumer has `batchIndexAck`.
  */
 import * as Cause from "effect/Cause"
-import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
-import * as Exit from "effect/Exit"
-import * as Semaphore from "effect/Semaphore"
 import type { Envelope, Message } from "../../Message.ts"
+import { keyOf } from "../../MessageId.ts"
 import type { Internals } from "../../PulsarClient.ts"
-import * as PulsarError from "../../PulsarError.ts"
+import { isPulsarError, isTransactionError, type PulsarError } from "../../PulsarError.ts"
+import { CurrentTransaction } from "../../Transaction/openTransaction.ts"
 import { transact } from "../../Transaction/transact.ts"
-import type { Letters } from "../deadLetter/writer.ts"
-import type { ReceiveQueue } from "../delivery.ts"
-import type { MessageQueue } from "../session/messageQueue.ts"
-import { type Settlement, wantAgain } from "../settlement.ts"
-import { entryKeyOf, gatherEntries, type Limits, openOnce } from "./transactionBatch.ts"
+import type { Limits } from "../gather.ts"
+import { type DeliveredEntry, raise, stateOf } from "../session/deliveredEntry.ts"
+import { Event, State } from "../session/messageState.ts"
+import type { Settlement } from "../settlement.ts"
+import { type Group, type GroupDeps, type GroupJob, groupJobs, halve, hold } from "./groupLoop.ts"
+import { HandlerCalls } from "./handlerCalls.ts"
+import type { Jobs } from "./workerPool.ts"
 
-export interface Deps<A, R> extends Omit<Limits, "goesAlone"> {
+export interface Deps<A> extends GroupDeps<A> {
   readonly topic: string
-  readonly concurrency: number
+  readonly batchIndexAck: boolean
   readonly timeoutMillis: number
-  readonly handler: (messages: ReadonlyArray<Message<A>>) => Effect.Effect<unknown, unknown, R>
-  readonly incoming: ReceiveQueue<A>
-  readonly queue: MessageQueue
   readonly settlement: Settlement
-  readonly letters: Letters | undefined
   readonly internals: Internals
 }
 
 /** A transaction that didn't commit, and the step that it had reached. */
 interface Setback {
-  readonly step: "begin" | "handler" | "commit"
+  readonly step: "begin" | "handler" | "letters" | "commit"
   readonly cause: Cause.Cause<unknown>
 }
 
 /** So many failed entries are remembered. The oldest is forgotten first. */
 const maxSuspects = 10_000
-/** The pause after a transaction that could not begin. */
+/** The pause before a transaction that follows two setbacks, or one that could not begin. */
 const pauseMillis = 1000
+/** After so many transactions that the cluster has broken off, the messages are nacked, so that later ones can pass. */
+const maxBrokenOff = 5
 
-export class TransactionRun<A, R> {
-  private readonly deps: Deps<A, R>
-  private readonly gathering = Semaphore.makeUnsafe(1)
-  private readonly inHand = new Set<ReadonlyArray<Message<A>>>()
+export const transactionJobs = <A, R>(
+  deps: Deps<A>,
+  handler: (messages: Group<A>) => Effect.Effect<unknown, unknown, R>,
+  limits: Limits
+): Jobs<GroupJob<A>, R> => {
+  const loop = new TransactionLoop(deps, handler)
+  const isApart = (first: Envelope, next: Envelope | undefined) =>
+    next?.received !== first.received &&
+    (loop.hasFailedBefore(first) || (next !== undefined && loop.hasFailedBefore(next)))
+  return groupJobs(deps, { ...limits, keepsBatches: !deps.batchIndexAck, isApart }, loop.handle)
+}
+
+class TransactionLoop<A, R> {
+  private readonly deps: Deps<A>
+  private readonly handler: (messages: Group<A>) => Effect.Effect<unknown, unknown, R>
+  private readonly calls: HandlerCalls<A, unknown>
   /** The entries whose handler has failed. Brokers count no redeliveries on Exclusive and Failover. */
   private readonly suspects = new Set<string>()
-  private readonly stopping = Deferred.makeUnsafe<void>()
-  private readonly stopped = Deferred.makeUnsafe<void>()
 
-  constructor(deps: Deps<A, R>) {
+  constructor(deps: Deps<A>, handler: (messages: Group<A>) => Effect.Effect<unknown, unknown, R>) {
     this.deps = deps
+    this.handler = handler
+    this.calls = new HandlerCalls(deps)
   }
 
-  /** One message for each handler that is at work. */
-  get atWork(): Iterable<Envelope> {
-    return Array.from(this.inHand, ([first]) => first)
+  /** Such an entry gets a transaction of its own, so that a bad message doesn't fail the same neighbours again. */
+  hasFailedBefore({ received }: Envelope): boolean {
+    return received.redeliveryCount > 0 || (this.suspects.size > 0 && this.suspects.has(entryKeyOf(received)))
   }
 
-  readonly stop: Effect.Effect<void> = Effect.andThen(
-    Deferred.succeed(this.stopping, undefined),
-    Deferred.await(this.stopped)
-  )
+  readonly handle = Effect.fnUntraced({ self: this }, function*(this: TransactionLoop<A, R>, group: Group<A>) {
+    const { batchIndexAck, letters } = this.deps
+    const cause = yield* this.commit(group, [])
+    if (cause === undefined) return
+    const messages = hold(this.deps, group)
+    if (messages.length === 0) return yield* this.reportFailure(group, cause, "they come again")
+    const isLast = messages.every((message) => letters?.isLast(message))
+    const commitsHalves = batchIndexAck && messages.length > 1 && this.hasFailedBefore(messages[0])
+    if (!isLast && !commitsHalves) return yield* this.redeliver(messages, cause)
+    const bad = yield* this.findFailing(messages, (half) => commitsHalves ? this.commit(half, []) : this.trial(half))
+    if (!isLast) return yield* bad.length === 0 ? Effect.void : this.redeliver(bad, cause)
+    if (bad.length > 0) yield* this.reportFailure(bad, cause, "they go to the dead letter topic")
+    const again = yield* this.commit(messages, bad)
+    if (again === undefined) return
+    // The others have passed their trials, so they get no dead letter.
+    for (const message of bad) this.deps.receiveQueue.nack(message)
+    const others = hold(this.deps, messages)
+    if (others.length > 0) yield* this.redeliver(others, again)
+  })
 
-  readonly effect: Effect.Effect<void, PulsarError.PulsarError, R> = Effect.suspend(() => {
-    const worker = Effect.catchIf(Effect.forever(this.turn), Cause.isDone, () => Effect.void)
-    return Effect.replicateEffect(worker, this.deps.concurrency, { concurrency: "unbounded", discard: true })
-  }).pipe(
-    Effect.raceFirst(Deferred.await(this.stopping)),
-    Effect.ensuring(Deferred.succeed(this.stopped, undefined))
-  )
+  /** The messages that fail alone. `attempt` gives the cause when the handler is to blame. */
+  private findFailing(
+    messages: Group<A>,
+    attempt: (half: Group<A>) => Effect.Effect<Cause.Cause<unknown> | undefined, PulsarError, R>
+  ): Effect.Effect<Group<A>, PulsarError, R> {
+    if (messages.length === 1) return Effect.succeed(messages)
+    const bad: Array<Message<A>> = []
+    const tryHalf = (half: Group<A>) =>
+      Effect.map(attempt(half), (cause) => {
+        if (cause !== undefined && half.length === 1) bad.push(half[0])
+        return cause === undefined || half.length === 1 ? [] : half
+      })
+    return Effect.as(halve(messages, tryHalf), bad)
+  }
 
-  /** An entry that has failed before goes alone, so that a bad message doesn't fail the same neighbours again. */
-  private readonly goesAlone = ({ received }: Envelope): boolean =>
-    received.redeliveryCount > 0 || (this.suspects.size > 0 && this.suspects.has(entryKeyOf(received)))
-
-  private readonly turn: Effect.Effect<void, PulsarError.PulsarError | Cause.Done, R> = Effect.suspend(() => {
-    const { incoming, letters, queue } = this.deps
-    let messages: Array<Message<A>> = []
-    return gatherEntries(messages, incoming, queue, { ...this.deps, goesAlone: this.goesAlone }).pipe(
-      (gather) => this.gathering.withPermit(gather),
-      Effect.flatMap(() => {
-        messages = openOnce(messages).filter((message) => letters?.joins(message) !== true)
-        if (messages.length === 0) return Effect.void
-        this.inHand.add(messages)
-        return this.handle(messages)
-      }),
-      Effect.onExit((exit) =>
-        Effect.sync(() => {
-          this.inHand.delete(messages)
-          if (Exit.isFailure(exit)) incoming.putBack(messages)
-        })
+  /**
+   * Handles a group and commits, with dead letters in place of the handler for its `bad` messages. A setback that the handler is
+   * not to blame for is tried again here, which keeps the order. Otherwise its cause is returned, and the messages stay held.
+   */
+  private readonly commit = Effect.fnUntraced({ self: this }, function*(
+    this: TransactionLoop<A, R>,
+    group: Group<A>,
+    bad: Group<A>
+  ): Effect.fn.Return<Cause.Cause<unknown> | undefined, PulsarError, R> {
+    const badOnes = new Set(bad)
+    let messages = yield* this.committable(group)
+    for (let brokenOff = 0; messages.length > 0;) {
+      const tried = messages
+      const setback = yield* this.attempt(
+        tried.filter((message) => !badOnes.has(message)),
+        tried.filter((message) => badOnes.has(message)),
+        Effect.suspend(() => this.deps.settlement.ackAll(tried.filter((message) => stateOf(message) !== State.nacked)))
       )
-    )
-  })
-
-  private readonly handle = Effect.fnUntraced({ self: this }, function*(
-    this: TransactionRun<A, R>,
-    messages: ReadonlyArray<Message<A>>
-  ) {
-    const { letters, settlement } = this.deps
-    const setback = yield* this.attempt(messages, settlement.ackAll(messages))
-    if (setback === undefined) return
-    const error = Cause.squash(setback.cause)
-    if (setback.step === "begin") {
-      if (PulsarError.isPulsarError(error) && !error.isRetryable) return yield* error
-      yield* this.report(messages, setback, "they are tried again")
+      if (setback === undefined) return undefined
+      const { cause, step } = setback
+      const error = Cause.squash(cause)
+      if (step === "begin" && isPulsarError(error) && isFinal(error)) return yield* error
+      if (step === "handler" && isHandlersFault(setback)) return cause
+      messages = yield* this.committable(tried)
+      // Somebody else has done a part of them, or the handler has nacked a part of a batch. That is no failure.
+      if (step === "commit" && messages.length < tried.length && isRefusal(error)) {
+        yield* Effect.logDebug(cause)
+        continue
+      }
+      if (isHandlersFault(setback)) return cause
+      if (step === "letters" || isRefusal(error) || (step !== "begin" && ++brokenOff > maxBrokenOff)) {
+        for (const message of messages) raise(message, Event.nack)
+        yield* this.log(tried, cause, "they are asked for again")
+        return undefined
+      }
+      yield* this.log(tried, cause, "they are tried again")
+      if (step !== "begin" && brokenOff === 1) continue
       yield* Effect.sleep(pauseMillis)
-      return yield* this.tryAgain(messages)
+      messages = yield* this.committable(messages)
     }
-    if (isConflict(error) && openOnce(messages).length < messages.length) {
-      // Somebody else has done, or is doing, a part of them. That is no failure.
-      yield* Effect.logDebug(error.message)
-      return yield* this.tryAgain(messages)
-    }
-    if (setback.step === "handler" && messages.every((message) => letters?.isLast(message))) {
-      yield* this.report(messages, setback, "those that fail alone go to the dead letter topic")
-      return yield* this.giveUp(messages)
-    }
-    yield* this.report(messages, setback, "they are asked for again")
-    if (setback.step === "handler" || (PulsarError.isPulsarError(error) && !error.isRetryable)) this.suspect(messages)
-    for (const { batchIndex, received } of messages) received.nack(batchIndex)
+    return undefined
   })
 
-  /** Handles the messages that are still open. The queue can't take them: another worker may be in the middle of a batch. */
-  private tryAgain(messages: ReadonlyArray<Message<A>>): Effect.Effect<void, PulsarError.PulsarError, R> {
-    const open = openOnce(messages)
-    return open.length === 0 ? Effect.void : this.handle(open)
+  /** Runs the handler in a transaction that always aborts. Gives the cause when the handler is to blame for a failure. */
+  private trial(half: Group<A>): Effect.Effect<Cause.Cause<unknown> | undefined, never, R> {
+    const messages = hold(this.deps, half)
+    if (messages.length === 0) return Effect.undefined
+    const abort = Effect.flatMap(CurrentTransaction, (transaction) => Effect.fail(transaction!.doomed ?? trialPassed))
+    return Effect.map(
+      this.attempt(messages, [], abort),
+      (setback) =>
+        Cause.squash(setback!.cause) !== trialPassed && isHandlersFault(setback!) ? setback!.cause : undefined
+    )
   }
 
-  /** Runs the handler and then `finish` in one transaction. Undefined when it has committed. */
+  /** Runs the handler, writes the dead letters and runs `finish`, all in one transaction. Undefined when it has committed. */
   private attempt(
-    messages: ReadonlyArray<Message<A>>,
+    good: Group<A>,
+    bad: Group<A>,
     finish: Effect.Effect<unknown, unknown>
   ): Effect.Effect<Setback | undefined, never, R> {
-    const { handler, internals, timeoutMillis } = this.deps
+    const { calls, deps: { internals, letters, timeoutMillis }, handler } = this
     let step: Setback["step"] = "begin"
-    const work = Effect.suspend(() => {
+    const work = Effect.gen(function*() {
       step = "handler"
-      // A copy, because the handler may sort or empty its array.
-      return messages.length === 0 ? Effect.void : handler([...messages])
-    }).pipe(Effect.flatMap(() => {
+      if (good.length > 0) yield* calls.call(handler, good)
+      step = "letters"
+      for (const message of bad) yield* letters!.deadLetter(message, undefined, "redelivered")
       step = "commit"
-      return finish
-    }))
-    return Effect.matchCause(transact(work, internals, timeoutMillis), {
-      onSuccess: () => undefined,
-      onFailure: (cause) => {
-        if (step === "handler") {
-          messages.forEach((message) => this.deps.letters?.noteError(message, Cause.squash(cause)))
-        }
-        return { step, cause }
-      }
+      yield* finish
     })
+    const all = [...good, ...bad]
+    return calls.traced(all, transact(work, internals, timeoutMillis)).pipe(
+      // An abort gives the messages that were acknowledged in the transaction back to the application, which is this loop.
+      Effect.onError(() => Effect.sync(() => hold(this.deps, all))),
+      Effect.matchCause({
+        onSuccess: () => undefined,
+        onFailure: (cause) => {
+          const setback = { step, cause }
+          if (Cause.squash(cause) !== trialPassed && isHandlersFault(setback)) calls.noteError(good, cause)
+          return setback
+        }
+      })
+    )
   }
 
-  /** The last try has failed. One transaction writes the letters of the bad messages and handles the others. */
-  private readonly giveUp = Effect.fnUntraced({ self: this }, function*(
-    this: TransactionRun<A, R>,
-    messages: ReadonlyArray<Message<A>>
+  /** The held messages that a transaction can acknowledge. The rest of a batch that can't be completed is redelivered with it. */
+  private readonly committable = Effect.fnUntraced({ self: this }, function*(
+    this: TransactionLoop<A, R>,
+    group: Group<A>
   ) {
-    const { letters, settlement } = this.deps
-    const bad = new Set(yield* this.findFailing(messages))
-    const written = Effect.forEach(bad, (message) => letters!.deadLetter(message, undefined, "redelivered"))
-    const setback = yield* this.attempt(
-      messages.filter((message) => !bad.has(message)),
-      Effect.andThen(written, settlement.ackAll(messages))
+    const { batchIndexAck, letters, topic } = this.deps
+    if (letters !== undefined) yield* letters.awaitNeighbours(group)
+    const messages = hold(this.deps, group).filter((message) => letters?.joins(message) !== true)
+    if (batchIndexAck) return messages
+    const stranded = [...Map.groupBy(messages, ({ received }) => received)]
+      .flatMap(([received, own]) => own.length < countUnacknowledged(received) ? own : [])
+    if (stranded.length === 0) return messages
+    for (const message of stranded) raise(message, Event.nack)
+    yield* Effect.logWarning(
+      `${topic}: ${stranded.length} messages from ${
+        stranded[0].messageId
+      } on will be redelivered with another message of ` +
+        "their batch, because a transaction acknowledges a whole batch; batchIndexAck lets them commit alone"
     )
-    if (setback === undefined) return
-    const isHopeless = setback.step === "handler"
-    yield* this.report(messages, setback, isHopeless ? "they go to the dead letter topic" : "they are asked for again")
-    for (const message of messages) wantAgain(message, isHopeless ? letters : undefined)
+    return hold(this.deps, messages)
   })
 
-  /** Halves messages that have failed together, in transactions that always abort, down to those that fail alone. */
-  private findFailing(messages: ReadonlyArray<Message<A>>): Effect.Effect<ReadonlyArray<Message<A>>, never, R> {
-    if (messages.length === 1) return Effect.succeed(messages)
-    const middle = messages.length >> 1
-    return Effect.forEach([messages.slice(0, middle), messages.slice(middle)], (half) =>
-      Effect.flatMap(
-        this.attempt(half, Effect.fail("a trial only")),
-        (setback) => setback?.step === "handler" ? this.findFailing(half) : Effect.succeed([])
-      )).pipe(Effect.map((halves) => halves.flat()))
-  }
-
-  private suspect(messages: ReadonlyArray<Message<A>>): void {
+  /** Nacks messages whose handler has failed, without dead letters. */
+  private redeliver(messages: Group<A>, cause: Cause.Cause<unknown>): Effect.Effect<void> {
     for (const received of new Set(messages.map(({ received }) => received))) this.suspects.add(entryKeyOf(received))
     for (const oldest of this.suspects) {
-      if (this.suspects.size <= maxSuspects) return
+      if (this.suspects.size <= maxSuspects) break
       this.suspects.delete(oldest)
     }
+    for (const message of messages) raise(message, Event.nack)
+    const { batchSize } = messages[0].received
+    const isBatchTooSlow = kindOf(Cause.squash(cause)) === "timeout" && batchSize > 1 && !this.deps.batchIndexAck
+    const advice = `; a batch of ${batchSize} messages can't be cut, and must be handled within the timeout of ` +
+      `${this.deps.timeoutMillis} ms: raise timeout, send smaller batches, or set batchIndexAck`
+    return this.reportFailure(messages, cause, `they are asked for again${isBatchTooSlow ? advice : ""}`)
   }
 
-  private report(messages: ReadonlyArray<Message<A>>, { cause }: Setback, fate: string): Effect.Effect<void> {
+  private reportFailure(messages: Group<A>, cause: Cause.Cause<unknown>, fate: string): Effect.Effect<void> {
+    return this.calls.report(messages, cause, this.log(messages, cause, fate))
+  }
+
+  private log(messages: Group<A>, cause: Cause.Cause<unknown>, fate: string): Effect.Effect<void> {
     const line = `${this.deps.topic}: a transaction has failed, with ${messages.length} messages from ` +
       `${messages[0].messageId} on; ${fate}`
     const log = Effect.logWithLevel(Cause.hasDies(cause) ? "Error" : "Warn")
@@ -203,6 +242,37 @@ export class TransactionRun<A, R> {
   }
 }
 
-const isConflict = (error: unknown): error is PulsarError.TransactionError =>
-  PulsarError.isTransactionError(error) && error.reason._tag === "TransactionAbortedError" &&
-  error.reason.kind === "conflict"
+const trialPassed = "the trial has passed"
+
+/** The same text for all copies of an entry. */
+const entryKeyOf = ({ entries, topic }: DeliveredEntry): string => `${topic} ${keyOf(entries.at(-1)!)}`
+
+const countUnacknowledged = (received: DeliveredEntry): number => {
+  let count = 0
+  for (let index = 0; index < received.batchSize; index++) if (!received.isAcked(index)) count++
+  return count
+}
+
+const kindOf = (error: unknown) =>
+  isTransactionError(error)
+    ? error.reason._tag === "TransactionAbortedError" ? error.reason.kind : "unknown"
+    : undefined
+
+/** Whether the acknowledgements were refused, so that the same transaction would fail again. */
+const isRefusal = (error: unknown): boolean =>
+  kindOf(error) === "conflict" || (isPulsarError(error) && error.reason._tag === "NotAllowedError")
+
+/** Whether the handler's work has failed. That may show only at the commit, after a nested transaction or a refused send. */
+const isHandlersFault = ({ cause, step }: Setback): boolean => {
+  const error = Cause.squash(cause)
+  const kind = kindOf(error)
+  if (step === "handler") return kind !== "disconnected"
+  if (step !== "commit") return false
+  return kind === "nested" || (isPulsarError(error) && !error.isRetryable && isOfSend(error))
+}
+
+const isOfSend = ({ operation }: PulsarError): boolean => operation === "send"
+
+/** The consumer has connected before, so refused credentials may pass, as they may at its reconnects. */
+const isFinal = (error: PulsarError): boolean =>
+  !error.isRetryable && error.reason._tag !== "AuthenticationError" && error.reason._tag !== "CertificateError"

@@ -25,6 +25,15 @@ export interface Acked {
   skipped?: Array<number>
 }
 
+/** All entries up to a position, and single entries after it. */
+export interface Marks {
+  readonly upTo: EntryId | undefined
+  readonly done: EntrySet.EntrySet
+}
+
+export const covers = (upTo: EntryId | undefined, entry: EntryId): boolean =>
+  upTo !== undefined && compareEntries(entry, upTo) <= 0
+
 /** So many runs of neighbouring entries are remembered; those in front are forgotten first, and may come twice. */
 const maxRuns = 4000
 /** So many batches of which some messages are acknowledged. */
@@ -48,12 +57,18 @@ export class AckedDuplicates {
   /** Whether an entry can have come before, or come again. */
   mayRepeat(entry: EntryId): boolean {
     return this.isPersistent &&
-      ((this.before !== undefined && compareEntries(entry, this.before) <= 0) || EntrySet.has(this.asked, entry))
+      ((this.before !== undefined && compareEntries(entry, this.before) <= 0) ||
+        (this.asked.size > 0 && EntrySet.has(this.asked, entry)))
   }
 
   /** Whether it is acknowledged, as far as that is remembered. */
   isDone(entry: EntryId): boolean {
-    return (this.upTo !== undefined && compareEntries(entry, this.upTo) <= 0) || EntrySet.has(this.done, entry)
+    return covers(this.upTo, entry) || (this.done.size > 0 && EntrySet.has(this.done, entry))
+  }
+
+  /** What is known to be acknowledged now. It stays true for the deliveries so far, also when `subscribe` forgets it. */
+  get marks(): Marks {
+    return { upTo: this.upTo, done: this.done }
   }
 
   /** The broker is asked for these again. */

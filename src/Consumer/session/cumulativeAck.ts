@@ -10,13 +10,15 @@
  * A message that was received before the last fresh start is acknowledged by what was known then: of what has come since,
  * nobody knows yet whether the application will get it, and what it had got by then it means.
  */
-import { before, compareEntries as compare, type EntryId, keyOf, lastOf } from "../../MessageId.ts"
+import { before, compareEntries as compare, type EntryId, firstOf, keyOf, lastOf } from "../../MessageId.ts"
 import * as EntrySet from "../../MessageId/entrySet.ts"
 
-/** A batch of which a message is held. Its entry stays, and its other messages are acknowledged by themselves. */
-export interface Batch {
+/** A delivered entry of which the application has not got every message. */
+export interface Delivered {
   readonly entries: ReadonlyArray<EntryId>
-  /** An acknowledgement of something behind it means those that were handed over. */
+  readonly stale: ReadonlyArray<EntryId>
+  readonly batchSize: number
+  /** Acknowledges the messages of a batch that are not spared. */
   takeAlong(): void
 }
 
@@ -24,15 +26,18 @@ export interface Batch {
 const maxWide = 1000
 
 export class CumulativeAckGuard {
-  /** They have come, and the application has no message of them. */
-  private held = EntrySet.empty
-  private readonly batches = new Set<Batch>()
+  /** Entries that have arrived, and of which the application has no message. */
+  private readonly held = EntrySet.makeMutable()
+  /** The batch indexes of the messages that were taken and not delivered. */
+  private readonly spared = new WeakMap<Delivered, Set<number>>()
+  /** Held batches whose delivered messages the next cumulative acknowledgement takes along, by their entry. */
+  private readonly batches = new Map<string, Delivered>()
   /** Messages with others between their chunks, by their last entry: all of one is acknowledged, or nothing. */
   private readonly wide = new Map<string, EntrySet.EntrySet>()
   /** The furthest entry of those. */
   private end: EntryId | undefined
-  /** The entries handed over behind the first of all these. */
-  private passedBy = EntrySet.empty
+  /** The entries that were delivered after the first held one. None of them is held. */
+  private passedBy = EntrySet.makeMutable()
   private latest: ReadonlyArray<EntryId> | undefined
 
   /** Whether there is nothing but messages, one behind the other. */
@@ -42,19 +47,35 @@ export class CumulativeAckGuard {
 
   /** These have come, and are no message for the application; or not yet. */
   hold(entries: ReadonlyArray<EntryId>): void {
-    this.held = EntrySet.addAll(this.held, entries)
+    EntrySet.addInPlace(this.held, entries)
+    EntrySet.removeInPlace(this.passedBy, entries)
   }
 
-  /** A message of a batch is no message for the application, or not yet. */
-  holdBatch(batch: Batch): void {
-    this.hold(batch.entries)
-    this.batches.add(batch)
+  /** A taken message is not delivered, or not yet: it is undecodable, incomplete, or waits for its value. */
+  spare(received: Delivered, batchIndex: number): void {
+    this.spared.set(received, (this.spared.get(received) ?? new Set()).add(batchIndex))
+    this.hold([...received.entries, ...received.stale])
+    if (received.batchSize > 1) this.batches.set(keyOf(received.entries[0]), received)
+  }
+
+  spares(received: Delivered, batchIndex: number): boolean {
+    return this.held.size > 0 && this.spared.get(received)?.has(batchIndex) === true
+  }
+
+  /** A message is delivered, after all if it was spared. */
+  unspare(received: Delivered, batchIndex: number): void {
+    const spared = this.held.size === 0 ? undefined : this.spared.get(received)
+    if (spared?.delete(batchIndex) !== true) return
+    if (spared.size > 0) return void this.batches.set(keyOf(received.entries[0]), received)
+    const entries = [...received.entries, ...received.stale]
+    this.release(entries)
+    this.notePassed(entries)
   }
 
   /** These are a message, which the application gets in its turn. */
   release(entries: ReadonlyArray<EntryId>): void {
     const all = EntrySet.fromEntries(entries)
-    this.held = EntrySet.without(this.held, all)
+    this.unhold(entries)
     if (all.runs.length > 1) {
       const last = lastOf(entries)
       this.wide.set(keyOf(last), all)
@@ -68,8 +89,7 @@ export class CumulativeAckGuard {
   private forgetOne(): void {
     for (const [key, all] of this.wide) {
       this.wide.delete(key)
-      this.held = EntrySet.union(this.held, all)
-      return
+      return this.hold(EntrySet.toArray(all))
     }
   }
 
@@ -87,24 +107,34 @@ export class CumulativeAckGuard {
   /** A message in these entries is handed over. */
   passed(entries: ReadonlyArray<EntryId>): void {
     this.latest = entries
+    this.notePassed(entries)
+  }
+
+  private notePassed(entries: ReadonlyArray<EntryId>): void {
     if (this.isIdle) return
     if (this.held.size === 0 && compare(this.end!, lastOf(entries)) < 0) return
-    this.passedBy = EntrySet.addAll(this.passedBy, entries)
+    EntrySet.addInPlace(this.passedBy, entries.filter((entry) => !EntrySet.has(this.held, entry)))
   }
 
   /** These are acknowledged, all that there are of a message. */
   settled(entries: ReadonlyArray<EntryId>): void {
     if (this.isIdle || entries.length === 0) return
-    this.held = EntrySet.without(this.held, EntrySet.fromEntries(entries))
+    this.unhold(entries)
     if (this.wide.size > 0) this.wide.delete(keyOf(lastOf(entries)))
     this.tidy()
   }
 
-  /** Nothing is remembered that nothing lies in front of. */
+  private unhold(entries: ReadonlyArray<EntryId>): void {
+    EntrySet.removeInPlace(this.held, entries)
+    if (this.batches.size > 0) this.batches.delete(keyOf(entries[0]))
+  }
+
+  /** Forgets the delivered entries that no held entry precedes. */
   private tidy(): void {
-    for (const batch of this.batches) if (!EntrySet.has(this.held, batch.entries[0])) this.batches.delete(batch)
     if (this.passedBy.size === 0 || this.held.size > 0) return
-    this.passedBy = this.wide.size === 0 ? EntrySet.empty : EntrySet.upTo(this.passedBy, this.end!)
+    this.passedBy = EntrySet.makeMutable(
+      this.wide.size === 0 ? EntrySet.empty : EntrySet.upTo(this.passedBy, this.end!)
+    )
   }
 
   /**
@@ -116,19 +146,25 @@ export class CumulativeAckGuard {
     own: ReadonlyArray<EntryId>
   ): { readonly upTo: EntryId; readonly entries: ReadonlyArray<EntryId> } {
     this.settled(own)
-    for (const batch of this.batches) if (compare(batch.entries[0], entry) <= 0) batch.takeAlong()
-    let { held } = this
+    for (const [key, batch] of this.batches) {
+      if (compare(batch.entries[0], entry) > 0) continue
+      this.batches.delete(key)
+      batch.takeAlong()
+    }
+    // The chunks of messages that begin before `entry` and end after it.
+    let straddling = EntrySet.empty
     for (const [key, all] of this.wide) {
       if (EntrySet.upTo(all, entry).size === all.size) this.wide.delete(key)
-      else if (compare(EntrySet.first(all)!, entry) <= 0) held = EntrySet.union(held, all)
+      else if (compare(EntrySet.first(all)!, entry) <= 0) straddling = EntrySet.union(straddling, all)
     }
-    const first = EntrySet.first(held)
+    const firsts = [EntrySet.first(this.held), EntrySet.first(straddling)].filter((first) => first !== undefined)
+    const first = firsts.length === 0 ? undefined : firstOf(firsts)
     const upTo = first === undefined || compare(entry, first) < 0 ? entry : before(first)
     const done = EntrySet.union(
-      EntrySet.without(EntrySet.upTo(this.passedBy, entry), held),
+      EntrySet.without(EntrySet.upTo(this.passedBy, entry), straddling),
       EntrySet.fromEntries(own)
     )
-    this.passedBy = EntrySet.without(this.passedBy, done)
+    if (this.passedBy.size > 0) EntrySet.removeInPlace(this.passedBy, EntrySet.toArray(done))
     this.tidy()
     return { upTo, entries: EntrySet.toArray(EntrySet.without(done, EntrySet.upTo(done, upTo))) }
   }

@@ -22,10 +22,16 @@ interface Place<out A> extends Slot<A> {
   readonly delay: number
 }
 
-export class DueEntries<A> {
+interface Ledger<A> {
+  readonly places: Map<bigint, Place<A>>
+  /** No entry id in `places` is lower. */
+  lowest: bigint
+}
+
+export class DelayQueue<A> {
   /** How much a time may be rounded up at most, in milliseconds. */
   private readonly maxRounding: number
-  private readonly ledgers = new Map<bigint, Map<bigint, Place<A>>>()
+  private readonly ledgers = new Map<bigint, Ledger<A>>()
   private readonly lines = new Map<number, Set<Place<A>>>()
   private count = 0
 
@@ -39,21 +45,24 @@ export class DueEntries<A> {
 
   /** The message whose last entry this is. */
   get(key: EntryId): Slot<A> | undefined {
-    return this.ledgers.get(key.ledgerId)?.get(key.entryId)
+    return this.ledgers.get(key.ledgerId)?.places.get(key.entryId)
   }
 
-  /** Puts a message in, or anew. */
-  add(entries: ReadonlyArray<EntryId>, now: number, delay: number, value: A): void {
+  /** Puts a message in, or anew. Returns when it is due. */
+  add(entries: ReadonlyArray<EntryId>, now: number, delay: number, value: A): number {
     const step = Math.max(1, Math.min(this.maxRounding, Math.floor(delay / 10)))
-    this.put({ entries, key: lastOf(entries), delay, due: Math.ceil((now + delay) / step) * step, value })
+    const due = Math.ceil((now + delay) / step) * step
+    this.put({ entries, key: lastOf(entries), delay, due, value })
+    return due
   }
 
   private put(place: Place<A>): void {
     const { delay, key } = place
     this.remove(key)
     let ledger = this.ledgers.get(key.ledgerId)
-    if (ledger === undefined) this.ledgers.set(key.ledgerId, ledger = new Map())
-    ledger.set(key.entryId, place)
+    if (ledger === undefined) this.ledgers.set(key.ledgerId, ledger = { places: new Map(), lowest: key.entryId })
+    ledger.places.set(key.entryId, place)
+    if (key.entryId < ledger.lowest) ledger.lowest = key.entryId
     let line = this.lines.get(delay)
     if (line === undefined) this.lines.set(delay, line = new Set())
     line.add(place)
@@ -62,7 +71,7 @@ export class DueEntries<A> {
 
   /** Whether the message whose last entry this is was in. */
   remove(key: EntryId): boolean {
-    const ledger = this.ledgers.get(key.ledgerId)
+    const ledger = this.ledgers.get(key.ledgerId)?.places
     const place = ledger?.get(key.entryId)
     if (ledger === undefined || place === undefined) return false
     ledger.delete(key.entryId)
@@ -74,10 +83,16 @@ export class DueEntries<A> {
     return true
   }
 
-  /** Takes out every message that ends at or before this entry. */
+  /** Takes out every message that ends at or before this entry. Rising entries cost no more than the ids between them. */
   removeUpTo(entry: EntryId): void {
-    for (const line of this.lines.values()) {
-      for (const { key } of line) if (compareEntries(key, entry) <= 0) this.remove(key)
+    for (const [ledgerId, ledger] of this.ledgers) {
+      if (ledgerId > entry.ledgerId) continue
+      if (ledgerId === entry.ledgerId && entry.entryId - ledger.lowest < ledger.places.size) {
+        for (; ledger.lowest <= entry.entryId; ledger.lowest++) this.remove({ ledgerId, entryId: ledger.lowest })
+        continue
+      }
+      for (const { key } of ledger.places.values()) if (compareEntries(key, entry) <= 0) this.remove(key)
+      ledger.lowest = entry.entryId + 1n
     }
   }
 

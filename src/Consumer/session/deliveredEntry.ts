@@ -1,16 +1,20 @@
 /**
- * One entry as it was delivered, or all entries of a chunked message: what its messages have in common, and how much
- * of it is settled. Every settlement goes through here, so that an entry is settled once.
+ * One delivery of an entry, or of all entries of a chunked message: what its messages have in common, and the state of each.
+ *
+ * Events for a message are raised here. `messageState.ts` decides, and this class takes the actions that concern the session.
+ * The session keeps no list of its messages. So an entry finds out about a reconnect, a seek or a cumulative acknowledgement
+ * when its state is read.
  */
 import type * as Deferred from "effect/Deferred"
 import type { ChunkInfo } from "../../Chunking/chunkInfo.ts"
-import { before, compareEntries, type EntryId, lastOf, type MessageId } from "../../MessageId.ts"
+import { before, type EntryId, lastOf, type MessageId } from "../../MessageId.ts"
 import type { CompressionError } from "../../Protocol/compression.ts"
 import type { BrokerEntryMetadata, MessageMetadata } from "../../Protocol/PulsarApiGenerated.js"
 import type { PulsarError } from "../../PulsarError.ts"
 import { type Acked, mark } from "./ackedDuplicates.ts"
 import type { ClusterHistory } from "./clusterHistory.ts"
 import type { CumulativeAckGuard } from "./cumulativeAck.ts"
+import { type Action, Event, isClaimed, isFinal, isUnsettled, State, step } from "./messageState.ts"
 import type { ReceiveStats } from "./stats.ts"
 import type { StreamedMessage } from "./streamedMessage.ts"
 import type { SchemaSource, WriterSchemas } from "./writerSchemas.ts"
@@ -41,34 +45,37 @@ export interface Session {
   readonly stats: ReceiveStats
   readonly history: ClusterHistory
   readonly schemas: WriterSchemas
-  /** Every message of it is acknowledged. */
+  /** Every message of the entry is acknowledged. */
   acknowledge(received: DeliveredEntry): Receipt | undefined
-  /** Some messages of its batch are. */
+  /** Some messages of the batch are acknowledged. */
   acknowledgePart(received: DeliveredEntry): Receipt | undefined
-  /** The acknowledged messages of its batch, by whichever copy of it. */
-  ackedOf(received: DeliveredEntry): Acked
-  /** It was acknowledged before, and whoever says so again wants to know that the broker has heard it. */
+  /** The entry was acknowledged before, and a caller may want a receipt. */
   acknowledgeAgain(received: DeliveredEntry): Receipt | undefined
-  negativeAcknowledge(received: DeliveredEntry): void
-  /** A message of it is the application's to settle again. */
-  onReturned(received: DeliveredEntry): void
-  /** Everything up to here is acknowledged, this included when it is done. */
+  /** Acknowledges everything up to `entry`, and `received` too if it is done. */
   acknowledgeUpTo(entry: EntryId, received: DeliveredEntry): Receipt | undefined
-  /** Whether a cumulative acknowledgement took it along. */
+  /** The acknowledged messages of the batch, shared by all its copies. */
+  ackedOf(received: DeliveredEntry): Acked
+  negativeAcknowledge(received: DeliveredEntry): void
+  startAckTimeout(received: DeliveredEntry): void
+  /** Whether a cumulative acknowledgement, or that of another copy, has covered the entry. */
   isCovered(received: DeliveredEntry): boolean
-  /** Whether it may have been received before. */
+  /** Whether a cumulative acknowledgement has covered the entry and all before it. */
+  isCoveredCumulatively(received: DeliveredEntry): boolean
+  /** Whether the entry may have been received before. */
   mayRepeat(received: DeliveredEntry): boolean
-  /** Whether it comes again without having been asked for. */
+  /** Whether the broker redelivers the entry without a request. */
   comesAgain(received: DeliveredEntry): boolean
-  /** The application takes a message of it. */
+  /** Whether a seek has moved the subscription since the entry was received. */
+  isVoid(received: DeliveredEntry): boolean
+  /** A message has left the receiver queue. */
   onTaken(message: EntryMessage): void
-  /** The application took it before and begins to handle it now. */
-  onBegun(received: DeliveredEntry): void
-  /** The application hasn't seen it after all. */
+  /** A message is back in the receiver queue. */
   onPutBack(message: EntryMessage): void
-  /** A chunked message is in one piece, and decompressed. */
+  /** The message was the oldest unsettled one of a Stream that has ended. */
+  onStreamEnded(message: EntryMessage): void
+  /** A chunked message is assembled and decompressed. */
   onWhole(received: DeliveredEntry, size: number): void
-  /** Its bytes can't be decompressed. */
+  /** The entry's bytes can't be decompressed. */
   onUnread(received: DeliveredEntry, error: CompressionError): void
 }
 
@@ -108,25 +115,20 @@ export class DeliveredEntry {
   readonly batchSize: number
   /** The entries that may not be acknowledged along with it. Absent where there is no cumulative acknowledgement. */
   readonly ackGuard: CumulativeAckGuard | undefined
-  /** How many of its messages were taken and wait to be handled: they have kept nobody waiting. */
-  waiting = 0
-  /** Frees the message's buffer at its `ack`. Unset as soon as somebody besides the first taker may read the bytes. */
+  /** Frees a pooled buffer at the acknowledgement. Unset as soon as somebody besides the first taker may read the bytes. */
   reuseBuffer: (() => void) | undefined
-  /** Nothing of it is left to settle. */
-  private isOver = false
-  /** This entry's part of `stats.unsettled`. */
+  /** Called when the last of its messages is settled. */
+  onSettled: (() => void) | undefined
+  /** The state of each message of a batch. A single message has `state`, which saves the array. */
+  private readonly states: Uint8Array | undefined
+  private state: State = State.queued
+  /** The number of unsettled messages among those that were queued. */
   private unsettled = 0
-  /** The messages of a batch that are acknowledged, and those that were asked for again. */
+  /** The acknowledged messages of a batch, as the broker is to be told. All copies of the batch share them. */
   private acked: Acked | undefined
-  private nacked: Set<number> | undefined
-  /** It comes again, as a whole. */
-  private isAskedFor = false
-  private isWithdrawn = false
-  /** The messages that the application isn't handed, or not yet. */
-  private withheld: Set<number> | undefined
-  /** The messages on their way to another topic. */
-  private claims: Set<number> | undefined
-  private messages: Map<number, EntryMessage> | undefined
+  /** One request brings the whole entry back. A second one would only raise its redelivery count. */
+  private isRedeliveryRequested = false
+  private kept: Map<number, EntryMessage> | undefined
 
   constructor(fields: {
     readonly session: Session
@@ -158,6 +160,7 @@ export class DeliveredEntry {
     this.firstArrival = fields.firstArrival ?? 0
     this.batchSize = fields.batchSize
     this.ackGuard = fields.ackGuard
+    if (fields.batchSize > 1) this.states = new Uint8Array(fields.batchSize)
   }
 
   /** More of it has come: what there is now. */
@@ -167,89 +170,10 @@ export class DeliveredEntry {
     Object.assign(this, parts)
   }
 
-  /** A message of it was taken and waits for others, or no longer: only then does its ack timeout begin. */
-  setWaiting(isWaiting: boolean): void {
-    this.waiting += isWaiting ? 1 : -1
-    if (!isWaiting) this.session.onBegun(this)
-  }
-
   /** An id was made of it: settling by that id settles all of it. */
   named(id: MessageId): void {
     this.session.history.onNamed(id, this.epoch)
     if (this.stale.length > 0) staleOf.set(id, this.stale)
-  }
-
-  /** The application isn't handed this message, or not yet: no cumulative acknowledgement takes it along. */
-  withhold(batchIndex: number): void {
-    this.withheld ??= new Set()
-    this.withheld.add(batchIndex)
-    if (this.batchSize > 1) this.ackGuard?.holdBatch(this)
-    else this.ackGuard?.hold(allOf(this))
-  }
-
-  /** A later message is acknowledged cumulatively: so are its messages that the application was handed. */
-  takeAlong(): void {
-    for (let i = 0; i < this.batchSize; i++) if (this.withheld?.has(i) !== true) this.mark(i)
-    this.session.acknowledgePart(this)
-  }
-
-  /** The application is handed this message, after all if it was withheld. */
-  handOver(batchIndex: number): void {
-    if (this.withheld?.delete(batchIndex) === true && this.withheld.size === 0) this.ackGuard?.release(allOf(this))
-  }
-
-  /** Whether this message is acknowledged. */
-  isSettled(batchIndex: number): boolean {
-    return this.isOver || this.isAcked(batchIndex) || this.session.isCovered(this)
-  }
-
-  /** Whether nothing is left to do for this message: it is acknowledged, comes again, or is claimed. */
-  isHandled(batchIndex: number): boolean {
-    return this.isSettled(batchIndex) ||
-      this.claims?.has(batchIndex) === true ||
-      this.isWithdrawn || (this.batchSize > 0 ? this.nacked?.has(batchIndex) === true : this.isAskedFor)
-  }
-
-  /**
-   * Takes a message for another topic: until it is acknowledged or given up with `unclaim`, it isn't asked for again.
-   * False when it is handled already.
-   */
-  claim(batchIndex: number): boolean {
-    if (this.isHandled(batchIndex)) return false
-    this.reuseBuffer = undefined
-    this.claims ??= new Set()
-    this.claims.add(batchIndex)
-    return true
-  }
-
-  unclaim(batchIndex: number): void {
-    if (this.claims?.delete(batchIndex) === true && !this.isDone) this.session.onReturned(this)
-  }
-
-  /** Whether the application has nacked this message, or its letter is in flight. */
-  isRejected(batchIndex: number): boolean {
-    return this.nacked?.has(batchIndex) === true || this.claims?.has(batchIndex) === true
-  }
-
-  /** Whether a message of it is claimed. */
-  get isClaimed(): boolean {
-    return this.claims !== undefined && this.claims.size > 0
-  }
-
-  /** Keeps a message until it is acknowledged, for whoever has to write it to another topic without being given it. */
-  holdMessage(message: EntryMessage): void {
-    if (this.isSettled(message.batchIndex)) return
-    this.messages ??= new Map()
-    this.messages.set(message.batchIndex, message)
-  }
-
-  letGo(batchIndex: number): void {
-    this.messages?.delete(batchIndex)
-  }
-
-  /** The held messages, by batch index. */
-  get held(): ReadonlyMap<number, EntryMessage> | undefined {
-    return this.messages
   }
 
   /** The switches of clusters before it came. Equal ids name the same entry only where this is equal too. */
@@ -257,64 +181,31 @@ export class DeliveredEntry {
     return this.session.history.switchesBefore(this.epoch)
   }
 
-  /** Whether both are the same message, or batch, delivered twice. */
-  isCopyOf(other: DeliveredEntry): boolean {
-    return this.session === other.session && this.switchesBefore === other.switchesBefore &&
-      compareEntries(lastOf(this.entries), lastOf(other.entries)) === 0
+  // ---- states and events ---------------------------------------------------------------------------------------
+
+  /** The state of a message, after the events that the session has seen since the last look. */
+  stateOf(batchIndex: number): State {
+    const state = this.storedState(batchIndex)
+    if (isFinal(state)) return state
+    const event = this.missedEvent(batchIndex)
+    return event === undefined ? state : this.enter(batchIndex, state, step(state, event).next)
   }
 
-  /** Whether it has taken the application too long, and was asked for again. */
-  get isLate(): boolean {
-    return this.isWithdrawn
+  /** Raises an event that acknowledges nothing. Returns the action, of which the caller takes those that need the message. */
+  raise(batchIndex: number, event: Exclude<Event, AckEvent>): Action | undefined {
+    const action = this.transition(batchIndex, event)
+    if (action === "startAckTimeout") this.session.startAckTimeout(this)
+    else if (action === "redeliverLater") this.requestRedelivery()
+    return action
   }
 
-  /** It may be a copy of a batch some of whose messages are acknowledged. */
-  recall(): void {
-    this.acked = this.session.ackedOf(this)
-  }
-
-  /** Whether this message of a batch is acknowledged by itself. */
-  isAcked(batchIndex: number): boolean {
-    return this.acked?.done[batchIndex] === 1
-  }
-
-  /** Whether every message of it is acknowledged by itself. */
-  private get isWhole(): boolean {
-    return this.isOver || this.acked?.left === 0
-  }
-
-  /** Marks a message as acknowledged. False when it was already. */
-  private mark(batchIndex: number): boolean {
-    if (this.isWhole) return false
-    this.messages?.delete(batchIndex)
-    if (this.batchSize > 1) {
-      this.acked ??= this.session.ackedOf(this)
-      return mark(this.acked, batchIndex)
-    }
-    this.isOver = true
-    return true
-  }
-
-  /** A message that is not to be delivered: the broker says it is acknowledged, or it was compacted away. */
-  skip(batchIndex: number): void {
-    if (this.mark(batchIndex) && this.acked !== undefined) (this.acked.skipped ??= []).push(batchIndex)
-  }
-
-  get hasSkipped(): boolean {
-    return this.acked?.skipped !== undefined
-  }
-
-  /** Whether nothing of it is left to settle. */
-  get isDone(): boolean {
-    return this.isWhole || this.session.isCovered(this)
-  }
-
-  ack(batchIndex: number): Receipt | undefined {
-    if (!this.mark(batchIndex)) return this.session.acknowledgeAgain(this)
+  /** Raises an event that may acknowledge. */
+  ack(batchIndex: number, event: AckEvent = Event.ack): Receipt | undefined {
+    const action = this.transition(batchIndex, event)
+    if (action === undefined) return undefined
+    if (action === "confirm" || !this.mark(batchIndex)) return this.session.acknowledgeAgain(this)
     this.reuseBuffer?.()
     this.session.stats.acknowledged++
-    if (this.unsettled > 0) this.countUnsettled(this.isWhole ? -this.unsettled : -1)
-    this.unclaim(batchIndex)
     return this.isWhole ? this.session.acknowledge(this) : this.session.acknowledgePart(this)
   }
 
@@ -322,54 +213,160 @@ export class DeliveredEntry {
   ackCumulative(batchIndex: number): Receipt | undefined {
     this.session.stats.acknowledged++
     this.session.stats.unsettled = NaN
-    for (let i = 0; i <= batchIndex; i++) if (this.withheld?.has(i) !== true) this.mark(i)
-    if (this.batchSize === 0) this.mark(batchIndex)
+    if (this.states === undefined) this.cover(batchIndex)
+    else this.coverUpTo(batchIndex)
     // A batch that isn't done keeps its entry: everything before it is acknowledged.
-    const receipt = this.session.acknowledgeUpTo(
-      this.isWhole ? lastOf(this.entries) : before(this.entries[0]),
-      this
-    )
+    const receipt = this.session.acknowledgeUpTo(this.isWhole ? lastOf(this.entries) : before(this.entries[0]), this)
     return this.isWhole ? receipt : this.session.acknowledgePart(this) ?? receipt
+  }
+
+  /** A later message is acknowledged cumulatively, and so are the messages of this batch that the application got. */
+  takeAlong(): void {
+    this.coverUpTo(this.batchSize - 1)
+    this.session.acknowledgePart(this)
+  }
+
+  /** A message is not to be delivered: the broker says that it is acknowledged, or it was compacted away. */
+  skip(batchIndex: number): void {
+    if (this.cover(batchIndex) && this.acked !== undefined) (this.acked.skipped ??= []).push(batchIndex)
+  }
+
+  /** The ack timeout is over. True when the entry has to be redelivered for it. */
+  timeOut(): boolean {
+    const isLate = this.indexes.map((index) => this.transition(index, Event.timeout)).includes("redeliverNow")
+    if (isLate) this.onRedelivered()
+    return isLate
+  }
+
+  /** The broker redelivers the whole entry, although the application has not nacked it. */
+  onRedelivered(): void {
+    this.isRedeliveryRequested = true
+    for (const index of this.indexes) this.transition(index, Event.entryRedelivered)
+  }
+
+  /** Whether the ack timeout stands still, because a redelivery would hit a message that the client itself holds back. */
+  get isTimeoutSuspended(): boolean {
+    return this.indexes.some((index) => this.stateOf(index) === State.held || isClaimed(this.stateOf(index)))
+  }
+
+  private get indexes(): ReadonlyArray<number> {
+    return this.batchSize === 0 ? [-1] : Array.from({ length: this.batchSize }, (_, index) => index)
+  }
+
+  private storedState(batchIndex: number): State {
+    return this.states === undefined ? this.state : this.states[batchIndex] as State
+  }
+
+  private missedEvent(batchIndex: number): Event | undefined {
+    const { session } = this
+    if (session.isVoid(this)) return Event.seek
+    if (this.isAcked(batchIndex) || session.isCovered(this)) return Event.covered
+    return session.comesAgain(this) ? Event.newEpoch : undefined
+  }
+
+  private transition(batchIndex: number, event: Event): Action | undefined {
+    const state = this.stateOf(batchIndex)
+    const { action, next } = step(state, event)
+    this.enter(batchIndex, state, next)
+    return action
+  }
+
+  private enter(batchIndex: number, state: State, next: State): State {
+    if (next === state) return next
+    if (this.states === undefined) this.state = next
+    else this.states[batchIndex] = next
+    // A dead letter, a transaction's next try, a late handler or the next taker may still read the bytes.
+    if (this.reuseBuffer !== undefined && (isClaimed(next) || (state === State.delivered && !isFinal(next)))) {
+      this.reuseBuffer = undefined
+    }
+    if (next === State.queued || !isUnsettled(next)) this.kept?.delete(batchIndex)
+    if (isUnsettled(state) !== isUnsettled(next)) this.countUnsettled(isUnsettled(next) ? 1 : -1)
+    return next
+  }
+
+  private requestRedelivery(): void {
+    if (this.isRedeliveryRequested) return
+    this.isRedeliveryRequested = true
+    this.session.stats.nacked++
+    this.session.negativeAcknowledge(this)
+  }
+
+  /** Counts messages that were queued, or settled. A skipped message was never counted. */
+  countUnsettled(change: number): void {
+    if (this.unsettled + change < 0) return
+    this.unsettled += change
+    if (this.epoch === this.session.epoch) this.session.stats.unsettled += change
+    if (this.unsettled === 0) this.onSettled?.()
+  }
+
+  // ---- what the broker is told -----------------------------------------------------------------------------------
+
+  /** Whether this message of a batch is acknowledged by itself, through any copy of the batch. */
+  isAcked(batchIndex: number): boolean {
+    if (this.states === undefined) return false
+    if (this.acked === undefined && this.session.mayRepeat(this)) this.acked = this.session.ackedOf(this)
+    return this.acked?.done[batchIndex] === 1
+  }
+
+  /** Whether every message is acknowledged by itself. */
+  private get isWhole(): boolean {
+    return this.states === undefined ? this.state === State.acknowledged : this.acked?.left === 0
+  }
+
+  /** Whether the broker needs no further acknowledgement for the entry. */
+  get isDone(): boolean {
+    return this.isWhole || this.session.isCovered(this)
+  }
+
+  get hasSkipped(): boolean {
+    return this.acked?.skipped !== undefined
   }
 
   /** The messages of the batch that are left, a bit each. */
   get ackSet(): ReadonlyArray<Word> {
-    return ackSetOf(this.batchSize, (i) => !this.isOver && !this.isAcked(i))
+    return ackSetOf(this.batchSize, (index) => !this.isAcked(index))
   }
 
-  /**
-   * Asks for the message again. The broker redelivers entries: the rest of its batch comes with it, once, however many
-   * of its messages are asked for.
-   */
-  nack(batchIndex: number): void {
-    if (this.isSettled(batchIndex) || this.claims?.has(batchIndex) === true) return
-    this.nacked ??= new Set()
-    this.nacked.add(batchIndex)
-    if (this.isAskedFor) return
-    this.isAskedFor = true
-    this.session.stats.nacked++
-    this.countUnsettled(-this.unsettled)
-    this.session.negativeAcknowledge(this)
+  /** Notes an acknowledged message for the broker. False when another copy has done so. */
+  private mark(batchIndex: number): boolean {
+    return this.states === undefined || mark(this.acked ??= this.session.ackedOf(this), batchIndex)
   }
 
-  /** All of it was asked for again, without the application's doing: what of it waits to be handed over needn't be. */
-  comesAgain(): void {
-    this.isAskedFor = true
-    this.isWithdrawn = true
-    this.countUnsettled(-this.unsettled)
+  /** Marks a message for which no acknowledgement of its own is sent. */
+  private cover(batchIndex: number): boolean {
+    this.transition(batchIndex, Event.covered)
+    return this.mark(batchIndex)
   }
 
-  /** Its bytes are of no use, and the broker was told so: it is over. */
-  discard(): void {
-    this.isOver = true
-    this.countUnsettled(-this.unsettled)
+  private coverUpTo(batchIndex: number): void {
+    const first = this.acked?.done.indexOf(0) ?? 0
+    for (let index = first; index >= 0 && index <= batchIndex; index++) {
+      if (this.ackGuard?.spares(this, index) !== true) this.cover(index)
+    }
   }
 
-  countUnsettled(change: number): void {
-    this.unsettled += change
-    if (this.epoch === this.session.epoch) this.session.stats.unsettled += change
+  // ---- last deliveries -------------------------------------------------------------------------------------------
+
+  /** Keeps a message with its bytes while the application has it, for a dead letter after an ack timeout or a nack by id. */
+  keep(message: EntryMessage): void {
+    this.kept ??= new Map()
+    this.kept.set(message.batchIndex, message)
+  }
+
+  /** The kept messages, by batch index. */
+  get keptMessages(): ReadonlyMap<number, EntryMessage> | undefined {
+    return this.kept
   }
 }
+
+type AckEvent = typeof Event.ack | typeof Event.handled
+
+/** The state of a message. */
+export const stateOf = ({ batchIndex, received }: EntryMessage): State => received.stateOf(batchIndex)
+
+/** Raises an event for a message. */
+export const raise = ({ batchIndex, received }: EntryMessage, event: Exclude<Event, AckEvent>): Action | undefined =>
+  received.raise(batchIndex, event)
 
 /** All entries that are settled with a message. */
 export const allOf = ({ entries, stale }: Pick<DeliveredEntry, "entries" | "stale">): ReadonlyArray<EntryId> =>

@@ -5,6 +5,7 @@
  *
  * It knows no subscription, and nothing of a message that the application has; that is the session's.
  */
+import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import * as MutableRef from "effect/MutableRef"
 import type * as Scope from "effect/Scope"
@@ -17,6 +18,7 @@ import * as ChunkAssembly from "../../Chunking/reducer.ts"
 import { SpareBuffers } from "../../Chunking/spareBuffers.ts"
 import * as BrokerVersion from "../../Client/brokerVersion.ts"
 import type { ConsumerDecryptionFailed } from "../../Encryption/encryptionTelemetry.ts"
+import { forbidTransfer, pinsMore } from "../../internal/bytes.ts"
 import { IncompleteMessage, Message } from "../../Message.ts"
 import * as MessageId from "../../MessageId.ts"
 import { BatchView } from "../../Protocol/batchView.ts"
@@ -32,6 +34,7 @@ import type { CumulativeAckGuard } from "./cumulativeAck.ts"
 import type { Cursor } from "./cursor.ts"
 import { type Arrived, Decryption, failureMillis } from "./decryption.ts"
 import { allOf, DeliveredEntry, type Session } from "./deliveredEntry.ts"
+import { Event, State } from "./messageState.ts"
 import { QueuedBatch, weightOf } from "./queuedBatch.ts"
 import type { Redelivery } from "./redelivery.ts"
 import type { SessionBuffer } from "./sessionBuffer.ts"
@@ -188,7 +191,8 @@ export class EntryReader {
     this.deps.silence.heard(entry, command.redeliveryCount === 0 && !Object.hasOwn(metadata, "deliverAtTime"))
     const cost = costOf(command, metadata)
     const weight = weightOf(body!.length, metadata.properties.length)
-    buffer.spendPermits(cost, weight)
+    // A batch waits in the queue decompressed.
+    buffer.spendPermits(cost, this.isUnpacked(metadata) ? Math.max(weight, metadata.uncompressedSize) : weight)
     const { length } = metadata.properties
     if (length > SingleMessage.maxProperties) {
       return this.discard([entry], validation.BatchDeSerializeError, SingleMessage.tooManyProperties(length), cost)
@@ -216,8 +220,8 @@ export class EntryReader {
     const { brokerEntryMetadata, command, cost, entry, metadata, payload, weight } = arrived
     if (cursor.isHanded(entry)) return this.drop([entry], cost)
     if (ChunkAssembly.isChunk(metadata)) return this.onChunk(arrived)
-    // A batch that is still encrypted is opaque: it is handed over in one piece.
-    const isBatch = Object.hasOwn(metadata, "numMessagesInBatch") && metadata.encryptionKeys.length === 0
+    // A batch that is still encrypted, or too large, is opaque: it is delivered as one undecodable message.
+    const isBatch = this.isUnpacked(metadata) && metadata.encryptionKeys.length === 0
     const batchSize = isBatch ? metadata.numMessagesInBatch : 0
     const received = new DeliveredEntry({
       session,
@@ -238,8 +242,12 @@ export class EntryReader {
     }
     if (batchSize > 1 && this.settings.receiverQueueSize === 0) return this.refuseBatch(batchSize)
     if (this.settings.batchIndexAck && this.settings.durable) this.deps.acks.duplicates.onBatchArrived(arrived.entry)
-    if (batchSize > 1 && session.mayRepeat(received)) received.recall()
     this.onBatch(arrived, received)
+  }
+
+  private isUnpacked(metadata: MessageMetadata): boolean {
+    return Object.hasOwn(metadata, "numMessagesInBatch") &&
+      !Compression.isAboveLimit(metadata, this.settings.maxUncompressedSize)
   }
 
   private onBatch(arrived: Arrived, received: DeliveredEntry): void {
@@ -255,7 +263,7 @@ export class EntryReader {
     if (body._tag === "Failure") {
       const { message, reason, validationError } = body.failure
       if (reason !== "NoMemory") return this.discard([entry], validationError, message, cost)
-      this.sayUnread(message)
+      this.warnNoMemory(body.failure)
       return this.askAgain(arrived)
     }
     const messages = BatchView.read(body.success, batchSize)
@@ -270,6 +278,7 @@ export class EntryReader {
       // Without a cursor on the broker the application has it, and settles it.
       this.settings.durable || this.settings.isReader || !session.mayRepeat(received)
     )
+    if (batchSize > 1) forbidTransfer(body.success.buffer)
     buffer.addBatch(new QueuedBatch(received, messages.success, wanted, weight - payload.length))
     if (cost > wanted.length) buffer.giveBack(cost - wanted.length)
     if (received.isDone) session.acknowledge(received)
@@ -305,9 +314,12 @@ export class EntryReader {
     this.deps.buffer.giveBack(permits)
   }
 
-  private sayUnread(why: string): void {
+  private warnNoMemory(cause: Error): void {
+    const reason = new PulsarError.DecodeError({ message: cause.message, cause })
     this.deps.runFork(Effect.logWarning(
-      `${this.settings.topic}: a message could not be decompressed, and is asked for again: ${why}`
+      `${this.settings.topic}: there is no memory for a message, which will be redelivered; maxUncompressedSize and ` +
+        "chunks.maxChunkedMessageSize limit what a message may take",
+      Cause.fail(PulsarError.make("receive", reason, this.settings.topic))
     ))
   }
 
@@ -353,7 +365,7 @@ export class EntryReader {
     const placed = this.settings.streaming && chunk.isPlain
       ? payload
       : ChunkPlacement.place(this.deps.assembler.options.config, this.assembly, chunk, this.spare)
-    const kept = placed === payload ? keep(payload) : placed
+    const kept = placed === payload && pinsMore(payload) ? new Uint8Array(payload) : placed
     this.holdEntry(entry)
     this.step({ ...chunk, checksum, payload: kept })
     if (kept !== payload) this.deps.subscription.recycle(payload)
@@ -412,8 +424,12 @@ export class EntryReader {
             this.drop([...output.entries, ...output.stale], output.permits)
             break
           }
-          const payload = ChunkPlacement.join(output.payloads)
           const received = this.receivedParts(output, undefined)
+          const payload = this.join(output.payloads, received)
+          if (payload === undefined) {
+            buffer.giveBack(output.permits)
+            break
+          }
           received.ackGuard?.release(allOf(received))
           this.lendBuffer(received, payload)
           buffer.addMessage(new Message<never>(received, -1, payload, undefined, -1, output.permits), output.heldBytes)
@@ -463,10 +479,23 @@ export class EntryReader {
     }
     if (settledBy === "policy") return
     const received = this.receivedParts(parts, reason)
-    received.withhold(-1)
-    const incomplete = new IncompleteMessage(received, -1, ChunkPlacement.join(payloads), undefined, -1, 0)
+    const payload = this.join(payloads, received)
+    if (payload === undefined) return
+    received.ackGuard?.spare(received, -1)
+    const incomplete = new IncompleteMessage(received, -1, payload, undefined, -1, 0)
     if (!this.settings.writesIncomplete) buffer.addMessage(incomplete, heldBytes)
-    else if (letters?.write(incomplete, "incomplete") !== true) received.nack(-1)
+    else if (letters?.write(incomplete, "incomplete") !== true) received.raise(-1, Event.nack)
+  }
+
+  /** The chunks in one piece. Without the memory for that, the message is redelivered. */
+  private join(payloads: ReadonlyArray<Uint8Array>, received: DeliveredEntry): Uint8Array | undefined {
+    try {
+      return ChunkPlacement.join(payloads)
+    } catch (cause) {
+      this.warnNoMemory(cause as Error)
+      received.raise(-1, Event.nack)
+      return undefined
+    }
   }
 
   private why(reason: ChunkAssembly.FlowLost["reason"], totalSize: number): string {
@@ -502,11 +531,12 @@ export class EntryReader {
 
   /** A message that is read as it comes is whole. It may have been settled before. */
   onStreamedWhole(received: DeliveredEntry, size: number): void {
-    const { redelivery, session } = this.deps
+    const { session } = this.deps
     this.onWhole(received, size)
-    if (received.isSettled(-1)) session.acknowledge(received)
-    else if (received.isHandled(-1)) session.negativeAcknowledge(received)
-    else redelivery.startAckTimeout(received)
+    const state = received.stateOf(-1)
+    if (state === State.acknowledged) session.acknowledge(received)
+    else if (state === State.nacked) session.negativeAcknowledge(received)
+    else if (state === State.delivered) session.startAckTimeout(received)
   }
 
   /** A chunked message is in one piece, and decompressed. */
@@ -523,19 +553,18 @@ export class EntryReader {
   /** The bytes of a whole message can't be decompressed when it is handed over. Its permits went back already. */
   onUnread(received: DeliveredEntry, error: Compression.CompressionError): void {
     if (error.reason === "NoMemory") {
-      this.sayUnread(error.message)
-      received.withhold(-1)
-      return received.nack(-1)
+      this.warnNoMemory(error)
+      received.ackGuard?.spare(received, -1)
+      return void received.raise(-1, Event.nack)
     }
-    received.discard()
-    const { emit, redelivery } = this.deps
+    received.skip(-1)
+    const { emit } = this.deps
     const { chunk } = received
     if (emit !== undefined && chunk !== undefined) {
       const { numChunks, receivedChunks, uuid } = chunk
       const measurements = { received_chunks: receivedChunks, num_chunks: numChunks }
       emit(ChunkTelemetry.consumerChunkDiscarded(this.source, uuid, "undecodable", measurements))
     }
-    redelivery.stopAckTimeout(received.entries)
     received.ackGuard?.settled(allOf(received))
     this.discard(allOf(received), error.validationError, error.message, 0)
   }
@@ -601,7 +630,3 @@ export class EntryReader {
     this.decryption.stop()
   }
 }
-
-/** A payload to be held for long: a copy where it would keep a buffer in memory that is much larger. */
-const keep = (payload: Uint8Array): Uint8Array =>
-  payload.buffer.byteLength > 2 * payload.length ? new Uint8Array(payload) : payload

@@ -17,7 +17,7 @@ export class QueuedBatch {
   readonly received: DeliveredEntry
   private readonly view: BatchView
   private readonly indexes: ReadonlyArray<number>
-  /** The weight of the entry's own metadata. It counts for the first message. */
+  /** The weight of the entry's own metadata, and of the messages that are left out. It counts for the first message. */
   private readonly sharedBytes: number
   private taken = 0
   private next: Message<never> | undefined
@@ -26,7 +26,10 @@ export class QueuedBatch {
     this.received = received
     this.view = view
     this.indexes = indexes
-    this.sharedBytes = sharedBytes
+    const leftOut = indexes.length === received.batchSize
+      ? 0
+      : indexes.reduce((rest, index) => rest - view.sizeAt(index), view.size)
+    this.sharedBytes = sharedBytes + leftOut
   }
 
   /** The number of messages that are left. */
@@ -60,7 +63,9 @@ export class QueuedBatch {
     const { received, view } = this
     const index = this.indexes[this.taken]
     const payload = view.isNullAt(index) ? null : view.payloadAt(index)
-    const message = new Message<never>(received, index, payload, view, view.sequenceIdAt(index), 1)
+    // The buffer of a single message may be transferred, so its metadata can't be read later.
+    const source = received.batchSize === 1 ? view.metadataAt(index) : view
+    const message = new Message<never>(received, index, payload, source, view.sequenceIdAt(index), 1)
     message.heldBytes = this.weightAt(this.taken)
     return message
   }

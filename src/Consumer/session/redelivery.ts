@@ -8,8 +8,8 @@ import * as Effect from "effect/Effect"
 import { compareEntries, type EntryId, firstOf, lastOf } from "../../MessageId.ts"
 import type { Letters } from "../deadLetter/writer.ts"
 import type { DelayOf, Settings } from "../settings.ts"
-import { DueEntries } from "./delayQueue.ts"
-import { allOf, type DeliveredEntry } from "./deliveredEntry.ts"
+import { DelayQueue } from "./delayQueue.ts"
+import { allOf, type DeliveredEntry, type EntryMessage } from "./deliveredEntry.ts"
 import type { ReceiveStats } from "./stats.ts"
 import type { RunFork, Timers } from "./timers.ts"
 
@@ -69,69 +69,8 @@ export class IncompleteBackoff {
 /** How much later than its time a message may be asked for, together with others. */
 const timeoutRoundingMillis = 1000
 
-/** A message that has taken too long; what asks for it again says so to whoever holds it. */
-export type Delivered =
-  & Pick<DeliveredEntry, "entries" | "stale" | "redeliveryCount" | "comesAgain" | "waiting">
-  & Partial<Pick<DeliveredEntry, "flow">>
-
-/**
- * Messages that the application has and has not settled, each with the time at which that has taken too long. Mutable,
- * one a session with an ack timeout, without an Effect runtime or a clock.
- *
- * Only what was handed over stands here, under the whole message: a message that waits in the queue, or whose chunks
- * have not all arrived, has kept nobody waiting. The messages of a batch are one, whose time begins with the one that
- * was handed over last.
- */
-export class UnackedEntries<M extends Delivered = Delivered> {
-  private readonly timeoutOf: DelayOf
-  private readonly delivered = new DueEntries<M>(timeoutRoundingMillis)
-
-  constructor(timeoutOf: DelayOf) {
-    this.timeoutOf = timeoutOf
-  }
-
-  /** A message is in the application's hands from now on. */
-  add(message: M, now: number): void {
-    this.delivered.add(message.entries, now, this.timeoutOf(message.redeliveryCount), message)
-  }
-
-  has(entries: ReadonlyArray<EntryId>): boolean {
-    return this.delivered.get(lastOf(entries)) !== undefined
-  }
-
-  /** It is settled, or asked for already. */
-  remove(entries: ReadonlyArray<EntryId>): void {
-    if (this.delivered.size > 0) this.delivered.remove(lastOf(entries))
-  }
-
-  /** Everything up to this entry is acknowledged. */
-  removeUpTo(entry: EntryId): void {
-    this.delivered.removeUpTo(entry)
-  }
-
-  get size(): number {
-    return this.delivered.size
-  }
-
-  get nextDue(): number | undefined {
-    return this.delivered.nextDue
-  }
-
-  /** The messages that have taken too long. The time of what waits to be handled begins anew. */
-  takeDue(now: number): ReadonlyArray<M> {
-    const late: Array<M> = []
-    for (const { value } of this.delivered.takeDue(now)) {
-      if (value.waiting > 0) this.add(value, now)
-      else late.push(value)
-    }
-    return late
-  }
-
-  /** Everything comes again by itself. */
-  clear(): void {
-    this.delivered.clear()
-  }
-}
+/** A message that so many Streams have ended with blocks the others, and is worth a warning. */
+const returnsToWarn = 10
 
 /** How much later than its time a message may be asked for, together with others. */
 const nackRoundingMillis = 100
@@ -145,7 +84,7 @@ const nackRoundingMillis = 100
  */
 export class NackedEntries {
   private readonly delayOf: DelayOf
-  private readonly asked = new DueEntries<undefined>(nackRoundingMillis)
+  private readonly asked = new DelayQueue<undefined>(nackRoundingMillis)
 
   constructor(delayOf: DelayOf) {
     this.delayOf = delayOf
@@ -155,7 +94,7 @@ export class NackedEntries {
   add(entries: ReadonlyArray<EntryId>, redeliveryCount: number, now: number, atLeast = 0): void {
     const known = this.asked.get(lastOf(entries))?.entries
     const delay = Math.max(atLeast, this.delayOf(redeliveryCount))
-    if (known === undefined) return this.asked.add(entries, now, delay, undefined)
+    if (known === undefined) return void this.asked.add(entries, now, delay, undefined)
     if (known.length >= entries.length) return
     // Known by fewer of its entries: the others are asked for too.
     for (const entry of entries) {
@@ -207,8 +146,11 @@ export class Redelivery {
   private readonly deps: Deps
   private readonly nacks: NackedEntries
   private readonly incompleteBackoff: IncompleteBackoff
-  /** Absent without an ack timeout. */
-  private readonly unacked: UnackedEntries<DeliveredEntry> | undefined
+  private readonly ackTimeoutOf: DelayOf | undefined
+  /** The entries whose ack timeout runs. The time of a batch begins with the message that was delivered last. */
+  private readonly unacked = new DelayQueue<DeliveredEntry>(timeoutRoundingMillis)
+  /** The message of an entry that Streams have ended with, since when, and how often. */
+  private readonly returned = new WeakMap<DeliveredEntry, { batchIndex: number; since: number; times: number }>()
 
   constructor(
     { ackTimeoutOf, nackDelayOf, singleActive }: Pick<Settings, "ackTimeoutOf" | "nackDelayOf" | "singleActive">,
@@ -221,7 +163,7 @@ export class Redelivery {
       nackDelay: nackDelayOf(0),
       holdMillis: deps.holdMillis
     })
-    this.unacked = ackTimeoutOf && new UnackedEntries(ackTimeoutOf)
+    this.ackTimeoutOf = ackTimeoutOf
   }
 
   /** A message is wanted again, not before `atLeast` milliseconds; these are all its entries. */
@@ -247,56 +189,85 @@ export class Redelivery {
     return due
   }
 
-  /** From now on it may take the application too long. */
+  /** Starts the ack timeout of an entry, or starts it again. */
   startAckTimeout(received: DeliveredEntry): void {
-    if (this.unacked === undefined) return
-    this.unacked.add(received, this.deps.timers.now)
-    this.deps.timers.setAt("ackTimeout", this.unacked.nextDue)
+    if (this.ackTimeoutOf === undefined) return
+    const { timers } = this.deps
+    const timeout = this.ackTimeoutOf(received.redeliveryCount)
+    timers.setAt("ackTimeout", this.unacked.add(received.entries, timers.now, timeout, received))
   }
 
-  /** The time of a message that is watched begins anew. */
-  restartAckTimeout(received: DeliveredEntry): void {
-    if (this.unacked?.has(received.entries) === true) this.unacked.add(received, this.deps.timers.now)
-  }
-
-  /** The application hasn't got it any more. */
   stopAckTimeout(entries: ReadonlyArray<EntryId>): void {
-    this.unacked?.remove(entries)
+    if (this.unacked.size > 0) this.unacked.remove(lastOf(entries))
   }
 
-  /** Takes out the entries of messages that the application has kept too long. There may be none. */
+  /** Returns the entries to redeliver because their ack timeout is over. There may be none. */
   takeLate(now: number): ReadonlyArray<EntryId> {
-    const error = { _tag: "AckTimeout", message: "the message was not acknowledged in time" }
-    const late = this.unacked!.takeDue(now).filter((message) => this.deps.letters?.takesAll(message, error) !== true)
-    for (const message of late) {
-      message.comesAgain()
-      message.flow?.skip()
+    const late: Array<DeliveredEntry> = []
+    for (const { value: received } of this.unacked.takeDue(now)) {
+      if (received.isTimeoutSuspended) this.startAckTimeout(received)
+      else late.push(received)
     }
-    this.deps.stats.timedOut += late.length
-    if (late.length > 0) this.deps.stats.onIncident?.("messages reached the ack timeout")
-    if (late.length > 0) {
-      this.deps.runFork(Effect.logWarning(
-        `${this.deps.topic}: messages not acknowledged within the ack timeout, and asked for again: ${late.length}`
+    this.deps.timers.setAt("ackTimeout", this.unacked.nextDue)
+    return this.timeOut(late)
+  }
+
+  /**
+   * A Stream has ended, and this was its oldest unsettled message. Each new delivery restarts the ack timeout, so a poison message
+   * would block a retried Stream for ever. It times out here instead. Returns the entries to redeliver for it.
+   */
+  onStreamEnded({ batchIndex, messageId, received }: EntryMessage): ReadonlyArray<EntryId> {
+    const { runFork, timers: { now }, topic } = this.deps
+    const known = this.returned.get(received)
+    const record = known?.batchIndex === batchIndex ? known : { batchIndex, since: now, times: 0 }
+    this.returned.set(received, record)
+    if (this.ackTimeoutOf !== undefined) {
+      return now - record.since < this.ackTimeoutOf(received.redeliveryCount) ? [] : this.timeOut([received])
+    }
+    if (++record.times === returnsToWarn) {
+      runFork(Effect.logWarning(
+        `${topic}: ${returnsToWarn} Streams have ended without settling message ${messageId}, which holds up the messages ` +
+          "after it; nack a message that fails, or set ackTimeout"
       ))
     }
-    this.deps.timers.setAt("ackTimeout", this.unacked!.nextDue)
+    return []
+  }
+
+  private timeOut(entries: ReadonlyArray<DeliveredEntry>): ReadonlyArray<EntryId> {
+    const { letters, runFork, stats, topic } = this.deps
+    const late = entries.filter((received) => {
+      letters?.deadLetterDelivered(received, {
+        _tag: "AckTimeout",
+        message: "the message was not acknowledged in time"
+      })
+      return received.timeOut()
+    })
+    if (late.length === 0) return []
+    for (const { flow } of late) flow?.skip()
+    stats.timedOut += late.length
+    stats.onIncident?.("messages reached the ack timeout")
+    runFork(
+      Effect.logWarning(
+        `${topic}: messages not acknowledged within the ack timeout, and asked for again: ${late.length}`
+      )
+    )
     return late.flatMap(allOf)
   }
 
   /** It is acknowledged, and isn't asked for again. */
   onAcknowledged(entries: ReadonlyArray<EntryId>): void {
     this.nacks.remove(lastOf(entries))
-    this.unacked?.remove(entries)
+    this.stopAckTimeout(entries)
   }
 
   onAcknowledgedUpTo(entry: EntryId): void {
     this.nacks.removeUpTo(entry)
-    this.unacked?.removeUpTo(entry)
+    this.unacked.removeUpTo(entry)
   }
 
   /** Wanted messages come again by themselves; with `isAll` also what the application has. */
   forgetEpoch(isAll: boolean): void {
     this.nacks.clear()
-    if (isAll) this.unacked?.clear()
+    if (isAll) this.unacked.clear()
   }
 }

@@ -21,19 +21,21 @@ import type { Lookup } from "../../Client/lookup.ts"
 import type { SilenceCause } from "../../ConnectionState.ts"
 import type { ConsumerDecryptionFailed } from "../../Encryption/encryptionTelemetry.ts"
 import * as MessageId from "../../MessageId.ts"
+import * as EntrySet from "../../MessageId/entrySet.ts"
 import type { CompressionError } from "../../Protocol/compression.ts"
 import { type MessageMetadata, pulsar } from "../../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../../PulsarError.ts"
 import type { Letters } from "../deadLetter/writer.ts"
 import * as TopicPosition from "../position.ts"
 import type { Settings } from "../settings.ts"
-import { type Acked, newBatch } from "./ackedDuplicates.ts"
+import { type Acked, covers, type Marks, newBatch } from "./ackedDuplicates.ts"
 import { Acknowledgements, halfKnown, isHalfKnown } from "./acknowledgements.ts"
 import { ClusterHistory, ofAnotherCluster } from "./clusterHistory.ts"
 import { Cursor } from "./cursor.ts"
-import { allOf, type DeliveredEntry, entriesOf, type EntryMessage, type Receipt } from "./deliveredEntry.ts"
+import { allOf, type DeliveredEntry, entriesOf, type EntryMessage, type Receipt, stateOf } from "./deliveredEntry.ts"
 import { EntryReader, type ReadingSession } from "./entryReader.ts"
 import type { MessageQueue, Undecoded } from "./messageQueue.ts"
+import { State } from "./messageState.ts"
 import { Redelivery } from "./redelivery.ts"
 import { ResumeTime } from "./resumeTime.ts"
 import { SessionBuffer } from "./sessionBuffer.ts"
@@ -89,6 +91,8 @@ export class ConsumerSession implements Receiver, ReadingSession {
   private readonly silence: SilenceWatch
   /** Messages of an epoch before this one can't be acknowledged any more: the subscription was moved. */
   private movedAt = 0
+  /** The last cumulative acknowledgement of an earlier subscribe. It holds only for what was received until then. */
+  private earlierMarks: (Marks & { readonly beforeEpoch: number }) | undefined
   /** While a SEEK had no answer everything was to be asked for again. */
   private isAskedInSeek = false
 
@@ -166,39 +170,35 @@ export class ConsumerSession implements Receiver, ReadingSession {
 
   // ---- what the application has --------------------------------------------------------------------------------
 
-  /** The application has taken a message. */
   onTaken(message: EntryMessage): void {
     const { heldBytes, permits, received } = message
-    message.permits = 0
-    message.heldBytes = 0
+    // A message that was put back has returned them before, and the application may have frozen it.
+    if (permits > 0) message.permits = 0
+    if (heldBytes > 0) message.heldBytes = 0
     // Also one that waited again over a reconnect.
     if (!this.settings.durable && !this.isVoid(received)) {
       this.cursor.onTaken(message.messageId)
       this.resumeTime.onTaken(received)
     }
-    // What was received before the last fresh start cost permits that are void; where a cursor is kept it comes again.
+    // The permits of an earlier epoch are void.
     if (received.epoch !== this.epoch) return
     this.history.onTaken(received.entries[0].ledgerId)
     received.ackGuard?.passed(allOf(received))
-    // The time of one that isn't whole begins when it is.
-    if (received.flow?.isComplete !== false && !received.isHandled(message.batchIndex)) {
-      this.redelivery.startAckTimeout(received)
-    }
     this.buffer.giveBack(permits, heldBytes)
   }
 
-  onPutBack({ messageId, received }: EntryMessage): void {
-    if (received.epoch === this.epoch) this.redelivery.stopAckTimeout(received.entries)
-    if (!this.settings.durable) this.cursor.onPutBack(messageId)
+  onPutBack(message: EntryMessage): void {
+    if (!this.settings.durable) this.cursor.onPutBack(message.messageId)
   }
 
-  /** The application took it before and begins to handle it now. */
-  onBegun(received: DeliveredEntry): void {
-    this.redelivery.restartAckTimeout(received)
+  onStreamEnded(message: EntryMessage): void {
+    if (this.settings.isPersistent) this.redeliver(this.redelivery.onStreamEnded(message))
   }
 
-  onReturned(received: DeliveredEntry): void {
-    if (received.epoch === this.epoch) this.redelivery.startAckTimeout(received)
+  startAckTimeout(received: DeliveredEntry): void {
+    // A non-persistent topic redelivers nothing. The time of a streamed message begins with its last chunk.
+    if (!this.settings.isPersistent || this.comesAgain(received) || received.flow?.isComplete === false) return
+    this.redelivery.startAckTimeout(received)
   }
 
   onWhole(received: DeliveredEntry, size: number): void {
@@ -277,8 +277,19 @@ export class ConsumerSession implements Receiver, ReadingSession {
     this.acks.duplicates.onAsked(messages.flat())
   }
 
-  isCovered({ entries }: DeliveredEntry): boolean {
-    return this.acks.duplicates.isDone(entries.length === 1 ? entries[0] : MessageId.lastOf(entries))
+  isCovered({ entries, epoch }: DeliveredEntry): boolean {
+    const last = entries.length === 1 ? entries[0] : MessageId.lastOf(entries)
+    if (this.acks.duplicates.isDone(last)) return true
+    const { earlierMarks: marks } = this
+    return marks !== undefined && epoch < marks.beforeEpoch &&
+      (covers(marks.upTo, last) || EntrySet.has(marks.done, last))
+  }
+
+  isCoveredCumulatively({ entries, epoch }: DeliveredEntry): boolean {
+    const last = MessageId.lastOf(entries)
+    const { earlierMarks: marks } = this
+    return covers(this.acks.duplicates.marks.upTo, last) ||
+      (marks !== undefined && epoch < marks.beforeEpoch && covers(marks.upTo, last))
   }
 
   ackedOf(received: DeliveredEntry): Acked {
@@ -407,12 +418,14 @@ export class ConsumerSession implements Receiver, ReadingSession {
   private startOver(): MessageId.EntryId | undefined {
     const held = this.reader.firstHeld
     // A Stream may have put back messages that were acknowledged afterwards.
-    const forgotten = this.beginEpoch().filter(({ batchIndex, received }) => !received.isSettled(batchIndex))
+    const forgotten = this.beginEpoch().filter((message) => stateOf(message) !== State.acknowledged)
     return this.settings.durable ? undefined : this.cursor.again(forgotten, held)
   }
 
   begin(): MessageId.EntryId | undefined {
     const from = this.startOver()
+    const { marks } = this.acks.duplicates
+    if (marks.upTo !== undefined) this.earlierMarks = { ...marks, beforeEpoch: this.epoch }
     this.acks.requeue()
     this.buffer.close()
     return from

@@ -11,6 +11,7 @@ import type { MessageMetadata } from "../../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../../PulsarError.ts"
 import type { Settings } from "../settings.ts"
 import { DeliveredEntry, type Session } from "./deliveredEntry.ts"
+import { Event, State } from "./messageState.ts"
 import type { SessionBuffer } from "./sessionBuffer.ts"
 import { type FlowEvents, type Freed, StreamedMessage } from "./streamedMessage.ts"
 import type { Subscription } from "./subscription.ts"
@@ -74,7 +75,7 @@ class OpenMessage implements FlowEvents {
   }
 
   onAbandoned(): void {
-    this.received.nack(-1)
+    this.received.raise(-1, Event.nack)
   }
 }
 
@@ -142,7 +143,9 @@ export class StreamedMessages {
 
   /** Nobody reads a message of which another copy was acknowledged; what it holds would never be given back. */
   dropSettled(): void {
-    for (const { flow, received } of [...this.open.values()]) if (received.isSettled(-1)) flow.skip()
+    for (const { flow, received } of [...this.open.values()]) {
+      if (received.stateOf(-1) === State.acknowledged) flow.skip()
+    }
   }
 
   /** A fresh start: what whole messages hold costs nothing any more; the application may read them to their end. */

@@ -4,15 +4,15 @@
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Schema } from "effect"
-import { DueEntries } from "../../src/Consumer/session/delayQueue.ts"
+import { DelayQueue } from "../../src/Consumer/session/delayQueue.ts"
 import type { EntryId } from "../../src/MessageId.ts"
 
 const entry = (entryId: number, ledgerId = 1): EntryId => ({ ledgerId: BigInt(ledgerId), entryId: BigInt(entryId) })
 const numbers = (entries: ReadonlyArray<EntryId>) => entries.map(({ entryId }) => Number(entryId))
 
-describe("DueEntries", () => {
+describe("DelayQueue", () => {
   it("lines of different delays overtake each other", () => {
-    const table = new DueEntries<string>(1)
+    const table = new DelayQueue<string>(1)
     table.add([entry(1)], 0, 100, "slow")
     table.add([entry(2)], 10, 20, "fast")
     assert.strictEqual(table.nextDue, 30)
@@ -24,7 +24,7 @@ describe("DueEntries", () => {
   })
 
   it("what is due at nearly the same time is due together, and never early", () => {
-    const table = new DueEntries<undefined>(100)
+    const table = new DelayQueue<undefined>(100)
     for (let i = 0; i < 100; i++) table.add([entry(i)], i, 1000, undefined)
     const first = table.nextDue!
     assert.strictEqual(first, 1000)
@@ -34,7 +34,7 @@ describe("DueEntries", () => {
   })
 
   it("a hundred thousand of them: taking out one costs the same as with one", () => {
-    const table = new DueEntries<undefined>(100)
+    const table = new DelayQueue<undefined>(100)
     const count = 100_000
     for (let i = 0; i < count; i++) table.add([entry(i)], i, 3_600_000, undefined)
     for (let i = count - 1; i >= 0; i -= 2) assert.isTrue(table.remove(entry(i)))
@@ -62,7 +62,7 @@ describe("DueEntries", () => {
   ])
 
   it.prop("each message comes out once, whole, at its time", { steps: Schema.Array(step) }, ({ steps }) => {
-    const table = new DueEntries<number>(50)
+    const table = new DelayQueue<number>(50)
     const model = new Map<
       number,
       { readonly entries: ReadonlyArray<EntryId>; readonly from: number; readonly delay: number }

@@ -1,0 +1,140 @@
+/**
+ * Gathers a group of messages for `receiveBatch`, `runBatches` and `runTransactions`: until there are enough messages or bytes,
+ * or the time is over.
+ *
+ * The messages are held, not delivered. However the gathering ends, a message is in the group or back at the front of the queue.
+ */
+import * as Cause from "effect/Cause"
+import * as Clock from "effect/Clock"
+import * as Duration from "effect/Duration"
+import * as Effect from "effect/Effect"
+import * as Result from "effect/Result"
+import { monotonicMillis } from "../internal/monotonicMillis.ts"
+import { undoOnFailure } from "../internal/undoOnFailure.ts"
+import type { Envelope, Message } from "../Message.ts"
+import { fetchedBytesOf } from "./decoding.ts"
+import type { ReceiveQueue, Taking } from "./delivery.ts"
+import type { ReceiveBatchOptions } from "./options.ts"
+import type { MessageQueue } from "./session/messageQueue.ts"
+
+export interface Limits {
+  readonly maxMessages: number
+  readonly maxBytes: number
+  readonly maxWaitMillis: number
+}
+
+export interface Rules extends Limits {
+  /** Whether the time counts from the first message, so that the group is never empty. Otherwise it counts from the call. */
+  readonly waitsForFirst: boolean
+  /** Whether the messages of a batch stay together, also beyond the limits. */
+  readonly keepsBatches?: boolean | undefined
+  /** Whether two messages must not share a group. With `next` undefined: whether any further message must not. */
+  readonly isApart?: ((first: Envelope, next: Envelope | undefined) => boolean) | undefined
+}
+
+/** With the defaults; or what can't be right. */
+export const limitsOf = (options: ReceiveBatchOptions, defaultMaxMessages: number): Result.Result<Limits, string> => {
+  const { maxBytes = 10 * 1024 * 1024, maxMessages = defaultMaxMessages, maxWait = 100 } = options
+  if (!(Number.isSafeInteger(maxMessages) && maxMessages > 0)) {
+    return Result.fail(`maxMessages is ${maxMessages}; it must be a whole number above 0`)
+  }
+  if (!(Number.isSafeInteger(maxBytes) && maxBytes > 0)) {
+    return Result.fail(`maxBytes is ${maxBytes}; it must be a whole number above 0`)
+  }
+  const wait = Duration.fromInput(maxWait)
+  if (wait._tag === "None") return Result.fail("maxWait is not a duration")
+  return Result.succeed({ maxBytes, maxMessages, maxWaitMillis: Duration.toMillis(wait.value) })
+}
+
+class Group<A> {
+  readonly messages: Array<Message<A>> = []
+  private readonly rules: Rules
+  private bytes = 0
+  private isClosed = false
+
+  constructor(rules: Rules) {
+    this.rules = rules
+  }
+
+  /** Whether the message has to join, because the group has begun its batch. */
+  needs(next: Envelope | undefined): boolean {
+    return this.rules.keepsBatches === true && next !== undefined && next.received === this.messages.at(-1)?.received
+  }
+
+  /** Whether this message may join. With undefined: whether it is worth waiting for one. */
+  readonly accepts = (next: Envelope | undefined): boolean => {
+    const { messages, rules } = this
+    if (messages.length === 0 || this.needs(next)) return true
+    return !this.isClosed && messages.length < rules.maxMessages && this.bytes < rules.maxBytes &&
+      this.bytes + (next?.payload?.length ?? 0) <= rules.maxBytes && rules.isApart?.(messages[0], next) !== true
+  }
+
+  /** False when the message, now that it is decompressed, doesn't fit after all. */
+  add(message: Message<A>, fetchedBytes: number): boolean {
+    if (!this.accepts(message)) {
+      this.isClosed = true
+      return false
+    }
+    this.messages.push(message)
+    this.bytes += (message.payload?.length ?? 0) + fetchedBytes
+    return true
+  }
+}
+
+/** Gathers a group, and gives what `finish` makes of it. At the end of the topic the last group comes first. */
+export const gather = <A, B>(
+  from: ReceiveQueue<A>,
+  queue: MessageQueue,
+  rules: Rules,
+  finish: (messages: Array<Message<A>>) => B
+): Taking<B> =>
+  Clock.clockWith((clock) => {
+    const group = new Group<A>(rules)
+    const { messages } = group
+    let until = rules.waitsForFirst ? undefined : monotonicMillis(clock) + rules.maxWaitMillis
+
+    /** Even without any time there is one try, which is what lets the broker send to a queue of zero. */
+    let hasTried = false
+
+    const add = (message: Message<A>, fetchedBytes: number): void => {
+      until ??= monotonicMillis(clock) + rules.maxWaitMillis
+      if (!group.add(message, fetchedBytes)) from.putBack([message])
+    }
+    const takeOne = (isOver?: () => boolean) =>
+      Effect.map(from.take(1, from.wholeOnly, { isOver }), ([message]) =>
+        message && add(message, fetchedBytesOf(message)))
+    // A slow codec is not interrupted for the first message, or no group would ever get one.
+    const takeQueued = Effect.catchIf(
+      takeOne(() =>
+        true
+      ),
+      Cause.isDone,
+      () => Effect.void
+    )
+
+    const more = (): Taking<unknown> => {
+      for (let message; (message = from.poll(group.accepts)) !== undefined;) add(message, 0)
+      const next = queue.peek()
+      if (!group.accepts(next)) return Effect.void
+      if (until === undefined) return Effect.flatMap(takeOne(), more)
+      const left = until - monotonicMillis(clock)
+      if (group.needs(next) || (next !== undefined && messages.length === 0 && (left > 0 || !hasTried))) {
+        hasTried = true
+        return Effect.flatMap(takeQueued, more)
+      }
+      if (left <= 0 && (messages.length > 0 || hasTried)) return Effect.void
+      hasTried = true
+      return Effect.flatMap(
+        Effect.timeoutOption(takeOne(), Math.max(0, left)),
+        (taken) => taken._tag === "Some" ? more() : Effect.void
+      )
+    }
+
+    return undoOnFailure(
+      Effect.suspend(more).pipe(
+        Effect.catch((error) => messages.length > 0 && Cause.isDone(error) ? Effect.void : Effect.fail(error)),
+        Effect.map(() => finish(messages))
+      ),
+      () => from.putBack(messages)
+    )
+  })

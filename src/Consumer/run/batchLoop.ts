@@ -1,0 +1,82 @@
+/**
+ * The jobs of `consumer.runBatches`: a group of messages for each call of the handler.
+ *
+ * A group that fails is halved until the bad messages fail alone. A failure that says nothing about the messages, such as an
+ * outage, fails the whole group instead. No message is given up before it has failed alone.
+ */
+import * as Cause from "effect/Cause"
+import * as Effect from "effect/Effect"
+import * as Exit from "effect/Exit"
+import * as Result from "effect/Result"
+import type { Message } from "../../Message.ts"
+import type { Limits } from "../gather.ts"
+import type { RunOptions } from "../options.ts"
+import { raise } from "../session/deliveredEntry.ts"
+import { Event } from "../session/messageState.ts"
+import { type Group, type GroupDeps, type GroupJob, groupJobs, halve, hold } from "./groupLoop.ts"
+import { failedOn, HandlerCalls } from "./handlerCalls.ts"
+import type { Jobs } from "./workerPool.ts"
+
+export const batchJobs = <A, E, R>(
+  deps: GroupDeps<A>,
+  handler: (messages: ReadonlyArray<Message<A>>) => Effect.Effect<unknown, E, R>,
+  limits: Limits,
+  onFailure: RunOptions<A, E>["onFailure"]
+): Jobs<GroupJob<A>, R> => {
+  const { letters, receiveQueue } = deps
+  const calls = new HandlerCalls(deps, onFailure)
+
+  /** Calls the handler once. Returns the messages that have failed together, and are to be halved. */
+  const attempt = Effect.fnUntraced(function*(held: Group<A>): Effect.fn.Return<Group<A>, never, R> {
+    yield* calls.pause
+    const messages = hold(deps, held).filter(receiveQueue.deliver)
+    if (messages.length === 0) return []
+    const exit = yield* Effect.exit(calls.traced(messages, calls.call(handler, messages)))
+    if (Exit.isSuccess(exit)) {
+      for (const { batchIndex, received } of messages) received.ack(batchIndex, Event.handled)
+      return []
+    }
+    const { cause } = exit
+    if (messages.length === 1) return yield* Effect.as(calls.fail(messages[0], cause), [])
+    const open = new Set(hold(deps, messages))
+    // A transaction or a letter that the handler has left behind may give its message back, and nobody would take it.
+    for (const message of messages) if (!open.has(message)) raise(message, Event.nack)
+    if (open.size === 0) {
+      return yield* Effect.as(calls.report(messages, cause, Effect.logWarning(failedOn(messages), cause)), [])
+    }
+    if (isTransient(cause)) return yield* Effect.as(failTogether([...open], cause), [])
+    yield* Effect.ignoreCause(Effect.logInfo(`${failedOn(messages)}; it is called again with each half`))
+    return [...open]
+  })
+
+  const failTogether = Effect.fnUntraced(function*(messages: Group<A>, cause: Cause.Cause<E>) {
+    const { alone = [], together = [] } = Object.groupBy(
+      messages.map((message) => [message, calls.choose(message, cause)] as const),
+      ([message, choice]) => Result.isSuccess(choice) && calls.isFinal(message, choice.success) ? "alone" : "together"
+    )
+    if (together.length > 0) yield* calls.failAll(together, cause)
+    for (const [message] of alone) yield* attempt([message])
+  })
+
+  return groupJobs(
+    deps,
+    {
+      ...limits,
+      // Any failure makes a dead letter of a last delivery, also an outage or an ack timeout.
+      isApart: letters && ((first, next) => letters.isLast(first) || (next !== undefined && letters.isLast(next)))
+    },
+    (messages) => Effect.flatMap(attempt(messages), (failed) => halve(failed, attempt))
+  )
+}
+
+/** Whether a failure is a timeout, or says of itself that a later try may work. */
+const isTransient = (cause: Cause.Cause<unknown>): boolean => {
+  const error = Cause.findErrorOption(cause)
+  // A getter of the application's error may throw.
+  return error._tag === "Some" && Result.getOrElse(
+    Result.try(() =>
+      Cause.isTimeoutError(error.value) || (error.value as { isRetryable?: unknown }).isRetryable === true
+    ),
+    () => false
+  )
+}

@@ -1,0 +1,77 @@
+/**
+ * What `runBatches` and `runTransactions` have in common: their jobs are groups of messages, and they find a bad message by halving.
+ */
+import * as Effect from "effect/Effect"
+import type { Message } from "../../Message.ts"
+import { gather, type Rules } from "../gather.ts"
+import { raise, stateOf } from "../session/deliveredEntry.ts"
+import type { MessageQueue } from "../session/messageQueue.ts"
+import { Event, State } from "../session/messageState.ts"
+import { HandlerCalls, type LoopDeps } from "./handlerCalls.ts"
+import type { Jobs, Work } from "./workerPool.ts"
+
+export type Group<A> = ReadonlyArray<Message<A>>
+
+export interface GroupDeps<A> extends LoopDeps<A> {
+  readonly queue: MessageQueue
+}
+
+/** A gathered group, and those of its messages that did not have to wait for a running copy. */
+export interface GroupJob<A> {
+  readonly gathered: Group<A>
+  started: Group<A> | undefined
+}
+
+/** `handle` gets held messages, and settles all of them unless it fails or is interrupted. */
+export const groupJobs = <A, R>(
+  deps: GroupDeps<A>,
+  rules: Omit<Rules, "waitsForFirst">,
+  handle: (messages: Group<A>) => Work<R>
+): Jobs<GroupJob<A>, R> => {
+  const { queue, receiveQueue, running } = deps
+  return {
+    next: gather(
+      receiveQueue,
+      queue,
+      { ...rules, waitsForFirst: true },
+      (gathered) => ({ gathered, started: undefined })
+    ),
+    poll: () => undefined,
+    laneOf: () => undefined,
+    firstOf: ({ gathered }) => gathered[0],
+    handler: (goOn) => (job) => {
+      job.started = job.gathered.filter((message) => running.start(message))
+      return Effect.flatMap(handle(job.started), goOn)
+    },
+    end: ({ started = [] }) => receiveQueue.putBack(started.flatMap((message) => running.end(message) ?? [])),
+    onInterrupted: ({ started = [] }) => {
+      for (const message of started) if (stateOf(message) === State.delivered) raise(message, Event.nack)
+      receiveQueue.putBack(started)
+    },
+    onCrashed: ({ gathered, started = [] }, cause) => {
+      for (const message of started) receiveQueue.nack(message)
+      return new HandlerCalls(deps).reportBug(gathered, cause)
+    },
+    putBack: (jobs) => receiveQueue.putBack(jobs.flatMap(({ gathered, started }) => started ?? gathered))
+  }
+}
+
+/** Takes messages back from the application between two calls. Returns those that the loop still has to settle. */
+export const hold = <A>({ receiveQueue }: LoopDeps<A>, messages: Group<A>): Group<A> =>
+  messages.filter((message) => {
+    raise(message, Event.hold)
+    return stateOf(message) === State.held && !receiveQueue.redeliverIfSpent(message)
+  })
+
+/** Tries both halves of messages that have failed together, in order. `attempt` returns the messages to halve further. */
+export const halve = <A, E, R>(
+  messages: Group<A>,
+  attempt: (half: Group<A>) => Effect.Effect<Group<A>, E, R>
+): Effect.Effect<void, E, R> => {
+  const middle = messages.length >> 1
+  return Effect.forEach(
+    [messages.slice(0, middle), messages.slice(middle)].filter((half) => half.length > 0),
+    (half) => Effect.flatMap(attempt(half), (failed) => halve(failed, attempt)),
+    { discard: true }
+  )
+}

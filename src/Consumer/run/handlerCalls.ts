@@ -1,0 +1,212 @@
+/**
+ * What every loop does around a call of the application's handler: its time, its span, and what follows from its failure.
+ *
+ * A message is settled before its failure is logged, because printing the application's error may fail too.
+ */
+import * as Cause from "effect/Cause"
+import * as Effect from "effect/Effect"
+import * as Formatter from "effect/Formatter"
+import * as Metric from "effect/Metric"
+import * as Result from "effect/Result"
+import { isEffect } from "../../internal/immediateExit.ts"
+import { updateMetric } from "../../internal/metricNames.ts"
+import type { Envelope, Message } from "../../Message.ts"
+import * as TopicName from "../../TopicName.ts"
+import { tagOf } from "../deadLetter/failureText.ts"
+import { type Letters, missingTopicFor } from "../deadLetter/writer.ts"
+import type { ReceiveQueue } from "../delivery.ts"
+import type { FailureAction, RunOptions } from "../options.ts"
+import { stateOf } from "../session/deliveredEntry.ts"
+import { Event, State } from "../session/messageState.ts"
+import { traceGroup } from "../tracing.ts"
+import type { RunningMessages } from "./runningMessages.ts"
+import type { Turn } from "./turn.ts"
+
+const failures = Metric.counter("pulsar_consumer_handler_failures", {
+  description: "Messages whose handler failed, died or was interrupted",
+  incremental: true
+})
+
+/** The parts of a consumer that a loop uses. */
+export interface LoopDeps<A> {
+  readonly subscription: string
+  readonly receiveQueue: ReceiveQueue<A>
+  readonly running: RunningMessages<A>
+  readonly letters: Letters | undefined
+  readonly tracing: boolean
+  /** Milliseconds that only grow. */
+  readonly now: () => number
+  readonly turn: Turn
+}
+
+/** Plain JavaScript may return anything. Run as an effect, that would end the worker's fiber without its finalizers. */
+export const effectOf = <A, E, R>(returned: Effect.Effect<A, E, R>): Effect.Effect<A, E, R> =>
+  isEffect(returned) ? returned : Effect.die(
+    new TypeError(
+      `the handler returned ${returned === null ? "null" : typeof returned}, not an Effect; wrap what it does in ` +
+        "Effect.sync or Effect.tryPromise"
+    )
+  )
+
+export class HandlerCalls<A, E> {
+  private readonly deps: LoopDeps<A>
+  private readonly onFailure: RunOptions<A, E>["onFailure"]
+
+  constructor(deps: LoopDeps<A>, onFailure?: RunOptions<A, E>["onFailure"]) {
+    this.deps = deps
+    this.onFailure = onFailure
+  }
+
+  /** A handler starts. Returns the time for `end`. */
+  start(): number {
+    const now = this.deps.now()
+    this.deps.turn.note(now)
+    return now
+  }
+
+  end({ received }: Envelope, since: number): void {
+    const now = this.deps.now()
+    this.deps.turn.note(now)
+    received.session.stats.onHandled?.(now - since)
+  }
+
+  /** Calls the handler of a group, and times it. */
+  call<F, R>(
+    handler: (messages: ReadonlyArray<Message<A>>) => Effect.Effect<unknown, F, R>,
+    messages: ReadonlyArray<Message<A>>
+  ): Effect.Effect<unknown, F, R> {
+    return Effect.suspend(() => {
+      const since = this.start()
+      // A copy, because the handler may sort or empty its array.
+      return Effect.ensuring(
+        Effect.suspend(() => effectOf(handler([...messages]))),
+        Effect.sync(() => this.end(messages[0], since))
+      )
+    })
+  }
+
+  traced<B, F, R>(messages: ReadonlyArray<Envelope>, work: Effect.Effect<B, F, R>): Effect.Effect<B, F, R> {
+    return this.deps.tracing ? traceGroup(messages, this.deps.subscription, work) : work
+  }
+
+  /** Ends the event loop's turn if its time is over. */
+  readonly pause: Effect.Effect<void> = Effect.suspend(() => this.deps.turn.isOver ? this.nextTurn : Effect.void)
+  private readonly nextTurn: Effect.Effect<void> = Effect.andThen(Effect.yieldNow, this.pause)
+
+  /** The action for a failed message, or the bug of the handler or of `onFailure`. A bug is not for a policy to judge. */
+  choose(message: Message<A>, cause: Cause.Cause<E>): Result.Result<FailureAction, Cause.Cause<unknown>> {
+    const error = Cause.findErrorOption(cause)
+    if (error._tag === "None") return Result.fail(cause)
+    const { onFailure = () => "nack" } = this
+    return Result.mapError(Result.try(() => onFailure(error.value, message)), Cause.die)
+  }
+
+  /** Whether an action gives a message up for good. */
+  isFinal(message: Envelope, action: FailureAction): boolean {
+    const { letters } = this.deps
+    if (action === "ack" || action === "nack") return action === "ack"
+    return this.unfit(action) === undefined && letters!.isFinal(message, action)
+  }
+
+  /** Settles a message whose handler has failed, and reports it. */
+  fail(message: Message<A>, cause: Cause.Cause<E>): Effect.Effect<void> {
+    return this.failAll([[message, this.choose(message, cause)]], cause)
+  }
+
+  /** The same for the messages of one call, each with its choice. They share a log line. */
+  failAll(
+    choices: ReadonlyArray<readonly [Message<A>, ReturnType<HandlerCalls<A, E>["choose"]>]>,
+    cause: Cause.Cause<E>
+  ): Effect.Effect<void> {
+    const messages = choices.map(([message]) => message)
+    this.noteError(messages, cause)
+    const wrongs = choices.map(([message, choice]) =>
+      Result.isSuccess(choice) ? this.settle(message, choice.success) : this.settle(message, "nack")
+    )
+    const bug = choices.map(([, choice]) => choice).find(Result.isFailure)
+    if (bug !== undefined) return this.reportBug(messages, bug.failure)
+    const wrong = wrongs.find((it) => it !== undefined)
+    // A failure that the application has thought of is no news.
+    const level = wrong !== undefined ? "Error" : this.onFailure === undefined ? "Warn" : "Info"
+    const fate = fateOf(choices[0][0], Result.getOrElse(choices[0][1], () => "nack"), this.deps.letters)
+    const line = Effect.suspend(() =>
+      Effect.logWithLevel(level)(
+        [failedOn(messages), fate, wrong, Formatter.format(Cause.squash(cause)).split("\n", 1)[0]]
+          .filter((part) => part !== undefined).join("; ")
+      )
+    )
+    return this.report(messages, cause, Effect.andThen(line, Effect.logDebug(cause)))
+  }
+
+  /** Keeps the error for the dead letters that these messages may get, and shows it to the inspector. */
+  noteError(messages: ReadonlyArray<Envelope>, cause: Cause.Cause<unknown>): void {
+    const error = Cause.squash(cause)
+    for (const message of messages) this.deps.letters?.noteError(message, error)
+    messages[0]?.received.session.stats.onIncident?.(`a handler failed with ${tagOf(error)}`)
+  }
+
+  /** Takes an action. Returns why it can't be taken with any message, and the message is then redelivered. */
+  private settle(message: Envelope, action: FailureAction): string | undefined {
+    const { letters, receiveQueue } = this.deps
+    const { batchIndex, received } = message
+    if (received.session.history.isForeign(received.epoch)) return undefined
+    if (action === "ack") return void received.ack(batchIndex, Event.handled)
+    const wrong = action === "nack" ? undefined : this.unfit(action)
+    if (action === "nack" || wrong !== undefined) receiveQueue.nack(message)
+    else if (!letters!.follow(message, action)) received.raise(batchIndex, Event.nack)
+    return wrong
+  }
+
+  private unfit(action: Exclude<FailureAction, "ack" | "nack">): string | undefined {
+    const { letters } = this.deps
+    if (letters === undefined) return missingTopicFor(action === "deadLetter" ? action : "reconsumeLater")
+    return action === "deadLetter" || action?.reconsumeLater !== undefined
+      ? letters.unfit(action)
+      : `onFailure returned ${Formatter.format(action)}, which is no action`
+  }
+
+  reportBug(messages: ReadonlyArray<Envelope>, cause: Cause.Cause<unknown>): Effect.Effect<void> {
+    return this.report(messages, cause, Effect.logError(failedOn(messages), cause))
+  }
+
+  /** Counts messages whose handler did not succeed, and writes the log line. */
+  report(
+    messages: ReadonlyArray<Envelope>,
+    cause: Cause.Cause<unknown>,
+    line: Effect.Effect<void>
+  ): Effect.Effect<void> {
+    const { subscription } = this.deps
+    const kind = Cause.hasFails(cause) ? "error" : Cause.hasInterruptsOnly(cause) ? "interrupted" : "defect"
+    return Effect.forEach(
+      Map.groupBy(messages, ({ topic }) => TopicName.baseOf(topic)),
+      ([topic, { length }]) => updateMetric(failures, length, { topic, subscription, kind }),
+      { discard: true }
+    ).pipe(
+      Effect.andThen(line),
+      // An error may be one that can't be printed, and a logger the application's own.
+      Effect.catchDefect(() => Effect.logError(`${failedOn(messages)}, with an error that can't be printed`)),
+      Effect.ignoreCause
+    )
+  }
+}
+
+export const failedOn = ([{ messageId, topic }, ...others]: ReadonlyArray<Envelope>): string =>
+  `${topic}: the handler failed on message ${messageId}${others.length === 0 ? "" : ` and ${others.length} more`}`
+
+/** What has become of a failed message, in words. */
+const fateOf = (message: Envelope, action: FailureAction, letters: Letters | undefined): string => {
+  switch (stateOf(message)) {
+    case State.void:
+      return message.received.session.history.isForeign(message.received.epoch)
+        ? "it stays on its old cluster"
+        : "a seek has moved the subscription"
+    case State.acknowledged:
+      return action === "ack" ? "it is acknowledged" : "it was acknowledged before"
+    case State.deadLetteringDetached:
+      return typeof action === "object" && letters?.unfit(action) === undefined && !letters!.isFinal(message, action)
+        ? "it is put off"
+        : "it goes to the dead letter topic"
+    default:
+      return "it is asked for again"
+  }
+}

@@ -1,0 +1,44 @@
+/**
+ * A session for tests of `DeliveredEntry` alone. It writes down what it is asked for, and a test moves its epoch.
+ */
+import { AckedDuplicates } from "../../src/Consumer/session/ackedDuplicates.ts"
+import { ClusterHistory } from "../../src/Consumer/session/clusterHistory.ts"
+import type { DeliveredEntry, Session } from "../../src/Consumer/session/deliveredEntry.ts"
+import { ReceiveStats } from "../../src/Consumer/session/stats.ts"
+import { lastOf } from "../../src/MessageId.ts"
+
+export const recordingSession = () => {
+  const calls: Array<string> = []
+  const duplicates = new AckedDuplicates(true)
+  const record = (call: string) => (received: DeliveredEntry) =>
+    void calls.push(`${call} ${received.entries.map(({ entryId }) => entryId).join("+")}`)
+  const isCovered = ({ entries }: DeliveredEntry) => duplicates.isDone(lastOf(entries))
+  const session: Session & { epoch: number; movedAt: number } = {
+    epoch: 0,
+    movedAt: 0,
+    stats: new ReceiveStats(),
+    history: new ClusterHistory(),
+    schemas: { sourceOf: () => ({ answer: {} }) } as never,
+    acknowledge: record("ack"),
+    acknowledgePart: ({ ackSet }) => void calls.push(`left ${(ackSet[0].low >>> 0).toString(2)}`),
+    acknowledgeAgain: record("confirm"),
+    acknowledgeUpTo: (entry) => {
+      duplicates.onDoneUpTo(entry, [])
+      return void calls.push(`upTo ${entry.entryId}`)
+    },
+    ackedOf: ({ batchSize, entries }) => duplicates.batchOf(entries[0], batchSize),
+    negativeAcknowledge: record("nack"),
+    startAckTimeout: record("timer"),
+    isCovered,
+    isCoveredCumulatively: isCovered,
+    mayRepeat: () => session.epoch > 0,
+    comesAgain: ({ epoch }) => epoch !== session.epoch,
+    isVoid: ({ epoch }) => epoch < session.movedAt,
+    onTaken: () => {},
+    onPutBack: () => {},
+    onStreamEnded: () => {},
+    onWhole: () => {},
+    onUnread: () => {}
+  }
+  return { calls, session }
+}
