@@ -2,14 +2,15 @@
  * Transactions against a broker that misbehaves on request, under TestClock.
  */
 import { assert, describe, it } from "@effect/vitest"
-import { Deferred, Effect, Exit, Fiber, Metric, Scope } from "effect"
+import { Deferred, Effect, Exit, Fiber, Metric, Redacted, Scope } from "effect"
 import { TestClock } from "effect/testing"
 import { assignTopic } from "../../src/Client/coordinatorSession.ts"
-import { Consumer, Producer, PulsarClient, Transaction } from "../../src/index.ts"
+import { Auth, Consumer, Producer, PulsarClient, Transaction } from "../../src/index.ts"
 import { CommandType } from "../../src/Protocol/frame.ts"
 import * as Uint64 from "../../src/Protocol/uint64.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { receiveN, textTopic } from "../conformance/support.ts"
+import { logs } from "../support/logs.ts"
 import { clientOf } from "../support/memoryClient.ts"
 import { aborted, committed, contentOf, numbered, outcomeOf, pipeline, valuesOf } from "./support.ts"
 
@@ -371,6 +372,73 @@ describe("runTransactions", () => {
     yield* inTime(until(() => broker.backlog(input.name, "s") === 0))
     assert.lengthOf(sent(broker, "ACK"), 2)
   })
+
+  const deadLetter = { maxRedeliverCount: 1, initialSubscription: "support" }
+  const lettersOn = (broker: TestBroker.TestBroker, { name }: { readonly name: string }) =>
+    broker.topics().includes(`${name}-s-DLQ`) ? broker.entries(`${name}-s-DLQ`).length : 0
+
+  for (const type of ["failover", "keyShared"] as const) {
+    test(`${type}: keeps the order when the output is unloaded during a send`, function*(broker) {
+      const { consumer, feed, input, output, producer } = yield* pipeline({ type, nackDelay: "1 minute" })
+      yield* feed(...numbered(4))
+      broker.clearLog()
+      broker.withholdReceipts(output.name)
+      yield* Effect.forkChild(consumer.runTransactions((all) => producer.sendAll(valuesOf(all)), { maxMessages: 2 }))
+      yield* broker.received("SEND")
+      broker.unload(output.name)
+      broker.releaseReceipts()
+      yield* inTime(until(() => broker.backlog(input.name, "s") === 0))
+      assert.deepStrictEqual(yield* contentOf(output), numbered(4))
+      assert.lengthOf(sent(broker, "NEW_TXN"), 3)
+    })
+  }
+
+  test("keeps trying without a dead letter while no transaction begins", function*(broker) {
+    const { consumer, feed, input, output, producer } = yield* pipeline({ ackTimeout: "1 second", deadLetter })
+    const answer = broker.on("NEW_TXN", "always", TestBroker.drop)
+    yield* feed("a")
+    yield* Effect.forkChild(consumer.runTransactions((messages) => producer.sendAll(valuesOf(messages))))
+    yield* inTime(Effect.sleep("6 seconds"))
+    answer()
+    yield* inTime(until(() => broker.backlog(input.name, "s") === 0))
+    assert.deepStrictEqual([yield* contentOf(output), lettersOn(broker, input)], [["a"], 0])
+  }, { client: { operationTimeout: "1 second" } })
+
+  test("a transaction can't acknowledge a message whose dead letter is in flight", function*(broker) {
+    const { consumer, feed, input, move, output } = yield* pipeline({ ackTimeout: "1 second", deadLetter })
+    yield* feed("a")
+    yield* consumer.nack(yield* consumer.receive)
+    const last = yield* inTime(consumer.receive)
+    broker.on("PRODUCER", 1, TestBroker.delay("3 seconds"))
+    assert.strictEqual(yield* inTime(outcomeOf(committed(Effect.delay(move(last), 1300)))), "conflict")
+    yield* inTime(until(() => broker.backlog(input.name, "s") === 0))
+    assert.deepStrictEqual([yield* contentOf(output), lettersOn(broker, input)], [[], 1])
+  })
+
+  test("a batch that is too slow as a whole makes no dead letter, and the log says what to change", function*(broker) {
+    const { consumer, input, source } = yield* pipeline({ deadLetter })
+    const log = logs()
+    yield* source.sendAll(numbered(20))
+    yield* Effect.forkChild(log.within(
+      consumer.runTransactions(({ length }) => Effect.sleep(110 * length), { maxMessages: 5, timeout: "2 seconds" })
+    ))
+    yield* inTime(until(() => log.lines.length === 3))
+    for (const line of log.lines) {
+      assert.include(line, "a batch of 20 messages can't be cut, and must be handled within the timeout of 2000 ms")
+    }
+    assert.strictEqual(lettersOn(broker, input), 0)
+  })
+
+  test("outlives a second of refused credentials", function*(broker) {
+    const { consumer, feed, input } = yield* pipeline()
+    yield* feed("a")
+    broker.on("NEW_TXN", 1, TestBroker.closeSocket)
+    broker.setToken("another")
+    const running = yield* Effect.forkChild(consumer.runTransactions(() => Effect.void))
+    yield* inTime(Effect.sleep("1 second"))
+    broker.setToken("secret")
+    yield* inTime(Effect.raceFirst(Fiber.join(running), until(() => broker.backlog(input.name, "s") === 0)))
+  }, { token: "secret", client: { auth: Auth.token(Redacted.make("secret")) } })
 
   test("refuses options that can't be right", function*() {
     const { consumer } = yield* pipeline()

@@ -2,11 +2,20 @@
  * Programs in which a message could be lost or changed without an error, on the TestBroker and on a real Pulsar.
  */
 import { assert, describe } from "@effect/vitest"
-import { Effect, Stream } from "effect"
-import { ClaimCheck, ClaimCheckStore, Codec, Consumer, Producer, Topic } from "../../src/index.ts"
-import { valuesOf } from "../Transaction/support.ts"
+import { Clock, Effect, Fiber, Result, Schedule, Stream } from "effect"
+import {
+  ClaimCheck,
+  ClaimCheckStore,
+  Codec,
+  Consumer,
+  type Message,
+  MessageId,
+  Producer,
+  Topic
+} from "../../src/index.ts"
+import { contentOf, numbered, valuesOf } from "../Transaction/support.ts"
 import type { Broker } from "./broker.ts"
-import { allAcked, receiveN, testOn, textTopic, topicName } from "./support.ts"
+import { allAcked, bytesTopic, noise, receiveN, testOn, textTopic, topicName } from "./support.ts"
 
 export const settling = (name: string, getBroker: () => Broker) =>
   describe(name, () => {
@@ -56,4 +65,178 @@ export const settling = (name: string, getBroker: () => Broker) =>
           )
         }).pipe(Effect.provide(ClaimCheckStore.layerMemory)))
     }
+
+    const feed = Effect.fnUntraced(function*(topic: Topic.Topic<string>, values: ReadonlyArray<string>) {
+      yield* (yield* Producer.make({ topic, batching: false })).sendAll(values)
+    })
+
+    test("a poison message in a retried Stream reaches the dead letter topic, and only it does", (broker) =>
+      Effect.gen(function*() {
+        const topic = textTopic()
+        const deadLetter = { maxRedeliverCount: 1, initialSubscription: "support" }
+        const consumer = yield* Consumer.make({
+          topic,
+          subscription: "s",
+          type: "shared",
+          ackTimeout: 1000,
+          deadLetter
+        })
+        yield* feed(topic, numbered(10))
+        const handle = (message: Message.Message<string>): Effect.Effect<void, unknown> =>
+          message.value === "m0" ? Effect.delay(Effect.fail("bad"), 5) : Effect.delay(consumer.ack(message), 50)
+        yield* Stream.runDrain(Stream.mapEffect(consumer.messages, handle, { concurrency: 4 })).pipe(
+          Effect.retry(Schedule.spaced(100)),
+          Effect.forkScoped
+        )
+        yield* allAcked(broker, topic.name)
+        assert.deepStrictEqual(yield* contentOf(lettersOf(topic)), ["m0"])
+      }))
+
+    test("messages that a Stream has put back don't come again after an ack by id", () =>
+      Effect.gen(function*() {
+        const topic = textTopic()
+        const consumer = yield* Consumer.make({ topic, subscription: "s", ackReceipt: true })
+        yield* feed(topic, numbered(4))
+        const taken = yield* Stream.runCollect(Stream.take(consumer.messages, 3))
+        yield* consumer.ackAll(
+          taken.map(({ messageId }) => Result.getOrThrow(MessageId.fromBytes(MessageId.toBytes(messageId))))
+        )
+        assert.strictEqual((yield* consumer.receive).value, "m3")
+      }))
+
+    test("a non-durable Stream's cumulative acknowledgement holds over an unload", (broker) =>
+      Effect.gen(function*() {
+        const topic = textTopic()
+        yield* Consumer.make({ topic, subscription: "keep", startPaused: true })
+        const consumer = yield* Consumer.make({ topic, subscription: "s", durable: false })
+        yield* feed(topic, numbered(5))
+        yield* Stream.runForEach(Stream.take(consumer.messages, 6), (message) =>
+          message.value === "m4"
+            ? consumer.ackCumulative(message).pipe(
+              Effect.andThen(Effect.promise(() => broker.unload(topic.name))),
+              Effect.andThen(feed(topic, ["after", "last"]))
+            )
+            : message.value === "after"
+            ? consumer.ack(message)
+            : Effect.void)
+        assert.strictEqual((yield* consumer.receive).value, "last")
+      }))
+
+    test("a Stream beyond its limit causes no redelivery once all its messages are acknowledged", () =>
+      Effect.gen(function*() {
+        const topic = textTopic()
+        const consumer = yield* Consumer.make({ topic, subscription: "s", type: "shared", nackDelay: "1 hour" })
+        yield* feed(topic, ["nacked", "kept"])
+        yield* consumer.nack((yield* receiveN(consumer, 2))[0])
+        yield* (yield* Producer.make({ topic })).sendAll(numbered(25_000))
+        const [group] = yield* Stream.runCollect(Stream.take(Stream.grouped(consumer.messages, 25_000), 1))
+        yield* consumer.ackAll(group)
+        const next = yield* Effect.forkChild(consumer.receive, { startImmediately: true })
+        yield* feed(topic, ["next"])
+        assert.strictEqual((yield* Fiber.join(next)).value, "next")
+      }))
+
+    for (
+      const [shape, options, size, moves] of [
+        ["small messages", { batching: false }, 100, false],
+        ["a batch", {}, 10_000, false],
+        ["a compressed batch", { compression: "zstd" }, 10_000, false],
+        ["large messages", { batching: false }, 10_000, true],
+        ["compressed messages", { batching: false, compression: "zlib" }, 10_000, true],
+        ["chunked messages", { sending: "chunk", maxMessageSize: 3000 }, 10_000, true]
+      ] as const
+    ) {
+      test(`transferring a payload of ${shape} ${moves ? "moves it" : "is refused"}, and leaves the others whole`, () =>
+        Effect.gen(function*() {
+          const topic = bytesTopic()
+          const consumer = yield* Consumer.make({ topic, subscription: "s", startPaused: true })
+          const values = Array.from({ length: 8 }, (_, i) => new Uint8Array(size).fill(i))
+          yield* (yield* Producer.make({ topic, ...options })).sendAll(values, (_, i) => ({ key: `k${i}` }))
+          yield* consumer.resume
+          for (const [i, value] of values.entries()) {
+            const message = yield* consumer.receive
+            assert.deepStrictEqual(message.value, value)
+            const transfer = () => structuredClone(message.value, { transfer: [message.value.buffer as ArrayBuffer] })
+            // A small message that a read has cut in two gets a buffer of its own.
+            if (size > 100) assert.strictEqual(Result.isSuccess(Result.try(transfer)), moves)
+            else Result.try(transfer)
+            assert.strictEqual(message.key, `k${i}`)
+          }
+        }))
+    }
+
+    test("a transferred payload is never dead-lettered or delivered again as an empty one", () =>
+      Effect.gen(function*() {
+        const topic = bytesTopic()
+        const consumer = yield* Consumer.make({ topic, subscription: "s", nackDelay: 50, deadLetter: {} })
+        yield* (yield* Producer.make({ topic })).send(noise(300_000))
+        const [{ value }] = yield* Stream.runCollect(Stream.take(consumer.messages, 1))
+        structuredClone(value, { transfer: [value.buffer as ArrayBuffer] })
+        const again = yield* consumer.receive
+        assert.lengthOf(again.value, 300_000)
+        structuredClone(again.value, { transfer: [again.value.buffer as ArrayBuffer] })
+        assert.include((yield* Effect.flip(consumer.deadLetter(again))).message, "transferred")
+      }))
+
+    for (const batching of [false, undefined] as const) {
+      test(`${batching === false ? "a message" : "a batch"} above maxUncompressedSize is undecodable, and stays`, (broker) =>
+        Effect.gen(function*() {
+          const topic = textTopic()
+          const options = { topic, subscription: "s", type: "shared", deadLetter: {} } as const
+          yield* Effect.scoped(Effect.gen(function*() {
+            const consumer = yield* Consumer.make({ ...options, maxUncompressedSize: 10_000, ackReceipt: true })
+            const producer = yield* Producer.make({ topic, compression: "zstd", batching })
+            yield* Effect.forEach(["x".repeat(10_001), "small"], (value) => producer.send(value))
+            const [large, small] = yield* Stream.runCollect(Stream.take(consumer.deliveries, 2))
+            assert.include(large._tag === "Undecodable" && large.error.message, "maxUncompressedSize is 10000")
+            assert.include((yield* Effect.flip(consumer.deadLetter(large))).message, "still compressed")
+            yield* consumer.ack(small)
+          }))
+          const consumer = yield* Consumer.make(options)
+          assert.lengthOf((yield* Effect.tap(consumer.receive, consumer.ack)).value, 10_001)
+          yield* allAcked(broker, topic.name)
+        }))
+    }
+
+    test("runBatches finds one bad message among 500 in few calls, and dead-letters only it", (broker) =>
+      Effect.gen(function*() {
+        const topic = textTopic()
+        const deadLetter = { maxRedeliverCount: 2, initialSubscription: "support" }
+        const consumer = yield* Consumer.make({ topic, subscription: "s", type: "shared", nackDelay: 50, deadLetter })
+        yield* (yield* Producer.make({ topic })).sendAll(numbered(500))
+        const rows: Array<string> = []
+        let calls = 0
+        yield* Effect.forkScoped(consumer.runBatches((messages) => {
+          calls++
+          return valuesOf(messages).includes("m250")
+            ? Effect.fail(new Error("violates a check constraint"))
+            : Effect.sync(() => rows.push(...valuesOf(messages)))
+        }, { maxMessages: 100 }))
+        yield* allAcked(broker, topic.name)
+        assert.deepStrictEqual(rows, numbered(500).filter((value) => value !== "m250"))
+        assert.isAtMost(calls, 25)
+        assert.deepStrictEqual(yield* contentOf(lettersOf(topic)), ["m250"])
+        const letter = yield* (yield* Consumer.make({ topic: lettersOf(topic), subscription: "support" })).receive
+        assert.strictEqual(Consumer.letterInfo(letter).error?.message, "violates a check constraint")
+      }))
+
+    test("runBatches halves nothing during an outage, and handles everything after it", (broker) =>
+      Effect.gen(function*() {
+        const topic = textTopic()
+        const consumer = yield* Consumer.make({ topic, subscription: "s", type: "shared", nackDelay: 500 })
+        yield* (yield* Producer.make({ topic })).sendAll(numbered(500))
+        const rows: Array<string> = []
+        const sizes = new Set<number>()
+        const until = (yield* Clock.currentTimeMillis) + 5000
+        yield* Effect.forkScoped(consumer.runBatches(Effect.fnUntraced(function*(messages) {
+          sizes.add(messages.length)
+          if ((yield* Clock.currentTimeMillis) < until) return yield* Effect.fail({ isRetryable: true })
+          return rows.push(...valuesOf(messages))
+        })))
+        yield* allAcked(broker, topic.name)
+        assert.deepStrictEqual([...sizes], [100])
+        assert.sameMembers(rows, numbered(500))
+      }))
   })
+
+const lettersOf = ({ name }: Topic.Topic<string>) => Topic.make(`${name}-s-DLQ`, { codec: Codec.string })

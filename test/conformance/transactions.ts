@@ -2,7 +2,7 @@
  * Transactions, on the TestBroker and on a real Pulsar.
  */
 import { assert, describe } from "@effect/vitest"
-import { Effect, Exit, Fiber, Scope, Stream } from "effect"
+import { Effect, Exit, Fiber, Schema, Scope, Stream } from "effect"
 import { Codec, Consumer, Producer, PulsarClient, TableView, Topic, Transaction } from "../../src/index.ts"
 import { aborted, committed, contentOf, numbered, outcomeOf, pipeline, valuesOf } from "../Transaction/support.ts"
 import { type Tap, tap } from "../Transaction/tap.ts"
@@ -310,4 +310,108 @@ export const transactions = (name: string, getBroker: () => Broker) =>
         assert.sameMembers(yield* contentOf(output), numbered(10).filter((value) => value !== "m6"))
       })
     }
+
+    const lettersOf = ({ name }: Topic.Topic<string>) => contentOf(Topic.make(`${name}-s-DLQ`, { codec: Codec.string }))
+    const copyUnlessBad = (
+      producer: Producer.Producer<string>,
+      values: ReadonlyArray<string>
+    ): Effect.Effect<unknown, unknown> => values.includes("bad") ? Effect.fail("bad") : producer.sendAll(values)
+    const deadLetter = { maxRedeliverCount: 1, initialSubscription: "support" }
+
+    test("a Stream's messages go back to the queue when their transaction aborts", function*() {
+      const { consumer, feed, move, output } = yield* pipeline()
+      yield* feed(...numbered(6))
+      let hasFailed = false
+      yield* Stream.runForEach(Stream.take(consumer.messages, 3), (message): Effect.Effect<void, unknown> => {
+        if (message.value !== "m2" || hasFailed) return move(message)
+        hasFailed = true
+        return Effect.fail("once")
+      }).pipe(committed, Effect.retry({ times: 1 }))
+      assert.deepStrictEqual(yield* contentOf(output), numbered(3))
+      assert.strictEqual((yield* consumer.receive).value, "m3")
+    })
+
+    test(
+      "a nack after the ack in a transaction counts when it aborts, also toward the dead letter topic",
+      function*(broker) {
+        const { consumer, feed, input } = yield* pipeline({ deadLetter })
+        yield* feed("a")
+        for (const count of [0, 1]) {
+          const message = yield* consumer.receive
+          assert.strictEqual(message.redeliveryCount, count)
+          yield* aborted(Effect.andThen(consumer.ack(message), consumer.nack(message)))
+        }
+        yield* allAcked(broker, input.name)
+        assert.deepStrictEqual(yield* lettersOf(input), ["a"])
+      }
+    )
+
+    for (const shape of ["single entries", "a batch"]) {
+      test(`runTransactions redelivers a message that its handler nacks, in ${shape}`, function*(broker) {
+        const { consumer, feed, input, output, producer, source } = yield* pipeline()
+        yield* shape === "a batch" ? source.sendAll(["a", "later", "b"]) : feed("a", "later", "b")
+        let nacks = 0
+        yield* Effect.forkScoped(consumer.runTransactions((messages) =>
+          Effect.forEach(messages, (message) =>
+            message.value === "later" && nacks++ === 0
+              ? consumer.nack(message)
+              : Effect.asVoid(producer.send(message.value)))
+        ))
+        yield* allAcked(broker, input.name)
+        assert.sameMembers(yield* contentOf(output), ["a", "b", "later"])
+      })
+    }
+
+    test("the search for a bad message may take longer than the ack timeout", function*(broker) {
+      const { consumer, input, output, producer, source } = yield* pipeline({ ackTimeout: 1000, deadLetter })
+      yield* source.sendAll([...numbered(15), "bad"])
+      yield* Effect.forkScoped(consumer.runTransactions((messages) =>
+        Effect.delay(
+          copyUnlessBad(producer, valuesOf(messages)),
+          170
+        )
+      ))
+      yield* allAcked(broker, input.name)
+      assert.deepStrictEqual([yield* contentOf(output), yield* lettersOf(input)], [numbered(15), ["bad"]])
+    })
+
+    test("with batchIndexAck the good messages of a batch commit beside a bad one", function*(broker) {
+      if (!(yield* Effect.promise(broker.takesBatchIndexAcks))) {
+        return
+      }
+      for (const maxMessages of [1, 500]) {
+        const { consumer, output, producer, source } = yield* pipeline({ batchIndexAck: true })
+        const copies = yield* Consumer.make({ topic: output, subscription: "s" })
+        yield* source.sendAll(["a", "bad", "b"])
+        yield* Effect.forkScoped(consumer.runTransactions(
+          (messages) =>
+            copyUnlessBad(producer, valuesOf(messages)),
+          { maxMessages }
+        ))
+        assert.deepStrictEqual(valuesOf(yield* receiveN(copies, 2)), ["a", "b"])
+      }
+    })
+
+    test("a failure that shows only at the commit makes a dead letter of its message alone", function*(broker) {
+      const { consumer, input, output, producer, source } = yield* pipeline({ deadLetter })
+      yield* source.sendAll(["a", "bad", "b"])
+      const nested = (value: string) => Effect.ignore(committed(copyUnlessBad(producer, [value])))
+      yield* Effect.forkScoped(consumer.runTransactions((messages) => Effect.forEach(valuesOf(messages), nested)))
+      yield* allAcked(broker, input.name)
+      assert.deepStrictEqual([yield* contentOf(output), yield* lettersOf(input)], [["a", "b"], ["bad"]])
+    })
+
+    test("the dead letter of an undecodable message lets the rest of its batch commit at once", function*(broker) {
+      const { input, output, producer, source } = yield* pipeline()
+      const consumer = yield* Consumer.make({
+        topic: Topic.make(input.name, { codec: Codec.withoutSchema(Codec.json(Schema.String)) }),
+        subscription: "json",
+        deadLetter: { initialSubscription: "support" },
+        onUndecodable: "deadLetter"
+      })
+      yield* source.sendAll([`"a"`, "{", `"b"`])
+      yield* Effect.forkScoped(consumer.runTransactions((messages) => producer.sendAll(valuesOf(messages))))
+      yield* allAcked(broker, input.name, "json")
+      assert.deepStrictEqual(yield* contentOf(output), ["a", "b"])
+    })
   })
