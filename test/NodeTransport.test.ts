@@ -7,12 +7,15 @@ import { Effect, Exit, Scope } from "effect"
 import dns from "node:dns"
 import { vi } from "vitest"
 import * as Connection from "../src/Client/connection.ts"
+import { readTargets } from "../src/internal/readTargets.ts"
 import * as NodeTransport from "../src/NodeTransport.ts"
+import * as Frame from "../src/Protocol/frame.ts"
 import * as PulsarClient from "../src/PulsarClient.ts"
 import * as TestBroker from "../src/testing/TestBroker.ts"
 import { Transport } from "../src/Transport.ts"
 import { producer } from "./support/memoryClient.ts"
 import { connectionOptions, type } from "./support/sessions.ts"
+import * as Raw from "./testing/RawClient.ts"
 
 const sockets = () => process.getActiveResourcesInfo().filter((name) => name === "TCPSocketWrap").length
 
@@ -43,6 +46,22 @@ describe("NodeTransport", () => {
       // The broker's end may stay: it doesn't look.
       yield* eventually("the socket is gone", () => sockets() <= before + 1)
     }))
+
+  it.live("a read goes into its owner's buffer only if the owner was waiting when it was chosen", () =>
+    Effect.gen(function*() {
+      const broker = yield* TestBroker.make()
+      const socket = yield* (yield* Transport).connect({ host: broker.host, port: broker.port, tls: undefined })
+      const { pull } = yield* socket.reader
+      const writer = yield* socket.writer
+      const outdated = new Uint8Array(1000)
+      readTargets.set(pull, { room: outdated })
+      yield* writer.write(Frame.encodeCommand(Raw.connect()))
+      yield* pull
+      yield* Effect.yieldNow
+      yield* writer.write(Frame.encodeCommand({ type: type.PING, ping: {} }))
+      yield* pull
+      assert.deepStrictEqual(outdated, new Uint8Array(1000))
+    }).pipe(Effect.provide(NodeTransport.layer)))
 
   it.live("what was queued before a close arrives", () =>
     Effect.gen(function*() {

@@ -181,3 +181,28 @@ describe("tracing", () => {
       ])
     }))
 })
+
+describe("tracing groups", () => {
+  for (const loop of ["runBatches", "runTransactions"] as const) {
+    it.effect(`${loop} handles a group in one span that links to each send`, () =>
+      Effect.gen(function*() {
+        const { spans, within } = recorder()
+        const { use } = yield* stage(true)
+        const producer = yield* use(Producer.make({ topic, batching: false }))
+        for (const value of ["a", "b"]) yield* within(producer.send(value))
+        const consumer = yield* use(Consumer.make(consumerOptions))
+        const handler = () => Effect.withSpan(Effect.void, "insert")
+        const running = loop === "runBatches" ? consumer.runBatches(handler) : consumer.runTransactions(handler)
+        yield* Effect.forkScoped(running.pipe(Effect.withSpan("app"), within))
+        yield* Effect.all([settle, TestClock.adjust(100), settle])
+        const [process] = named(spans, "process")
+        assert.isUndefined(parentOf(process))
+        assert.deepStrictEqual(
+          process.links.map(({ span }) => span.spanId),
+          named(spans, "send").map(({ spanId }) => spanId)
+        )
+        assert.strictEqual(process.attributes.get("messaging.batch.message_count"), 2)
+        assert.strictEqual(spans.find(({ name }) => name === "insert")!.traceId, process.traceId)
+      }))
+  }
+})

@@ -44,6 +44,20 @@ const receiver = () => {
 }
 
 describe("ChunkPlacement", () => {
+  it("a second copy of a chunk doesn't overwrite the first", () => {
+    const receive = receiver()
+    const piece = (chunkId: number, byte: number) => ({
+      chunkId,
+      numChunks: 3,
+      totalSize: 3,
+      payload: Uint8Array.of(byte)
+    })
+    receive(piece(0, 1))
+    const { payload } = receive(piece(1, 2))
+    receive(piece(1, 9))
+    assert.deepStrictEqual(payload, Uint8Array.of(2))
+  })
+
   it("chunks that come in order lie in the message's buffer, and are not copied again", () => {
     const receive = receiver()
     const content = contentOf("u", 100)

@@ -3,17 +3,20 @@
  * frames have their own, and both are used again.
  */
 import { assert, describe, it } from "@effect/vitest"
-import { Effect, Layer, type Scope, Stream } from "effect"
+import { Deferred, Effect, Layer, type Scope, Stream } from "effect"
 import { randomBytes } from "node:crypto"
+import { vi } from "vitest"
 import * as Codec from "../../src/Codec.ts"
 import * as Consumer from "../../src/Consumer.ts"
 import type { Message } from "../../src/Message.ts"
 import * as NodeTransport from "../../src/NodeTransport.ts"
 import * as Producer from "../../src/Producer.ts"
 import * as PulsarClient from "../../src/PulsarClient.ts"
+import * as TableView from "../../src/TableView.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import * as Topic from "../../src/Topic.ts"
 import { makePair, sourceOf } from "../support/keys.ts"
+import { logs } from "../support/logs.ts"
 import { heldMemory } from "../support/memory.ts"
 
 const topic = Topic.make("persistent://public/default/t", { codec: Codec.bytes })
@@ -178,4 +181,132 @@ describe("memory of received entries", () => {
         }
       })
     ))
+})
+
+describe("memory that a view keeps", () => {
+  const filler = new Uint8Array(120_000)
+
+  it.live("a Stream's small unsettled messages don't keep their batches", () =>
+    onSockets((broker) =>
+      Effect.gen(function*() {
+        broker.createSubscription(topic.name, "other", "earliest")
+        const producer = yield* Producer.make({ topic })
+        for (let i = 0; i < 900; i++) yield* producer.sendAll([new Uint8Array(5), filler])
+        const consumer = yield* Consumer.make(from)
+        const seen = yield* Deferred.make<void>()
+        let count = 0
+        const stream = Stream.runForEach(consumer.messages, (message) =>
+          message.value.length === 5
+            ? Effect.void
+            : Effect.andThen(consumer.ack(message), ++count === 900 ? Deferred.succeed(seen, undefined) : Effect.void))
+        const { held } = yield* heldAfter(Effect.andThen(Effect.forkScoped(stream), Deferred.await(seen)))
+        assert.isBelow(held, 64 * mebi)
+        assert.lengthOf(broker.commands.filter(({ type }) => type === "SUBSCRIBE"), 1)
+      })
+    ))
+
+  it.live("a Stream keeps at most 64 MiB of large unsettled messages", () =>
+    onSockets((broker) =>
+      Effect.gen(function*() {
+        const producer = yield* Producer.make({ topic })
+        broker.createSubscription(topic.name, "other", "earliest")
+        yield* Effect.repeat(producer.send(new Uint8Array(4 * mebi)), { times: 39 })
+        const consumer = yield* Consumer.make(from)
+        const pull = yield* Stream.toPull(consumer.messages)
+        let most = 0
+        const before = heldMemory().buffers
+        for (let count = 0; count < 40;) {
+          count += (yield* pull).length
+          if (count > 28) most = Math.max(most, heldMemory().buffers - before - (yield* consumer.queuedBytes))
+        }
+        assert.isBelow(most, 90 * mebi)
+      })
+    ))
+
+  it.live("maxReceiveBytes counts compressed batches by what they unpack to", () =>
+    onSockets(() =>
+      Effect.gen(function*() {
+        const producer = yield* Producer.make({ topic, compression: "zstd" })
+        const consumer = yield* Consumer.make({ ...from, maxReceiveBytes: 4 * mebi, startPaused: true })
+        yield* producer.sendAll(Array.from({ length: 1500 }, () => new Uint8Array(60_000)))
+        yield* consumer.resume
+        let most = 0
+        for (let i = 0; i < 1500; i++) {
+          yield* Effect.andThen(consumer.receive, Effect.yieldNow)
+          most = Math.max(most, yield* consumer.queuedBytes)
+        }
+        assert.isBelow(most, 8 * mebi)
+      })
+    ))
+
+  it.live("a table view keeps its values, and not their batches", () =>
+    onSockets((broker) =>
+      Effect.gen(function*() {
+        broker.createSubscription(topic.name, "other", "earliest")
+        const producer = yield* Producer.make({ topic })
+        for (let i = 0; i < 200; i++) {
+          yield* producer.sendAll(
+            [new Uint8Array(1000), filler],
+            ({ length }) => ({ key: length === 1000 ? `${i}` : "x" })
+          )
+        }
+        const { held, value } = yield* heldAfter(TableView.make({ topic }))
+        assert.strictEqual(yield* value.size, 201)
+        assert.isBelow(held, 3 * mebi)
+      })
+    ))
+
+  for (const compression of ["none", "zlib", "zstd", "lz4", "snappy"] as const) {
+    it.live(`the buffer of a small payload is not Node's pool, with compression ${compression}`, () =>
+      onSockets(() =>
+        Effect.gen(function*() {
+          yield* (yield* Producer.make({ topic, compression, batching: false })).send(new Uint8Array(6))
+          const { value } = yield* (yield* Consumer.make(from)).receive
+          assert.isBelow(value.buffer.byteLength, 1000)
+        })
+      ))
+  }
+
+  it.live("a message of many chunks is whole although their frames' buffers are reused", () =>
+    onSockets(() =>
+      Effect.gen(function*() {
+        const sent = randomBytes(12_000_000)
+        yield* (yield* Producer.make({ topic, sending: "chunk", maxMessageSize: 300_000 })).send(sent)
+        assert.isTrue(sent.equals((yield* (yield* Consumer.make(from)).receive).value))
+      })
+    ))
+})
+
+describe("a failed allocation", () => {
+  for (
+    const [shape, options] of [
+      ["decompression", { compression: "zstd" }],
+      ["chunk assembly", { sending: "chunk", maxMessageSize: 300_000 }]
+    ] as const
+  ) {
+    it.live(`in ${shape} is logged as a typed error, and the message is redelivered`, () =>
+      onSockets(() =>
+        Effect.gen(function*() {
+          const size = 3_000_000
+          yield* (yield* Producer.make({ topic, ...options })).send(new Uint8Array(size))
+          const log = logs()
+          const refuse = (bytes: number) => {
+            if (bytes >= size && log.lines.length === 0) throw new RangeError("Failed to allocate memory")
+          }
+          const { allocUnsafe, allocUnsafeSlow, concat } = Buffer
+          vi.spyOn(Buffer, "allocUnsafe").mockImplementation((bytes) => (refuse(bytes), allocUnsafe(bytes)))
+          vi.spyOn(Buffer, "allocUnsafeSlow").mockImplementation((bytes) => (refuse(bytes), allocUnsafeSlow(bytes)))
+          vi.spyOn(Buffer, "concat").mockImplementation((parts) => {
+            if (parts.every((part) => part.every((byte) => byte === 0))) {
+              refuse(parts.reduce((sum, { length }) => sum + length, 0))
+            }
+            return concat(parts)
+          })
+          yield* Effect.addFinalizer(() => Effect.sync(() => vi.restoreAllMocks()))
+          const consumer = yield* log.within(Consumer.make({ ...from, nackDelay: 10 }))
+          assert.lengthOf((yield* consumer.receive).value, size)
+          assert.match(log.lines.join(), /no memory for a message, which will be redelivered.*PulsarError/)
+        })
+      ))
+  }
 })

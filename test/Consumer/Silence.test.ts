@@ -105,6 +105,17 @@ describe("a silent broker", () => {
       }))
   }
 
+  it.effect("a consumer that holds a message doesn't subscribe anew, which would deliver it twice", () =>
+    Effect.gen(function*() {
+      const { broker, consume, plain } = yield* stage()
+      const consumer = yield* consume({ type: "shared", receiverQueueSize: 1 })
+      plain("held")
+      plain("delayed", { deliverAtTime: 3_600_000 })
+      yield* consumer.receive
+      yield* pass(100)
+      assert.lengthOf(commandsOf(broker, "SUBSCRIBE"), 1)
+    }))
+
   it.effect("a backlog that is delayed, or with another consumer, is no silence", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()

@@ -4,9 +4,12 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Deferred, Effect, Fiber, Stream } from "effect"
 import { TestClock } from "effect/testing"
+import * as Codec from "../../src/Codec.ts"
 import { resolve } from "../../src/internal/callUserCode.ts"
+import { MessageId } from "../../src/MessageId.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { commandsOf, receive, rest, settle, stage, valuesOf } from "../support/consuming.ts"
+import { logs } from "../support/logs.ts"
 
 const numbers = (count: number, from = 0) => Array.from({ length: count }, (_, i) => String(from + i))
 
@@ -99,4 +102,69 @@ describe("thousands that wait", () => {
     resolve(turns[0], Effect.void)
     assert.isTrue(Deferred.isDoneUnsafe(turns[20_000]))
   })
+})
+
+describe("the next taker after a Stream", () => {
+  it.effect("run requests the messages beyond the limit before it handles the queued ones", () =>
+    Effect.gen(function*() {
+      const { batch, consume } = yield* stage()
+      const consumer = yield* consume()
+      for (let i = 0; i < 25; i++) batch(numbers(1000, 1000 * i))
+      yield* Stream.runDrain(Stream.take(consumer.messages, 25_000))
+      const first = yield* Deferred.make<string>()
+      yield* Effect.forkScoped(consumer.run(({ value }) => Deferred.succeed(first, value)))
+      assert.strictEqual(yield* Deferred.await(first), "0")
+    }))
+
+  it.effect("gets no redelivery for messages beyond the limit that a cumulative acknowledgement has covered", () =>
+    Effect.gen(function*() {
+      const { batch, broker, consume } = yield* stage()
+      const consumer = yield* consume()
+      for (let i = 0; i < 26; i++) batch(numbers(1000, 1000 * i))
+      yield* consumer.ackCumulative((yield* Stream.runCollect(Stream.take(consumer.messages, 25_000))).at(-1)!)
+      assert.strictEqual((yield* consumer.receive).value, "25000")
+      assert.lengthOf(commandsOf(broker, "SUBSCRIBE"), 1)
+    }))
+
+  it.effect("gets its own message, not the one that an earlier taker had begun to decode", () =>
+    Effect.gen(function*() {
+      const { consumeAs, plain } = yield* stage()
+      const decode: typeof Codec.string.decode = (bytes) => Effect.delay(Codec.string.decode(bytes), 100)
+      const consumer = yield* consumeAs(Codec.make({ ...Codec.string, decode }), { type: "shared" })
+      const [, b] = ["a", "b", "c"].map((value) => plain(value))
+      yield* settle
+      // The fetch of "a" uses up the time. So "b" is begun and put back, and is then acknowledged.
+      const [group] = yield* Effect.all([consumer.receiveBatch({ maxWait: 50 }), TestClock.adjust(100)], {
+        concurrency: 2
+      })
+      assert.deepStrictEqual(valuesOf(group), ["a"])
+      yield* consumer.ack(new MessageId(b.ledgerId, b.entryId))
+      const [next] = yield* Effect.all([consumer.receive, TestClock.adjust(100)], { concurrency: 2 })
+      assert.strictEqual(next.value, "c")
+    }))
+
+  it.effect("Streams that take one message each decode each message once", () =>
+    Effect.gen(function*() {
+      const { batch, consumeAs } = yield* stage()
+      let decoded = 0
+      const decode: typeof Codec.string.decode = (bytes) => {
+        decoded++
+        return Codec.string.decode(bytes)
+      }
+      const consumer = yield* consumeAs(Codec.make({ ...Codec.string, decode }))
+      batch(numbers(1000))
+      yield* Effect.repeat(Stream.runForEach(Stream.take(consumer.messages, 1), consumer.ack), { times: 199 })
+      assert.strictEqual(decoded, 200)
+    }))
+
+  it.effect("without an ack timeout the log names a message that ten Streams have ended with", () =>
+    Effect.gen(function*() {
+      const { consume, plain } = yield* stage()
+      const log = logs()
+      const consumer = yield* log.within(consume())
+      plain("poison")
+      yield* Effect.repeat(Effect.flip(Stream.runForEach(consumer.messages, () => Effect.fail("bad"))), { times: 25 })
+      assert.lengthOf(log.lines, 1)
+      assert.match(log.lines[0], /10 Streams have ended without settling message .* set ackTimeout/)
+    }))
 })
