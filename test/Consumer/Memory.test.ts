@@ -210,14 +210,16 @@ describe("memory that a view keeps", () => {
       Effect.gen(function*() {
         const producer = yield* Producer.make({ topic })
         broker.createSubscription(topic.name, "other", "earliest")
+        // So many that their number alone would not make the Stream look at its limits again.
+        yield* producer.sendAll(Array.from({ length: 1000 }, () => new Uint8Array(1)))
         yield* Effect.repeat(producer.send(new Uint8Array(4 * mebi)), { times: 39 })
         const consumer = yield* Consumer.make(from)
         const pull = yield* Stream.toPull(consumer.messages)
         let most = 0
         const before = heldMemory().buffers
-        for (let count = 0; count < 40;) {
+        for (let count = 0; count < 1040;) {
           count += (yield* pull).length
-          if (count > 28) most = Math.max(most, heldMemory().buffers - before - (yield* consumer.queuedBytes))
+          if (count > 1028) most = Math.max(most, heldMemory().buffers - before - (yield* consumer.queuedBytes))
         }
         assert.isBelow(most, 90 * mebi)
       })
