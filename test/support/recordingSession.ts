@@ -16,6 +16,9 @@ export const recordingSession = () => {
   const session: Session & { epoch: number; movedAt: number } = {
     epoch: 0,
     movedAt: 0,
+    get revision() {
+      return this.epoch + this.movedAt + duplicates.revision
+    },
     stats: new ReceiveStats(),
     history: new ClusterHistory(),
     schemas: { sourceOf: () => ({ answer: {} }) } as never,

@@ -40,6 +40,8 @@ const maxRuns = 4000
 const maxBatches = 10_000
 
 export class AckedDuplicates {
+  /** Grows whenever `isDone` or `mayRepeat` becomes true for another entry. */
+  revision = 0
   private readonly isPersistent: boolean
   /** Everything up to here had come before the last fresh start. */
   private before: EntryId | undefined
@@ -73,6 +75,7 @@ export class AckedDuplicates {
 
   /** The broker is asked for these again. */
   onAsked(entries: ReadonlyArray<EntryId>): void {
+    this.revision++
     this.asked = EntrySet.atMost(EntrySet.addAll(this.asked, entries), maxRuns)
   }
 
@@ -95,6 +98,7 @@ export class AckedDuplicates {
   }
 
   private remember(entries: ReadonlyArray<EntryId>): void {
+    this.revision++
     this.done = EntrySet.atMost(EntrySet.addAll(this.done, entries), maxRuns)
   }
 
@@ -125,6 +129,7 @@ export class AckedDuplicates {
 
   /** Unacknowledged entries up to here come again. */
   forgetEpoch(furthest: EntryId | undefined): void {
+    this.revision++
     if (furthest !== undefined) this.before = further(this.before, furthest)
   }
 

@@ -42,6 +42,8 @@ export interface EntryMessage {
 export interface Session {
   /** The count of fresh starts: what was received before the last one comes again. */
   readonly epoch: number
+  /** Grows whenever `isVoid`, `isCovered`, `comesAgain` or `mayRepeat` may have a new answer for some entry. */
+  readonly revision: number
   readonly stats: ReceiveStats
   readonly history: ClusterHistory
   readonly schemas: WriterSchemas
@@ -128,6 +130,8 @@ export class DeliveredEntry {
   private acked: Acked | undefined
   /** One request brings the whole entry back. A second one would only raise its redelivery count. */
   private isRedeliveryRequested = false
+  /** The session's revision at which the entry had missed no event. */
+  private upToDateAt = -1
   private kept: Map<number, EntryMessage> | undefined
 
   constructor(fields: {
@@ -259,9 +263,13 @@ export class DeliveredEntry {
 
   private missedEvent(batchIndex: number): Event | undefined {
     const { session } = this
+    const { revision } = session
+    if (revision === this.upToDateAt) return this.acked?.done[batchIndex] === 1 ? Event.covered : undefined
     if (session.isVoid(this)) return Event.seek
     if (this.isAcked(batchIndex) || session.isCovered(this)) return Event.covered
-    return session.comesAgain(this) ? Event.newEpoch : undefined
+    if (session.comesAgain(this)) return Event.newEpoch
+    this.upToDateAt = revision
+    return undefined
   }
 
   private transition(batchIndex: number, event: Event): Action | undefined {

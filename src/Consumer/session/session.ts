@@ -127,6 +127,10 @@ export class ConsumerSession implements Receiver, ReadingSession {
     return this.subscription.connection
   }
 
+  get revision(): number {
+    return this.epoch + this.movedAt + this.acks.duplicates.revision
+  }
+
   onTimer(timer: Timer, now: number): void {
     switch (timer) {
       case "ackGroup":
