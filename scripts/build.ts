@@ -21,7 +21,16 @@ const entries = [...indexed, ...globSync("testing/*.ts", { cwd: sources })]
 
 /** A source file goes into the first bundle whose public modules import it. */
 const bundles = {
-  client: ["PulsarClient.ts", "NodeTransport.ts", "Auth.ts", "Topic.ts", "Codec.ts", "Producer.ts"],
+  client: [
+    "PulsarClient.ts",
+    "NodeTransport.ts",
+    "Auth.ts",
+    "Topic.ts",
+    "Codec.ts",
+    "Producer.ts",
+    // The consumer and the claim check both import it, and neither is to load the other.
+    "internal/fetchedBytes.ts"
+  ],
   consumer: ["Consumer.ts", "Reader.ts", "TableView.ts", "Chunking.ts"],
   extras: indexed
 }

@@ -275,9 +275,10 @@ export const isPast = (policy: Policy, redeliveryCount: number): boolean => rede
 /** Why a message can't become this kind of letter. */
 export const obstacle = (
   policy: Policy,
-  { encryption, isComplete, isReady, payload, received }: Envelope,
+  message: Envelope,
   kind: LetterReason | "later"
 ): string | undefined => {
+  const { encryption, isComplete, isReady, payload, received } = message
   if (!isComplete && (kind === "later" || kind === "reconsumed")) {
     return "it is what arrived of a chunked message, and would come again as if it were whole; nack asks for its chunks, " +
       "deadLetter keeps what there is, ack is done with it"

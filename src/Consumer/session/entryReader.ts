@@ -118,6 +118,7 @@ interface Deps {
  * message of this size ends the turn. Smaller turns would slow the connection down in a busy process.
  */
 const yieldAfterBytes = 4 * 1024 * 1024
+const notDecompressed = "could not be decompressed, and is asked for again"
 const validation = pulsar.proto.CommandAck.ValidationError
 const shared = pulsar.proto.CommandSubscribe.SubType.Shared
 
@@ -263,7 +264,7 @@ export class EntryReader {
     if (body._tag === "Failure") {
       const { message, reason, validationError } = body.failure
       if (reason !== "NoMemory") return this.discard([entry], validationError, message, cost)
-      this.warnNoMemory(body.failure)
+      this.warnNoMemory(notDecompressed, body.failure)
       return this.askAgain(arrived)
     }
     const messages = BatchView.read(body.success, batchSize)
@@ -314,10 +315,10 @@ export class EntryReader {
     this.deps.buffer.giveBack(permits)
   }
 
-  private warnNoMemory(cause: Error): void {
+  private warnNoMemory(what: string, cause: Error): void {
     const reason = new PulsarError.DecodeError({ message: cause.message, cause })
     this.deps.runFork(Effect.logWarning(
-      `${this.settings.topic}: there is no memory for a message, which will be redelivered; maxUncompressedSize and ` +
+      `${this.settings.topic}: a message ${what}: there is no memory for it; maxUncompressedSize and ` +
         "chunks.maxChunkedMessageSize limit what a message may take",
       Cause.fail(PulsarError.make("receive", reason, this.settings.topic))
     ))
@@ -492,7 +493,7 @@ export class EntryReader {
     try {
       return ChunkPlacement.join(payloads)
     } catch (cause) {
-      this.warnNoMemory(cause as Error)
+      this.warnNoMemory("could not be assembled, and is asked for again", cause as Error)
       received.raise(-1, Event.nack)
       return undefined
     }
@@ -553,7 +554,7 @@ export class EntryReader {
   /** The bytes of a whole message can't be decompressed when it is handed over. Its permits went back already. */
   onUnread(received: DeliveredEntry, error: Compression.CompressionError): void {
     if (error.reason === "NoMemory") {
-      this.warnNoMemory(error)
+      this.warnNoMemory(notDecompressed, error)
       received.ackGuard?.spare(received, -1)
       return void received.raise(-1, Event.nack)
     }
