@@ -53,11 +53,13 @@ export class AuthenticationError
     message: Schema.String,
     /** The credentials had been kept from an earlier connection; the next attempt has fresh ones. */
     outdated: Schema.optional(Schema.Boolean),
+    /** The source of the credentials is unreachable or overloaded at the moment. */
+    temporary: Schema.optional(Schema.Boolean),
     cause: Schema.optional(Schema.Defect())
   })
 {
   get isRetryable(): boolean {
-    return this.outdated === true
+    return this.outdated === true || this.temporary === true
   }
 }
 

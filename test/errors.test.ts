@@ -16,7 +16,7 @@ const reasons = [...PulsarError.Reason.members, ...PulsarError.TransactionError.
 
 /** The page's conditions, each with fields that meet it and fields that don't. */
 const conditions: Record<string, { readonly met: ReadonlyArray<object>; readonly unmet: ReadonlyArray<object> }> = {
-  "if `outdated`": { met: [{ outdated: true }], unmet: [{}] },
+  "if `outdated` or `temporary`": { met: [{ outdated: true }, { temporary: true }], unmet: [{}] },
   "if `hasAcknowledged`": { met: [{ hasAcknowledged: true }], unmet: [{ hasAcknowledged: false }] },
   "if its cause is": { met: [{ cause: { isRetryable: true } }], unmet: [{}, { cause: { isRetryable: false } }] },
   "if `kind` is `source`": { met: [{ kind: "source" }], unmet: [{ kind: "key" }, { kind: "payload" }] },
