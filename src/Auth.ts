@@ -141,10 +141,12 @@ export interface OAuth2Options {
   readonly clientSecret: Redacted.Redacted
   /** The service that the token is for. StreamNative Cloud needs `urn:sn:pulsar:<organisation>:<instance>`. */
   readonly audience?: string | undefined
-  /** Scopes, with blanks between them. */
+  /** Scopes, with blanks between them. The default of {@link oauth2KeyFile} is the file's `scope`. */
   readonly scope?: string | undefined
   /** The path of the issuer's configuration. An issuer of RFC 8414 has `/.well-known/oauth-authorization-server`. */
   readonly wellKnownPath?: string | undefined
+  /** The URL that gives tokens, for an issuer that publishes no configuration. `issuerUrl` is not asked then. */
+  readonly tokenEndpoint?: string | undefined
   /**
    * Whether the secret may travel by `http://` to another machine. By default {@link oauth2} sends it and warns once, and
    * {@link oauth2KeyFile} fails with an `InvalidConfigError`.
@@ -210,6 +212,6 @@ export const oauth2KeyFile = Effect.fnUntraced(function*(
     ...options,
     allowInsecure: options.allowInsecure ?? false
   })
-  const credentials = readKeyFile(yield* FileSystem.FileSystem, file, options.issuerUrl)
+  const credentials = readKeyFile(yield* FileSystem.FileSystem, file, options.issuerUrl || options.tokenEndpoint)
   return { method: "token", ...makeTokenCache(Effect.flatMap(credentials, fetchToken)) }
 })

@@ -8,3 +8,6 @@ export const unavailable = (message: string, cause?: unknown): PulsarError.Pulsa
     "connect",
     new PulsarError.AuthenticationError({ message, ...(cause === undefined ? undefined : { cause }) })
   )
+
+export const temporarilyUnavailable = (message: string): PulsarError.PulsarError =>
+  PulsarError.make("connect", new PulsarError.AuthenticationError({ message, temporary: true }))

@@ -11,12 +11,15 @@ import * as Predicate from "effect/Predicate"
 import * as Redacted from "effect/Redacted"
 import { unquote } from "../internal/credentialText.ts"
 import * as PulsarError from "../PulsarError.ts"
-import { unavailable } from "./errors.ts"
+import { temporarilyUnavailable, unavailable } from "./errors.ts"
+import { executeWithoutRedirects } from "./singleRequest.ts"
 
 export interface ClientCredentials {
   readonly issuerUrl: string
   readonly clientId: string
   readonly clientSecret: Redacted.Redacted
+  /** The default of the option `scope`. */
+  readonly scope?: string | undefined
 }
 
 export interface IssuedToken {
@@ -29,12 +32,19 @@ export interface IssuerOptions {
   readonly audience?: string | undefined
   readonly scope?: string | undefined
   readonly wellKnownPath?: string | undefined
+  readonly tokenEndpoint?: string | undefined
   /** About `http://` to another machine. Undefined: one warning. */
   readonly allowInsecure?: boolean | undefined
 }
 
+interface Endpoint {
+  readonly url: URL
+  readonly takesSecretInBody: boolean
+}
+
 /** The limit for one request. Connections join a request that is under way, so their own limits may never end it. */
 const requestSeconds = 30
+const maxRedirects = 10
 const openIdPath = "/.well-known/openid-configuration"
 const rfc8414Path = "/.well-known/oauth-authorization-server"
 
@@ -61,12 +71,14 @@ const rootCause = (error: unknown, depth = 0): string => {
   return inner !== undefined && depth < 8 ? rootCause(inner, depth + 1) : error.message
 }
 
+const formEncoded = (text: string): string => new URLSearchParams({ s: text }).toString().slice(2)
+
 /** Foreign words for an error: one short line. Some issuers repeat the secret that they refuse. */
-const quoted = (text: string, secret: string): string => {
-  const forms = [secret, encodeURIComponent(secret), new URLSearchParams({ s: secret }).toString().slice(2)]
-  const safe = secret === "" ? text : forms.reduce((rest, form) => rest.replaceAll(form, "<redacted>"), text)
-  return safe.replace(/[\s\p{Cc}]+/gu, " ").trim().slice(0, 400)
-}
+const quoted = (text: string, secrets: ReadonlyArray<string> = []): string =>
+  secrets.filter(Boolean).reduce((rest, secret) => rest.replaceAll(secret, "<redacted>"), text)
+    .replace(/[\s\p{Cc}]+/gu, " ").trim().slice(0, 400)
+
+const shown = (url: URL): string => url.origin + url.pathname
 
 /** Makes the function that fetches tokens. It remembers the token endpoint until a request to it fails. */
 export const makeIssuer = (
@@ -74,71 +86,140 @@ export const makeIssuer = (
   options: IssuerOptions
 ): (credentials: ClientCredentials) => Effect.Effect<IssuedToken, PulsarError.PulsarError> => {
   const http = Context.get(services, HttpClient.HttpClient)
-  let known: { readonly issuerUrl: string; readonly endpoint: URL } | undefined
-  let hasWarned = false
+  let known: { readonly issuerUrl: string; readonly endpoint: Endpoint } | undefined
+  const warned = new Set<string>()
 
-  const checkEncrypted = (url: URL): Effect.Effect<void, PulsarError.PulsarError> => {
-    if (url.protocol === "https:" || isLoopback(url) || options.allowInsecure === true || hasWarned) return Effect.void
-    const message = `the OAuth 2 issuer ${url.origin} has no TLS, so others can read the client secret; ` +
-      "write https://, or set allowInsecure"
-    if (options.allowInsecure === false) return Effect.fail(PulsarError.invalidConfig("connect", message))
-    hasWarned = true
+  const warnOnce = (message: string): Effect.Effect<void> => {
+    if (warned.has(message)) return Effect.void
+    warned.add(message)
     return Effect.logWarning(message)
   }
 
-  const ask = (what: string, url: URL, request: HttpClientRequest.HttpClientRequest, secret: string) => {
-    const failure = (problem: string) => unavailable(`the OAuth 2 issuer at ${url.origin}${url.pathname} ${problem}`)
+  const checkEncrypted = (url: URL): Effect.Effect<void, PulsarError.PulsarError> => {
+    if (url.protocol === "https:" || isLoopback(url) || options.allowInsecure === true) return Effect.void
+    const message = `the OAuth 2 issuer ${url.origin} has no TLS, so others can read the client secret; ` +
+      "write https://, or set allowInsecure"
+    return options.allowInsecure === false
+      ? Effect.fail(PulsarError.invalidConfig("connect", message))
+      : warnOnce(message)
+  }
+
+  const execute = (request: HttpClientRequest.HttpClientRequest) =>
+    Effect.catch(
+      executeWithoutRedirects(http, HttpClientRequest.acceptJson(request)),
+      // The application's HttpClient may turn a status into an error.
+      (error) => error.reason._tag === "StatusCodeError" ? Effect.succeed(error.reason.response) : Effect.fail(error)
+    )
+
+  const ask = (what: string, first: HttpClientRequest.HttpClientRequest, secrets: ReadonlyArray<string> = []) => {
+    const failure = (problem: string, isTemporary = false) =>
+      (isTemporary ? temporarilyUnavailable : unavailable)(
+        `the OAuth 2 issuer at ${shown(new URL(first.url))} ${problem}`
+      )
+
+    const follow = Effect.gen(function*() {
+      let request = first
+      for (let redirects = 0; redirects <= maxRedirects; redirects++) {
+        const url = new URL(request.url)
+        yield* checkEncrypted(url)
+        const response = yield* Effect.mapError(execute(request), ({ reason }) => {
+          const why = quoted(rootCause(reason), secrets)
+          const isUntrusted = /certificate/i.test(why)
+          const hint = isUntrusted ? "; the HttpClient must trust its authority (NODE_EXTRA_CA_CERTS)" : ""
+          return failure(`could not be asked for ${what}: ${why}${hint}`, !isUntrusted)
+        })
+        const { headers: { location }, status } = response
+        const isRedirect = location !== undefined && [301, 302, 303, 307, 308].includes(status)
+        const next = isRedirect ? httpUrl(URL.parse(location, url.href)?.href) : undefined
+        if (next === undefined) return response
+        const keepsSecret = request.method === "POST" && status >= 307
+        if (keepsSecret && next.origin !== url.origin) {
+          return yield* failure(
+            `redirects to ${quoted(shown(next), secrets)}, and the secret follows to no other origin; ` +
+              "if you trust that address, set tokenEndpoint to it"
+          )
+        }
+        request = keepsSecret ? HttpClientRequest.setUrl(request, next.href) : HttpClientRequest.get(next.href)
+      }
+      return yield* failure(`redirects without end when asked for ${what}`)
+    })
+
     return Effect.gen(function*() {
-      yield* checkEncrypted(url)
-      const response = yield* Effect.catch(http.execute(HttpClientRequest.acceptJson(request)), ({ reason }) => {
-        // The application's HttpClient may turn a status into an error.
-        if (reason._tag === "StatusCodeError") return Effect.succeed(reason.response)
-        const why = quoted(rootCause(reason), secret)
-        const hint = /certificate/i.test(why) ? "; the HttpClient must trust its authority (NODE_EXTRA_CA_CERTS)" : ""
-        return Effect.fail(failure(`could not be asked for ${what}: ${why}${hint}`))
-      })
+      const response = yield* follow
+      const { status } = response
       const json: unknown = yield* Effect.orElseSucceed(response.json, () => undefined)
       const answer: Readonly<Record<string, unknown>> = Predicate.isObject(json) ? json : {}
       // A few issuers refuse with the status 200.
       const isRefusal = Boolean(answer["error"]) && !answer["access_token"]
-      if (response.status < 200 || response.status >= 300 || isRefusal) {
+      if (status < 200 || status >= 300 || isRefusal) {
         const words = quoted(
           [answer["error"], answer["error_description"]].filter(Predicate.isString).join(": "),
-          secret
+          secrets
         )
-        return yield* failure(`answered ${response.status} when asked for ${what}${words && `: ${words}`}`)
+        const isTemporary = status >= 500 || status === 408 || status === 429
+        return yield* failure(`answered ${status} when asked for ${what}${words && `: ${words}`}`, isTemporary)
       }
       return json === undefined ? yield* failure(`was asked for ${what}, and its answer is not JSON`) : answer
     }).pipe(Effect.timeoutOrElse({
       duration: requestSeconds * 1000,
-      orElse: () => Effect.fail(failure(`did not answer within ${requestSeconds} seconds when asked for ${what}`))
+      orElse: () => Effect.fail(failure(`did not answer within ${requestSeconds} seconds when asked for ${what}`, true))
     }))
   }
 
-  const findEndpoint = Effect.fnUntraced(function*(issuerUrl: string) {
-    const issuer = httpUrl(issuerUrl)
-    if (issuer === undefined) return yield* unavailable("the OAuth 2 issuerUrl is not a URL; write https://host")
-    const url = configurationUrl(issuer, options.wellKnownPath || openIdPath)
-    const { token_endpoint } = yield* ask("its configuration", url, HttpClientRequest.get(url.href), "")
-    return httpUrl(token_endpoint) ??
-      (yield* unavailable(`the configuration of the OAuth 2 issuer ${url.origin} names no token_endpoint`))
+  const findEndpoint = Effect.fnUntraced(function*(
+    issuerUrl: string
+  ): Effect.fn.Return<Endpoint, PulsarError.PulsarError> {
+    const given = httpUrl(options.tokenEndpoint || issuerUrl)
+    if (given === undefined) {
+      const option = options.tokenEndpoint ? "tokenEndpoint" : "issuerUrl"
+      return yield* unavailable(`the OAuth 2 ${option} is not a URL; write https://host`)
+    }
+    if (options.tokenEndpoint) return { url: given, takesSecretInBody: true }
+
+    const wellKnownPath = options.wellKnownPath || openIdPath
+    const location = configurationUrl(given, wellKnownPath)
+    const configuration = yield* ask("its configuration", HttpClientRequest.get(location.href))
+    const { issuer, token_endpoint, token_endpoint_auth_methods_supported: methods } = configuration
+    const named = httpUrl(issuer)
+    // RFC 8414 forbids using such a configuration. Issuers behind a gateway or with many tenants send it all the same.
+    if (named !== undefined && shown(configurationUrl(named, wellKnownPath)) !== shown(location)) {
+      yield* warnOnce(
+        `the OAuth 2 configuration at ${shown(location)} belongs to the issuer ${quoted(shown(named))}; check issuerUrl`
+      )
+    }
+    const url = httpUrl(token_endpoint) ??
+      (yield* unavailable(`the configuration of the OAuth 2 issuer ${location.origin} names no token_endpoint`))
+    const listsMethods = Array.isArray(methods) && methods.length > 0
+    return { url, takesSecretInBody: !listsMethods || methods.includes("client_secret_post") }
   })
 
-  return Effect.fnUntraced(function*({ clientId, clientSecret, issuerUrl }) {
+  return Effect.fnUntraced(function*({ clientId, clientSecret, issuerUrl, scope }) {
     const endpoint = known?.issuerUrl === issuerUrl ? known.endpoint : yield* findEndpoint(issuerUrl)
+    const { takesSecretInBody, url } = endpoint
     known = undefined
+    const id = unquote(clientId)
     // Only the line end of a file is dropped: a secret may begin or end with any other character.
     const secret = Redacted.value(clientSecret).replace(/^\ufeff|[\r\n]+$/g, "")
-    const request = HttpClientRequest.bodyUrlParams(HttpClientRequest.post(endpoint.href), {
-      grant_type: "client_credentials",
-      client_id: unquote(clientId),
-      client_secret: secret,
-      audience: unquote(options.audience ?? "") || undefined,
-      scope: unquote(options.scope ?? "") || undefined
-    })
-    const { access_token, expires_in } = yield* ask("a token", endpoint, request, secret)
+    const basic = btoa(`${formEncoded(id)}:${formEncoded(secret)}`)
+    const request = HttpClientRequest.bodyUrlParams(
+      HttpClientRequest.post(url.href, { headers: takesSecretInBody ? {} : { authorization: `Basic ${basic}` } }),
+      {
+        grant_type: "client_credentials",
+        ...(takesSecretInBody && { client_id: id, client_secret: secret }),
+        audience: unquote(options.audience ?? "") || undefined,
+        scope: unquote(options.scope ?? scope ?? "") || undefined
+      }
+    )
+    const secrets = [basic, secret, encodeURIComponent(secret), formEncoded(secret)]
+    const { access_token, expires_in, token_type } = yield* ask("a token", request, secrets)
     if (typeof access_token !== "string" || access_token === "") {
-      return yield* unavailable(`the answer of the OAuth 2 issuer ${endpoint.origin} holds no token`)
+      return yield* unavailable(`the answer of the OAuth 2 issuer ${url.origin} holds no token`)
+    }
+    if (typeof token_type === "string" && token_type.toLowerCase() !== "bearer") {
+      yield* warnOnce(
+        `the OAuth 2 issuer ${url.origin} gives tokens of the type ${quoted(token_type, secrets)}, ` +
+          "and Pulsar takes bearer tokens; change the client's settings at the issuer"
+      )
     }
     known = { issuerUrl, endpoint }
     return {

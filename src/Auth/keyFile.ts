@@ -43,15 +43,17 @@ export const readKeyFile = Effect.fnUntraced(function*(
     try: (): unknown => JSON.parse(text),
     catch: () => failure(`${name} is not JSON; ${expected}`)
   })
+  const optional = (key: string) => Predicate.isObject(json) && Predicate.isString(json[key]) ? json[key] : undefined
   const field = (key: string, hint = "") => {
-    const value = Predicate.isObject(json) ? json[key] : undefined
-    return typeof value === "string" && value !== ""
+    const value = optional(key)
+    return value
       ? Effect.succeed(value)
       : Effect.fail(failure(`${name} has no text in the field ${key}${hint}`))
   }
   return {
     clientId: yield* field("client_id"),
     clientSecret: Redacted.make(yield* field("client_secret")),
-    issuerUrl: issuerUrl || (yield* field("issuer_url", "; add the field, or set the option issuerUrl"))
+    issuerUrl: issuerUrl || (yield* field("issuer_url", "; add the field, or set the option issuerUrl")),
+    scope: optional("scope")
   }
 })

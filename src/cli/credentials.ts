@@ -77,8 +77,13 @@ const choose = Effect.fnUntraced(function*(input: Connection) {
 })
 
 const oauth2Of = Effect.fnUntraced(function*(input: Connection, flag: string, value: string) {
-  const issuerUrl = yield* setting(input.oauth2Issuer, "PULSAR_OAUTH2_ISSUER")
+  // The variable's endpoint belongs to another issuer than the flag's, and must not get this secret.
+  const tokenEndpoint = Option.isSome(input.oauth2Issuer) && Option.isNone(input.oauth2TokenEndpoint)
+    ? undefined
+    : yield* setting(input.oauth2TokenEndpoint, "PULSAR_OAUTH2_TOKEN_ENDPOINT")
+  const issuerUrl = (yield* setting(input.oauth2Issuer, "PULSAR_OAUTH2_ISSUER")) ?? tokenEndpoint
   const options = {
+    tokenEndpoint,
     audience: yield* setting(input.oauth2Audience, "PULSAR_OAUTH2_AUDIENCE"),
     scope: yield* setting(input.oauth2Scope, "PULSAR_OAUTH2_SCOPE"),
     allowInsecure: input.allowInsecure
@@ -97,7 +102,13 @@ const oauth2Of = Effect.fnUntraced(function*(input: Connection, flag: string, va
 export const authOf = Effect.fnUntraced(function*(input: Connection) {
   const way = yield* choose(input)
   const isOAuth2 = way?.flag.startsWith("--oauth2") === true
-  const details = [input.oauth2Issuer, input.oauth2Audience, input.oauth2Scope, input.oauth2ClientSecret]
+  const details = [
+    input.oauth2Issuer,
+    input.oauth2TokenEndpoint,
+    input.oauth2Audience,
+    input.oauth2Scope,
+    input.oauth2ClientSecret
+  ]
   if (!isOAuth2 && details.some(({ _tag }) => _tag === "Some")) {
     return yield* Errors.usage("OAuth 2 needs --oauth2-key-file or --oauth2-client-id")
   }

@@ -212,6 +212,7 @@ export const asFlags = (message: string): string =>
     .replace(/\bsending: "(\w+)"/g, "--sending $1")
     .replace(/\badminUrl\b/g, "--admin-url")
     .replace(/\bset allowInsecure\b/g, "pass --allow-insecure")
+    .replace(/\btokenEndpoint\b/g, "--oauth2-token-endpoint")
     .replace(/\bissuerUrl\b/g, "issuer")
     .replace(/\bmaxMessageSize\b/g, "--max-message-size")
     .replace(/^subscription is empty$/, "--subscription is empty; give the subscription a name")

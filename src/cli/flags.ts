@@ -160,6 +160,11 @@ export const connection = {
   tokenFile: text("token-file", "FILE", "A file that holds the token. Default: PULSAR_TOKEN_FILE"),
   oauth2KeyFile: text("oauth2-key-file", "FILE", "OAuth 2: the key file (JSON). Default: PULSAR_OAUTH2_KEY_FILE"),
   oauth2Issuer: text("oauth2-issuer", "URL", "OAuth 2: the issuer. Default: PULSAR_OAUTH2_ISSUER, or the key file's"),
+  oauth2TokenEndpoint: text(
+    "oauth2-token-endpoint",
+    "URL",
+    "OAuth 2: for an issuer that publishes no configuration. Default: PULSAR_OAUTH2_TOKEN_ENDPOINT"
+  ),
   oauth2ClientId: text("oauth2-client-id", "ID", "OAuth 2 without a key file. Default: PULSAR_OAUTH2_CLIENT_ID"),
   oauth2ClientSecret: Flag.Redacted("oauth2-client-secret").pipe(
     Flag.withMetavar("SECRET"),

@@ -1,0 +1,135 @@
+/** OAuth 2 against issuers that differ from the usual one: their methods, their redirects and their failures. */
+import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
+import * as NodeHttpClient from "@effect/platform-node/NodeHttpClient"
+import { assert, describe, it } from "@effect/vitest"
+import { Effect, Layer, Logger, Redacted } from "effect"
+import * as FetchHttpClient from "effect/http/FetchHttpClient"
+import { once } from "node:events"
+import { createServer } from "node:http"
+import type { AddressInfo } from "node:net"
+import { text } from "node:stream/consumers"
+import * as Auth from "../../src/Auth.ts"
+
+type Reply = readonly [status: number, body: object, headers?: Record<string, string>]
+interface Seen {
+  readonly path: string
+  readonly authorization: string | undefined
+  readonly form: Record<string, string>
+}
+
+const secret = "s3:c r+t"
+const discovery = "/.well-known/openid-configuration"
+
+/** An issuer on loopback. A path without a reply gets a configuration and a token in one. */
+const startIssuer = Effect.fnUntraced(function*(replies: Record<string, (seen: Seen) => Reply> = {}, more = {}) {
+  const seen: Array<Seen> = []
+  const server = createServer(async (request, response) => {
+    const form = Object.fromEntries(new URLSearchParams(await text(request)))
+    const one = { path: request.url!, authorization: request.headers.authorization, form }
+    seen.push(one)
+    const [status, body, headers] = replies[one.path]?.(one) ??
+      [200, { issuer: `${url}/`, token_endpoint: `${url}/token`, access_token: "t", token_type: "bearer", ...more }]
+    response.writeHead(status, headers).end(JSON.stringify(body))
+  })
+  yield* Effect.addFinalizer(() => Effect.sync(() => server.close().closeAllConnections()))
+  yield* Effect.promise(() => once(server.listen(0, "127.0.0.1"), "listening"))
+  const url: string = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+  return { seen, url }
+})
+
+describe.each([["fetch", FetchHttpClient.layer], ["Node's client", NodeHttpClient.layerNodeHttp]])(
+  "OAuth 2 over %s",
+  (_, http) => {
+    const fetchToken = (issuerUrl: string, options?: Partial<Auth.OAuth2Options>) =>
+      Auth.oauth2({ issuerUrl, clientId: "me", clientSecret: Redacted.make(secret), ...options }).pipe(
+        Effect.flatMap(({ data }) => Effect.andThen(data, data)),
+        Effect.provide(http)
+      )
+
+    it.live("sends the secret as Basic to an issuer that takes none in the body, and quotes it nowhere", () =>
+      Effect.gen(function*() {
+        const { seen, url } = yield* startIssuer({
+          "/token": ({ authorization }) => [401, { error: "invalid_client", error_description: authorization }]
+        }, { token_endpoint_auth_methods_supported: ["client_secret_basic"] })
+        assert.match((yield* Effect.flip(fetchToken(url))).message, /invalid_client: Basic <redacted>$/)
+        assert.deepStrictEqual(seen[1], {
+          path: "/token",
+          authorization: `Basic ${btoa("me:s3%3Ac+r%2Bt")}`,
+          form: { grant_type: "client_credentials" }
+        })
+      }))
+
+    it.live("takes the secret along within an origin, and to no other", () =>
+      Effect.gen(function*() {
+        const near = yield* startIssuer({ "/token": () => [308, {}, { location: "/moved" }] })
+        yield* fetchToken(near.url)
+        assert.deepStrictEqual([near.seen[2].path, near.seen[2].form.client_secret], ["/moved", secret])
+        const other = yield* startIssuer()
+        const { url } = yield* startIssuer({ "/token": () => [307, {}, { location: `${other.url}/token` }] })
+        assert.include((yield* Effect.flip(fetchToken(url))).message, `redirects to ${other.url}/token`)
+        assert.isEmpty(other.seen)
+      }))
+
+    it.live("follows a moved configuration, but not for ever", () =>
+      Effect.gen(function*() {
+        const other = yield* startIssuer()
+        yield* fetchToken((yield* startIssuer({ [discovery]: () => [301, {}, { location: other.url }] })).url)
+        const circle = yield* startIssuer({ [discovery]: () => [302, {}, { location: discovery }] })
+        assert.match((yield* Effect.flip(fetchToken(circle.url))).message, /redirects without end/)
+      }))
+
+    it.live("calls an overloaded issuer retryable, and a refusal not", () =>
+      Effect.forEach(
+        [[503, true], [429, true], [401, false]] as const,
+        Effect.fnUntraced(function*([status, isRetryable]) {
+          const { url } = yield* startIssuer({ "/token": () => [status, {}] })
+          const error = yield* Effect.flip(fetchToken(url))
+          assert.deepStrictEqual([error.reason._tag, error.isRetryable], ["AuthenticationError", isRetryable])
+        })
+      ))
+
+    it.live("asks a tokenEndpoint without discovery", () =>
+      Effect.gen(function*() {
+        const { seen, url } = yield* startIssuer({ [discovery]: () => [404, {}] })
+        yield* fetchToken(url, { tokenEndpoint: `${url}/oauth` })
+        assert.deepStrictEqual(seen.map(({ path }) => path), ["/oauth", "/oauth"])
+      }))
+
+    it.live("takes the scope of a key file, unless the option names one", () =>
+      Effect.gen(function*() {
+        const { seen, url } = yield* startIssuer()
+        const file = JSON.stringify({ client_id: "me", client_secret: secret, issuer_url: url, scope: "api://a" })
+        for (const scope of [undefined, "own", ""]) yield* (yield* Auth.oauth2KeyFile(file, { scope })).data
+        assert.deepStrictEqual(
+          seen.filter(({ path }) => path === "/token").map(({ form }) => form.scope),
+          ["api://a", "own", undefined]
+        )
+      }).pipe(Effect.provide([http, NodeFileSystem.layer])))
+
+    it.live("warns once of another issuer's configuration, and of a token that is no bearer token", () =>
+      Effect.gen(function*() {
+        const warnings: Array<string> = []
+        const logger = Logger.layer([Logger.make(({ message }) => warnings.push(String(message)))])
+        yield* Effect.provide(fetchToken((yield* startIssuer()).url), logger)
+        assert.isEmpty(warnings)
+        const { url } = yield* startIssuer({}, { issuer: "https://other.example", token_type: "DPoP" })
+        yield* Effect.provide(fetchToken(url), logger)
+        assert.match(warnings.join("\n"), /^.*https:\/\/other\.example.*\n.*DPoP.*$/)
+      }))
+  }
+)
+
+it.effect("OAuth 2 keeps the fetch and the RequestInit of the application's layer", () =>
+  Effect.gen(function*() {
+    const seen: Array<unknown> = []
+    const http = Layer.provide(FetchHttpClient.layer, [
+      Layer.succeed(FetchHttpClient.RequestInit, { keepalive: true }),
+      Layer.succeed(FetchHttpClient.Fetch, async (_, init) => {
+        seen.push([init?.keepalive, init?.redirect, init?.signal?.aborted])
+        return Response.json({ token_endpoint: "http://127.0.0.1:1/token", access_token: "t" })
+      })
+    ])
+    const options = { issuerUrl: "http://127.0.0.1:1", clientId: "me", clientSecret: Redacted.make(secret) }
+    yield* (yield* Effect.provide(Auth.oauth2(options), http)).data
+    assert.deepStrictEqual(seen, [[true, "manual", false], [true, "manual", false]])
+  }))
