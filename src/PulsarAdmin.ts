@@ -27,8 +27,9 @@ export type {
   SubscriptionStats,
   Tenant
 } from "./PulsarAdmin/answers.ts"
-export type { DiagnoseOptions, Diagnosis, Finding, StallCause } from "./PulsarAdmin/diagnosis.ts"
+export type { DiagnoseOptions, Diagnosis, Finding, StallCause, Verdict } from "./PulsarAdmin/diagnosis.ts"
 export { isAlreadyThere, isConflict, isNotAllowed, isNotFound } from "./PulsarAdmin/errors.ts"
+export type { SubscriptionState } from "./PulsarAdmin/verdict.ts"
 
 /**
  * @category models

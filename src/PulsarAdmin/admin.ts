@@ -7,7 +7,7 @@ import type * as Effect from "effect/Effect"
 import type { Auth } from "../Auth.ts"
 import type { SchemaInfo } from "../Codec/schemaInfo.ts"
 import type { Position } from "../Consumer/position.ts"
-import type { MessageId } from "../MessageId.ts"
+import type { EntryId, MessageId } from "../MessageId.ts"
 import type { PulsarError } from "../PulsarError.ts"
 import type { Cluster, InternalStats, Owner, PartitionStats, Tenant } from "./answers.ts"
 
@@ -71,7 +71,10 @@ export interface TopicPolicies<Time = Duration.Duration, Size = number> extends 
   readonly maxMessageSize?: Size
 }
 
-/** Changes of policies. `null` removes a policy. A policy that is left out stays as it is. */
+/**
+ * Changes of policies. `null` removes a policy. A policy that is left out stays as it is. Give times a unit: a bare number means
+ * milliseconds, and gets a warning.
+ */
 export type Changes<P> = { readonly [Name in keyof P]?: P[Name] | null | undefined }
 export type NamespaceChanges = Changes<NamespacePolicies<Duration.Input, ByteSize.Input>>
 export type TopicChanges = Changes<TopicPolicies<Duration.Input, ByteSize.Input>>
@@ -169,11 +172,17 @@ export interface Topics {
   readonly compact: (topic: string) => Call
   readonly lookup: (topic: string) => Call<ByPartition<Owner>>
   readonly lastMessageIds: (topic: string) => Call<ByPartition<MessageId>>
+  /** The first entry that was published at this time or later, or else the position after the last entry. */
+  readonly messageIdsAt: (topic: string, time: Date) => Call<ByPartition<MessageId>>
+  /** The messages of one stored entry. On a partitioned topic, name the partition. */
+  readonly peek: (topic: string, entry: EntryId) => Call<ReadonlyArray<PeekedMessage>>
   /** `oldestInBacklog` makes the broker read one entry for each subscription. */
   readonly stats: (topic: string, options?: { readonly oldestInBacklog?: boolean | undefined }) => Call<TopicStats>
   readonly internalStats: (topic: string) => Call<ByPartition<InternalStats>>
   /** The policies that are set on the topic itself. */
   readonly policies: (topic: string) => Call<TopicPolicies>
+  /** The retention that applies: the topic's, or else the namespace's or the broker's. Zero keeps nothing. */
+  readonly retention: (topic: string) => Call<NonNullable<TopicPolicies["retention"]>>
   /** Checks all changes, applies them one by one, and waits until the broker shows each. */
   readonly setPolicies: (topic: string, changes: TopicChanges) => Call
 }
@@ -181,18 +190,33 @@ export interface Topics {
 /** A message id as a position is inclusive: that message is the next one. */
 export interface Subscriptions {
   readonly list: (topic: string) => Call<ReadonlyArray<string>>
-  /** The default position is `"latest"`. For a message id on a partitioned topic, name the partition. */
+  /**
+   * The default position is `"latest"`. For a message id on a partitioned topic, name the partition. Partitions that have the
+   * subscription keep their position.
+   */
   readonly create: (topic: string, subscription: string, options?: { readonly at?: Position | undefined }) => Call
   readonly delete: (topic: string, subscription: string, options?: DeleteOptions) => Call
   /** The number of unacknowledged entries. Fails when a partition has no broker. */
   readonly backlog: (topic: string, subscription: string) => Call<number>
+  /**
+   * The number of messages in the backlog, or in its part from the entry `from` on. A batch counts whole, and a chunk counts as a
+   * message. The broker reads the backlog for it. Undefined above 10,000 entries or 64 MiB, and before Pulsar 3.3.
+   */
+  readonly countMessages: (
+    topic: string,
+    subscription: string,
+    options?: { readonly from?: EntryId | undefined }
+  ) => Call<number | undefined>
   /** Acknowledges the oldest entries of one partition, or of a topic without partitions. */
   readonly skip: (topic: string, subscription: string, entries: number) => Call
   /** Acknowledges the whole backlog. */
   readonly skipAll: (topic: string, subscription: string) => Call
   /** Starts to acknowledge the messages above an age. The broker finishes in the background. */
   readonly expire: (topic: string, subscription: string, olderThan: Duration.Input) => Call
-  /** Moves the subscription. A message id moves its own partition only. Consumers connect again. */
+  /**
+   * Moves the subscription. A message id moves its own partition only. Consumers connect again. Refuses an id of another topic
+   * and a time in the future, which would drop the backlog.
+   */
   readonly reset: (topic: string, subscription: string, to: Position) => Call
   /** The oldest messages of the backlog, one by default. Nothing is acknowledged or created. */
   readonly peek: (topic: string, subscription: string, count?: number) => Call<ReadonlyArray<PeekedMessage>>
@@ -221,7 +245,8 @@ export interface Service {
   readonly schemas: Schemas
   /**
    * Any other request, with the same credentials, retries and errors. `path` follows `/admin/v2/`, unless it begins with a
-   * slash. `body` is sent as JSON. Gives the answer's JSON, or its text when the answer is not JSON.
+   * slash. `body` is sent as JSON. Gives the answer's JSON, or its text when the answer is not JSON. A whole number beyond
+   * 2^53 is a `bigint`, in both directions.
    */
   readonly request: (method: Method, path: string, body?: unknown) => Call<unknown>
 }

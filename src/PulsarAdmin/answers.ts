@@ -5,17 +5,21 @@
  */
 import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
+import * as SchemaGetter from "effect/SchemaGetter"
 
 const or = <S extends Schema.Top>(schema: S, missing: S["Encoded"]) =>
   Schema.withDecodingDefault<S>(Effect.succeed(missing))(schema)
 
+const rounded = Schema.BigInt.pipe(
+  Schema.decodeTo(Schema.Number, { decode: SchemaGetter.transform(Number), encode: SchemaGetter.transform(BigInt) })
+)
 // Java writes the rate of an empty interval as the text "NaN".
-const number = or(Schema.Union([Schema.Number, Schema.NumberFromString]), 0)
+const number = or(Schema.Union([Schema.Number, Schema.NumberFromString, rounded]), 0)
 const flag = or(Schema.Boolean, false)
 const text = or(Schema.String, "")
 const texts = or(Schema.Record(Schema.String, Schema.String), {})
 
-export const Names = or(Schema.Array(Schema.String), [])
+export const Names = Schema.Array(Schema.String)
 
 const ConsumerStats = Schema.Struct({
   consumerName: text,
@@ -28,6 +32,8 @@ const ConsumerStats = Schema.Struct({
   /** Brokers count these on Shared and Key_Shared subscriptions only. */
   unackedMessages: number,
   blockedConsumerOnUnackedMsgs: flag,
+  /** The size of the batches that the consumer got lately. */
+  avgMessagesPerEntry: number,
   msgOutCounter: number,
   bytesOutCounter: number,
   msgRateOut: number,
@@ -65,6 +71,8 @@ const SubscriptionStats = Schema.Struct({
   totalMsgExpired: number,
   lastAckedTimestamp: number,
   lastConsumedTimestamp: number,
+  /** When the oldest entry of the backlog was last acknowledged. */
+  lastMarkDeleteAdvancedTimestamp: number,
   activeConsumerName: text,
   subscriptionProperties: texts,
   consumers: or(Schema.Array(ConsumerStats), [])
@@ -100,6 +108,10 @@ export const PartitionStats = Schema.Struct({
   msgThroughputOut: number,
   storageSize: number,
   backlogSize: number,
+  /** The backlog quotas that apply, in bytes and in seconds. A negative number is no limit. */
+  backlogQuotaLimitSize: number,
+  backlogQuotaLimitTime: number,
+  ongoingTxnCount: number,
   msgChunkPublished: flag,
   deduplicationStatus: text,
   ownerBroker: text,
@@ -156,12 +168,14 @@ export const Cluster = Schema.Struct({
 /** The addresses of a cluster: `serviceUrl` is HTTP, `brokerServiceUrl` is the binary protocol. */
 export interface Cluster extends Schema.Schema.Type<typeof Cluster> {}
 
-export const Tenant = Schema.Struct({ adminRoles: Names, allowedClusters: Names })
+export const Tenant = Schema.Struct({ adminRoles: or(Names, []), allowedClusters: or(Names, []) })
 /** The roles that manage a tenant, and the clusters that its namespaces may use. */
 export interface Tenant extends Schema.Schema.Type<typeof Tenant> {}
 
 export const Partitions = Schema.Struct({ partitions: number })
-export const Entry = Schema.Struct({ ledgerId: Schema.Int, entryId: Schema.Int, batchIndex: or(Schema.Int, -1) })
+const exact = Schema.Union([Schema.Int, Schema.BigInt])
+export const Entry = Schema.Struct({ ledgerId: exact, entryId: exact, batchIndex: or(Schema.Int, -1) })
+export const BacklogAnalysis = Schema.Struct({ messages: Schema.Int, aborted: flag })
 export const Compaction = Schema.Struct({ status: text, lastError: text })
 export const Compatibility = Schema.Struct({ compatibility: flag, isCompatibility: flag })
 export const SchemaVersions = Schema.Struct({

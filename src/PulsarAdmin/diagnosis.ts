@@ -1,5 +1,5 @@
 /**
- * Why a subscription stands still, judged from the broker's statistics. `findingOf` is pure; `diagnose` asks the broker.
+ * Why messages of a topic stand still. This file asks the broker, and `verdict.ts` judges.
  *
  * Each partition is judged alone, because the sums of a topic hide one partition that hangs.
  */
@@ -8,8 +8,10 @@ import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import type { PulsarError } from "../PulsarError.ts"
 import * as TopicName from "../TopicName.ts"
-import type { Service, TopicStats } from "./admin.ts"
-import type { ConsumerStats, CursorStats, SubscriptionStats } from "./answers.ts"
+import type { Service, Topics, TopicStats } from "./admin.ts"
+import type { InternalStats, PartitionStats } from "./answers.ts"
+import { entryAt, unacknowledgedOf } from "./storage.ts"
+import { connectedAt, judge, type Judgement, needsCursor } from "./verdict.ts"
 
 /** Why messages do not move. */
 export type StallCause =
@@ -18,7 +20,9 @@ export type StallCause =
   | "blocked"
   | "notAcknowledging"
   | "noPermits"
+  | "openTransaction"
   | "notDelivering"
+  | "backlogQuota"
   | "delayed"
 
 /** One cause, with all partitions that have it. */
@@ -32,72 +36,31 @@ export interface Finding {
   readonly message: string
 }
 
+/** The state of one subscription on one partition. */
+export interface Verdict extends Judgement {
+  readonly subscription: string
+  /** The full name of the partition, or of a topic without partitions. */
+  readonly partition: string
+  /** Since when the subscription is known to have had consumers, in milliseconds since 1970. */
+  readonly consumedSince: number | undefined
+}
+
 /** The state of a topic. */
 export interface Diagnosis {
   /** The full name. */
   readonly topic: string
   /** Undefined when no broker serves the topic. */
   readonly stats: TopicStats | undefined
-  /** Empty when every subscription moves or has no backlog. */
+  /** The trouble that is certain. A subscription whose state is `unknown` has no finding. */
   readonly findings: ReadonlyArray<Finding>
+  readonly verdicts: ReadonlyArray<Verdict>
 }
 
 export interface DiagnoseOptions {
   /** How long consumers may go without an acknowledgement while a backlog waits. Default 10 seconds. */
   readonly stalledAfter?: Duration.Input | undefined
-}
-
-const nameOf = ({ address, consumerName }: ConsumerStats): string =>
-  `consumer ${[consumerName, address.replace(/^\//, "at ")].filter(Boolean).join(" ")}`.trim()
-
-const countsUnacknowledged = ({ type }: SubscriptionStats): boolean => type === "Shared" || type === "Key_Shared"
-
-/** Judges one subscription on one partition. A consumer is quiet when nothing has happened since `quietSince`. */
-export const findingOf = (
-  subscription: SubscriptionStats,
-  cursor: CursorStats | undefined,
-  quietSince: number
-): Pick<Finding, "cause" | "message"> | undefined => {
-  const { consumers, earliestMsgPublishTimeInBacklog, msgBacklog, msgDelayed } = subscription
-  if (msgBacklog === 0) return undefined
-  if (consumers.length === 0) {
-    return { cause: "noConsumer", message: "no consumer is connected; start one, or remove the subscription" }
-  }
-  const blocked = consumers.find((consumer) => consumer.blockedConsumerOnUnackedMsgs)
-  if (subscription.blockedSubscriptionOnUnackedMsgs || blocked !== undefined) {
-    return {
-      cause: "blocked",
-      message: `the broker blocks ${blocked === undefined ? "the subscription" : nameOf(blocked)} for too many ` +
-        "unacknowledged messages; acknowledge them, or raise the limit"
-    }
-  }
-  if (msgDelayed >= msgBacklog) return { cause: "delayed", message: "all messages wait for their delivery time" }
-  if (earliestMsgPublishTimeInBacklog > quietSince) return undefined
-
-  const quiet = consumers.filter((consumer) =>
-    Math.max(consumer.lastAckedTimestamp, Date.parse(consumer.connectedSince) || 0) <= quietSince
-  )
-  const areAllQuiet = quiet.length === consumers.length
-  const active = consumers.find(({ consumerName }) => consumerName === subscription.activeConsumerName) ?? consumers[0]
-  const holder = countsUnacknowledged(subscription)
-    ? quiet.find((one) => one.unackedMessages > 0 && (areAllQuiet || one.lastConsumedTimestamp <= quietSince))
-    : areAllQuiet && active.msgOutCounter > 0 && (cursor?.numberOfEntriesSinceFirstNotAckedMessage ?? Infinity) > 1
-    ? active
-    : undefined
-  if (holder !== undefined) {
-    return {
-      cause: "notAcknowledging",
-      message: `${nameOf(holder)} holds messages and acknowledges none; its handlers hang or fail, so read its log`
-    }
-  }
-  if (!areAllQuiet) return undefined
-  return (countsUnacknowledged(subscription) ? consumers : [active]).every((one) => one.availablePermits <= 0)
-    ? { cause: "noPermits", message: `${nameOf(active)} gives no permits; it is paused, or nothing receives from it` }
-    : {
-      cause: "notDelivering",
-      message: "consumers have permits and get nothing; look for an open transaction, a dispatch rate limit or keys " +
-        "without a consumer, then unload the topic"
-    }
+  /** The last diagnosis of the same topic. One look alone cannot tell a new consumer from one that keeps restarting. */
+  readonly previous?: Diagnosis | undefined
 }
 
 const noBroker = (partitions: ReadonlyArray<string>, why: string): Finding => ({
@@ -107,6 +70,42 @@ const noBroker = (partitions: ReadonlyArray<string>, why: string): Finding => ({
   message: `no broker serves ${why}; look at the brokers' health and at isolation policies`
 })
 
+const overQuota = (partition: string, stats: PartitionStats, now: number): ReadonlyArray<Finding> => {
+  const { backlogQuotaLimitSize: size, backlogQuotaLimitTime: seconds } = stats
+  const over = (quota: string, isOver: (own: PartitionStats["subscriptions"][string]) => boolean) => {
+    const names = Object.entries(stats.subscriptions).filter(([, own]) => own.durable && isOver(own))
+      .map(([name]) => name).sort()
+    const message = `the backlog of ${names.join(", ")} exceeds the backlog quota of ${quota}, so the broker stops ` +
+      "producers or drops old messages; consume the backlog, or raise the quota"
+    return names.length === 0
+      ? []
+      : [{ cause: "backlogQuota", subscription: undefined, partitions: [partition], message } as const]
+  }
+  return [
+    ...over(`${size} bytes`, ({ backlogSize }) => size > 0 && Math.min(backlogSize, stats.backlogSize) >= size),
+    ...over(
+      `${seconds} seconds`,
+      ({ earliestMsgPublishTimeInBacklog: oldest }) => seconds > 0 && oldest > 0 && now - oldest > seconds * 1000
+    )
+  ]
+}
+
+/** Undefined when the entry cannot be read. A peek at the subscription could create a reader's subscription anew. */
+const oldestOf = Effect.fnUntraced(
+  function*(topics: Topics, partition: string, subscription: string, storage: InternalStats | undefined) {
+    if (storage === undefined || !Object.hasOwn(storage.cursors, subscription)) return undefined
+    const entry = entryAt(storage, unacknowledgedOf(storage, storage.cursors[subscription]).at(0)?.[0] ?? Infinity)
+    const messages = entry === undefined ? [] : yield* topics.peek(partition, entry)
+    return { messages: messages.length, isChunk: messages.at(0)?.chunk !== undefined }
+  },
+  Effect.orElseSucceed(() => undefined)
+)
+
+const findingsOf = ({ message, partition, state, subscription }: Verdict): ReadonlyArray<Finding> =>
+  state === "ok" || state === "unknown" || state === "system"
+    ? []
+    : [{ cause: state === "redelivering" ? "notAcknowledging" : state, subscription, partitions: [partition], message }]
+
 export const diagnose = Effect.fnUntraced(function*(
   { topics }: Service,
   name: string,
@@ -114,7 +113,8 @@ export const diagnose = Effect.fnUntraced(function*(
 ): Effect.fn.Return<Diagnosis, PulsarError> {
   const parsed = TopicName.parse(name)
   const topic = parsed._tag === "Success" ? TopicName.format(parsed.success) : name
-  const quietSince = (yield* Clock.currentTimeMillis) - Duration.toMillis(options?.stalledAfter ?? "10 seconds")
+  const now = yield* Clock.currentTimeMillis
+  const stalledAfterMillis = Duration.toMillis(options?.stalledAfter ?? "10 seconds")
   const answer = yield* topics.stats(topic, { oldestInBacklog: true }).pipe(
     // Reading the oldest entry fails when the storage is in trouble. The other numbers matter most then.
     Effect.filterOrElse((stats) => stats.missingPartitions.length === 0, () => topics.stats(topic)),
@@ -124,29 +124,47 @@ export const diagnose = Effect.fnUntraced(function*(
   if (answer._tag === "Failure") {
     const { reason } = answer.failure
     if (reason._tag !== "ServiceNotReadyError" || reason.overloaded) return yield* answer.failure
-    return { topic, stats: undefined, findings: [noBroker([topic], `the topic: ${reason.message}`)] }
+    return { topic, stats: undefined, findings: [noBroker([topic], `the topic: ${reason.message}`)], verdicts: [] }
   }
 
   const stats = answer.success
   const { missingPartitions, partitions } = stats
-  const findings: Array<Finding> = []
-  for (
-    const [partition, part] of Object.entries(Object.keys(partitions).length > 0 ? partitions : { [topic]: stats })
-  ) {
+  const parts = Object.entries(Object.keys(partitions).length > 0 ? partitions : { [topic]: stats })
+  const earlier = new Map(options?.previous?.verdicts.map((one) => [`${one.partition}\n${one.subscription}`, one]))
+  const verdicts: Array<Verdict> = []
+  for (const [partition, part] of parts) {
+    const askStorage = yield* Effect.cached(
+      Effect.orElseSucceed(Effect.map(topics.internalStats(partition), (all) => all[partition]), () => undefined)
+    )
     for (const [subscription, own] of Object.entries(part.subscriptions)) {
-      let found = findingOf(own, undefined, quietSince)
-      if (found?.cause === "notAcknowledging" && !countsUnacknowledged(own)) {
-        // Only the cursor shows whether an Exclusive or Failover consumer holds messages.
-        const storage = yield* Effect.orElseSucceed(topics.internalStats(partition), () => undefined)
-        found = findingOf(own, storage?.[partition].cursors[subscription], quietSince)
+      const before = earlier.get(`${partition}\n${subscription}`)
+      // One look may fall between a consumer's end and its restart. After two, the next consumer is a new one.
+      const isAbandoned = before?.state === "noConsumer" && own.consumers.length === 0
+      const known = before?.state === "ok" || isAbandoned ? undefined : before?.consumedSince
+      const since = Math.min(known ?? Infinity, ...own.consumers.map(connectedAt))
+      const storage = needsCursor(own, now - stalledAfterMillis) ? yield* askStorage : undefined
+      const evidence = {
+        partition: part,
+        subscription: own,
+        cursor: storage?.cursors[subscription],
+        now,
+        stalledAfterMillis,
+        consumedSince: since
       }
-      if (found !== undefined) findings.push({ ...found, subscription, partitions: [partition] })
+      let judgement = judge(subscription, evidence)
+      if (judgement.state === "notAcknowledging") {
+        const oldest = yield* oldestOf(topics, partition, subscription, yield* askStorage)
+        judgement = judge(subscription, { ...evidence, oldest })
+      }
+      verdicts.push({ ...judgement, subscription, partition, consumedSince: since === Infinity ? undefined : since })
     }
   }
+  const findings = [...parts.flatMap(([name, part]) => overQuota(name, part, now)), ...verdicts.flatMap(findingsOf)]
   const alike = Map.groupBy(findings, ({ message, subscription }) => `${subscription}\n${message}`)
   return {
     topic,
     stats,
+    verdicts,
     findings: [
       ...missingPartitions.length > 0
         ? [noBroker(missingPartitions, `${missingPartitions.length} of the partitions`)]

@@ -13,6 +13,7 @@ import { concurrency, decode, invalid, type Rest } from "./rest.ts"
 
 /** Numbers stand for all forms of times and sizes: their full unions are too large for the compiler. */
 type Inputs = Required<NamespacePolicies<number> & TopicPolicies<number>>
+type Retention = NonNullable<TopicPolicies["retention"]>
 type Level = "namespace" | "topic"
 
 interface Policy<Input> {
@@ -172,6 +173,19 @@ const readOne = (rest: Rest, path: string, policy: Policy<never>) =>
 
 export const readOfTopic = (rest: Rest, path: string): Call<TopicPolicies> =>
   readAll("topic", (policy) => readOne(rest, path, policy))
+
+/** A broker without topic-level policies refuses the first path. */
+export const appliedRetention = (rest: Rest, topicPath: string): Call<Retention> => {
+  const namespace = topicPath.split("/").slice(1, 3).join("/")
+  return rest.get(Schema.Unknown, `${topicPath}/retention?applied=true`).pipe(
+    Effect.catchReason(
+      "PulsarError",
+      "NotAllowedError",
+      () => rest.get(Schema.Unknown, `namespaces/${namespace}/retention`)
+    ),
+    Effect.flatMap((content) => table.retention.decode(content ?? {}) as Call<Retention>)
+  )
+}
 
 export const changeNamespace = (rest: Rest, path: string, changes: ReadonlyArray<Change>): Call =>
   Effect.forEach(changes, ({ body, policy }) => {

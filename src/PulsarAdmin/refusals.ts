@@ -4,15 +4,19 @@
  * A status alone is not enough: Pulsar answers 401 for a missing permission too, and 500 for many refusals.
  */
 import type { HttpClientError } from "effect/http/HttpClientError"
+import * as Result from "effect/Result"
 import * as PulsarError from "../PulsarError.ts"
 
 const maxTextLength = 500
+
+/** The reason in a broker's JSON. Undefined for the answers of other servers. */
+const reasonIn = (body: string): unknown => Result.getOrUndefined(Result.try(() => JSON.parse(body).reason))
 
 /** The broker's own words: from JSON, from the title of an error page, or from the head of a Java stack trace. */
 const wordsOf = (body: string): string => {
   let text = body
   try {
-    text = String(JSON.parse(body).reason ?? JSON.parse(body).message ?? body)
+    text = String(reasonIn(body) ?? JSON.parse(body).message ?? body)
   } catch {
     text = /<title>([^<]*)<\/title>/i.exec(body)?.[1] ?? body
   }
@@ -30,7 +34,7 @@ export const reasonOfStatus = (status: number, body: string): PulsarError.Reason
   if (status === 401) return new PulsarError.AuthenticationError({ message })
   if (status === 404) {
     // A wrong address must not look like a missing topic.
-    return /^\s*</.test(body)
+    return reasonIn(body) === undefined
       ? new PulsarError.NotAllowedError({ message: `the server has no such API: ${message}; check adminUrl` })
       : new PulsarError.TopicNotFoundError({ message })
   }
@@ -62,11 +66,16 @@ export const reasonOfFailure = (host: string, error: HttpClientError): PulsarErr
     : new PulsarError.ConnectionError({ message: `connection to ${host}: ${text}`, cause })
 }
 
-/** Whether a request may be sent again. A change is repeated only when the broker has surely not applied it. */
-export const mayRepeat = (reason: PulsarError.Reason, isRead: boolean): boolean => {
+/** Whether a request changes nothing, has the same effect when it is made twice, or has a further effect each time. */
+export type RequestKind = "read" | "idempotent" | "once"
+
+/** Whether a request may be sent again. */
+export const mayRepeat = (reason: PulsarError.Reason, kind: RequestKind): boolean => {
+  const isRead = kind === "read"
   switch (reason._tag) {
     case "ServiceNotReadyError":
-      return true
+      // A gateway may answer 503 after it has passed the request on.
+      return kind !== "once" || reason.overloaded === true || noBroker.test(reason.message)
     case "ConnectionError":
       return isRead || /^(ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT)$/.test(codeOf(reason.cause))
     case "ServerError":

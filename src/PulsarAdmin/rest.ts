@@ -16,10 +16,11 @@ import { Buffer } from "node:buffer"
 import * as Auth from "../Auth.ts"
 import * as Backoff from "../Client/backoff.ts"
 import { Credentials, type Shown } from "../Client/credentials.ts"
+import { formatJson, parseJson } from "../Codec/plainData.ts"
 import { tooLate } from "../internal/withTimeLimit.ts"
 import * as PulsarError from "../PulsarError.ts"
 import type { Call, Method, Options } from "./admin.ts"
-import { mayRepeat, reasonOfFailure, reasonOfStatus } from "./refusals.ts"
+import { mayRepeat, reasonOfFailure, reasonOfStatus, type RequestKind } from "./refusals.ts"
 
 export interface Answer {
   readonly status: number
@@ -28,11 +29,17 @@ export interface Answer {
   readonly body: Buffer
 }
 
+export interface RequestOptions {
+  /** By default a GET is a read, and all other requests are idempotent. */
+  readonly kind?: RequestKind | undefined
+  readonly maxRetries?: number | undefined
+}
+
 export interface Rest {
   readonly timeout: Duration.Duration
-  /** Succeeds for a status of 2xx. */
-  readonly exchange: (method: Method, path: string, json?: string, maxRetries?: number) => Call<Answer>
-  readonly send: (method: Method, path: string, body?: unknown) => Call
+  /** Succeeds for a status of 2xx, whatever the answer holds. */
+  readonly exchange: (method: Method, path: string, body?: unknown, options?: RequestOptions) => Call<Answer>
+  readonly send: (method: Exclude<Method, "GET">, path: string, body?: unknown, options?: RequestOptions) => Call
   readonly get: <A>(schema: Schema.Decoder<A>, path: string) => Call<A>
   readonly post: <A>(schema: Schema.Decoder<A>, path: string, body?: unknown) => Call<A>
 }
@@ -70,23 +77,46 @@ const headersOf = ({ authData, authMethodName }: Shown): Call<Record<string, str
     : Effect.succeed({ ...method, authorization })
 }
 
+const withoutNulls = (value: unknown): unknown =>
+  Array.isArray(value)
+    ? value.map(withoutNulls)
+    : typeof value === "object" && value !== null
+    ? Object.fromEntries(
+      Object.entries(value).filter(([, part]) => part !== null).map(([name, part]) => [name, withoutNulls(part)])
+    )
+    : value ?? undefined
+
 /** The JSON of an answer without its nulls, which mean the same as missing fields. Other answers stay text. */
 export const contentOf = ({ body }: Answer): unknown => {
   const text = body.toString()
   try {
-    return text === "" ? undefined : JSON.parse(text, (_, value) => value ?? undefined)
+    return text === "" ? undefined : withoutNulls(parseJson(text))
   } catch {
     return text
   }
 }
 
+const notPulsar = (detail: string): Call<never> =>
+  fail(
+    new PulsarError.ProtocolError({
+      message: `the answer does not come from Pulsar's admin API: ${detail.slice(0, 200)}; check adminUrl`
+    })
+  )
+
 export const decode = <A>(schema: Schema.Decoder<A>, content: unknown): Call<A> =>
-  Effect.catch(Schema.decodeUnknownEffect(schema)(content), ({ message }) =>
-    fail(
-      new PulsarError.ProtocolError({
-        message: `the answer does not come from Pulsar's admin API: ${message.slice(0, 200)}; check adminUrl`
-      })
-    ))
+  Effect.catch(Schema.decodeUnknownEffect(schema)(content), ({ message }) => notPulsar(message))
+
+/** A broker confirms a change with no body, or with JSON. */
+const checkConfirmation = (answer: Answer): Call =>
+  typeof contentOf(answer) === "string" ? notPulsar("it is a page or a text") : Effect.void
+
+/** Tells the caller of a request that must not be repeated. */
+const inDoubt = (reason: PulsarError.Reason): PulsarError.Reason =>
+  reason._tag === "ServiceNotReadyError"
+    ? new PulsarError.ServiceNotReadyError({
+      message: `${reason.message}; the change may have been made, so look before you repeat it`
+    })
+    : reason
 
 export const makeRest = Effect.fnUntraced(function*(
   options: Options,
@@ -120,8 +150,14 @@ export const makeRest = Effect.fnUntraced(function*(
         (error) => fail(reasonOfFailure(url.host, error))
       )
       const { location } = answer.headers
-      const next = location !== undefined && [307, 308].includes(answer.status) ? URL.parse(location, url.href) : null
+      const isRedirect = location !== undefined && answer.status >= 300 && answer.status < 400
+      const next = isRedirect ? URL.parse(location, url.href) : null
       if (next === null) return answer
+      if (answer.status < 307) {
+        const message = `${url.host} answers ${answer.status} and points to ${next.origin}${next.pathname}, ` +
+          "which no broker does; check adminUrl"
+        return yield* fail(new PulsarError.NotAllowedError({ message }))
+      }
       if (next.protocol !== "https:" && next.protocol !== url.protocol) {
         const message = `${url.host} redirects to ${next.origin}, which has no TLS; give the brokers a TLS web port`
         return yield* fail(new PulsarError.NotAllowedError({ message }))
@@ -132,8 +168,22 @@ export const makeRest = Effect.fnUntraced(function*(
     return yield* fail(new PulsarError.ServiceNotReadyError({ message }))
   })
 
-  const exchange: Rest["exchange"] = (method, path, json, limit = maxRetries) =>
+  /** A host that accepts and stays silent must not use up all the time. Its request goes on, because it may only be slow. */
+  const askNextHosts = (silent: number, ask: (host: number) => Call<Answer>) =>
+    bases.slice(1).map((_, index) => {
+      const host = (silent + 1 + index) % bases.length
+      return ask(host).pipe(
+        Effect.filterOrElse(({ status }) => status < 500, () => Effect.never),
+        Effect.catch(() => Effect.never),
+        Effect.tap(() => Effect.sync(() => preferred = host)),
+        Effect.delay(Duration.toMillis(timeout) * (index + 1) / (bases.length + 1))
+      )
+    })
+
+  const exchange: Rest["exchange"] = (method, path, body, own) =>
     Effect.suspend(() => {
+      const { kind = method === "GET" ? "read" : "idempotent", maxRetries: limit = maxRetries } = own ?? {}
+      const json = formatJson(body)
       const credentials = new Credentials(auth)
       let host = preferred
       let last: PulsarError.Reason | undefined
@@ -141,9 +191,12 @@ export const makeRest = Effect.fnUntraced(function*(
         for (let retries = 0;; retries++) {
           // The outcome of a change that is under way is unknown, whatever the attempt before said.
           const before = last
-          if (method !== "GET") last = undefined
-          const url = new URL(`${bases[host]}${path.startsWith("/") ? "" : "/admin/v2/"}${path}`)
-          const result = yield* Effect.result(follow(method, url, yield* credentials.show, json))
+          if (kind !== "read") last = undefined
+          const shown = yield* credentials.show
+          const ask = (host: number) =>
+            follow(method, new URL(`${bases[host]}${path.startsWith("/") ? "" : "/admin/v2/"}${path}`), shown, json)
+          const others = kind === "read" && Duration.isFinite(timeout) ? askNextHosts(host, ask) : []
+          const result = yield* Effect.result(Effect.raceAllFirst([ask(host), ...others]))
           const answer = Result.getOrUndefined(result)
           if (answer !== undefined && answer.status < 300) return answer
           last = result._tag === "Failure"
@@ -151,7 +204,8 @@ export const makeRest = Effect.fnUntraced(function*(
             : credentials.refused(reasonOfStatus(result.success.status, result.success.body.toString()))
           if (last._tag === "AuthenticationError" && last.outdated && before?._tag !== last._tag) continue
           if (last.isRetryable) host = preferred = (host + 1) % bases.length
-          if (retries >= limit || !mayRepeat(last, method === "GET")) return yield* fail(last)
+          if (!mayRepeat(last, kind)) return yield* fail(inDoubt(last))
+          if (retries >= limit) return yield* fail(last)
           const asked = Number(answer?.headers["retry-after"]) * 1000 || 0
           yield* Effect.sleep(Math.max(asked, Backoff.delayMillis(backoff, retries, yield* Random.next)))
         }
@@ -166,12 +220,12 @@ export const makeRest = Effect.fnUntraced(function*(
     })
 
   const ask = (method: Method) => <A>(schema: Schema.Decoder<A>, path: string, body?: unknown) =>
-    Effect.flatMap(exchange(method, path, JSON.stringify(body)), (answer) => decode(schema, contentOf(answer)))
+    Effect.flatMap(exchange(method, path, body), (answer) => decode(schema, contentOf(answer)))
 
   return {
     timeout,
     exchange,
-    send: (method, path, body) => Effect.asVoid(exchange(method, path, JSON.stringify(body))),
+    send: (...request) => Effect.flatMap(exchange(...request), checkConfirmation),
     get: ask("GET"),
     post: ask("POST")
   }

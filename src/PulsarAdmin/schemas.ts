@@ -11,7 +11,9 @@ import * as Answers from "./answers.ts"
 import { onTopic, type Target } from "./names.ts"
 import type { Rest } from "./rest.ts"
 
-const pathOf = ({ path }: Target): string => TopicName.baseOf(path).replace(/^[^/]+/, "schemas")
+/** These routes decode the topic's own name twice. */
+const pathOf = ({ path }: Target): string =>
+  TopicName.baseOf(path).replace(/^[^/]+/, "schemas").replace(/[^/]+$/, encodeURIComponent)
 
 /** The API takes the two parts of a key/value schema as JSON. The wire puts a length before each part. */
 const definitionOf = ({ data, type }: SchemaInfo): string => {

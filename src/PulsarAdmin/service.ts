@@ -53,12 +53,14 @@ const makeNamespaces = (rest: Rest): Namespaces => {
       on(
         "create",
         namespace,
-        Effect.fnUntraced(function*(path) {
-          const checked = yield* Policies.checkChanges("namespace", policies)
-          yield* rest.send("PUT", path)
-          yield* Policies.changeNamespace(rest, path, checked)
-        })
-      ),
+        (path) => Effect.tap(Policies.checkChanges("namespace", policies), () => rest.send("PUT", path))
+      ).pipe(Effect.flatMap((checked) =>
+        onNamespace(
+          "namespaces.create has made the namespace, but not all policies of",
+          namespace,
+          (path) => Policies.changeNamespace(rest, `namespaces/${path}`, checked)
+        )
+      )),
     delete: (namespace, options) => on("delete", namespace, (path) => remove(rest, path, options)),
     unload: (namespace) => on("unload", namespace, (path) => rest.send("PUT", `${path}/unload`)),
     policies: (namespace) => on("policies", namespace, (path) => Policies.readOfNamespace(rest, path)),
@@ -89,6 +91,9 @@ export const makeService = Effect.fnUntraced(function*(
     subscriptions: makeSubscriptions(rest),
     schemas: makeSchemas(rest),
     request: (method, path, body) =>
-      named(`${method} ${path}`, Effect.map(rest.exchange(method, path, JSON.stringify(body)), contentOf))
+      named(
+        `${method} ${path}`,
+        Effect.map(rest.exchange(method, path, body, { kind: method === "POST" ? "once" : undefined }), contentOf)
+      )
   }, () => ({ _id: "PulsarAdmin", adminUrl }))
 })

@@ -11,11 +11,11 @@ import * as PulsarError from "../PulsarError.ts"
 import type { Call, PeekedMessage, Subscriptions } from "./admin.ts"
 import { countOf, timeOf } from "./amounts.ts"
 import * as Answers from "./answers.ts"
-import { isConflict, isNotFound } from "./errors.ts"
+import { isAlreadyThere, isConflict, isNotAllowed, isNotFound } from "./errors.ts"
 import { onTopic, partitionOf, segmentOf, type Target } from "./names.ts"
-import { messagesOf } from "./peek.ts"
 import { fail, invalid, type Rest } from "./rest.ts"
-import { countPartitions, eachPartition, eachStoredPartition, statsOf } from "./topics.ts"
+import { isFuture, locate } from "./storage.ts"
+import { countPartitions, eachPartition, eachStoredPartition, peekAt, statsOf } from "./topics.ts"
 
 /** A position as a message id, or as milliseconds since 1970. */
 const resolve = Effect.fnUntraced(function*(position: Position) {
@@ -33,12 +33,23 @@ const resolve = Effect.fnUntraced(function*(position: Position) {
     : yield* invalid("a position is \"earliest\", \"latest\", a message id, a Date, or { ago: \"2 hours\" }")
 })
 
-/** The JSON is written by hand, because a JavaScript number cannot hold the id of `latest`. */
-const jsonOf = (id: MessageId.MessageId): string => {
+const bodyOf = (id: MessageId.MessageId) => {
   const { entryId, ledgerId } = id.firstChunk ?? id
-  const index = id.batchIndex > 0 ? `,"batchIndex":${id.batchIndex}` : ""
-  return `{"ledgerId":${BigInt.asIntN(64, ledgerId)},"entryId":${BigInt.asIntN(64, entryId)}${index}}`
+  return {
+    ledgerId: BigInt.asIntN(64, ledgerId),
+    entryId: BigInt.asIntN(64, entryId),
+    ...(id.batchIndex > 0 && { batchIndex: id.batchIndex })
+  }
 }
+
+const requirePast = (millis: number): Call =>
+  Effect.flatMap(Clock.currentTimeMillis, (now) =>
+    isFuture(millis, now)
+      ? invalid(`${new Date(millis).toJSON()} is in the future; to drop the whole backlog, move to "latest"`)
+      : Effect.void)
+
+/** The largest backlog that a broker is asked to read for a count. The entries are the broker's own default limit. */
+const countable = { entries: 10_000, bytes: 64 * 1024 * 1024 }
 
 const notFound = (subscription: string) =>
   fail(new PulsarError.TopicNotFoundError({ message: `there is no subscription ${JSON.stringify(subscription)}` }))
@@ -69,30 +80,61 @@ export const makeSubscriptions = (rest: Rest): Subscriptions => {
         count === 0 ? Effect.void : invalid(`${what} needs one partition; name one, like ${partitionOf(topic, 0).name}`)
     )
 
+  /** A broker takes any id, and moves the subscription to the next ledger that it has, or to the end. */
+  const requireOnTopic = Effect.fnUntraced(function*(part: Target, id: MessageId.MessageId) {
+    const storage = yield* Effect.catchIf(
+      rest.get(Answers.InternalStats, `${part.path}/internalStats`),
+      isNotAllowed,
+      () =>
+        Effect.as(Effect.logWarning(`the role may not check whether message id ${id} is on ${part.name}`), undefined)
+    )
+    const place = storage && locate(storage, id)
+    if (place === "elsewhere") return yield* invalid(`message id ${id} is not on this topic`)
+    if (place === "before") {
+      yield* Effect.logWarning(
+        `message ${id} is deleted or on another topic; the subscription moves to the start of ${part.name}`
+      )
+    }
+  })
+
+  const move = (part: Target, on: PathOn, to: MessageId.MessageId | number) =>
+    typeof to === "number"
+      ? rest.send("POST", `${on(part)}/resetcursor/${to}`)
+      : rest.send("POST", `${on(part)}/resetcursor`, bodyOf(to))
+
   const reset = Effect.fnUntraced(function*(topic: Target, on: PathOn, to: MessageId.MessageId | number) {
-    const move = (part: Target) =>
-      typeof to === "number"
-        ? rest.exchange("POST", `${on(part)}/resetcursor/${to}`)
-        : rest.exchange("POST", `${on(part)}/resetcursor`, jsonOf(to))
     // The broker's own reset of a partitioned topic succeeds even when some partitions refuse.
-    if (typeof to === "number" || isEnd(to)) return yield* eachPartition(rest, topic, move)
+    if (typeof to === "number" || isEnd(to)) return yield* eachPartition(rest, topic, (part) => move(part, on, to))
     const count = yield* countPartitions(rest, topic)
     const fits = count === 0 ? [-1, topic.partition].includes(to.partition) : to.partition >= 0 && to.partition < count
     if (!fits) return yield* invalid(`message id ${to} names no partition of this topic`)
-    return yield* move(count === 0 ? topic : partitionOf(topic, to.partition))
+    const part = count === 0 ? topic : partitionOf(topic, to.partition)
+    yield* requireOnTopic(part, to)
+    return yield* move(part, on, to)
   }, Effect.asVoid)
+
+  /** The earliest position keeps all messages until the subscription stands at its own position. */
+  const createAt = (part: Target, on: PathOn, at: MessageId.MessageId | number) =>
+    Effect.andThen(
+      rest.send("PUT", on(part), bodyOf(MessageId.earliest)),
+      Effect.onError(reset(part, on, at), () => Effect.ignore(rest.send("DELETE", on(part))))
+    )
+
+  /** Before these versions a count moves the subscription's read position, and its consumers get nothing more. */
+  const countsSafely = Effect.map(
+    rest.exchange("GET", "brokers/version"),
+    ({ body }) => /^"?(3\.[3-9]|[4-9]\.|\d\d+\.)/.test(body.toString())
+  )
 
   const peek = Effect.fnUntraced(function*(part: Target, name: string, on: PathOn, count: number) {
     // A broker creates the subscription that somebody peeks at.
     if (!(yield* list(part)).includes(name)) return undefined
     const messages: Array<PeekedMessage> = []
     for (let position = 1; messages.length < count; position++) {
-      const entry = rest.exchange("GET", `${on(part)}/position/${position}`)
-      const answer = yield* Effect.catchIf(entry, isNotFound, () => Effect.undefined)
-      if (answer === undefined) break
-      const found = messagesOf(part, answer)
-      if (found._tag === "Failure") return yield* fail(new PulsarError.ProtocolError({ message: found.failure }))
-      for (const message of found.success) messages.push(message)
+      const entry = peekAt(rest, part, `${on(part)}/position/${position}`)
+      const found = yield* Effect.catchIf(entry, isNotFound, () => Effect.undefined)
+      if (found === undefined) break
+      for (const message of found) messages.push(message)
     }
     return messages
   })
@@ -107,11 +149,23 @@ export const makeSubscriptions = (rest: Rest): Subscriptions => {
           return yield* invalid("the admin API cannot create a subscription with a slash in its name")
         }
         const at = yield* resolve(options?.at ?? "latest")
-        const isOnTopic = typeof at === "number" || !isEnd(at)
-        if (typeof at !== "number" && isOnTopic) yield* requireOnePartition(topic, "a message id")
-        // The earliest position keeps all messages until the subscription stands at its own position.
-        yield* rest.exchange("PUT", on(topic), jsonOf(isOnTopic ? MessageId.earliest : at))
-        if (isOnTopic) yield* Effect.onError(reset(topic, on, at), () => Effect.ignore(rest.send("DELETE", on(topic))))
+        if (typeof at !== "number") {
+          if (isEnd(at)) return yield* rest.send("PUT", on(topic), bodyOf(at))
+          yield* requireOnePartition(topic, "a message id")
+          return yield* createAt(topic, on, at)
+        }
+        // The request for a missing topic may create the topic.
+        const count = yield* Effect.catchIf(countPartitions(rest, topic), isNotFound, () => Effect.succeed(0))
+        if (count === 0) return yield* createAt(topic, on, at)
+        // The broker's own request succeeds when one partition lacks the subscription, and does not say which.
+        const refusals = Object.values(
+          yield* eachPartition(
+            rest,
+            topic,
+            (part) => Effect.catchIf(Effect.as(createAt(part, on, at), undefined), isAlreadyThere, Effect.succeed)
+          )
+        )
+        if (refusals.every((refusal) => refusal !== undefined)) return yield* refusals[0]
       })
     ),
     delete: onSubscription(
@@ -129,12 +183,38 @@ export const makeSubscriptions = (rest: Rest): Subscriptions => {
         return Object.hasOwn(subscriptions, name) ? subscriptions[name].msgBacklog : yield* notFound(name)
       })
     ),
+    countMessages: onSubscription(
+      "countMessages",
+      Effect.fnUntraced(function*({ name, on, topic }, options) {
+        const { missingPartitions, partitions, subscriptions } = yield* statsOf(rest, topic)
+        if (!Object.hasOwn(subscriptions, name)) return yield* notFound(name)
+        const { backlogSize, msgBacklog } = subscriptions[name]
+        if (missingPartitions.length > 0 || msgBacklog > countable.entries || backlogSize > countable.bytes) {
+          return undefined
+        }
+        if (msgBacklog === 0) return 0
+        if (options?.from !== undefined) yield* requireOnePartition(topic, "counting from an entry")
+        if (!(yield* countsSafely)) return undefined
+        const from = options?.from && { ledgerId: options.from.ledgerId, entryId: options.from.entryId }
+        const counts = Object.values(
+          yield* eachPartition(
+            rest,
+            topic,
+            (part) =>
+              part === topic || partitions[part.name]?.subscriptions[name]?.msgBacklog > 0
+                ? rest.post(Answers.BacklogAnalysis, `${on(part)}/analyzeBacklog`, from)
+                : Effect.succeed({ messages: 0, aborted: false })
+          )
+        )
+        return counts.some(({ aborted }) => aborted) ? undefined : counts.reduce((sum, one) => sum + one.messages, 0)
+      })
+    ),
     skip: onSubscription(
       "skip",
       Effect.fnUntraced(function*({ on, topic }, entries) {
         yield* countOf("entries", entries, 1)
         yield* requireOnePartition(topic, "skipping a number of entries")
-        yield* rest.send("POST", `${on(topic)}/skip/${entries}`)
+        yield* rest.send("POST", `${on(topic)}/skip/${entries}`, undefined, { kind: "once" })
       })
     ),
     skipAll: onSubscription("skipAll", ({ on, topic }) => rest.send("POST", `${on(topic)}/skip_all`)),
@@ -142,17 +222,26 @@ export const makeSubscriptions = (rest: Rest): Subscriptions => {
       "expire",
       Effect.fnUntraced(function*({ name, on, topic }, olderThan) {
         const seconds = yield* countOf("olderThan in seconds", yield* timeOf("olderThan", olderThan, 1000, -1), 1)
+        const limit = (yield* Clock.currentTimeMillis) - seconds * 1000
+        const hasNothingOld = ({ subscriptions: { [name]: own } }: Answers.PartitionStats) =>
+          own?.msgBacklog === 0 || own?.earliestMsgPublishTimeInBacklog >= limit
         yield* eachPartition(rest, topic, (part) =>
-          // A broker refuses a partition without a backlog.
-          Effect.catchIf(rest.send("POST", `${on(part)}/expireMessages/${seconds}`), isConflict, (error) =>
-            Effect.flatMap(
-              statsOf(rest, part),
-              ({ subscriptions }) =>
-                subscriptions[name]?.msgBacklog === 0 ? Effect.void : Effect.fail(error)
-            )))
+          // A broker answers the same when it has nothing to do and when an earlier expiry is still running.
+          Effect.catchIf(
+            rest.send("POST", `${on(part)}/expireMessages/${seconds}`),
+            isConflict,
+            (error) => Effect.filterOrFail(statsOf(rest, part, true), hasNothingOld, () => error).pipe(Effect.asVoid)
+          ))
       })
     ),
-    reset: onSubscription("reset", ({ on, topic }, to) => Effect.flatMap(resolve(to), (to) => reset(topic, on, to))),
+    reset: onSubscription(
+      "reset",
+      Effect.fnUntraced(function*({ on, topic }, position) {
+        const to = yield* resolve(position)
+        if (typeof to === "number") yield* requirePast(to)
+        yield* reset(topic, on, to)
+      })
+    ),
     peek: onSubscription(
       "peek",
       Effect.fnUntraced(function*({ name, on, topic }, wanted) {

@@ -6,11 +6,12 @@ import * as Record from "effect/Record"
 import { MessageId } from "../MessageId.ts"
 import * as PulsarError from "../PulsarError.ts"
 import * as TopicName from "../TopicName.ts"
-import type { ByPartition, Call, Topics, TopicStats } from "./admin.ts"
+import type { ByPartition, Call, PeekedMessage, Topics, TopicStats } from "./admin.ts"
 import { countOf } from "./amounts.ts"
 import * as Answers from "./answers.ts"
 import { isNotFound } from "./errors.ts"
 import { onNamespace, onTopic, partitionOf, type Target } from "./names.ts"
+import { messagesOf } from "./peek.ts"
 import * as Policies from "./policies.ts"
 import { concurrency, decode, fail, type Rest } from "./rest.ts"
 
@@ -42,7 +43,7 @@ export const eachStoredPartition = <A>(
 
 /** Empty statistics for an idle partition that was deleted. Undefined for a partition that no broker answers for. */
 const statsOfAbsent = (rest: Rest, { path }: Target): Call<Answers.PartitionStats | undefined> =>
-  Effect.matchEffect(rest.exchange("GET", `${path}/stats`, undefined, 0), {
+  Effect.matchEffect(rest.exchange("GET", `${path}/stats`, undefined, { maxRetries: 0 }), {
     onSuccess: () => Effect.undefined,
     onFailure: (error) => isNotFound(error) ? decode(Answers.PartitionStats, {}) : Effect.undefined
   })
@@ -51,7 +52,7 @@ const statsOfAbsent = (rest: Rest, { path }: Target): Call<Answers.PartitionStat
 const countOfExisting = (rest: Rest, topic: Target): Call<number> =>
   Effect.tap(
     countPartitions(rest, topic),
-    (count) => count > 0 ? Effect.void : rest.send("GET", `${topic.path}/subscriptions`)
+    (count) => count > 0 ? Effect.void : Effect.asVoid(rest.get(Answers.Names, `${topic.path}/subscriptions`))
   )
 
 export const statsOf = Effect.fnUntraced(function*(
@@ -81,8 +82,11 @@ export const statsOf = Effect.fnUntraced(function*(
     publishers: parts.flatMap(({ publishers }) => publishers),
     subscriptions: Record.map(sums.subscriptions, (sum, name) => {
       const own = parts.flatMap(({ subscriptions }) => Object.hasOwn(subscriptions, name) ? [subscriptions[name]] : [])
+      const oldest = own.map((one) => one.earliestMsgPublishTimeInBacklog).filter((time) => time > 0)
       return {
         ...sum,
+        ...(oldest.length > 0 && { earliestMsgPublishTimeInBacklog: Math.min(...oldest) }),
+        lastMarkDeleteAdvancedTimestamp: Math.max(0, ...own.map((one) => one.lastMarkDeleteAdvancedTimestamp)),
         type: own.find(({ type }) => type !== "None")?.type ?? "None",
         durable: own.some(({ durable }) => durable),
         blockedSubscriptionOnUnackedMsgs: own.some((one) => one.blockedSubscriptionOnUnackedMsgs),
@@ -95,6 +99,14 @@ export const statsOf = Effect.fnUntraced(function*(
     missingPartitions: names.filter((_, index) => all[index] === undefined)
   }
 })
+
+export const peekAt = (rest: Rest, part: Target, path: string): Call<ReadonlyArray<PeekedMessage>> =>
+  Effect.flatMap(rest.exchange("GET", path), (answer) => {
+    const found = messagesOf(part, answer)
+    return found._tag === "Success"
+      ? Effect.succeed(found.success)
+      : fail(new PulsarError.ProtocolError({ message: found.failure }))
+  })
 
 const idOf = ({ partition }: Target) => ({ batchIndex, entryId, ledgerId }: typeof Answers.Entry.Type) =>
   new MessageId(BigInt.asUintN(64, BigInt(ledgerId)), BigInt.asUintN(64, BigInt(entryId)), partition, batchIndex)
@@ -193,6 +205,13 @@ export const makeTopics = (rest: Rest): Topics => {
       "topics.lastMessageIds",
       (part) => Effect.map(rest.get(Answers.Entry, `${part.path}/lastMessageId`), idOf(part))
     ),
+    messageIdsAt: (topic, time) =>
+      onEach(
+        "topics.messageIdsAt",
+        (part) => Effect.map(rest.get(Answers.Entry, `${part.path}/messageid/${time.getTime()}`), idOf(part))
+      )(topic),
+    peek: (topic, { entryId, ledgerId }) =>
+      onTopic("topics.peek", topic, (part) => peekAt(rest, part, `${part.path}/ledger/${ledgerId}/entry/${entryId}`)),
     stats: (topic, options) =>
       onTopic("topics.stats", topic, (target) => statsOf(rest, target, options?.oldestInBacklog)),
     internalStats: onEach("topics.internalStats", ({ path }) =>
@@ -201,6 +220,8 @@ export const makeTopics = (rest: Rest): Topics => {
         (stats) => ({ ...stats, cursors: Record.mapKeys(stats.cursors, subscriptionOfCursor) })
       )),
     policies: (topic) => onTopic("topics.policies", topic, ({ path }) => Policies.readOfTopic(rest, path)),
+    retention: (topic) =>
+      onTopic("topics.retention", topic, ({ path }) => Policies.appliedRetention(rest, TopicName.baseOf(path))),
     setPolicies: (topic, changes) =>
       onTopic(
         "topics.setPolicies",

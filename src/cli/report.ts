@@ -23,6 +23,8 @@ export const causeNames: Readonly<Record<PulsarAdmin.StallCause, string>> = {
   blocked: "blocked",
   notAcknowledging: "handlers hang",
   noPermits: "no permits",
+  openTransaction: "open transaction",
+  backlogQuota: "over quota",
   notDelivering: "not delivered",
   delayed: "delayed"
 }

@@ -1,6 +1,6 @@
 /** The admin client on a real broker. */
 import { assert, describe } from "@effect/vitest"
-import { Schema, Stream } from "effect"
+import { Effect, Schema, Stream } from "effect"
 import { randomUUID } from "node:crypto"
 import { inject } from "vitest"
 import * as Codec from "../../src/Codec.ts"
@@ -50,6 +50,16 @@ describe.skipIf("missing" in broker)("PulsarAdmin on a real broker", () => {
     assert.hasAllKeys(yield* topics.internalStats(name), [`${name}-partition-1`])
     const reader = yield* Reader.make({ topic: texts(name), start: "earliest", createTopic: false })
     assert.lengthOf(yield* Stream.runCollect(reader.deliveriesToEnd), 1)
+  })
+
+  test("says that a namespace exists when the broker refuses its policies", function*({ namespaces }) {
+    const namespace = `public/n-${randomUUID()}`
+    const error = yield* Effect.flip(namespaces.create(namespace, {
+      backlogQuota: { size: "2 GiB", policy: "producer_exception" },
+      retention: { size: "1 GiB" }
+    }))
+    assert.include(error.message, `has made the namespace, but not all policies of ${namespace}`)
+    assert.isTrue(PulsarAdmin.isConflict(error))
   })
 
   test("marks a peeked chunk", function*({ subscriptions }, name) {

@@ -1,6 +1,6 @@
 /** The admin client on TestBroker, and against servers that misbehave. */
 import { assert, describe, it } from "@effect/vitest"
-import { Config, ConfigProvider, Effect, Layer, Redacted } from "effect"
+import { Config, ConfigProvider, Effect, Layer, Logger, Redacted } from "effect"
 import { FetchHttpClient } from "effect/http"
 import { spawnSync } from "node:child_process"
 import { once } from "node:events"
@@ -26,6 +26,17 @@ describe("PulsarAdmin on TestBroker", () => {
       yield* topics.create("t")
       yield* topics.setPolicies("t", { ttl: "1 hour" })
       assert.match((yield* Effect.flip(topics.compact("t"))).message, /TestBroker does not have/)
+    }).pipe(Effect.provide(TestBroker.layer())))
+
+  it.effect("warns of a time without a unit", () =>
+    Effect.gen(function*() {
+      const { namespaces } = yield* PulsarAdmin.PulsarAdmin
+      const warnings: Array<unknown> = []
+      yield* Effect.provide(
+        Effect.forEach([3600, "1 hour", 0] as const, (ttl) => namespaces.setPolicies("public/default", { ttl })),
+        Logger.layer([Logger.make(({ message }) => warnings.push(message))])
+      )
+      assert.match(warnings.join("\n"), /^ttl is the bare number 3600, which means milliseconds.*"3600 seconds".*$/)
     }).pipe(Effect.provide(TestBroker.layer())))
 })
 
@@ -75,6 +86,67 @@ describe.each([["Node's client", PulsarAdmin.layerHttpClient()], ["fetch", Fetch
         const error = yield* Effect.flip(subscriptions.skipAll("t", "s"))
         assert.deepStrictEqual([error.reason._tag, seen.length], ["ConnectionError", 2])
         assert.notInclude(inspect(error, { depth: 20 }), "SECRET")
+      }))
+
+    it.live("repeats no skip and no POST of its own after a gateway's 503", () =>
+      Effect.gen(function*() {
+        const gateway = yield* against([[503, "upstream reset"], [503], [204]])
+        const error = yield* Effect.flip(gateway.subscriptions.skip("t-partition-0", "s", 3))
+        assert.match(error.message, /the change may have been made/)
+        yield* Effect.flip(gateway.request("POST", "anything"))
+        assert.lengthOf(gateway.seen, 2)
+        const broker = yield* against([[503, `{"reason":"Namespace bundle is being unloaded"}`], [204]])
+        yield* broker.subscriptions.skip("t-partition-0", "s", 3)
+      }))
+
+    it.live("reads from the next host while the first is silent, and sends changes there afterwards", () =>
+      Effect.gen(function*() {
+        const [silent, up] = [yield* serve(["silence"]), yield* serve([names, [204]])]
+        const { tenants } = yield* against([], {
+          adminUrl: `${silent.adminUrl},${up.adminUrl}`,
+          operationTimeout: "3 seconds"
+        })
+        assert.deepStrictEqual(yield* tenants.list, ["a"])
+        yield* tenants.delete("a")
+        assert.deepStrictEqual([silent.seen.length, up.seen.length], [1, 2])
+      }))
+
+    it.live("takes no answer of a gateway for a broker's", () =>
+      Effect.gen(function*() {
+        const cases: ReadonlyArray<[Reply, (admin: PulsarAdmin.PulsarAdmin) => PulsarAdmin.Call<unknown>, RegExp?]> = [
+          [[200, "<html>Please log in"], ({ topics }) => topics.create("t")],
+          [[200, "<html>Please log in"], ({ subscriptions }) => subscriptions.create("t", "s")],
+          [[200, ""], ({ topics }) => topics.list("a/b")],
+          [[404, ""], ({ topics }) => topics.exists("t")],
+          [[404, `{"message":"no Route matched"}`], ({ topics }) => topics.exists("t")],
+          [[301, "", { location: "/login?key=SECRET" }], ({ tenants }) => tenants.list, /301 and points to \S+\/login,/]
+        ]
+        for (const [reply, call, words = /./] of cases) {
+          const { message } = yield* Effect.flip(call(yield* against([reply])))
+          assert.match(message, /check adminUrl$/)
+          assert.match(message, words)
+        }
+      }))
+
+    it.live("keeps all digits of large numbers", () =>
+      Effect.gen(function*() {
+        const big = 2n ** 60n + 1n
+        const { request, seen, topics } = yield* against([[
+          200,
+          `{"ledgerId":${big},"entryId":1,"storageSize":${big}}`
+        ]])
+        assert.deepStrictEqual(Object.values(yield* topics.lastMessageIds("t")).map(String), [`${big}:1:-1`])
+        assert.strictEqual((yield* topics.stats("t")).storageSize, Number(big))
+        assert.include(yield* request("POST", "x", [big]), { ledgerId: big })
+        assert.strictEqual(seen.at(-1)!.headers["content-length"], `${`[${big}]`.length}`)
+      }))
+
+    it.live("lets no broker count a backlog whose subscription would then stand still", () =>
+      Effect.gen(function*() {
+        const stats: Reply = [200, `{"subscriptions":{"s":{"msgBacklog":1}}}`]
+        const { seen, subscriptions } = yield* against([stats, [200, "3.1.2"]])
+        assert.isUndefined(yield* subscriptions.countMessages("t-partition-0", "s"))
+        assert.lengthOf(seen, 2)
       }))
 
     it.live("asks the next host, and keeps a path", () =>

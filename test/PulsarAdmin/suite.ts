@@ -4,6 +4,7 @@ import { Duration, Effect, type Layer, Schedule, Schema, type Scope } from "effe
 import { randomUUID } from "node:crypto"
 import * as Codec from "../../src/Codec.ts"
 import * as Consumer from "../../src/Consumer.ts"
+import { MessageId } from "../../src/MessageId.ts"
 import * as Producer from "../../src/Producer.ts"
 import * as PulsarAdmin from "../../src/PulsarAdmin.ts"
 import type * as PulsarClient from "../../src/PulsarClient.ts"
@@ -204,6 +205,49 @@ export const suite = (layer: Layer.Layer<Services, unknown>): void => {
     yield* assertRefused(schemas.create(topic, text), ({ reason }) => reason._tag === "IncompatibleSchemaError")
     yield* schemas.delete(topic)
     assert.isEmpty(yield* schemas.versions(topic))
+  })
+
+  test("keeps the schemas of topics with odd names apart", function*({ schemas, topics }, base) {
+    const text = Codec.string.schemaInfo!
+    const [plus, blank, percent] = [`${base}+b`, `${base} b`, `${base}50%`]
+    for (const name of [plus, blank, percent]) {
+      yield* topics.create(name)
+      yield* send(name, ["a"])
+      assert.lengthOf(yield* schemas.versions(name), 1, name)
+    }
+    assert.isFalse(yield* schemas.isCompatible(plus, { ...text, type: "INT32" }))
+    yield* schemas.delete(plus)
+    assert.deepStrictEqual([(yield* schemas.versions(plus)).length, (yield* schemas.versions(blank)).length], [0, 1])
+  })
+
+  test("resets to no id of another topic, and to no time in the future", function*({ subscriptions }, topic) {
+    yield* subscriptions.create(topic, "s")
+    const [own] = yield* send(topic, ["a", "b"])
+    const [foreign] = yield* send(`${topic}-other`, ["c"])
+    const beyond = new MessageId((own as MessageId).ledgerId, 3n)
+    for (const to of [foreign as MessageId, beyond, new Date("2062-12-25")]) {
+      yield* assertRefused(subscriptions.reset(topic, "s", to), ({ reason }) => reason._tag === "InvalidConfigError")
+    }
+    assert.strictEqual(yield* subscriptions.backlog(topic, "s"), 2)
+  })
+
+  test("moves no existing cursor when it creates a subscription", function*({ subscriptions, topics }, topic) {
+    yield* topics.create(topic, { partitions: 2 })
+    yield* subscriptions.create(`${topic}-partition-0`, "s")
+    yield* send(`${topic}-partition-0`, ["a", "b", "c"])
+    yield* send(`${topic}-partition-1`, ["d"])
+    const at = Date.now() + 1
+    yield* subscriptions.create(topic, "s", { at })
+    assert.strictEqual(yield* subscriptions.backlog(`${topic}-partition-0`, "s"), 3)
+    assert.strictEqual(yield* subscriptions.backlog(`${topic}-partition-1`, "s"), 0)
+    yield* assertRefused(subscriptions.create(topic, "s", { at }), isAlreadyThere)
+  })
+
+  test("expires nothing of a young backlog with a consumer", function*({ subscriptions }, name) {
+    yield* Consumer.make({ topic: texts(name), subscription: "s" })
+    yield* send(name, ["a"])
+    yield* subscriptions.expire(name, "s", "7 days")
+    assert.strictEqual(yield* subscriptions.backlog(name, "s"), 1)
   })
 
   test("names the cause of each subscription that stands still", function*({ subscriptions, topics }, name) {

@@ -5,7 +5,7 @@ import { policiesOf } from "../../../PulsarAdmin/policies.ts"
 import type { Broker } from "../broker.ts"
 import { parseTopic } from "../cluster.ts"
 import { makeVerbs } from "../verbs.ts"
-import { type AdminRequest, isForced, refuse, Refused, storePolicy, unsupported } from "./request.ts"
+import { type AdminRequest, decodeAgain, isForced, refuse, Refused, storePolicy, unsupported } from "./request.ts"
 import { answerSchema, answerTopic } from "./topics.ts"
 
 const clusterName = "standalone"
@@ -73,6 +73,9 @@ const route = (request: AdminRequest, path: ReadonlyArray<string>): unknown => {
     if (tenant === undefined) return [clusterName]
     return tenant === clusterName ? { brokerServiceUrl: broker.serviceUrl } : refuse(404, "Cluster does not exist")
   }
+  if (kind === "brokers" && tenant === "version") {
+    return new Response(/\d+\.\d+.*/.exec(broker.options.serverVersion)?.[0] ?? "4.0.0")
+  }
   if (kind === "tenants") return tenant === undefined ? [...tenantsOf(broker)] : answerTenant(request, tenant)
   if (!["namespaces", "schemas", "persistent", "non-persistent"].includes(kind)) unsupported()
   const namespaces = namespacesOf(broker, tenant)
@@ -83,7 +86,7 @@ const route = (request: AdminRequest, path: ReadonlyArray<string>): unknown => {
     return isCreation ? void broker.cluster.namespaces.add(namespace) : refuse(404, "Namespace does not exist")
   }
   if (kind === "namespaces") return answerNamespace(request, namespace, name)
-  if (kind === "schemas") return answerSchema(request, `persistent://${namespace}/${name}`, rest[0])
+  if (kind === "schemas") return answerSchema(request, `persistent://${namespace}/${decodeAgain(name)}`, rest[0])
   if (name === "partitioned" && method === "GET" && rest.length === 0) {
     return partitionedOf(broker, namespace).filter((topic) => topic.startsWith(kind))
   }

@@ -24,6 +24,9 @@ export const refuse = (status: number, reason: string): never => {
 
 export const unsupported = (): never => refuse(405, "TestBroker does not have this part of the admin API")
 
+/** Pulsar decodes some segments of a path a second time, as the field of a form. */
+export const decodeAgain = (segment: string): string => decodeURIComponent(segment.replaceAll("+", " "))
+
 export const isForced = ({ query }: AdminRequest): boolean => query.get("force") === "true"
 
 /** Sets or removes one policy of a namespace or topic. A backlog quota is one of a map of quotas. */

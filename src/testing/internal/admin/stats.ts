@@ -76,6 +76,10 @@ export const internalStatsOf = ({ log, subscriptions }: Topic) => {
     numberOfEntries: log.end - log.first,
     totalSize: log.bytes,
     lastConfirmedEntry: at(log.end - 1),
+    ledgers: Array.from(
+      Map.groupBy(log.stored(), ({ ledgerId }) => ledgerId),
+      ([ledgerId, entries]) => ({ ledgerId, entries: entries.at(-1)!.entryId + 1 })
+    ),
     cursors: Object.fromEntries(Array.from(subscriptions, ([name, one]) => [encodeURIComponent(name), cursorOf(one)]))
   }
 }

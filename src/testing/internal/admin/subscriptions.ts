@@ -9,10 +9,10 @@ import type { Consumer } from "../consumer.ts"
 import type { Entry, Position } from "../entryLog.ts"
 import { storedEntry } from "../inspect.ts"
 import type { Topic } from "../topic.ts"
-import { type AdminRequest, isForced, refuse, unsupported } from "./request.ts"
+import { type AdminRequest, decodeAgain, isForced, refuse, unsupported } from "./request.ts"
 import { backlogOf } from "./stats.ts"
 
-const peekAt = (entry: Entry): Response => {
+export const peekAt = (entry: Entry): Response => {
   const { metadata, payload } = storedEntry(entry)
   const has = (field: keyof typeof metadata) => Object.hasOwn(metadata, field)
   const isEncrypted = metadata.encryptionKeys.length > 0
@@ -42,7 +42,7 @@ export const answerSubscription = (
   [segment, verb = "", argument]: ReadonlyArray<string>
 ): unknown => {
   const { body, broker, method } = request
-  const name = decodeURIComponent(segment)
+  const name = decodeAgain(segment)
   const all = topics.flatMap((topic) => {
     const subscription = topic.subscriptions.get(name)
     return subscription === undefined ? [] : [{ topic, subscription }]
@@ -86,6 +86,14 @@ export const answerSubscription = (
         const index = body === undefined ? topic.log.firstPublishedAt(number) : indexOf(topic, body as Position)
         disconnect(subscription.moveTo(index, undefined))
       })
+    case "POST analyzeBacklog": {
+      const [{ subscription, topic }] = all
+      const from = body === undefined ? 0 : indexOf(topic, body as Position)
+      const entries = backlogOf(topic, subscription).filter((index) => index >= from).map((index) =>
+        topic.log.at(index)
+      )
+      return { entries: entries.length, messages: entries.reduce((sum, { messages }) => sum + messages, 0) }
+    }
     case "GET position": {
       const [{ subscription, topic }] = all
       return peekAt(topic.log.at(backlogOf(topic, subscription)[number - 1] ?? refuse(404, "Message not found")))

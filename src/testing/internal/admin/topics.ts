@@ -4,12 +4,12 @@
 import * as SchemaInfo from "../../../Codec/schemaInfo.ts"
 import { policiesOf } from "../../../PulsarAdmin/policies.ts"
 import * as TopicName from "../../../TopicName.ts"
-import type { Cluster } from "../cluster.ts"
+import { type Cluster, parseTopic } from "../cluster.ts"
 import type { Topic } from "../topic.ts"
 import { makeVerbs } from "../verbs.ts"
 import { type AdminRequest, isForced, refuse, storePolicy, unsupported } from "./request.ts"
 import { internalStatsOf, partitionedStatsOf, statsOf } from "./stats.ts"
-import { answerSubscription } from "./subscriptions.ts"
+import { answerSubscription, peekAt } from "./subscriptions.ts"
 
 /** All partitions, or the topic itself. */
 export const partsOf = (cluster: Cluster, name: string, mayCreate = false): ReadonlyArray<Topic> => {
@@ -51,6 +51,16 @@ export const answerTopic = (
       return { ...parts[0].lastMessage(), batchIndex: -1 }
     case "GET lastMessageId":
       return parts[0].lastMessage()
+    case "GET messageid": {
+      const { log } = parts[0]
+      const index = log.firstPublishedAt(Number(rest[0]))
+      const last = log.position(log.end - 1)
+      return index < log.end ? log.position(index) : { ...last, entryId: last.entryId + 1 }
+    }
+    case "GET ledger": {
+      const index = parts[0].log.find({ ledgerId: Number(rest[0]), entryId: Number(rest[2]) }) ?? -1
+      return peekAt(parts[0].log.at(index) ?? refuse(404, "Message id not found"))
+    }
     case "GET stats":
       return statsOf(parts[0])
     case "GET partitioned-stats":
@@ -59,6 +69,10 @@ export const answerTopic = (
       return internalStatsOf(parts[0])
     case "GET subscriptions":
       return [...new Set(parts.flatMap(({ subscriptions }) => [...subscriptions.keys()]))]
+  }
+  if (route === "GET retention" && request.query.has("applied")) {
+    const [own, ofNamespace] = [name, parseTopic(name)!.namespace].map((owner) => cluster.policies.get(owner))
+    return own?.["retention"] ?? ofNamespace?.["retention_policies"] ?? {}
   }
   const paths = Array.from(policiesOf("topic").values(), ({ topic }) => topic!.map((path) => path!.split("?")[0]))
   const field = paths.find((own) => own.includes(verb))?.[0] ?? unsupported()

@@ -1,0 +1,74 @@
+/**
+ * Counting the entries of one partition by its internal statistics. Pure.
+ */
+import { compareEntries, type EntryId } from "../MessageId.ts"
+import type { CursorStats, InternalStats } from "./answers.ts"
+
+export type Storage = Pick<InternalStats, "ledgers" | "lastConfirmedEntry">
+
+const positionsIn = (text: string): Array<EntryId> =>
+  Array.from(
+    text.matchAll(/(-?\d+):(-?\d+)/g),
+    ([, ledger, entry]) => ({ ledgerId: BigInt(ledger), entryId: BigInt(entry) })
+  )
+
+/** A cursor's mark, then both ends of each acknowledged range (from, to], in rising order. */
+export const boundsOf = (cursor: Pick<CursorStats, "markDeletePosition" | "individuallyDeletedMessages">) =>
+  positionsIn(`${cursor.markDeletePosition} ${cursor.individuallyDeletedMessages}`)
+
+/** A broker lists its open ledger with 0 entries. */
+const ledgersOf = ({ lastConfirmedEntry, ledgers }: Storage) => {
+  const last = positionsIn(lastConfirmedEntry).at(0)
+  return ledgers.map(({ entries, ledgerId }) => ({
+    ledgerId,
+    entries: ledgerId === Number(last?.ledgerId) ? Number(last!.entryId) + 1 : entries
+  }))
+}
+
+/** The number of stored entries before a position. */
+export const countBefore = (storage: Storage, position: EntryId): number => {
+  const [ledger, entry] = [Number(position.ledgerId), Math.max(0, Number(position.entryId))]
+  return ledgersOf(storage).reduce(
+    (sum, { entries, ledgerId }) =>
+      sum + (ledgerId < ledger ? entries : ledgerId > ledger ? 0 : Math.min(entries, entry)),
+    0
+  )
+}
+
+/** The stored entry with this number, from 0. */
+export const entryAt = (storage: Storage, index: number): EntryId | undefined => {
+  for (const { entries, ledgerId } of ledgersOf(storage)) {
+    if (index < entries) return { ledgerId: BigInt(ledgerId), entryId: BigInt(index) }
+    index -= entries
+  }
+  return undefined
+}
+
+/**
+ * Whether a position belongs to the partition. A ledger has one topic only. A position before the first ledger may be a deleted
+ * message of this partition, or any message of another topic.
+ */
+export const locate = (storage: Storage, position: EntryId): "here" | "before" | "elsewhere" => {
+  const ledgers = ledgersOf(storage)
+  const ledger = Number(position.ledgerId)
+  if (ledgers.length === 0) return "here"
+  if (ledger < ledgers[0].ledgerId) return "before"
+  const own = ledgers.find(({ ledgerId }) => ledgerId === ledger)
+  return own !== undefined && BigInt.asIntN(64, position.entryId) <= own.entries ? "here" : "elsewhere"
+}
+
+/** The unacknowledged entries of a cursor, as ranges [from, to) of the numbers of `entryAt`. */
+export const unacknowledgedOf = (
+  storage: Storage,
+  cursor: Parameters<typeof boundsOf>[0]
+): ReadonlyArray<readonly [from: number, to: number]> => {
+  const [mark, ...ranges] = boundsOf(cursor)
+  const ends = [mark, ...ranges.map((end) => compareEntries(end, mark) < 0 ? mark : end)]
+    .map(({ entryId, ledgerId }) => countBefore(storage, { ledgerId, entryId: entryId + 1n }))
+  ends.push(ledgersOf(storage).reduce((sum, { entries }) => sum + entries, 0))
+  return Array.from({ length: ends.length / 2 }, (_, i) => [ends[2 * i], ends[2 * i + 1]] as const)
+    .filter(([from, to]) => from < to)
+}
+
+/** Whether no message can have this publish time yet. The clock that the time came from may be a minute ahead. */
+export const isFuture = (millis: number, now: number): boolean => millis > now + 60_000

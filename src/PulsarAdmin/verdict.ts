@@ -1,0 +1,182 @@
+/**
+ * The state of one subscription on one partition, judged from the broker's statistics. Pure.
+ *
+ * Only an acknowledgement proves progress. A consumer that connects proves nothing: a failing one connects again and again.
+ */
+import type { ConsumerStats, CursorStats, PartitionStats, SubscriptionStats } from "./answers.ts"
+
+/**
+ * - `ok`: the backlog is empty, or acknowledgements arrive.
+ * - `unknown`: no acknowledgement arrives, and a healthy consumer could look the same.
+ * - `system`: the subscription belongs to the broker.
+ * - `redelivering`: the same messages are delivered again and again. Its finding has the cause `notAcknowledging`.
+ */
+export type SubscriptionState =
+  | "ok"
+  | "unknown"
+  | "system"
+  | "redelivering"
+  | "noConsumer"
+  | "blocked"
+  | "notAcknowledging"
+  | "noPermits"
+  | "openTransaction"
+  | "notDelivering"
+  | "delayed"
+
+export interface Judgement {
+  readonly state: SubscriptionState
+  /** The evidence and the next step, for people. */
+  readonly message: string
+}
+
+export interface Evidence {
+  readonly partition: Pick<PartitionStats, "ongoingTxnCount">
+  readonly subscription: SubscriptionStats
+  /** See {@link needsCursor}. */
+  readonly cursor: CursorStats | undefined
+  /** The oldest unacknowledged entry. It costs a download, so it is read only before a consumer is blamed. */
+  readonly oldest?: { readonly messages: number; readonly isChunk: boolean } | undefined
+  readonly now: number
+  readonly stalledAfterMillis: number
+  /** Since when the subscription is known to have had consumers. */
+  readonly consumedSince: number
+}
+
+/** The broker deletes a topic's compacted messages with this subscription, and skips the compaction of all that it passes. */
+export const compactionSubscription = "__compaction"
+
+/** A consumer waits so long for the next chunk of a message by default. */
+const chunkPatienceMillis = 60_000
+
+const ok: Judgement = { state: "ok", message: "the backlog is empty, or acknowledgements arrive" }
+const unknown = (message: string): Judgement => ({ state: "unknown", message })
+
+const nameOf = ({ address, consumerName }: ConsumerStats): string =>
+  `consumer ${[consumerName, address.replace(/^\//, "at ")].filter(Boolean).join(" ")}`.trim()
+
+const isShared = ({ type }: SubscriptionStats): boolean => type === "Shared" || type === "Key_Shared"
+
+export const connectedAt = ({ connectedSince }: ConsumerStats): number => Date.parse(connectedSince) || 0
+
+/** The acknowledgements of consumers that have left show only in the mark. */
+export const lastProgressOf = (subscription: SubscriptionStats): number =>
+  Math.max(
+    subscription.lastAckedTimestamp,
+    subscription.lastMarkDeleteAdvancedTimestamp,
+    ...subscription.consumers.map(({ lastAckedTimestamp }) => lastAckedTimestamp)
+  )
+
+/** Only the cursor shows whether an Exclusive or Failover consumer holds messages. */
+export const needsCursor = (subscription: SubscriptionStats, quietSince: number): boolean =>
+  !isShared(subscription) && subscription.msgBacklog > 0 && subscription.consumers.length > 0 &&
+  lastProgressOf(subscription) <= quietSince
+
+const messagesPerEntry = ({ msgBacklog }: SubscriptionStats, consumer: ConsumerStats): number =>
+  Math.max(1, consumer.avgMessagesPerEntry, consumer.unackedMessages / msgBacklog)
+
+/** Judges a consumer that holds messages and has acknowledged none for too long. */
+const judgeHolder = (evidence: Evidence, holder: ConsumerStats): Judgement => {
+  const { consumedSince, now, oldest, stalledAfterMillis, subscription } = evidence
+  const name = nameOf(holder)
+  const joined = isShared(subscription) ? connectedAt(holder) : consumedSince
+  const workingSince = Math.max(holder.lastAckedTimestamp, joined, subscription.earliestMsgPublishTimeInBacklog)
+  if (
+    now - workingSince < stalledAfterMillis * Math.max(messagesPerEntry(subscription, holder), oldest?.messages ?? 1)
+  ) {
+    return unknown(`${name} holds a batch, which it acknowledges only after the batch's last message`)
+  }
+  if (oldest?.isChunk && now - holder.lastConsumedTimestamp < chunkPatienceMillis) {
+    return unknown(`${name} may be receiving the chunks of a large message`)
+  }
+  if (subscription.msgDelayed > 0 && now - holder.lastConsumedTimestamp < stalledAfterMillis) {
+    return unknown(`${name} may just have got a delayed message`)
+  }
+  return {
+    state: "notAcknowledging",
+    message: `${name} holds messages and acknowledges none; its handlers hang, fail or are very slow, so read its log`
+  }
+}
+
+/** One consumer of a Shared subscription can hang while the others keep the subscription moving. */
+const judgeMoving = (evidence: Evidence, quietSince: number): Judgement => {
+  const { subscription } = evidence
+  if (!isShared(subscription) || subscription.earliestMsgPublishTimeInBacklog > quietSince) return ok
+  const judgements = subscription.consumers.filter((one) =>
+    one.unackedMessages > 0 && Math.max(one.lastAckedTimestamp, connectedAt(one)) <= quietSince &&
+    // An idle consumer may just have got its first entry.
+    (one.lastConsumedTimestamp <= quietSince || one.unackedMessages > messagesPerEntry(subscription, one))
+  ).map((holder) => judgeHolder(evidence, holder))
+  return judgements.find(({ state }) => state !== "unknown") ?? judgements.at(0) ?? ok
+}
+
+const judgeStill = (evidence: Evidence, quietSince: number): Judgement => {
+  const { consumedSince, cursor, partition, subscription } = evidence
+  const { consumers } = subscription
+  if (subscription.earliestMsgPublishTimeInBacklog > quietSince) return unknown("the backlog is too young to judge")
+
+  const active = consumers.find(({ consumerName }) => consumerName === subscription.activeConsumerName) ?? consumers[0]
+  const hasRead = (cursor?.numberOfEntriesSinceFirstNotAckedMessage ?? Infinity) > 1
+  const heldBy = (one: ConsumerStats) =>
+    isShared(subscription) ? one.unackedMessages : one === active && hasRead ? one.msgOutCounter : 0
+  const holders = consumers.filter((one) => heldBy(one) > 0)
+  const held = holders.reduce((sum, one) => sum + heldBy(one), 0)
+  const hasNeverAcknowledged = lastProgressOf(subscription) === 0 &&
+    subscription.nonContiguousDeletedMessagesRanges === 0
+  const isNew = (one: ConsumerStats) => connectedAt(one) > quietSince
+  const isWatched = consumedSince <= quietSince
+  // A second delivery may follow one restart of a healthy consumer.
+  const isRedelivering = (hasNeverAcknowledged && subscription.msgOutCounter >= 3 * held) ||
+    (isWatched && (subscription.msgRateRedeliver > 0 || consumers.every(isNew)))
+  if (held > 0 && isRedelivering) {
+    return {
+      state: "redelivering",
+      message: `${nameOf(holders[0])} gets messages again and again, and acknowledges none; its handlers fail or ` +
+        "time out, or it restarts, so read its log"
+    }
+  }
+  if (!isWatched || consumers.every(isNew) || (held > 0 && isShared(subscription) && holders.every(isNew))) {
+    return unknown("a consumer has just connected and has acknowledged nothing yet; if that stays so, it is failing")
+  }
+  const judgements = holders.map((holder) => judgeHolder(evidence, holder))
+  if (held > 0) return judgements.find(({ state }) => state !== "unknown") ?? judgements[0]
+  if ((isShared(subscription) ? consumers : [active]).every(({ availablePermits }) => availablePermits <= 0)) {
+    return {
+      state: "noPermits",
+      message: `${nameOf(active)} gives no permits; it is paused, or nothing receives from it`
+    }
+  }
+  return partition.ongoingTxnCount > 0
+    ? {
+      state: "openTransaction",
+      message: "an open transaction holds back all later messages; wait for its commit, its abort or its timeout"
+    }
+    : {
+      state: "notDelivering",
+      message: "consumers have permits and get nothing; look for a dispatch rate limit or keys without a consumer, " +
+        "then unload the topic"
+    }
+}
+
+export const judge = (name: string, evidence: Evidence): Judgement => {
+  const { now, stalledAfterMillis, subscription } = evidence
+  const { consumers, msgBacklog, msgDelayed } = subscription
+  if (name === compactionSubscription) return { state: "system", message: "the broker compacts the topic with it" }
+  if (msgBacklog === 0) return ok
+  if (consumers.length === 0) {
+    return { state: "noConsumer", message: "no consumer is connected; start one, or remove the subscription" }
+  }
+  const quietSince = now - stalledAfterMillis
+  const isMoving = lastProgressOf(subscription) > quietSince
+  // A slow consumer is at the limit most of the time.
+  const blocked = consumers.find((one) => one.blockedConsumerOnUnackedMsgs && one.lastAckedTimestamp <= quietSince)
+  if ((subscription.blockedSubscriptionOnUnackedMsgs && !isMoving) || blocked !== undefined) {
+    return {
+      state: "blocked",
+      message: `the broker blocks ${blocked === undefined ? "the subscription" : nameOf(blocked)} for too many ` +
+        "unacknowledged messages; acknowledge them, or raise the limit"
+    }
+  }
+  if (msgDelayed >= msgBacklog) return { state: "delayed", message: "all messages wait for their delivery time" }
+  return isMoving ? judgeMoving(evidence, quietSince) : judgeStill(evidence, quietSince)
+}

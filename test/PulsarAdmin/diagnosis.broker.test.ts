@@ -1,0 +1,112 @@
+/** States of subscriptions that are staged on a real broker, and their diagnosis. */
+import { assert, describe } from "@effect/vitest"
+import { Effect, Schedule, Stream } from "effect"
+import { inject } from "vitest"
+import { Consumer, Producer, PulsarAdmin } from "../../src/index.ts"
+import { clientsOf } from "./real.ts"
+import { eventually, send, tester, texts } from "./suite.ts"
+
+const broker = inject("broker")
+const stalledAfter = "1500 millis"
+
+const look = (topic: string, previous?: PulsarAdmin.Diagnosis) =>
+  PulsarAdmin.diagnose(topic, { stalledAfter, previous })
+
+/** A look may fall into the moment in which a consumer subscribes again. */
+const firstFinding = (topic: string) =>
+  eventually(look(topic), ({ findings }) => findings.some(({ cause }) => cause !== "noConsumer")).pipe(
+    Effect.map(({ findings }) => findings[0]),
+    Effect.timeout("20 seconds")
+  )
+
+/** Looks for twice the time after which a subscription stands still. Gives the states that it saw. */
+const assertNoAlarm = Effect.fnUntraced(function*(topic: string) {
+  const looks = yield* Effect.forEach(Array(15), () => Effect.delay(look(topic), "200 millis"))
+  assert.isEmpty(looks.flatMap(({ findings }) => findings))
+  return looks.flatMap(({ verdicts }) => verdicts)
+})
+
+describe.skipIf("missing" in broker).concurrent("the diagnosis on a real broker", () => {
+  const test = tester(clientsOf("missing" in broker ? { adminUrl: "", serviceUrl: "" } : broker))
+  const subscription = "s"
+
+  for (const type of ["exclusive", "failover", "shared"] as const) {
+    test(`a handler that always fails is not acknowledging: ${type}`, function*(_, name) {
+      const consumer = yield* Consumer.make({ topic: texts(name), subscription, type, nackDelay: "300 millis" })
+      yield* Effect.forkScoped(Stream.runForEach(consumer.messages, consumer.nack))
+      yield* (yield* Producer.make({ topic: texts(name) })).sendAll(Array(50).fill("x"))
+      const { cause, message } = yield* firstFinding(name)
+      assert.strictEqual(cause, "notAcknowledging")
+      assert.match(message, /again and again/)
+    })
+  }
+
+  test("a consumer that has worked and now keeps restarting is never ok", function*({ subscriptions }, name) {
+    yield* subscriptions.create(name, subscription)
+    yield* send(name, ["good", "poison"])
+    const connect = Consumer.make({ topic: texts(name), subscription, type: "failover" })
+    yield* Effect.scoped(Effect.flatMap(connect, (consumer) => Effect.flatMap(consumer.receive, consumer.ack)))
+    yield* Effect.forkScoped(Effect.forever(Effect.scoped(Effect.andThen(connect, Effect.sleep("600 millis")))))
+    const stateOf = ({ verdicts }: PulsarAdmin.Diagnosis) => verdicts[0].state
+    let previous = yield* Effect.timeout(eventually(look(name), (one) => stateOf(one) === "unknown"), "20 seconds")
+    while (stateOf(previous) !== "redelivering") {
+      previous = yield* Effect.delay(look(name, previous), "100 millis")
+      assert.notStrictEqual(stateOf(previous), "ok")
+    }
+  })
+
+  test("one hanging consumer is named while it still gets messages", function*(_, name) {
+    const options = { topic: texts(name), subscription, type: "shared" } as const
+    yield* Consumer.make({ ...options, consumerName: "hung" })
+    yield* Effect.forkScoped((yield* Consumer.make({ ...options, consumerName: "well" })).run(() => Effect.void))
+    const producer = yield* Producer.make({ topic: texts(name), sending: "chunk" })
+    yield* Effect.forkScoped(Effect.repeat(producer.send("x"), Schedule.spaced("50 millis")))
+    assert.match((yield* firstFinding(name)).message, /^consumer hung .* acknowledges none/)
+  })
+
+  test("an exceeded backlog quota is named with its subscription", function*({ subscriptions, topics }, name) {
+    yield* subscriptions.create(name, subscription)
+    yield* send(name, Array(40).fill("x".repeat(10_000)))
+    yield* topics.setPolicies(name, { backlogQuota: { size: 10_000, policy: "producer_exception" } })
+    const { cause, message } = yield* firstFinding(name)
+    assert.strictEqual(cause, "backlogQuota")
+    assert.match(message, /backlog of s exceeds the backlog quota of 10000 bytes/)
+  })
+
+  for (const type of ["exclusive", "shared"] as const) {
+    test(`a healthy consumer inside a large batch raises no alarm: ${type}`, function*(_, name) {
+      const consumer = yield* Consumer.make({ topic: texts(name), subscription, type })
+      yield* Effect.forkScoped(consumer.run(() => Effect.sleep("200 millis"), { drainTimeout: 0 }))
+      yield* (yield* Producer.make({ topic: texts(name) })).sendAll(Array(1000).fill("x"))
+      assert.match((yield* assertNoAlarm(name)).at(-1)!.message, /holds a batch/)
+    })
+  }
+
+  test("a chunked message that arrives slowly raises no alarm", function*(_, name) {
+    yield* Effect.forkScoped((yield* Consumer.make({ topic: texts(name), subscription })).run(() => Effect.void))
+    const producer = yield* Producer.make({ topic: texts(name), sending: "chunk", maxMessageSize: 1000 })
+    const bytes = Stream.concat(Stream.succeed(new Uint8Array(3000)), Stream.never)
+    yield* Effect.forkScoped(producer.sendStream(bytes, { length: 10_000 }))
+    assert.match((yield* assertNoAlarm(name)).at(-1)!.message, /receiving the chunks/)
+  })
+
+  test("a slow consumer at its limit of unacknowledged messages is ok", function*({ topics }, name) {
+    yield* topics.create(name)
+    yield* topics.setPolicies(name, { maxUnackedPerConsumer: 10 })
+    const consumer = yield* Consumer.make({ topic: texts(name), subscription, type: "shared" })
+    yield* Effect.forkScoped(consumer.run(() => Effect.sleep("100 millis"), { drainTimeout: 0 }))
+    yield* send(name, Array(300).fill("x"))
+    yield* eventually(topics.stats(name), ({ subscriptions }) => subscriptions.s.lastAckedTimestamp > 0)
+    assert.strictEqual((yield* assertNoAlarm(name)).at(-1)!.state, "ok")
+  })
+
+  test("the broker's own subscription raises no alarm", function*({ topics }, name) {
+    const producer = yield* Producer.make({ topic: texts(name) })
+    yield* producer.send("a", { key: "a" })
+    yield* topics.compact(name)
+    yield* producer.send("b", { key: "b" })
+    const { findings, verdicts } = yield* look(name)
+    assert.isEmpty(findings)
+    assert.include(verdicts[0], { subscription: "__compaction", state: "system" })
+  })
+})
