@@ -25,6 +25,9 @@ const ledgersOf = ({ lastConfirmedEntry, ledgers }: Storage) => {
   }))
 }
 
+export const countStored = (storage: Storage): number =>
+  ledgersOf(storage).reduce((sum, { entries }) => sum + entries, 0)
+
 /** The number of stored entries before a position. */
 export const countBefore = (storage: Storage, position: EntryId): number => {
   const [ledger, entry] = [Number(position.ledgerId), Math.max(0, Number(position.entryId))]
@@ -65,7 +68,7 @@ export const unacknowledgedOf = (
   const [mark, ...ranges] = boundsOf(cursor)
   const ends = [mark, ...ranges.map((end) => compareEntries(end, mark) < 0 ? mark : end)]
     .map(({ entryId, ledgerId }) => countBefore(storage, { ledgerId, entryId: entryId + 1n }))
-  ends.push(ledgersOf(storage).reduce((sum, { entries }) => sum + entries, 0))
+  ends.push(countStored(storage))
   return Array.from({ length: ends.length / 2 }, (_, i) => [ends[2 * i], ends[2 * i + 1]] as const)
     .filter(([from, to]) => from < to)
 }

@@ -15,16 +15,19 @@ import * as Stream from "effect/Stream"
 import * as ClaimCheck from "../ClaimCheck.ts"
 import * as FileSystemStore from "../ClaimCheck/fileSystemStore.ts"
 import * as ClaimCheckStore from "../ClaimCheckStore.ts"
-import * as Codec from "../Codec.ts"
-import { MessageId } from "../MessageId.ts"
-import * as Reader from "../Reader.ts"
-import * as Topic from "../Topic.ts"
+import type { Delivery, Envelope } from "../Message.ts"
+import { compareEntries, type MessageId } from "../MessageId.ts"
+import { carryOut, dryRun } from "./change.ts"
+import { framesOf, makeScan } from "./claimScan.ts"
 import * as Client from "./client.ts"
 import * as Errors from "./errors.ts"
 import * as Flags from "./flags.ts"
+import { timeOf } from "./jsonLine.ts"
 import * as Output from "./output.ts"
-import { topicOf } from "./reading.ts"
-import { parseId } from "./values.ts"
+import { size as formatSize } from "./progress.ts"
+import { compactedOnly, type Look, openReader, topicOf } from "./reading.ts"
+import { counted } from "./table.ts"
+import { isMeant, parseId, parsePosition } from "./values.ts"
 
 const store = Flag.String("store").pipe(
   Flag.withMetavar("DIR"),
@@ -45,18 +48,29 @@ const openStore = Effect.fnUntraced(function*(folder: string) {
   return ClaimCheckStore.make(yield* FileSystemStore.make({ folder }))
 })
 
-const bytes = Codec.nullable(Codec.bytes)
-
-/** What is on a topic, or from one message on, to its end as it is now. */
-const read = (topic: string, start: Reader.Destination) =>
-  Effect.map(
-    Reader.make({ topic: Topic.make(topic, { codec: bytes }), start, inclusive: true, receiverQueueSize: 1000 }),
-    (reader) => reader.messagesToEnd
+/** A topic that does not exist has no messages. A dead letter topic exists only after its first letter. */
+const openAt = (input: Look, start: "earliest" | MessageId) =>
+  openReader(input, start, true).pipe(
+    Effect.map((reader) => ({ stored: reader.deliveriesToEnd, compacted: compactedOnly(input) })),
+    Effect.catchReason(
+      "PulsarError",
+      "TopicNotFoundError",
+      () => Effect.as(Effect.logWarning(`${input.topic} does not exist`), undefined)
+    )
   )
 
-// ---- show ------------------------------------------------------------------------------------------------------------
+/** No consumer can get a message whose first chunk is deleted. */
+const isDeliverable = (message: Delivery<unknown>): boolean =>
+  message._tag !== "Incomplete" || message.raw[0].chunkId === 0
 
-const isEntry = (a: MessageId, b: MessageId): boolean => a.ledgerId === b.ledgerId && a.entryId === b.entryId
+const requireReadable = (message: Delivery<unknown>) =>
+  message._tag === "Undecodable"
+    ? Effect.fail(
+      Errors.failure(`${message.topic}: message ${message.messageId} cannot be read: ${message.error.message}`)
+    )
+    : Effect.void
+
+// ---- show ------------------------------------------------------------------------------------------------------------
 
 const showFlags = {
   topic: Flags.topic,
@@ -75,6 +89,7 @@ const showFlags = {
     Flag.withDescription("Write one JSON object a line: messageId, kind, key, stored, size, problem"),
     Flag.withDefault(false)
   ),
+  subscriptionPrefix: Flags.subscriptionPrefix,
   ...Flags.connection
 }
 
@@ -90,18 +105,28 @@ interface Shown {
   readonly problem: string | null
 }
 
+/** A message from before the claim check is a value like any other. Only one that begins like a frame is damaged. */
+const damageOf = (payload: Uint8Array): string | null => {
+  const framed = payload[0] === 0xac && payload[1] === 1 ? ClaimCheck.parse(payload) : undefined
+  return framed?._tag === "Foreign" ? framed.problem : null
+}
+
 const look = (
-  messageId: string,
-  payload: Uint8Array | null,
+  message: Envelope,
   store: ClaimCheckStore.Store
 ): Effect.Effect<Shown, ClaimCheck.ClaimCheckError> => {
-  const none = { messageId, key: null, stored: null, size: null, problem: null }
-  if (payload === null) return Effect.succeed({ ...none, kind: "tombstone" })
-  const framed = ClaimCheck.parse(payload)
-  if (framed._tag === "Inline") return Effect.succeed({ ...none, kind: "inline", size: framed.bytes.length })
-  if (framed._tag === "Foreign") {
-    return Effect.succeed({ ...none, kind: "foreign", size: payload.length, problem: framed.problem })
+  const { payload } = message
+  const none = { messageId: String(message.messageId), key: null, stored: null, size: null, problem: null }
+  const frames = framesOf(message)
+  const framed = frames.find(({ _tag }) => _tag === "Claim") ?? frames.at(0)
+  if (framed === undefined) {
+    return Effect.succeed(
+      payload === null
+        ? { ...none, kind: "tombstone" }
+        : { ...none, kind: "foreign", size: payload.length, problem: damageOf(payload) }
+    )
   }
+  if (framed._tag === "Inline") return Effect.succeed({ ...none, kind: "inline", size: framed.bytes.length })
   const { key } = framed
   const claim = { ...none, kind: "claim", key } as const
   return store.size(key).pipe(
@@ -131,19 +156,32 @@ const runShow = Effect.fnUntraced(function*(input: Command.Command.Config.Infer<
   const store = yield* openStore(input.store)
   const write = yield* Output.stdoutWriter
   const wanted = Option.getOrUndefined(input.messageId)
-  const all = yield* wanted === undefined
-    ? read(input.topic, "earliest")
-    : read(topicOf(input.topic, wanted), new MessageId(wanted.ledgerId, wanted.entryId, wanted.partition))
-  const messages = wanted === undefined ? all : all.pipe(
-    // The first entry that is read is the wanted one, or it is not there any more.
-    Stream.takeWhile(({ messageId }) => isEntry(messageId, wanted)),
-    Stream.filter(({ messageId }) => wanted.batchIndex < 0 || messageId.batchIndex === wanted.batchIndex)
+  const opened = yield* openAt(
+    wanted === undefined ? input : { ...input, topic: topicOf(input.topic, wanted) },
+    wanted ?? "earliest"
+  )
+  const messages = Stream.filter(
+    opened === undefined
+      ? Stream.empty
+      : wanted === undefined
+      ? Stream.concat(opened.compacted, opened.stored)
+      : Stream.filter(
+        Stream.concat(
+          opened.compacted,
+          Stream.takeWhile(
+            opened.stored,
+            ({ messageId }) => compareEntries(messageId.firstChunk ?? messageId, wanted) <= 0
+          )
+        ),
+        ({ messageId }) => isMeant(wanted, messageId)
+      ),
+    ({ isComplete }) => isComplete
   )
   let count = 0
   yield* Stream.runForEach(
     messages,
     (message) =>
-      Effect.flatMap(look(String(message.messageId), message.payload, store), (shown) => {
+      Effect.flatMap(Effect.andThen(requireReadable(message), look(message, store)), (shown) => {
         count++
         return write(Buffer.from(`${input.json ? JSON.stringify(shown) : line(shown)}\n`))
       })
@@ -163,7 +201,7 @@ const show = Command.make(
   Command.withShortDescription("Show which objects a topic's messages need, and whether they are there"),
   Command.withDescription(
     "Read the messages that a topic has, and write a line for each: its id, whether its object is stored or missing " +
-      "(inline: it needs none; foreign: no claim check wrote it), the size in bytes, the key, and what is wrong. " +
+      "(inline: it needs none; foreign: no claim check wrote it, so its bytes are its value), the size in bytes, the key, and what is wrong. " +
       "Nothing is acknowledged, and no object is read."
   ),
   Command.withExamples([
@@ -196,6 +234,18 @@ const orphansFlags = {
     "older-than",
     "Only objects that were put longer ago, like 12h or 7d; more than a sender may take from storing to sending"
   )),
+  unframedUntil: Flag.optional(Flags.parsed(
+    "unframed-until",
+    "TIME",
+    "Messages up to this time or age need no object if they have no frame of a claim check, or lack chunks",
+    (text) => {
+      const position = parsePosition(text, Date.now())
+      return position instanceof Date ? position.getTime() : undefined
+    },
+    "a time like 2026-01-31T09:00Z, or an age like 2h"
+  )),
+  dryRun,
+  subscriptionPrefix: Flags.subscriptionPrefix,
   delete: Flag.Boolean("delete").pipe(
     Flag.withoutNegation,
     Flag.withDescription("Delete what is listed. Needs --older-than"),
@@ -209,49 +259,87 @@ const orphansFlags = {
   ...Flags.connection
 }
 
-const runOrphans = Effect.fnUntraced(
-  function*(input: Command.Command.Config.Infer<typeof orphansFlags>, quiet: boolean) {
-    const store = yield* openStore(input.store)
-    const write = yield* Output.stdoutWriter
-    const putBefore = (yield* Clock.currentTimeMillis) - Option.getOrElse(input.olderThan, () => 0)
-    // Objects first: a message that is sent while the topics are read relies on an object that is put again, or new.
-    const orphans = new Map<string, ClaimCheckStore.StoredObject>()
-    yield* Stream.runForEach(store.list, (object) =>
-      Effect.sync(() => {
-        if (object.putAt !== undefined && object.putAt <= putBefore) orphans.set(object.key, object)
-      }))
-    const leaveNeeded = Stream.runFold(() => 0, (count, { payload }: { readonly payload: Uint8Array | null }) => {
-      const key = ClaimCheck.keyOf(payload)
-      if (key !== undefined) orphans.delete(key)
-      return count + 1
-    })
-    const all: Array<Effect.Success<ReturnType<typeof read>>> = []
-    for (const topic of input.topics) {
-      const messages = yield* read(topic, "earliest")
-      all.push(messages)
-      const count = yield* leaveNeeded(messages)
-      if (count === 0 && input.delete) {
-        return yield* Errors.failure(
-          `${topic} has no messages, and nothing was deleted: check its name, or leave it out if it is empty`
-        )
-      }
-      if (!quiet) yield* Effect.sync(() => Output.note(`${Output.name}: ${topic}: ${count} messages looked at`))
+type OrphansInput = Command.Command.Config.Infer<typeof orphansFlags>
+
+/** Takes the objects that messages need out of `orphans`. Gives a reason for each topic that may need more. */
+const leaveNeeded = Effect.fnUntraced(function*(input: OrphansInput, orphans: Map<string, unknown>, quiet: boolean) {
+  const read = <E, R>(deliveries: Stream.Stream<Delivery<unknown>, E, R>, scan: ReturnType<typeof makeScan>) =>
+    Stream.runForEach(
+      Stream.filter(deliveries, isDeliverable),
+      (message) => Effect.map(requireReadable(message), () => scan.add(message))
+    )
+  const all = []
+  for (const topic of input.topics) {
+    const scan = makeScan(orphans)
+    const opened = yield* openAt({ ...input, topic }, "earliest")
+    // The compacted messages come last, because the broker may delete originals meanwhile.
+    if (opened !== undefined) yield* read(Stream.concat(opened.stored, opened.compacted), scan)
+    if (scan.count() === 0 && input.delete) {
+      return yield* Errors.failure(
+        `${topic} has no messages, and nothing was deleted: check its name, or leave it out if it is empty`
+      )
     }
-    // What is new since. A message may have moved (retried, given up, sent again) from a topic that wasn't read yet to one
-    // that was.
-    for (const messages of all) yield* leaveNeeded(messages)
-    for (const { key, putAt, size } of orphans.values()) {
-      const deleted = input.delete && (yield* store.removeUnused(key, putBefore))
-      const time = new Date(putAt!).toISOString()
-      const state = input.delete ? (deleted ? "deleted" : "kept: put again meanwhile") : "orphan"
-      yield* write(Buffer.from(
-        input.json
-          ? `${JSON.stringify({ key, size, putAt: time, deleted })}\n`
-          : `${[state, size, time, key].join("\t")}\n`
-      ))
-    }
+    if (!quiet) Output.note(`${Output.name}: ${topic}: ${scan.count()} messages looked at`)
+    if (opened !== undefined) all.push({ topic, scan, stored: opened.stored })
   }
-)
+  // What is new since. A message may have moved (retried, given up, sent again) from a topic that wasn't read yet to one
+  // that was.
+  for (const { scan, stored } of all) yield* read(stored, scan)
+  return all.flatMap(({ scan, topic }) => {
+    const doubt = scan.doubt(Option.getOrElse(input.unframedUntil, () => -1))
+    return doubt === undefined ? [] : [
+      `message ${doubt.messageId} of ${topic} ${doubt.why}, so it may hide a key; if such messages need no object, ` +
+      `pass --unframed-until ${timeOf(doubt.publishTime)}`
+    ]
+  })
+})
+
+const runOrphans = Effect.fnUntraced(function*(input: OrphansInput, quiet: boolean) {
+  const store = yield* openStore(input.store)
+  const write = yield* Output.stdoutWriter
+  const putBefore = (yield* Clock.currentTimeMillis) - Option.getOrElse(input.olderThan, () => 0)
+  // Objects first: a message that is sent while the topics are read relies on an object that is put again, or new.
+  const found = new Map<string, ClaimCheckStore.StoredObject>()
+  yield* Stream.runForEach(store.list, (object) =>
+    Effect.sync(() => {
+      if (object.putAt !== undefined && object.putAt <= putBefore) found.set(object.key, object)
+    }))
+  const doubts = yield* leaveNeeded(input, found, quiet)
+  const orphans = Array.from(
+    found.values(),
+    ({ key, putAt, size }) => ({ key, size, putAt: timeOf(putAt), deleted: false })
+  )
+  const print = (state: string, orphan: typeof orphans[number]) =>
+    write(
+      Buffer.from(
+        `${input.json ? JSON.stringify(orphan) : [state, orphan.size, orphan.putAt, orphan.key].join("\t")}\n`
+      )
+    )
+
+  if (orphans.length === 0) return
+  if (!input.delete) {
+    for (const doubt of doubts) yield* Effect.logWarning(doubt)
+    for (const orphan of orphans) yield* print("orphan", orphan)
+    return
+  }
+  if (doubts.length > 0) return yield* Errors.failure(`nothing was deleted: ${doubts.join("; ")}`)
+
+  const plan = {
+    summary: `delete ${counted(orphans.length, "object")} from ${input.store}`,
+    details: [
+      `they hold ${formatSize(orphans.reduce((sum, { size }) => sum + (size ?? 0), 0))}`,
+      `no message of ${input.topics.join(", ")} on ${yield* Client.urlOf(input)} needs them`
+    ],
+    json: orphans
+  }
+  const act = Effect.forEach(orphans, (orphan) =>
+    Effect.flatMap(
+      store.removeUnused(orphan.key, putBefore),
+      (deleted) => print(deleted ? "deleted" : "kept: put again meanwhile", { ...orphan, deleted })
+    ), { discard: true })
+  // The store checks each object as it deletes it. --delete is the answer to the question.
+  yield* carryOut({ plan, act, check: Effect.succeed([]) }, { ...input, yes: true })
+})
 
 const orphans = Command.make(
   "orphans",

@@ -32,6 +32,9 @@ const circumstancesOf = (
   timeoutSeconds: timeout
 })
 
+/** The cluster's address for the binary protocol. */
+export const urlOf = (input: Connection) => setting(input.url, "PULSAR_URL")
+
 /** A receipt may take longer than an answer. */
 export const sendTimeoutOf = ({ timeout }: Connection): Duration.Duration => Duration.seconds(Math.max(30, timeout))
 
@@ -43,7 +46,7 @@ export const run = <A, E, R>(command: string, input: Connection & Subject, work:
   let circumstances = circumstancesOf(command, input)
   return frame(
     Effect.gen(function*() {
-      const url = yield* setting(input.url, "PULSAR_URL")
+      const url = yield* urlOf(input)
       if (url === undefined) {
         return yield* Errors.usage("no broker is named: pass --url pulsar://HOST:6650, or set PULSAR_URL")
       }
@@ -79,7 +82,7 @@ export const usualAdminUrl = (url: string): string | undefined => {
 }
 
 export const adminUrlOf = Effect.fnUntraced(function*(input: AdminConnection) {
-  const url = yield* setting(input.url, "PULSAR_URL")
+  const url = yield* urlOf(input)
   // PULSAR_ADMIN_URL belongs to the cluster of PULSAR_URL. A command with another --url must not change that cluster.
   const isOtherCluster = Option.isNone(input.adminUrl) && url !== ((yield* setting(Option.none(), "PULSAR_URL")) ?? url)
   return (isOtherCluster ? undefined : yield* setting(input.adminUrl, "PULSAR_ADMIN_URL")) ?? usualAdminUrl(url ?? "")
@@ -95,7 +98,7 @@ export const runAdmin = <A, E, R>(command: string, input: AdminConnection & Subj
         return yield* Errors.usage("no admin API is named: pass --admin-url http://HOST:8080, or set PULSAR_ADMIN_URL")
       }
       const isSecure = /^https:/i.test(adminUrl)
-      const isTlsForClient = !isSecure && /^pulsar\+ssl:/i.test((yield* setting(input.url, "PULSAR_URL")) ?? "")
+      const isTlsForClient = !isSecure && /^pulsar\+ssl:/i.test((yield* urlOf(input)) ?? "")
       const hint = isSecure ? undefined : "use an --admin-url that begins with https://"
       const tls = isTlsForClient ? undefined : yield* tlsOf(input, hint)
       const { auth, source } = yield* authOf(input)

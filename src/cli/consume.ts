@@ -12,7 +12,8 @@ import * as Stdio from "effect/Stdio"
 import * as Stream from "effect/Stream"
 import * as Codec from "../Codec.ts"
 import * as Consumer from "../Consumer.ts"
-import type { Message } from "../Message.ts"
+import type { Envelope, Message } from "../Message.ts"
+import type { PulsarError } from "../PulsarError.ts"
 import { Telemetry, type TelemetryEvent } from "../Telemetry.ts"
 import * as Topic from "../Topic.ts"
 import * as Client from "./client.ts"
@@ -23,13 +24,18 @@ import { fieldsOf } from "./jsonLine.ts"
 import * as Output from "./output.ts"
 import { makePrinter } from "./printer.ts"
 import * as Progress from "./progress.ts"
+import { protectSystem } from "./subscription.ts"
 
 const flags = {
   topic: Flags.topic,
   subscription: Flags.subscription(
     "The subscription. It stays on the broker and keeps messages; to look only, use read"
   ),
-  create: Flags.toggle("create", "Create the topic if it does not exist"),
+  create: Flag.Boolean("create").pipe(
+    Flag.withDescription("Create a missing topic without a warning; --no-create fails instead"),
+    Flag.optional
+  ),
+  allowSystem: Flags.allowSystem,
   type: Flag.Literals("type", ["exclusive", "shared", "failover", "key_shared"]).pipe(
     Flag.withAlias("t"),
     Flag.withDescription(
@@ -85,7 +91,25 @@ const follow = (state: Progress.State) => {
 
 const messagesAhead = 1000
 
+/** A missing topic is often a typing error, so its creation gets a warning. */
+const subscribe = <A, R>(
+  { create, topic }: Input,
+  make: (createTopic: boolean) => Effect.Effect<A, PulsarError, R>
+) => {
+  // A non-persistent topic exists only while somebody uses it.
+  if (topic.startsWith("non-persistent:")) return make(true)
+  if (Option.isSome(create)) return make(create.value)
+  const warning = `${topic} did not exist and was created; pass --no-create to fail instead, or --create for no warning`
+  return Effect.catchReason(
+    make(false),
+    "PulsarError",
+    "TopicNotFoundError",
+    () => Effect.tap(make(true), Effect.logWarning(warning))
+  )
+}
+
 const receive = Effect.fnUntraced(function*(input: Input, quiet: boolean) {
+  yield* protectSystem(input.subscription, input.allowSystem)
   const stdio = yield* Stdio.Stdio
   const count = Option.getOrUndefined(input.count)
   const toTerminal = yield* stdio.stdoutIsTerminal
@@ -103,28 +127,33 @@ const receive = Effect.fnUntraced(function*(input: Input, quiet: boolean) {
     subscription: input.subscription,
     type: types[input.type],
     initialPosition: input.position,
-    // A non-persistent topic exists only while somebody uses it.
-    createTopic: input.create || input.topic.startsWith("non-persistent:")
+    batchIndexAck: true
   }
   const watched = Effect.provideService(Telemetry, progress.visible ? follow(state) : undefined)
-  const done = (bytes: number): void => {
+  /** The partitions whose last acknowledged message does not end its batch. */
+  const insideBatch = new Set<string>()
+  const done = ({ messageId: { batchIndex, batchSize }, topic }: Envelope, bytes: number): void => {
     state.messages++
     state.bytes += bytes
+    if (batchIndex < batchSize - 1) insideBatch.add(topic)
+    else insideBatch.delete(topic)
   }
 
   const printAll = Effect.gen(function*() {
-    const consumer = yield* watched(Consumer.make({
-      ...options,
-      topic: Topic.make(input.topic, { codec: Codec.nullable(Codec.bytes) }),
-      receiverQueueSize: Math.min(messagesAhead, count ?? Infinity)
-    }))
+    const consumer = yield* subscribe(input, (createTopic) =>
+      watched(Consumer.make({
+        ...options,
+        createTopic,
+        topic: Topic.make(input.topic, { codec: Codec.nullable(Codec.bytes) }),
+        receiverQueueSize: Math.min(messagesAhead, count ?? Infinity)
+      })))
     const print = (messages: ReadonlyArray<Received>) => {
       // Waiting for a slow reader can be interrupted, and then these messages come again.
       return Effect.uninterruptibleMask((restore) =>
         restore(write(messages)).pipe(
           Effect.andThen(consumer.ackAll(messages)),
           Effect.andThen(Effect.sync(() => {
-            for (const { payload } of messages) done(payload?.length ?? 0)
+            for (const message of messages) done(message, message.payload?.length ?? 0)
           }))
         )
       )
@@ -139,12 +168,14 @@ const receive = Effect.fnUntraced(function*(input: Input, quiet: boolean) {
   /** Files are written as their messages come; one that breaks off comes again. */
   const saveAll = (inbox: Inbox.Inbox) =>
     Effect.gen(function*() {
-      const consumer = yield* watched(Consumer.make({
-        ...options,
-        topic: Topic.make(input.topic, { codec: Codec.bytes }),
-        assembly: "stream",
-        reuseBuffers: true
-      }))
+      const consumer = yield* subscribe(input, (createTopic) =>
+        watched(Consumer.make({
+          ...options,
+          createTopic,
+          topic: Topic.make(input.topic, { codec: Codec.bytes }),
+          assembly: "stream",
+          reuseBuffers: true
+        })))
       const save = (message: Arriving) =>
         Effect.uninterruptibleMask((restore) =>
           Effect.gen(function*() {
@@ -152,7 +183,7 @@ const receive = Effect.fnUntraced(function*(input: Input, quiet: boolean) {
             yield* Effect.logDebug(`wrote ${saved.file}`)
             if (input.json) yield* restore(Output.printJson([{ ...fieldsOf(message, undefined), ...saved }]))
             yield* consumer.ack(message)
-            done(saved.size)
+            done(message, saved.size)
             return true
           })
         ).pipe(
@@ -171,6 +202,11 @@ const receive = Effect.fnUntraced(function*(input: Input, quiet: boolean) {
   if (count !== undefined && state.messages < count) {
     return yield* Errors.failure(
       `${topic} is terminated and had ${state.messages} of ${count} messages; ask for fewer with --count`
+    )
+  }
+  if (insideBatch.size > 0) {
+    yield* Effect.logWarning(
+      "--count ends inside a batch; its first messages come again, unless the broker has batch index acknowledgement"
     )
   }
   yield* progress.finish("received")

@@ -140,15 +140,12 @@ const ofPulsar = (error: PulsarError.PulsarError, it: Circumstances): Failure =>
       return failure(
         `not allowed to ${verb} ${
           topic || "the namespace"
-        }: ${reason.message}; use other credentials, or have the permission granted`,
+        }: ${reason.message}; use other credentials, or have the permission granted${prefixHint(it)}`,
         reason
       )
     case "TopicNotFoundError":
       if (it.isAdmin) return failure(`${topic || error.operation}: ${reason.message}; check the name`, reason)
-      if (it.command !== "produce") {
-        const create = it.command === "consume" ? ", or pass --create if the broker may create the topic" : ""
-        return failure(`${topic} does not exist; check the name${create}`, reason)
-      }
+      if (it.command !== "produce") return failure(`${topic} does not exist; check the name`, reason)
       return failure(
         `${topic} does not exist, and the broker doesn't create it: ${reason.message}; ` +
           `check the name, or have the topic created`,
@@ -186,6 +183,13 @@ const ofPulsar = (error: PulsarError.PulsarError, it: Circumstances): Failure =>
   }
 }
 
+const prefixHint = ({ command, isAdmin }: Circumstances): string =>
+  isAdmin || command === "produce"
+    ? ""
+    : command === "consume"
+    ? "; some namespaces demand a --subscription that begins with your role"
+    : "; if subscriptions must begin with your role, pass it as --subscription-prefix"
+
 /** What a person makes of the system's words for a connection that could not be had, and what to do about it. */
 const network = (message: string, source: string): string => {
   const address = /^connection to (\S+): /.exec(message)?.[1] ?? "it"
@@ -210,6 +214,10 @@ export const asFlags = (message: string): string =>
   message
     .replace(/choose sending: "(\w+)"/g, "use --sending $1")
     .replace(/\bsending: "(\w+)"/g, "--sending $1")
+    .replace(
+      /change the codec, or register nothing \(Codec.withoutSchema\)/,
+      "the topic takes only messages with a fitting schema, like the lines that read --json gives of it"
+    )
     .replace(/\badminUrl\b/g, "--admin-url")
     .replace(/\bset allowInsecure\b/g, "pass --allow-insecure")
     .replace(/\btokenEndpoint\b/g, "--oauth2-token-endpoint")

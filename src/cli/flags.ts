@@ -135,6 +135,20 @@ export const filters = {
   property: property("Only messages with this property. Repeatable; all must match")
 }
 
+export const subscriptionPrefix = Flag.withDefault(
+  named(
+    "subscription-prefix",
+    "TEXT",
+    "The start of the name of the reader's subscription. Some namespaces demand your role. Default: effect-pulsar"
+  ),
+  "effect-pulsar"
+)
+
+export const allowSystem = toggle(
+  "allow-system",
+  "Allow the broker's own subscription __compaction. A change of it destroys compacted messages"
+)
+
 export const stalledAfter = duration(
   "stalled-after",
   "A subscription stands still after this time with a backlog and no acknowledgement. Default: 10s",

@@ -97,13 +97,14 @@ export const make = Effect.fnUntraced(function*(
       }
       return fs.link(temporary, path).pipe(
         Effect.andThen(Effect.ignore(fs.remove(temporary))),
+        Effect.as(path),
         Effect.catch((error) =>
           error.reason._tag === "AlreadyExists"
             ? taken(error)
             // Some file systems have no links: there, look and rename.
-            : Effect.flatMap(fs.exists(path), (exists) => exists ? taken(error) : fs.rename(temporary, path))
-        ),
-        Effect.as(path)
+            : Effect.flatMap(fs.exists(path), (exists) =>
+              exists ? taken(error) : Effect.as(fs.rename(temporary, path), path))
+        )
       )
     }
     return attempt(nextSuffix.get(wanted) ?? 0)

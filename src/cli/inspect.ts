@@ -17,6 +17,7 @@ const flags = {
   port: Flag.withDefault(Flags.port("port", "The port of the page. Default: any that is free"), 0),
   from: Flag.withDefault(Flags.position("from", "Where the reader begins, by default at the end"), "latest" as const),
   json: Flags.toggle("json", "Write one JSON object: url, and the url of the page's data"),
+  subscriptionPrefix: Flags.subscriptionPrefix,
   ...Flags.adminConnection
 }
 
@@ -26,7 +27,7 @@ const chunkPatienceSeconds = 60
 const inspectTopic = Effect.fnUntraced(function*(input: Command.Command.Config.Infer<typeof flags>) {
   const { from, topic } = input
   const { serveOnLoopback } = yield* Effect.promise(() => import("./loopback.ts"))
-  const look = { topic: isMessageId(from) ? topicOf(topic, from) : topic, timeout: chunkPatienceSeconds }
+  const look = { ...input, topic: isMessageId(from) ? topicOf(topic, from) : topic, timeout: chunkPatienceSeconds }
   const reader = yield* openReader(look, from, isMessageId(from))
   // The page shows a reader that has failed.
   yield* Effect.forkScoped(Effect.ignore(Stream.runDrain(reader.deliveries)))

@@ -6,6 +6,7 @@ import * as Schema from "effect/Schema"
 import { isUtf8 } from "node:buffer"
 import type * as Codec from "../Codec.ts"
 import type { Envelope } from "../Message.ts"
+import * as Uint64 from "../Protocol/uint64.ts"
 import type { Copy } from "./copies.ts"
 import { parseTime } from "./values.ts"
 
@@ -22,6 +23,11 @@ export const contentOf = (bytes: Uint8Array | null) =>
     ? { text: bufferOf(bytes).toString() }
     : { base64: bufferOf(bytes).toString("base64") }
 
+const deliveryTimeOf = ({ raw: [{ deliverAtTime }] }: Envelope) => {
+  const millis = Uint64.toNumber(deliverAtTime)
+  return millis > 0 ? { deliverAt: timeOf(millis) ?? millis } : undefined
+}
+
 /** All fields of a line except the content. */
 export const fieldsOf = (message: Envelope, schema: Codec.SchemaInfo | undefined) => ({
   messageId: String(message.messageId),
@@ -32,6 +38,7 @@ export const fieldsOf = (message: Envelope, schema: Codec.SchemaInfo | undefined
   properties: message.properties,
   publishTime: timeOf(message.publishTime),
   eventTime: timeOf(message.eventTime) ?? message.eventTime ?? null,
+  ...deliveryTimeOf(message),
   redeliveryCount: message.redeliveryCount,
   size: message.payload?.length ?? 0,
   chunks: message.chunk?.numChunks ?? 1,
@@ -42,16 +49,39 @@ const maybe = <S extends Schema.Top>(schema: S) => Schema.optional(Schema.NullOr
 const content = { text: maybe(Schema.String), base64: maybe(Schema.String) }
 const properties = maybe(Schema.Record(Schema.String, Schema.String))
 
-const decodeLine = Schema.decodeUnknownResult(Schema.fromJsonString(Schema.Struct({
+const time = maybe(Schema.Union([Schema.String, Schema.Number]))
+
+const Line = Schema.Struct({
   ...content,
   key: maybe(Schema.String),
   keyIsBase64: maybe(Schema.Boolean),
   nullKey: maybe(Schema.Boolean),
   orderingKey: maybe(Schema.String),
   properties,
-  eventTime: maybe(Schema.Union([Schema.String, Schema.Number])),
+  eventTime: time,
+  deliverAt: time,
   schema: maybe(Schema.Struct({ ...content, type: Schema.String, properties }))
-})))
+})
+const decodeLine = Schema.decodeUnknownResult(Line)
+
+/** The fields that `read --json` writes, with those that a copy does not have. */
+const knownFields: ReadonlySet<string> = new Set([
+  ...Object.keys(Line.fields),
+  ...["messageId", "publishTime", "redeliveryCount", "size", "chunks", "value", "valueError"]
+])
+
+const objectOf = (text: string): object => {
+  const json: unknown = Result.getOrUndefined(Result.try(() => JSON.parse(text)))
+  if (typeof json === "object" && json !== null && !Array.isArray(json)) return json
+  throw new Error("each line must be one JSON object, without a comma after it; jq -c '.[]' makes lines of an array")
+}
+
+const millisOf = (field: string, given: typeof time.Type): Date | number | undefined => {
+  if (typeof given !== "string") return given ?? undefined
+  const parsed = parseTime(given)
+  if (parsed === undefined) throw new Error(`${field} is not a time like 2026-01-31T09:00:00Z`)
+  return parsed
+}
 
 /** Node would skip the characters that are not Base64. */
 const fromBase64 = (field: string, text: string): Buffer => {
@@ -68,17 +98,19 @@ const bytesOf = ({ base64, text }: Schema.Struct.Type<typeof content>): Buffer |
 }
 
 /** Gives a reader of lines. Lines with equal schemas get the same object, which a producer recognises at once. */
-export const makeLineReader = (): (line: Uint8Array) => Result.Result<Copy, string> => {
+export const makeLineReader = (
+  onUnknownField?: (name: string) => void
+): (line: Uint8Array) => Result.Result<Copy, string> => {
   const schemas = new Map<string, Codec.SchemaInfo>()
   const read = (bytes: Uint8Array): Copy => {
     if (!isUtf8(bytes)) throw new Error("the line is not UTF-8")
-    const line = Result.getOrThrow(decodeLine(bufferOf(bytes).toString()))
-    const { eventTime, key, orderingKey, schema } = line
+    const json = objectOf(bufferOf(bytes).toString())
+    const line = Result.getOrThrow(decodeLine(json))
+    const { key, orderingKey, schema } = line
     if (line.text === undefined && line.base64 == null) {
       throw new Error("the line has neither text nor base64; to send each line as it is, use --lines")
     }
-    const time = typeof eventTime === "string" ? parseTime(eventTime) : eventTime ?? null
-    if (time === undefined) throw new Error("eventTime is not a time like 2026-01-31T09:00:00Z")
+    for (const name of Object.keys(json)) if (!knownFields.has(name)) onUnknownField?.(name)
     const schemaKey = JSON.stringify(schema ?? null)
     if (schema != null && !schemas.has(schemaKey)) {
       const data = bytesOf(schema) ?? new Uint8Array()
@@ -97,7 +129,8 @@ export const makeLineReader = (): (line: Uint8Array) => Result.Result<Copy, stri
         nullKey: line.nullKey ?? undefined,
         orderingKey: orderingKey == null ? undefined : fromBase64("orderingKey", orderingKey),
         properties: line.properties ?? undefined,
-        eventTime: time ?? undefined
+        eventTime: millisOf("eventTime", line.eventTime),
+        deliverAt: millisOf("deliverAt", line.deliverAt)
       }
     }
   }

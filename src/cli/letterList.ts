@@ -7,7 +7,6 @@ import type * as Command from "effect/cli/Command"
 import * as Flag from "effect/cli/Flag"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
-import * as Equal from "effect/Equal"
 import * as Option from "effect/Option"
 import * as Record from "effect/Record"
 import * as Stream from "effect/Stream"
@@ -15,12 +14,14 @@ import * as Consumer from "../Consumer.ts"
 import type { Envelope } from "../Message.ts"
 import { compareEntries, type EntryId, MessageId } from "../MessageId.ts"
 import * as PulsarAdmin from "../PulsarAdmin.ts"
+import { boundsOf } from "../PulsarAdmin/storage.ts"
+import { compactionSubscription } from "../PulsarAdmin/verdict.ts"
 import * as Errors from "./errors.ts"
 import * as Flags from "./flags.ts"
 import { timeOf } from "./jsonLine.ts"
 import { matcher, openReader } from "./reading.ts"
 import { noSubscription } from "./subscription.ts"
-import { parseId } from "./values.ts"
+import { isMeant, parseId } from "./values.ts"
 
 export const choice = {
   topic: Flags.topic,
@@ -34,7 +35,8 @@ export const choice = {
   error: Flags.text("error", "TEXT", "Only letters with this text in their reason or error"),
   since: Flag.optional(Flags.age("since", "Only letters below this age")),
   ...Flags.filters,
-  count: Flags.count("Only the first N letters")
+  count: Flags.count("Only the first N letters"),
+  subscriptionPrefix: Flags.subscriptionPrefix
 }
 
 export type Choice = Command.Command.Config.Infer<typeof choice> & { readonly timeout: number }
@@ -43,11 +45,7 @@ export type Choice = Command.Command.Config.Infer<typeof choice> & { readonly ti
 export const acknowledgedBy = (
   cursor: Pick<PulsarAdmin.CursorStats, "markDeletePosition" | "individuallyDeletedMessages">
 ) => {
-  // The mark, then both ends of each range (from, to], in rising order.
-  const bounds = Array.from(
-    `${cursor.markDeletePosition} ${cursor.individuallyDeletedMessages}`.matchAll(/(-?\d+):(-?\d+)/g),
-    ([, ledger, entry]): EntryId => ({ ledgerId: BigInt(ledger), entryId: BigInt(entry) })
-  )
+  const bounds = boundsOf(cursor)
   const has = (entry: EntryId): boolean => {
     let [below, end] = [0, bounds.length]
     while (below < end) {
@@ -68,7 +66,13 @@ export interface Keeper {
 /** The subscription that keeps the letters. Undefined when the topic has none. */
 export const findKeeper = Effect.fnUntraced(function*({ subscription: given, topic }: Choice) {
   const { topics } = yield* PulsarAdmin.PulsarAdmin
-  const names = Object.keys(Record.filter((yield* topics.stats(topic)).subscriptions, ({ durable }) => durable))
+  if (Option.contains(given, compactionSubscription)) {
+    return yield* Errors.usage(`${compactionSubscription} is the broker's own subscription, and keeps no letters`)
+  }
+  const { subscriptions } = yield* topics.stats(topic)
+  const names = Object.keys(subscriptions).filter((name) =>
+    subscriptions[name].durable && name !== compactionSubscription
+  )
   if (names.length === 0) return undefined
   if (Option.isNone(given) && names.length > 1) {
     return yield* Errors.usage(`${topic} has the subscriptions ${names.join(", ")}; choose one with --subscription`)
@@ -88,10 +92,10 @@ export type Letter = ReturnType<typeof letterOf>
 const letterOf = (message: Envelope) => {
   const { error, isIncomplete, messageId, reason, retries, subscription, topic } = Consumer.letterInfo(message)
   return {
-    messageId: String(message.messageId),
+    messageId: message.messageId,
     publishTime: timeOf(message.publishTime),
-    originTopic: topic ?? null,
-    originSubscription: subscription ?? null,
+    originTopic: topic || null,
+    originSubscription: subscription || null,
     originMessageId: messageId ?? null,
     reason: reason ?? null,
     errorTag: error?.tag ?? null,
@@ -124,7 +128,7 @@ export const chosenLetters = Effect.fnUntraced(function*(input: Choice, keeper: 
     Stream.filter(matcher(input)),
     Stream.filter(({ isComplete, messageId, publishTime, topic }) =>
       isComplete && publishTime >= oldest && keeper?.cursors[topic]?.has(messageId) !== true &&
-      (input.id.length === 0 || input.id.some((id) => Equal.equals(id, messageId)))
+      (input.id.length === 0 || input.id.some((id) => isMeant(id, messageId)))
     ),
     Stream.map(letterOf),
     Stream.filter((letter) => whyOf(letter).toLowerCase().includes(text)),

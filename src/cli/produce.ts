@@ -22,6 +22,7 @@ import { makeLineReader } from "./jsonLine.ts"
 import { lines } from "./lines.ts"
 import * as Output from "./output.ts"
 import * as Progress from "./progress.ts"
+import { warnOfRawBytes } from "./topicSchema.ts"
 
 const flags = {
   topic: Flags.topic,
@@ -53,6 +54,10 @@ const flags = {
     "json",
     "Send the JSON lines of read --json from standard input. With --message, --file or --lines: the same as --summary"
   ),
+  empty: Flag.Boolean("empty").pipe(
+    Flag.withDescription("Send empty standard input as an empty message without a warning; --no-empty fails instead"),
+    Flag.optional
+  ),
   summary: Flags.toggle("summary", "At the end write one JSON object: topic, messages, bytes, messageIds"),
   key: Flags.key("The messages' key: picks the partition, and the consumer of a key_shared subscription"),
   property: Flags.property("A property of every message. Repeatable"),
@@ -63,7 +68,7 @@ const flags = {
   sending: Flag.Literals("sending", ["batch", "chunk", "auto"]).pipe(
     Flag.withDescription(
       "batch: small messages share an entry, a large one fails; chunk: a large message travels in pieces; auto: both. " +
-        "Default: auto, on a non-persistent topic batch"
+        "Default: auto, for JSON lines chunk, on a non-persistent topic batch"
     ),
     Flag.optional
   ),
@@ -132,18 +137,50 @@ const standardInput = Effect.fnUntraced(function*(quiet: boolean) {
 }, Stream.unwrap)
 
 const producerOptionsOf = (input: Input) => ({
-  ...sendingOf(input),
   compression: input.compression,
   sendTimeout: Client.sendTimeoutOf(input)
 })
+
+/**
+ * A Key_Shared subscription gives a whole batch to the consumer of one key. Batches by key cure that, but change the order
+ * between keys. So copies travel alone, unless --sending asks for batches.
+ */
+const copyingOf = (input: Input): Producer.SendingOptions => {
+  const options = sendingOf(input)
+  if (options.sending === "chunk") return options
+  if (Option.isSome(input.sending)) return { ...options, batching: { byKey: true } }
+  return options.sending === "auto" ? { sending: "chunk", maxMessageSize: options.maxMessageSize } : { batching: false }
+}
+
+const emptyInput = (what: string) =>
+  Errors.failure(`${what} is empty, so nothing was sent; for an empty message pass --message "" without --no-empty`)
+
+/** Empty input is often the output of a job that has failed. */
+const admitEmpty = Effect.fnUntraced(function*({ empty, key }: Input) {
+  if (Option.isSome(key)) {
+    return yield* Errors.failure(
+      "standard input is empty, and an empty message would delete its key on a compacted topic, so nothing was sent; " +
+        `to delete the key on purpose pass --message "" --key ${JSON.stringify(key.value)}`
+    )
+  }
+  if (Option.contains(empty, false)) return yield* emptyInput("standard input")
+  if (Option.isNone(empty)) {
+    yield* Effect.logWarning("standard input is empty, so an empty message is sent; pass --no-empty to fail instead")
+  }
+})
+
+const isBlank = (line: Uint8Array): boolean => line.every((byte) => byte === 0x20 || byte === 0x09 || byte === 0x0d)
 
 /** Counts messages that have their receipts. */
 type OnSent = (ids: ReadonlyArray<string | null>, bytes: number) => Effect.Effect<void>
 
 /** Sends all lines before a wrong one, so that the failure can say where to go on. */
 const sendJsonLines = Effect.fnUntraced(function*(input: Input, quiet: boolean, onSent: OnSent) {
-  const sendCopies = yield* makeCopier(producerOptionsOf(input))
-  const readLine = makeLineReader()
+  const sendCopies = yield* makeCopier({ ...producerOptionsOf(input), ...copyingOf(input) })
+  const unknownFields = new Set<string>()
+  let warnedFields = 0
+  const readLine = makeLineReader((name) => unknownFields.add(name))
+  const checkSchema = yield* Effect.cached(warnOfRawBytes(input.topic))
   const given = Object.fromEntries(input.property)
   let number = 0
   yield* Stream.runForEachArray(
@@ -153,7 +190,7 @@ const sendJsonLines = Effect.fnUntraced(function*(input: Input, quiet: boolean, 
       let fault: string | undefined
       for (const line of lines) {
         number++
-        if (line.length === 0) continue
+        if (isBlank(line)) continue
         const copy = readLine(line)
         if (copy._tag === "Failure") {
           fault = copy.failure
@@ -163,8 +200,14 @@ const sendJsonLines = Effect.fnUntraced(function*(input: Input, quiet: boolean, 
         const key = Option.getOrElse(input.key, () => fields.key)
         copies.push({ ...copy.success, fields: { ...fields, key, properties: { ...fields.properties, ...given } } })
       }
+      if (unknownFields.size > warnedFields) {
+        const names = [...unknownFields].slice(warnedFields)
+        warnedFields = unknownFields.size
+        yield* Effect.logWarning(`unknown fields of the lines are not sent: ${names.join(", ")}`)
+      }
       const bytes = copies.reduce((sum, { payload }) => sum + (payload?.length ?? 0), 0)
       if (copies.length > 0) yield* onSent(yield* sendCopies(input.topic, copies), bytes)
+      if (copies.some(({ payload, schema }) => schema === undefined && payload !== null)) yield* checkSchema
       if (fault !== undefined) {
         return yield* Errors.failure(`line ${number}: ${fault}${number > 1 ? "; the lines before it are sent" : ""}`)
       }
@@ -178,12 +221,18 @@ const sendBytes = Effect.fnUntraced(function*(
   { state, visible }: Progress.Progress,
   onSent: OnSent
 ) {
+  if (Option.contains(input.message, "") && Option.contains(input.empty, false)) return yield* emptyInput("--message")
   let current = 0
   const producer = yield* Effect.provideService(
-    Producer.make({ ...producerOptionsOf(input), topic: Topic.make(input.topic, { codec: Codec.bytes }) }),
+    Producer.make({
+      ...producerOptionsOf(input),
+      ...sendingOf(input),
+      topic: Topic.make(input.topic, { codec: Codec.bytes })
+    }),
     Telemetry,
     visible ? follow(state, () => current) : undefined
   )
+  yield* warnOfRawBytes(input.topic)
   const key = Option.getOrUndefined(input.key)
   const given = Object.fromEntries(input.property)
   const optionsOf = (file: Files.Found) => ({ key, properties: { filename: file.name, ...given } })
@@ -213,9 +262,18 @@ const sendBytes = Effect.fnUntraced(function*(
   if (Option.isSome(input.message)) return yield* sendAll([new TextEncoder().encode(input.message.value)])
   if (files.length === 0) {
     const stdin = standardInput(yield* Flags.Quiet)
-    if (input.lines) return yield* Stream.runForEachArray(lines(stdin), (values) => sendAll(values))
+    if (input.lines) {
+      const warn = yield* Effect.cached(Effect.logWarning(
+        "a line holds carriage returns, and only a line feed ends a line; if they are line ends, add | tr '\\r' '\\n'"
+      ))
+      return yield* Stream.runForEachArray(
+        lines(stdin),
+        (values) => Effect.andThen(values.some((line) => line.includes(0x0d)) ? warn : Effect.void, sendAll(values))
+      )
+    }
     const value = yield* whole(stdin)
-    if (value.length > 0) yield* sendAll([value])
+    if (value.length === 0) yield* admitEmpty(input)
+    yield* sendAll([value])
   }
   // What is compressed has to be there as a whole, and so has what can't go in chunks.
   const streams = input.compression === "none" && !input.topic.startsWith("non-persistent://")
@@ -248,8 +306,8 @@ const send = Effect.fnUntraced(function*(input: Input, quiet: boolean) {
   if (readsJson) yield* sendJsonLines(input, quiet, onSent)
   else yield* sendBytes(input, files, progress, onSent)
   // No lines are a normal result of a filter like grep.
-  if (state.messages === 0 && !input.lines) {
-    return yield* Errors.failure(`standard input is empty, so nothing was sent; for an empty message pass --message ""`)
+  if (state.messages === 0 && (readsJson || Option.contains(input.empty, false))) {
+    return yield* Errors.failure("standard input is empty, so nothing was sent")
   }
   yield* progress.finish("sent")
   const { bytes, messages } = state

@@ -7,13 +7,15 @@ import * as Flag from "effect/cli/Flag"
 import * as Effect from "effect/Effect"
 import * as Option from "effect/Option"
 import * as Stream from "effect/Stream"
-import { isMessageId } from "../MessageId.ts"
+import type { Envelope } from "../Message.ts"
+import { isMessageId, type MessageId } from "../MessageId.ts"
 import * as Client from "./client.ts"
 import * as Errors from "./errors.ts"
 import * as Flags from "./flags.ts"
 import { makePrinter } from "./printer.ts"
-import { isEmpty, lastMessages, matcher, openReader, topicOf } from "./reading.ts"
+import { compactedOnly, isEmpty, lastMessages, matcher, openReader, topicOf } from "./reading.ts"
 import { counted } from "./table.ts"
+import { isMeant } from "./values.ts"
 
 const flags = {
   topic: Flags.topic,
@@ -24,22 +26,55 @@ const flags = {
   ),
   follow: Flags.toggle("follow", "Wait for new messages at the end, until interrupted", "f"),
   count: Flags.count("End after so many messages"),
+  compacted: Flags.toggle(
+    "compacted",
+    "Read the compacted topic: the last message of each key, also after the broker has deleted the original"
+  ),
   ...Flags.filters,
+  subscriptionPrefix: Flags.subscriptionPrefix,
   json: Flags.toggle("json", "Write one JSON object a line, which produce --json can send again"),
   ...Flags.connection
 }
 
 type Input = Command.Command.Config.Infer<typeof flags>
 
+const warnOfCompacted = (input: Input) =>
+  input.compacted ?
+    Effect.void :
+    Effect.matchEffect(Stream.runHead(compactedOnly({ ...input, receiverQueueSize: 1 })), {
+      onFailure: ({ message }) => Effect.logWarning(`cannot tell whether compacted messages are left out: ${message}`),
+      onSuccess: (found) =>
+        Option.isNone(found)
+          ? Effect.void
+          : Effect.logWarning("older messages exist only in the compacted topic, and are left out; pass --compacted")
+    })
+
+/** A broker begins with the next message when it lacks the named one. */
+const warnIfMissed = <A extends Envelope, E>(deliveries: Stream.Stream<A, E>, from: MessageId) => {
+  let isFirst = true
+  const onFirst = (id: MessageId | undefined) =>
+    Effect.suspend(() => {
+      const isMissed = isFirst && (id === undefined || !isMeant(from, id))
+      isFirst = false
+      const instead = id === undefined ? "" : `; the first message is ${id}`
+      return isMissed ? Effect.logWarning(`no message of this topic begins at ${from}${instead}`) : Effect.void
+    })
+  return deliveries.pipe(Stream.tap(({ messageId }) => onFirst(messageId)), Stream.onEnd(onFirst(undefined)))
+}
+
 const deliveriesOf = Effect.fnUntraced(function*(input: Input) {
   if (Option.isNone(input.last)) {
     const from = Option.getOrElse(input.from, () => "earliest" as const)
     const topic = isMessageId(from) ? topicOf(input.topic, from) : input.topic
     const reader = yield* openReader({ ...input, topic }, from, isMessageId(from))
-    return input.follow ? reader.deliveries : reader.deliveriesToEnd
+    if (from === "earliest") yield* warnOfCompacted(input)
+    const deliveries = input.follow ? reader.deliveries : reader.deliveriesToEnd
+    return isMessageId(from) ? warnIfMissed(deliveries, from) : deliveries
   }
   const ends = yield* Effect.scoped(Effect.flatMap(openReader(input, "latest"), (reader) => reader.lastMessageIds))
-  const last = Stream.fromArray(yield* lastMessages(input, ends, input.last.value, matcher(input)))
+  const found = yield* lastMessages(input, ends, input.last.value, matcher(input))
+  if (found.length < input.last.value) yield* warnOfCompacted(input)
+  const last = Stream.fromArray(found)
   if (!input.follow) return last
   const reader = yield* openReader(
     input,

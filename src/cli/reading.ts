@@ -9,6 +9,7 @@ import type { TopicMessageId } from "../Consumer.ts"
 import type * as Encryption from "../Encryption.ts"
 import type { Delivery, Envelope } from "../Message.ts"
 import * as MessageId from "../MessageId.ts"
+import * as PulsarClient from "../PulsarClient.ts"
 import * as Reader from "../Reader.ts"
 import * as Topic from "../Topic.ts"
 import * as TopicName from "../TopicName.ts"
@@ -33,18 +34,52 @@ export const patientOptions = (timeoutSeconds: number) => ({
 export interface Look {
   readonly topic: string
   readonly timeout: number
+  readonly subscriptionPrefix?: string
+  readonly compacted?: boolean
+  readonly receiverQueueSize?: number
 }
 
-export const openReader = ({ timeout, topic }: Look, start: Reader.Destination, inclusive = false) =>
+type Start = Reader.Position | ((partition: { readonly topic: string; readonly partition: number }) => Reader.Position)
+
+/** Compacted messages may be older than the first ledger that is left, so their reader begins before all ledgers. */
+const compactedStart = (start: Start): Start =>
+  start !== "earliest" && typeof start !== "function" ? start : (at) => {
+    const position = typeof start === "function" ? start(at) : start
+    return position === "earliest" ? new MessageId.MessageId(0n, -1n, at.partition) : position
+  }
+
+export const openReader = (look: Look, start: Start, inclusive = false) =>
   Reader.make({
-    ...patientOptions(timeout),
+    ...patientOptions(look.timeout),
     // A non-persistent topic exists only while somebody uses it.
-    createTopic: topic.startsWith("non-persistent:"),
-    topic: rawTopic(topic),
-    subscriptionPrefix: "effect-pulsar",
-    start,
+    createTopic: look.topic.startsWith("non-persistent:"),
+    topic: rawTopic(look.topic),
+    subscriptionPrefix: look.subscriptionPrefix ?? "effect-pulsar",
+    receiverQueueSize: look.receiverQueueSize,
+    readCompacted: look.compacted,
+    start: look.compacted ? compactedStart(start) : start,
     inclusive
   })
+
+const readAll = (look: Look) =>
+  Stream.unwrap(Effect.map(openReader(look, "earliest"), (reader) => reader.deliveriesToEnd))
+
+const compactedOnlyOf = Effect.fnUntraced(function*(look: Look) {
+  const firstStored = yield* Effect.cached(Stream.runHead(readAll({ ...look, compacted: false, receiverQueueSize: 1 })))
+  return Stream.takeWhileEffect(
+    readAll({ ...look, compacted: true }),
+    ({ messageId }) =>
+      Effect.map(firstStored, (first) => Option.isNone(first) || MessageId.Order(messageId, first.value.messageId) < 0)
+  )
+}, Stream.unwrap)
+
+/** The messages that only the compacted topic still has. Other readers get none of them. */
+export const compactedOnly = (look: Look) =>
+  look.topic.startsWith("non-persistent:") ? Stream.empty : Stream.flatMap(
+    Stream.fromArrayEffect(PulsarClient.partitions(look.topic)),
+    (topic) => compactedOnlyOf({ ...look, topic }),
+    { concurrency: 8 }
+  )
 
 /** The partition that a message id names. */
 export const topicOf = (topic: string, { partition }: MessageId.MessageId): string =>
@@ -67,7 +102,7 @@ function* startsBefore({ entryId, ledgerId, partition }: MessageId.MessageId, co
   for (let back = 0n; back < ledgerId; back = back * 32n + 32n) {
     yield new MessageId.MessageId(ledgerId - back, 0n, partition)
   }
-  yield MessageId.earliest
+  yield "earliest" as const
 }
 
 type Raw = Delivery<Uint8Array | null>

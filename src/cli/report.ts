@@ -12,21 +12,42 @@ export interface Sample extends PulsarAdmin.Diagnosis {
   readonly at: number
 }
 
-export const sample = Effect.fnUntraced(function*(topic: string, stalledAfter: number) {
-  const diagnosis = yield* PulsarAdmin.diagnose(topic, { stalledAfter })
+export const sample = Effect.fnUntraced(function*(topic: string, stalledAfter: number, previous?: Sample) {
+  const diagnosis = yield* PulsarAdmin.diagnose(topic, { stalledAfter, previous })
   return { ...diagnosis, at: yield* Clock.currentTimeMillis } satisfies Sample
 })
 
-export const causeNames: Readonly<Record<PulsarAdmin.StallCause, string>> = {
+/** The messages of each backlog. The broker reads the backlogs for it, so `top` does without. */
+export const countMessages = Effect.fnUntraced(function*({ stats, topic }: Sample) {
+  const { subscriptions } = yield* PulsarAdmin.PulsarAdmin
+  const counts = new Map<string, number | undefined>()
+  for (const [name, { msgBacklog }] of Object.entries(stats?.subscriptions ?? {})) {
+    const count = Effect.orElseSucceed(subscriptions.countMessages(topic, name), () => undefined)
+    counts.set(name, msgBacklog === 0 ? 0 : yield* count)
+  }
+  return counts
+})
+
+export const stateNames: Readonly<Record<PulsarAdmin.StallCause | PulsarAdmin.SubscriptionState, string>> = {
+  ok: "ok",
+  unknown: "can't tell",
+  system: "broker's own",
   noBroker: "no broker",
+  backlogQuota: "over quota",
   noConsumer: "no consumer",
   blocked: "blocked",
   notAcknowledging: "handlers hang",
+  redelivering: "not acknowledging",
   noPermits: "no permits",
   openTransaction: "open transaction",
-  backlogQuota: "over quota",
   notDelivering: "not delivered",
   delayed: "delayed"
+}
+
+/** The verdict that stands for all partitions: trouble before doubt, and doubt before all else. */
+const worstOf = (verdicts: ReadonlyArray<PulsarAdmin.Verdict>) => {
+  const others = verdicts.filter(({ state }) => state !== "ok")
+  return others.find(({ state }) => state !== "unknown") ?? others.at(0) ?? verdicts.at(0)
 }
 
 const round = (rate: number): number => Math.abs(rate) < 10 ? Math.round(rate * 10) / 10 : Math.round(rate) || 0
@@ -54,12 +75,17 @@ const countClients = (stats: PulsarAdmin.TopicStats, count: (part: PulsarAdmin.P
 export type Report = ReturnType<typeof reportOf>
 
 /** Without an earlier sample the rates are the broker's own. Pure. */
-export const reportOf = ({ at, findings, stats, topic }: Sample, before?: Sample) => {
+export const reportOf = (
+  { at, findings, stats, topic, verdicts }: Sample,
+  before?: Sample,
+  messages?: ReadonlyMap<string, number | undefined>
+) => {
   const seconds = Math.max(0.001, (at - (before?.at ?? 0)) / 1000)
   // A counter begins again when a broker loads the topic.
   const rate = (now = 0, then: number | undefined, otherwise = 0) =>
     round(then === undefined || now < then ? otherwise : (now - then) / seconds)
   const old = before?.stats
+  const verdictsOf = Map.groupBy(verdicts, ({ subscription }) => subscription)
   return {
     topic,
     time: new Date(at).toISOString(),
@@ -72,16 +98,27 @@ export const reportOf = ({ at, findings, stats, topic }: Sample, before?: Sample
     bytesRateOut: rate(stats?.bytesOutCounter, old?.bytesOutCounter, stats?.msgThroughputOut),
     subscriptions: stats === undefined ? [] : Object.keys(stats.subscriptions).sort().map((name) => {
       const own = stats.subscriptions[name]
+      const verdict = worstOf(verdictsOf.get(name) ?? [])
+      const isWhole = stats.missingPartitions.length === 0
+      const { state, message } = verdict !== undefined && (isWhole || verdict.state !== "ok")
+        ? verdict
+        : { state: "unknown" as const, message: "some partitions have no broker" }
+      const oldest = own.earliestMsgPublishTimeInBacklog
       return {
         name,
         type: own.type,
         durable: own.durable,
         backlog: own.msgBacklog,
+        backlogMessages: messages?.get(name) ?? null,
+        backlogBytes: own.msgBacklog === 0 ? 0 : own.backlogSize,
+        backlogAgeSeconds: own.msgBacklog > 0 && oldest > 0 ? Math.max(0, Math.round((at - oldest) / 1000)) : null,
         backlogRate: round((own.msgBacklog - (old?.subscriptions[name]?.msgBacklog ?? own.msgBacklog)) / seconds),
         delayed: own.msgDelayed,
         unacknowledged: own.type.endsWith("Shared") ? own.unackedMessages : null,
         rateOut: rate(own.msgOutCounter, old?.subscriptions[name]?.msgOutCounter, own.msgRateOut),
         rateRedelivered: round(own.msgRateRedeliver),
+        state,
+        reason: message,
         cause: findings.find(({ subscription }) => subscription === name)?.cause ?? null,
         consumerCount: countClients(stats, ({ subscriptions }) => subscriptions[name]?.consumers?.length ?? 0),
         consumers: consumersOf(stats, name)

@@ -11,7 +11,7 @@ import * as Errors from "./errors.ts"
 import * as Flags from "./flags.ts"
 import * as Output from "./output.ts"
 import { size } from "./progress.ts"
-import { causeNames, type Report, reportOf, sample } from "./report.ts"
+import { countMessages, type Report, reportOf, sample, stateNames } from "./report.ts"
 import { counted, table } from "./table.ts"
 
 export const topics = Command.make("topics", {
@@ -38,9 +38,27 @@ export const topics = Command.make("topics", {
     }])
   )
 
+const age = (seconds: number): string => {
+  const [unit, length] = ([["d", 86_400], ["h", 3600], ["m", 60]] as const).find(([, one]) => seconds >= 2 * one) ??
+    ["s", 1]
+  return `${Math.floor(seconds / length)}${unit}`
+}
+
 const subscriptionTable = ({ subscriptions }: Report) =>
   table(
-    ["SUBSCRIPTION", "TYPE", "BACKLOG", "UNACKED", "OUT/S", "REDELIVERED/S", "CONSUMERS", "STATE"],
+    [
+      "SUBSCRIPTION",
+      "TYPE",
+      "BACKLOG",
+      "UNACKED",
+      "OUT/S",
+      "REDELIVERED/S",
+      "CONSUMERS",
+      "MESSAGES",
+      "SIZE",
+      "OLDEST",
+      "STATE"
+    ],
     subscriptions.map((one) => [
       one.name,
       one.durable ? one.type : "Reader",
@@ -49,7 +67,10 @@ const subscriptionTable = ({ subscriptions }: Report) =>
       one.rateOut,
       one.rateRedelivered,
       one.consumerCount,
-      one.cause === null ? "ok" : causeNames[one.cause]
+      one.backlogMessages ?? "?",
+      size(Math.max(0, one.backlogBytes)),
+      one.backlogAgeSeconds === null ? "" : age(one.backlogAgeSeconds),
+      stateNames[one.state]
     ])
   )
 
@@ -72,12 +93,17 @@ const consumerTable = ({ subscriptions, time }: Report) => {
 }
 
 const findingLines = (report: Report) =>
-  report.findings.map(({ message, partitions, subscription }) => {
+  report.findings.map(({ cause, message, partitions, subscription }) => {
     const where = partitions.length < report.partitions
       ? ` (partition ${partitions.map(TopicName.partitionIn).join(", ")})`
       : ""
-    return `${subscription ?? "the topic"} stands still${where}: ${message}`
+    return `${subscription ?? "the topic"} ${cause === "backlogQuota" ? "is full" : "stands still"}${where}: ${message}`
   })
+
+const doubtLines = ({ subscriptions }: Report) =>
+  subscriptions.filter(({ state }) => state === "unknown").map(({ name, reason }) =>
+    `${name} can't be judged: ${reason}`
+  )
 
 const statsLines = (report: Report): ReadonlyArray<string> =>
   [
@@ -93,7 +119,7 @@ const statsLines = (report: Report): ReadonlyArray<string> =>
     ],
     report.subscriptions.length === 0 ? ["no subscriptions"] : subscriptionTable(report),
     consumerTable(report),
-    findingLines(report)
+    [...findingLines(report), ...doubtLines(report)]
   ].filter((section) => section.length > 0).flatMap((section, index) => index === 0 ? section : ["", ...section])
 
 /** The numbers are not whole without a broker, so a script must not trust them. */
@@ -117,11 +143,12 @@ export const stats = Command.make("stats", {
     "stats",
     input,
     Effect.gen(function*() {
-      const look = sample(input.topic, input.stalledAfter)
-      const first = yield* look
+      const first = yield* sample(input.topic, input.stalledAfter)
       const isMeasured = input.interval > 0 && first.stats !== undefined
-      const last = isMeasured ? yield* Effect.delay(look, input.interval) : first
-      const report = reportOf(last, isMeasured ? first : undefined)
+      const last = isMeasured
+        ? yield* Effect.delay(sample(input.topic, input.stalledAfter, first), input.interval)
+        : first
+      const report = reportOf(last, isMeasured ? first : undefined, yield* countMessages(last))
       if (input.json) yield* Output.printJson([report])
       else if (
         last.stats !== undefined && last.stats.missingPartitions.length < Math.max(1, report.partitions)
@@ -132,7 +159,7 @@ export const stats = Command.make("stats", {
     Command.withShortDescription("Show rates, backlogs and consumers, and why a subscription stands still"),
     Command.withDescription(
       "Show the rates of a topic, the backlog of each subscription, and each consumer's permits and unacknowledged " +
-        "messages. Names the cause when a subscription stands still. A backlog counts entries: a batch counts once."
+        "messages. Names the cause when a subscription stands still. BACKLOG counts entries: a batch counts once."
     ),
     Command.withExamples([
       { command: "effect-pulsar stats orders", description: "Look at a topic" },
@@ -153,7 +180,8 @@ export const subscriptions = Command.make("subscriptions", {
     "subscriptions",
     input,
     Effect.gen(function*() {
-      const report = reportOf(yield* sample(input.topic, input.stalledAfter))
+      const now = yield* sample(input.topic, input.stalledAfter)
+      const report = reportOf(now, undefined, yield* countMessages(now))
       yield* input.json ? Output.printJson(report.subscriptions) : Output.print(subscriptionTable(report))
       yield* requireBroker(report)
     })

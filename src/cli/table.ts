@@ -1,6 +1,7 @@
 /**
  * Tables and numbers for people. Pure.
  */
+import * as TopicName from "../TopicName.ts"
 import { oneLine } from "./errors.ts"
 
 export type Cell = string | number
@@ -17,6 +18,12 @@ export const table = (head: ReadonlyArray<string>, rows: ReadonlyArray<ReadonlyA
 }
 
 export const counted = (count: number, one: string, many = `${one}s`): string => `${count} ${count === 1 ? one : many}`
+
+/** A wrong name stays as it is, for the client to refuse. */
+export const fullName = (topic: string): string => {
+  const parsed = TopicName.parse(topic)
+  return parsed._tag === "Success" ? TopicName.format(parsed.success) : topic
+}
 
 /** The shortest name that the commands accept. */
 export const shortName = (topic: string): string => topic.replace(/^persistent:\/\/(public\/default\/)?/, "")

@@ -12,8 +12,8 @@ import * as Client from "./client.ts"
 import { oneLine } from "./errors.ts"
 import * as Flags from "./flags.ts"
 import * as Output from "./output.ts"
-import { causeNames, type Report, reportOf, type Sample, sample } from "./report.ts"
-import { type Cell, shortName, table } from "./table.ts"
+import { type Report, reportOf, type Sample, sample, stateNames } from "./report.ts"
+import { type Cell, fullName, shortName, table } from "./table.ts"
 
 const flags = {
   topics: Argument.String("topic").pipe(
@@ -37,7 +37,8 @@ const head = ["TOPIC", "SUBSCRIPTION", "IN/S", "OUT/S", "BACKLOG", "TREND/S", "U
 /** The largest backlog comes first, because a screen may be too short for all rows. */
 const rowsOf = (reports: ReadonlyArray<Report>): ReadonlyArray<ReadonlyArray<Cell>> =>
   reports.flatMap(({ findings, rateIn, subscriptions, topic }): Array<Array<Cell>> => {
-    const state = findings.some(({ cause }) => cause === "noBroker") ? causeNames.noBroker : undefined
+    const cause = findings.find(({ subscription }) => subscription === undefined)?.cause
+    const state = cause && stateNames[cause]
     if (subscriptions.length === 0) return [[shortName(topic), "", rateIn, "", "", "", "", "", "", state ?? "ok"]]
     return subscriptions.map((one) => [
       shortName(topic),
@@ -49,7 +50,7 @@ const rowsOf = (reports: ReadonlyArray<Report>): ReadonlyArray<ReadonlyArray<Cel
       one.unacknowledged ?? "",
       one.rateRedelivered,
       one.consumerCount,
-      state ?? (one.cause === null ? "ok" : causeNames[one.cause])
+      (cause === "noBroker" || one.cause === null ? state : undefined) ?? stateNames[one.state]
     ])
   }).sort((a, b) => Number(b[head.indexOf("BACKLOG")]) - Number(a[head.indexOf("BACKLOG")]))
 
@@ -79,9 +80,13 @@ const watch = Effect.fnUntraced(function*(input: Command.Command.Config.Infer<ty
   for (let look = 0; look < Option.getOrElse(input.count, () => Infinity); look++) {
     if (look > 0) yield* Effect.sleep(input.interval)
     if (look > 0 && isListed) names = yield* Effect.orElseSucceed(admin.topics.list(input.namespace), () => names)
-    const results = yield* Effect.forEach(names, (name) => Effect.result(sample(name, input.stalledAfter)), {
-      concurrency: 8
-    })
+    const results = yield* Effect.forEach(
+      names,
+      (name) => Effect.result(sample(name, input.stalledAfter, before.get(fullName(name)))),
+      {
+        concurrency: 8
+      }
+    )
     const samples = results.flatMap((result) => result._tag === "Success" ? [result.success] : [])
     const trouble = results.flatMap((result) => result._tag === "Failure" ? [result.failure] : [])
       .find((error) => !(isListed && PulsarAdmin.isNotFound(error)))

@@ -4,7 +4,7 @@
 import * as ByteSize from "effect/ByteSize"
 import * as Option from "effect/Option"
 import type { Position } from "../Consumer.ts"
-import { MessageId } from "../MessageId.ts"
+import { compareEntries, MessageId } from "../MessageId.ts"
 
 /** Bytes of `1048576`, `5MB`, `5 MiB`, `512k`. */
 export const parseSize = (text: string): number | undefined => {
@@ -33,15 +33,24 @@ export const parseDuration = (text: string): number | undefined => {
   return text === "" || rest !== "" || Number.isNaN(millis) ? undefined : Math.round(millis)
 }
 
-/** `LEDGER:ENTRY`, then the partition, then the index in a batch. The id of a chunked message is `FIRST;LAST`. */
+/** `LEDGER:ENTRY`, then the partition, then the index in a batch. The id of a chunked message is `FIRST;LAST` or `FIRST..LAST`. */
 export const parseId = (text: string): MessageId | undefined => {
-  const match = /^(?:(\d{1,18}):(\d{1,18}):-?\d+;)?(\d{1,19}):(\d{1,19})(?::(-1|\d{1,9})(?::(-1|\d{1,9}))?)?$/
+  const match = /^(?:(\d{1,18}):(\d{1,18}):-?\d+(?:;|\.\.))?(\d{1,19}):(\d{1,19})(?::(-1|\d{1,9})(?::(-1|\d{1,9}))?)?$/
     .exec(text.trim())
   if (match === null) return undefined
   const [, firstLedger, firstEntry, ledger, entry, partition = -1, index = -1] = match
   const first = firstLedger === undefined ? undefined : { ledgerId: BigInt(firstLedger), entryId: BigInt(firstEntry) }
   return new MessageId(BigInt(ledger), BigInt(entry), Number(partition), Number(index), 0, undefined, first)
 }
+
+/** An id that a shell leaves whole. */
+export const formatId = (id: MessageId): string => String(id).replace(";", "..")
+
+/** Whether a typed id means this message. An id without an index means a whole batch, and both ends of a chunked message mean it. */
+export const isMeant = (typed: MessageId, id: MessageId): boolean =>
+  [id, id.firstChunk].some((entry) => entry !== undefined && compareEntries(typed, entry) === 0) &&
+  (typed.partition < 0 || id.partition < 0 || typed.partition === id.partition) &&
+  (typed.batchIndex < 0 || typed.batchIndex === id.batchIndex)
 
 /** A time in ISO 8601. A time without a zone is local. */
 export const parseTime = (text: string): Date | undefined => {

@@ -9,6 +9,7 @@ import type * as Scope from "effect/Scope"
 import { randomBytes, randomUUID } from "node:crypto"
 import * as Fs from "node:fs"
 import { join } from "node:path"
+import { gzipSync } from "node:zlib"
 import * as ClaimCheck from "../../src/ClaimCheck.ts"
 import * as ClaimCheckStore from "../../src/ClaimCheckStore.ts"
 import * as Codec from "../../src/Codec.ts"
@@ -81,7 +82,7 @@ export const claims = (broker: Effect.Effect<Broker, never, Scope.Scope>): void 
           ["missing", "6000", second.key!, "not in the store"],
           ["stored", "100", third.key!, "the key says 7000 bytes"],
           ["inline", "10", "-"],
-          ["foreign", "8", "-", "it begins with 7B, not with AC"]
+          ["foreign", "8", "-"]
         ])
         const one = linesOf(yield* runOk([...show, "--message-id", second.id, "--json"])).map((line) =>
           JSON.parse(line)
@@ -177,6 +178,50 @@ export const claims = (broker: Effect.Effect<Broker, never, Scope.Scope>): void 
       }),
     60_000
   )
+
+  it.live("claim orphans: a key inside a pair is needed, and a message that may hide one stops the deletion", () =>
+    Effect.gen(function*() {
+      const { url } = yield* broker
+      const [topic, path] = [newTopic(), yield* folder]
+      const objects = yield* Effect.gen(function*() {
+        const claimed = ClaimCheck.wrap(Codec.string, { threshold: 0 })
+        const producer = yield* Producer.make({ topic: Topic.make(topic, { codec: Codec.bytes }) })
+        yield* producer.send(Buffer.from("from before the claim check"))
+        yield* producer.send((yield* Codec.keyValue(Codec.string, claimed).encode({ key: "k", value: "paired" }))!)
+        yield* claimed.encode("never sent")
+        for (const file of objectsIn(path)) age(file, 5)
+        const orphans = [
+          "claim",
+          "orphans",
+          topic,
+          "--url",
+          url,
+          "--store",
+          path,
+          "-q",
+          "--older-than",
+          "1h",
+          "--delete"
+        ]
+        assert.match(
+          `${yield* runOk([...orphans, "--dry-run"])}`,
+          /^This would delete 1 object from .*\n {2}- they hold 10 B/
+        )
+        assert.lengthOf(objectsIn(path), 2)
+
+        yield* producer.send(gzipSync((yield* claimed.encode("never sent"))!))
+        for (const file of objectsIn(path)) age(file, 5)
+        const refused = yield* run(orphans)
+        assertFailure(refused, 1, /nothing was deleted: message .* has no frame .* --unframed-until \S+Z\n$/)
+        assert.lengthOf(objectsIn(path), 2)
+        yield* runOk([...orphans, ...refused.stderr.trim().split(" ").slice(-2)])
+        return objectsIn(path)
+      }).pipe(
+        Effect.provide(Layer.provide(PulsarClient.layer({ serviceUrl: url }), NodeTransport.layer)),
+        Effect.provide(Layer.provide(ClaimCheckStore.layerFileSystem({ folder: path }), NodeServices.layer))
+      )
+      assert.deepStrictEqual(objects.map((file) => Fs.readFileSync(file, "utf8")), ["paired"])
+    }))
 
   it.live(
     "claim orphans: what an encrypted message claims can't be seen, so nothing is listed or deleted",

@@ -146,17 +146,40 @@ const windowsFile = (path: string, text: string): string => {
 }
 
 describe("the command", () => {
-  it.live("sends nothing for empty input, and names a wrong line", () =>
+  it.live("sends empty input with a warning, but not with a key or --no-empty", () =>
     Effect.gen(function*() {
       const broker = yield* TestBroker.make()
       const args = ["produce", "t", "--url", broker.serviceUrl]
-      assertFailure(yield* run(args), 1, /standard input is empty/)
-      assertFailure(
-        yield* run([...args, "--json"], { stdin: `{"text":"a"}\n\n{}\n{"text":"b"}` }),
-        1,
-        /line 3: .*before it are sent/
+      const { code, stderr } = yield* run(args)
+      assert.match(stderr, /^effect-pulsar: warn: standard input is empty, so an empty message is sent.*\n$/)
+      assertFailure(yield* run([...args, "--no-empty"]), 1, /standard input is empty, so nothing was sent/)
+      assertFailure(yield* run([...args, "--key", "k"]), 1, /delete the key on purpose pass --message "" --key "k"/)
+      assert.deepStrictEqual([code, broker.entries("t").map(({ payload }) => payload.length)], [0, [0]])
+    }))
+
+  it.live("consumes a missing topic with a warning", () =>
+    Effect.gen(function*() {
+      const broker = yield* TestBroker.make()
+      const running = yield* start(["consume", "t", "-s", "s", "-n1", "--url", broker.serviceUrl])
+      yield* Effect.raceFirst(broker.received("FLOW"), running.ended)
+      broker.publishRaw("t", {}, "x")
+      const { code, stderr, stdout } = yield* running.ended
+      assert.match(stderr, /^effect-pulsar: warn: t did not exist and was created.*\n$/)
+      assert.deepStrictEqual([code, `${stdout}`], [0, "x\n"])
+    }))
+
+  it.live("skips blank lines, warns of unknown fields and carriage returns, and names a wrong line", () =>
+    Effect.gen(function*() {
+      const broker = yield* TestBroker.make()
+      const args = ["produce", "t", "--url", broker.serviceUrl]
+      const stdin = `{"text":"a","propertys":{},"size":1}\n \t\n{"text":"b"},\n{"text":"c"}`
+      const { code, stderr } = yield* run([...args, "--json"], { stdin })
+      assert.match(stderr, /^.*not sent: propertys\n.*line 3: each line must be one JSON object.*before it are sent\n$/)
+      assert.deepStrictEqual([code, broker.stats("t").msgInCounter], [1, 1])
+      assert.match(
+        (yield* run([...args, "--lines"], { stdin: "a\rb\r" })).stderr,
+        /warn: a line holds carriage returns/
       )
-      assert.strictEqual(broker.stats("t").msgInCounter, 1)
     }))
 
   it.live("takes a token before the command, and prints none behind a mistyped flag", () =>
@@ -253,7 +276,7 @@ describe("the command", () => {
   it.live("acknowledges no letter whose copy has no receipt, and resends no part of a message", () =>
     Effect.gen(function*() {
       const broker = yield* TestBroker.make({ adminPort: 0 })
-      broker.createTopic("t")
+      broker.createSubscription("t", "s", "earliest")
       broker.createSubscription("dlq", "keep", "earliest")
       const origin = { key: "REAL_TOPIC", value: "t" }
       broker.publishRaw("dlq", { properties: [origin] }, "whole")

@@ -100,7 +100,7 @@ describe.skipIf("missing" in broker)("operating a real broker", () => {
     "read begins anywhere, and no look leaves a topic or a subscription",
     function*({ subscriptions, topics }, name) {
       assertFailure(yield* run(["read", name], { env }), 1, /does not exist/)
-      assertFailure(yield* run(["consume", name, "-s", "s"], { env }), 1, /does not exist.*--create/)
+      assertFailure(yield* run(["consume", name, "-s", "s", "--no-create"], { env }), 1, /does not exist/)
       assert.isFalse(yield* topics.exists(name))
       yield* topics.create(name, { partitions: 2 })
       yield* subscriptions.create(name, "keep")

@@ -7,7 +7,7 @@ import type * as Scope from "effect/Scope"
 import { randomBytes, randomUUID } from "node:crypto"
 import * as Fs from "node:fs"
 import { join } from "node:path"
-import { assertFailure, filesIn, folder, run, runOk, sendDirectly, sha256, start, until } from "./runCli.ts"
+import { assertFailure, filesIn, folder, jsonLines, run, runOk, sendDirectly, sha256, start, until } from "./runCli.ts"
 
 /** What the tests ask a broker. Counts are of entries. */
 export interface Broker {
@@ -138,7 +138,10 @@ export const suite = (broker: Effect.Effect<Broker, never, Scope.Scope>): void =
       Fs.writeFileSync(join(out, "taken.txt"), "mine")
       const names = ["../../up", "/etc/passwd", "..\\win\\x", "taken.txt", "link/x", "a\u0000b\u202e", "..", "kept"]
       yield* sendDirectly(url, topic, names.map((filename) => ({ text: filename, properties: { filename } })))
-      yield* runOk(["consume", topic, "--url", url, "-s", "s", "--position", "earliest", "-n", "8", "--output", out])
+      const lines = yield* runOk(
+        ["consume", topic, "--url", url, "-s", "s", "--position", "earliest", "-n", "8", "--output", out, "--json"]
+      )
+      assert.deepStrictEqual(jsonLines(lines).map(({ file }) => Fs.readFileSync(file, "utf8")), names)
       const written = filesIn(out)
       assert.deepStrictEqual(Object.keys(filesIn(dir)).filter((name) => !name.startsWith("out/")), [])
       assert.deepInclude(written, {

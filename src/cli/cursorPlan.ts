@@ -1,0 +1,179 @@
+/**
+ * What `reset`, `skip` and `unsubscribe` do to a subscription: the entries that it loses, and those that it gets again.
+ */
+import * as Effect from "effect/Effect"
+import type { EntryId, MessageId } from "../MessageId.ts"
+import * as PulsarAdmin from "../PulsarAdmin.ts"
+import {
+  boundsOf,
+  countBefore,
+  countStored,
+  entryAt,
+  isFuture,
+  locate,
+  unacknowledgedOf
+} from "../PulsarAdmin/storage.ts"
+import { compactionSubscription } from "../PulsarAdmin/verdict.ts"
+import * as TopicName from "../TopicName.ts"
+import * as Errors from "./errors.ts"
+import { counted } from "./table.ts"
+
+/** All entries before `to` get acknowledged. With `rewinds`, all others become unacknowledged. */
+export interface Move {
+  readonly to: "earliest" | "latest" | Date | MessageId | { readonly entries: number }
+  readonly rewinds: boolean
+}
+
+/** A count is null where the broker cannot tell it. */
+export interface Amount {
+  readonly entries: number | null
+  readonly messages: number | null
+}
+
+type Ranges = ReturnType<typeof unacknowledgedOf>
+
+const countBelow = (ranges: Ranges, cut: number): number =>
+  ranges.reduce((sum, [from, to]) => sum + Math.max(0, Math.min(to, cut) - from), 0)
+
+/** The number of the entry that follows so many unacknowledged ones. Pure. */
+export const cutAfter = (unacknowledged: Ranges, entries: number): number => {
+  for (const [from, to] of unacknowledged) {
+    if (entries <= to - from) return from + entries
+    entries -= to - from
+  }
+  return unacknowledged.at(-1)?.[1] ?? 0
+}
+
+/** The effect of a move to the entry with the number `cut`. Pure. */
+export const effectOf = (unacknowledged: Ranges, stored: number, cut: number) => {
+  const dropped = countBelow(unacknowledged, cut)
+  return { dropped, acknowledgedAfter: stored - cut - (countBelow(unacknowledged, stored) - dropped) }
+}
+
+const sumOf = (counts: ReadonlyArray<number | null | undefined>): number | null =>
+  counts.reduce<number | null>((sum, count) => sum === null || count == null ? null : sum + count, 0)
+
+export const entries = (count: number): string => counted(count, "entry", "entries")
+
+export const describeAmount = (amount: Amount): string =>
+  amount.entries === null
+    ? "an unknown number of entries"
+    : entries(amount.entries) + (amount.messages === null || amount.entries === 0
+      ? ""
+      : ` with ${counted(amount.messages, "message")}`)
+
+const cursorOf = (storage: PulsarAdmin.InternalStats | undefined, subscription: string) => {
+  const cursor = storage !== undefined && Object.hasOwn(storage.cursors, subscription)
+    ? storage.cursors[subscription]
+    : undefined
+  return cursor !== undefined && boundsOf(cursor).length > 0 ? cursor : undefined
+}
+
+/** The number of the first entry that stays. Undefined when the broker cannot tell. */
+const cutOf = Effect.fnUntraced(function*(
+  partition: string,
+  storage: PulsarAdmin.InternalStats,
+  unacknowledged: Ranges,
+  { to }: Move
+) {
+  if (to === "earliest") return 0
+  if (to === "latest" || countStored(storage) === 0) return countStored(storage)
+  if ("entries" in to) return cutAfter(unacknowledged, to.entries)
+  if (!(to instanceof Date)) return countBefore(storage, to.firstChunk ?? to)
+  const { topics } = yield* PulsarAdmin.PulsarAdmin
+  const found = (yield* Effect.orElseSucceed(topics.messageIdsAt(partition, to), () => undefined))?.[partition]
+  const cut = found && countBefore(storage, found)
+  // This search looks among the compacted messages only, while the change itself looks among all.
+  const compaction = cursorOf(storage, compactionSubscription)
+  const compacted = compaction && (unacknowledgedOf(storage, compaction).at(0)?.[0] ?? countStored(storage))
+  return cut !== undefined && cut > 0 && cut < (compacted ?? 0) ? undefined : cut
+})
+
+/** The partitions that a move concerns. Refuses a move that cannot be meant. */
+const partitionsOf = Effect.fnUntraced(function*(all: ReadonlyArray<string>, isPartitioned: boolean, { to }: Move) {
+  if (typeof to === "string") return all
+  if (to instanceof Date) {
+    return isFuture(to.getTime(), Date.now())
+      ? yield* Errors.usage(`--to ${to.toJSON()} is in the future; to drop the whole backlog, pass --to latest`)
+      : all
+  }
+  if ("entries" in to) {
+    return isPartitioned ? yield* Errors.usage(`--count needs one partition; name one, like ${all[0]}`) : all
+  }
+  const own = all.filter((name) => TopicName.partitionIn(name) === to.partition || (!isPartitioned && to.partition < 0))
+  return own.length > 0 ? own : yield* Errors.usage(`message id ${to} names no partition of this topic`)
+})
+
+const planPartition = Effect.fnUntraced(
+  function*(partition: string, subscription: string, backlog: number, move: Move) {
+    const { subscriptions, topics } = yield* PulsarAdmin.PulsarAdmin
+    const { rewinds, to } = move
+    // A role may have the right to make the change, and none to look this deep.
+    const storage =
+      (yield* Effect.catchIf(topics.internalStats(partition), PulsarAdmin.isNotAllowed, () => Effect.undefined))
+        ?.[partition]
+    const place = storage && typeof to === "object" && "ledgerId" in to ? locate(storage, to) : "here"
+    if (place === "elsewhere") return yield* Errors.usage(`message id ${to} is not on ${partition}; check --to`)
+
+    const countFrom = (from?: EntryId) =>
+      Effect.orElseSucceed(subscriptions.countMessages(partition, subscription, { from }), () => undefined)
+    const cursor = cursorOf(storage, subscription)
+    const unacknowledged = cursor && unacknowledgedOf(storage!, cursor)
+    const cut = unacknowledged && (yield* cutOf(partition, storage!, unacknowledged, move))
+    if (storage === undefined || unacknowledged === undefined || cut === undefined) {
+      const dropped = to === "latest" ? backlog : to === "earliest" ? 0 : null
+      return { partition, place, dropped, messages: null, repeated: rewinds && to !== "latest" ? null : 0 }
+    }
+
+    const { acknowledgedAfter, dropped } = effectOf(unacknowledged, countStored(storage), cut)
+    const firstKept = entryAt(storage, cut)
+    const [before, after] = dropped === 0 ? [0, 0] : [yield* countFrom(), firstKept ? yield* countFrom(firstKept) : 0]
+    return {
+      partition,
+      place,
+      dropped,
+      messages: before === undefined || after === undefined ? null : Math.max(dropped, before - after),
+      repeated: rewinds ? acknowledgedAfter : 0,
+      /** Undefined when nothing lies before the cut. */
+      lastPassed: cut === 0 ? undefined : entryAt(storage, cut - 1)
+    }
+  }
+)
+
+export const planMove = Effect.fnUntraced(function*(
+  topic: string,
+  subscription: string,
+  stats: PulsarAdmin.TopicStats,
+  move: Move
+) {
+  const isPartitioned = Object.keys(stats.partitions).length > 0
+  const all: PulsarAdmin.ByPartition<PulsarAdmin.PartitionStats> = isPartitioned ? stats.partitions : { [topic]: stats }
+  const names = (yield* partitionsOf(Object.keys(all), isPartitioned, move))
+    .filter((name) => Object.hasOwn(all[name].subscriptions, subscription))
+  const parts = yield* Effect.forEach(
+    names,
+    (name) => planPartition(name, subscription, all[name].subscriptions[subscription].msgBacklog, move),
+    { concurrency: 4 }
+  )
+  const dropped: Amount = {
+    entries: sumOf(parts.map(({ dropped }) => dropped)),
+    messages: sumOf(parts.map(({ messages }) => messages))
+  }
+  return { parts, dropped, repeated: sumOf(parts.map(({ repeated }) => repeated)) }
+})
+
+export type MovePlan = Effect.Success<ReturnType<typeof planMove>>
+
+/** The entries that the plan drops, and that are still unacknowledged. */
+export const countLeft = Effect.fnUntraced(function*({ parts }: MovePlan, subscription: string) {
+  const { topics } = yield* PulsarAdmin.PulsarAdmin
+  let left = 0
+  for (const { lastPassed, partition } of parts) {
+    if (lastPassed === undefined) continue
+    const storage = (yield* topics.internalStats(partition))[partition]
+    const cursor = cursorOf(storage, subscription)
+    const cut = countBefore(storage, { ...lastPassed, entryId: lastPassed.entryId + 1n })
+    if (cursor !== undefined) left += countBelow(unacknowledgedOf(storage, cursor), cut)
+  }
+  return left
+})

@@ -1,0 +1,154 @@
+/**
+ * Where `letters resend` sends each letter, and which letters stay. `lookAtTarget` asks the broker; the rest is pure.
+ *
+ * A letter is acknowledged once its copy is sent. So a letter stays unless something keeps the copy.
+ */
+import * as Duration from "effect/Duration"
+import * as Effect from "effect/Effect"
+import { keyOf } from "../MessageId.ts"
+import * as PulsarAdmin from "../PulsarAdmin.ts"
+import { compactionSubscription } from "../PulsarAdmin/verdict.ts"
+import * as TopicName from "../TopicName.ts"
+import type { Letter } from "./letterList.ts"
+import { counted, fullName, shortName } from "./table.ts"
+
+export interface Route {
+  /** The dead letter topic. */
+  readonly topic: string
+  readonly to: string | undefined
+  readonly toRetry: boolean
+  readonly force: boolean
+}
+
+export interface Target {
+  /** All subscriptions that get a copy, without the broker's own and without readers. */
+  readonly subscriptions: ReadonlyArray<string>
+  /** The subscriptions that each partition has. */
+  readonly everywhere: ReadonlyArray<string>
+  readonly hasRetention: boolean
+  readonly isCompacted: boolean
+}
+
+/** A target, or why it takes no copy. */
+export type Targets = ReadonlyMap<string, Target | string>
+
+export type Waiting = Pick<Letter, "messageId" | "originTopic" | "originSubscription" | "key" | "obstacle">
+
+export const lookAtTarget = Effect.fnUntraced(
+  function*(topic: string) {
+    const { topics } = yield* PulsarAdmin.PulsarAdmin
+    const stats = yield* topics.stats(topic)
+    if (stats.missingPartitions.length > 0) return `no broker serves ${shortName(stats.missingPartitions[0])}`
+    const parts = Object.keys(stats.partitions).length > 0 ? Object.values(stats.partitions) : [stats]
+    const isEverywhere = (name: string) => parts.every(({ subscriptions }) => Object.hasOwn(subscriptions, name))
+    const subscriptions = Object.keys(stats.subscriptions).sort()
+      .filter((name) => stats.subscriptions[name].durable && name !== compactionSubscription)
+    const everywhere = subscriptions.filter(isEverywhere)
+    // Only an admin of the tenant may read policies.
+    const hasRetention = everywhere.length === 0 && (yield* Effect.match(topics.retention(topic), {
+      onFailure: () => false,
+      onSuccess: ({ size, time = Duration.infinity }) => size !== 0 && !Duration.isZero(time)
+    }))
+    return {
+      subscriptions,
+      everywhere,
+      hasRetention,
+      isCompacted: isEverywhere(compactionSubscription)
+    } satisfies Target
+  },
+  (look, topic) =>
+    Effect.catchIf(look, PulsarAdmin.isNotFound, () => Effect.succeed(`${shortName(topic)} does not exist`))
+)
+
+/**
+ * The topics that may be a letter's target, the likeliest first. The Go client names no subscription in a letter, and a consumer
+ * of several topics names its retry topic after the first. In both cases the dead letter topic's name gives the retry topic's.
+ */
+export const candidatesOf = ({ originSubscription, originTopic }: Waiting, route: Route): ReadonlyArray<string> => {
+  const origin = originTopic && TopicName.baseOf(originTopic)
+  const names = route.to !== undefined ? [route.to] : !route.toRetry ? [originTopic] : [
+    origin?.endsWith("-RETRY") ? origin : origin && originSubscription && `${origin}-${originSubscription}-RETRY`,
+    /^.*(?=-DLQ$)/.exec(TopicName.baseOf(route.topic))?.[0].concat("-RETRY")
+  ]
+  return [...new Set(names.flatMap((name) => name && TopicName.parse(name)._tag === "Success" ? [fullName(name)] : []))]
+}
+
+const obstacleAt = (topic: string, target: Target | string, letter: Waiting, route: Route): string | undefined => {
+  if (typeof target === "string") return target
+  const { everywhere, hasRetention, isCompacted, subscriptions } = target
+  if (route.toRetry) {
+    const failed = letter.originSubscription || subscriptions[0]
+    if (!everywhere.includes(failed)) return `${shortName(topic)} has no subscription ${failed ?? "at all"}`
+    return subscriptions.length > 1
+      ? `${shortName(topic)} has the subscriptions ${subscriptions.join(", ")}`
+      : undefined
+  }
+  return route.force || everywhere.length > 0 || hasRetention || (isCompacted && letter.key !== null)
+    ? undefined
+    : `${shortName(topic)} has no subscription and no retention that this role can see, so the copy would be lost; ` +
+      "create the subscription, or pass --force"
+}
+
+type Decision = { readonly letter: Waiting } & ({ readonly topic: string } | { readonly obstacle: string })
+
+const decide = (letter: Waiting, route: Route, targets: Targets): Decision => {
+  if (letter.obstacle !== null) return { letter, obstacle: letter.obstacle }
+  const candidates = candidatesOf(letter, route)
+  if (candidates.length === 0) return { letter, obstacle: "it names no topic; pass --to" }
+  const obstacles = candidates.map((topic) => obstacleAt(topic, targets.get(topic)!, letter, route))
+  if (obstacles.includes(undefined)) return { letter, topic: candidates[obstacles.indexOf(undefined)] }
+  const hint = route.toRetry
+    ? "; name the failed subscription's own retry topic with --to, or leave out --to-retry"
+    : ""
+  return { letter, obstacle: obstacles[0] + hint }
+}
+
+/** A broker without batch index acknowledgement ignores the acknowledgement of a part of a batch. Others forget it at an unload. */
+const keepBatchesWhole = (decisions: ReadonlyArray<Decision>): ReadonlyArray<Decision> => {
+  const entryOf = ({ letter: { messageId } }: Decision) => `${keyOf(messageId)}:${messageId.partition}`
+  const byEntry = Map.groupBy(decisions, entryOf)
+  const obstacles = new Map(Array.from(byEntry, ([entry, same]) => {
+    const { batchSize } = same[0].letter.messageId
+    return [
+      entry,
+      same.length < batchSize
+        ? `it shares a batch with ${
+          counted(batchSize - same.length, "letter")
+        } that you did not choose, and a part of ` +
+          "a batch would be resent again; pass --whole-batches"
+        : same.some((one) => "obstacle" in one)
+        ? "it shares a batch with a letter that stays"
+        : undefined
+    ]
+  }))
+  return decisions.map((one) => {
+    const obstacle = obstacles.get(entryOf(one))
+    return "topic" in one && obstacle !== undefined ? { letter: one.letter, obstacle } : one
+  })
+}
+
+export const planResend = (letters: ReadonlyArray<Waiting>, route: Route, targets: Targets) => {
+  const decisions = keepBatchesWhole(letters.map((letter) => decide(letter, route, targets)))
+  const going = decisions.filter((one) => "topic" in one)
+  const staying = decisions.filter((one) => "obstacle" in one)
+  const receiversOf = (topic: string) => (targets.get(topic) as Target).subscriptions
+  return {
+    going,
+    staying,
+    receiversOf,
+    /** Who gets the copies, a line for each topic. */
+    deliveries: Array.from(Map.groupBy(going, ({ topic }) => topic), ([topic, same]) => {
+      const receivers = receiversOf(topic)
+      const others = receivers.filter((name) => same.some(({ letter }) => (letter.originSubscription ?? name) !== name))
+      return `${shortName(topic)} gets ${counted(same.length, "copy", "copies")}, for ` +
+        (receivers.length === 0 ? "no subscription" : receivers.join(", ")) +
+        (others.length > 0 ? `; for ${others.join(", ")} they may be duplicates, which --to-retry avoids` : "")
+    }),
+    /** Why letters stay, a line for each reason. */
+    refusals: Array.from(
+      Map.groupBy(staying, ({ obstacle }) => obstacle),
+      ([obstacle, [{ letter }, ...more]]) =>
+        `letter ${letter.messageId} stays${more.length > 0 ? `, like ${more.length} more` : ""}: ${obstacle}`
+    )
+  }
+}

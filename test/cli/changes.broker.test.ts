@@ -1,0 +1,252 @@
+/** The commands that change or copy something, on a real broker: they lose nothing, double nothing, and do what they plan. */
+import * as NodeServices from "@effect/platform-node/NodeServices"
+import { assert, describe } from "@effect/vitest"
+import { Effect, Schema, Stream } from "effect"
+import * as Fs from "node:fs"
+import { join } from "node:path"
+import { inject } from "vitest"
+import * as FileSystemStore from "../../src/ClaimCheck/fileSystemStore.ts"
+import { type Move, planMove } from "../../src/cli/cursorPlan.ts"
+import {
+  ClaimCheck,
+  ClaimCheckStore,
+  Codec,
+  Consumer,
+  type MessageId,
+  Producer,
+  PulsarAdmin,
+  Reader,
+  Topic
+} from "../../src/index.ts"
+import { clientsOf } from "../PulsarAdmin/real.ts"
+import { eventually, send, tester, texts } from "../PulsarAdmin/suite.ts"
+import { assertFailure, filesIn, folder, jsonLines, run, runOk, sha256 } from "./runCli.ts"
+
+const broker = inject("broker")
+
+const raw = (name: string) => Topic.make(name, { codec: Codec.bytes })
+
+const stored = (name: string) =>
+  Effect.scoped(Effect.flatMap(
+    Reader.make({ topic: raw(name), start: "earliest" }),
+    (reader) => Stream.runCollect(Stream.map(reader.messagesToEnd, ({ value }) => `${Buffer.from(value)}`))
+  ))
+
+/** Compacts a topic, runs `sendMore`, and waits until the broker has deleted the originals of the compacted messages. */
+const compactAndTrim = Effect.fnUntraced(function*<E, R>(name: string, sendMore: Effect.Effect<unknown, E, R>) {
+  const { request, topics } = yield* PulsarAdmin.PulsarAdmin
+  yield* topics.compact(name)
+  yield* topics.unload(name)
+  yield* sendMore
+  yield* request("POST", `${name.replace(":/", "")}/trim`)
+  yield* eventually(topics.internalStats(name), (all) => all[name].ledgers.length === 1)
+})
+
+describe.skipIf("missing" in broker)("changes on a real broker", () => {
+  const urls = "missing" in broker ? { adminUrl: "", serviceUrl: "" } : broker
+  const test = tester(clientsOf(urls))
+  const env = { PULSAR_URL: urls.serviceUrl, PULSAR_ADMIN_URL: urls.adminUrl }
+  const attempt = (...args: ReadonlyArray<string>) => run(args, { env })
+  const cli = (...args: ReadonlyArray<string>) => runOk([...args, "--quiet"], { env })
+
+  describe.concurrent("a move equals its plan", () => {
+    for (const kind of ["batched", "chunked", "partitioned", "compacted"]) {
+      test(`on a ${kind} topic with a consumer`, function*({ subscriptions, topics }, name) {
+        yield* topics.create(name, { partitions: kind === "partitioned" ? 2 : 0 })
+        yield* subscriptions.create(name, "keep")
+        const consumer = yield* Consumer.make({
+          topic: texts(name),
+          subscription: "s",
+          type: "shared",
+          ackReceipt: true
+        })
+        const producer = yield* Producer.make({ topic: texts(name), sending: "auto", maxMessageSize: 2000 })
+        const values = kind === "batched" ? ["a", "b", "c"] : [kind === "chunked" ? "x".repeat(3000) : "a"]
+        const sendSome = Effect.forEach(["k0", "k1", "k2", "k3"], (key) => producer.sendAll(values, { key }))
+        const [, [second]] = yield* sendSome
+        const time = new Date(Date.now() + 1)
+        yield* topics.unload(name)
+        const [, [sixth]] = yield* sendSome
+        if (kind === "compacted") yield* topics.compact(name)
+        for (let left = values.length; left > 0;) {
+          const message = yield* consumer.receive
+          if (`${message.messageId}`.split(":", 2).join() !== `${second}`.split(":", 2).join()) continue
+          yield* consumer.ack(message)
+          left--
+        }
+
+        const one = kind === "partitioned" ? `${name}-partition-${(second as MessageId.MessageId).partition}` : name
+        const rewind = (to: Exclude<Move["to"], { entries: number }>) =>
+          [name, { to, rewinds: true }, subscriptions.reset(name, "s", to)] as const
+        const backlog = Effect.all([subscriptions.backlog(name, "s"), subscriptions.countMessages(name, "s")])
+        for (
+          const [topic, move, act] of [
+            [one, { to: { entries: 2 }, rewinds: false }, subscriptions.skip(one, "s", 2)] as const,
+            rewind(second as MessageId.MessageId),
+            rewind(sixth as MessageId.MessageId),
+            rewind("earliest"),
+            rewind(time),
+            rewind(new Date(1)),
+            rewind(new Date()),
+            rewind("earliest"),
+            [name, { to: "latest", rewinds: false }, subscriptions.skipAll(name, "s")] as const
+          ]
+        ) {
+          const [entries, messages] = yield* backlog
+          const { dropped, repeated } = yield* planMove(topic, "s", yield* topics.stats(topic), move)
+          yield* act
+          const after = yield* backlog
+          // Among compacted messages the broker cannot tell where a time lies.
+          if (kind === "compacted" && move.to instanceof Date && dropped.entries === null) continue
+          assert.strictEqual(after[0], entries - dropped.entries! + repeated!, JSON.stringify(move))
+          if (repeated === 0) assert.strictEqual(after[1], messages! - dropped.messages!, JSON.stringify(move))
+        }
+      })
+    }
+  })
+
+  test("a dry run counts messages, and a wrong position is refused before the question", function*(admin, name) {
+    yield* admin.subscriptions.create(name, "s")
+    yield* (yield* Producer.make({ topic: texts(name) })).sendAll(Array(1000).fill("x"))
+    const [foreign] = yield* send(`${name}-other`, ["x"])
+    assert.strictEqual(
+      `${yield* cli("skip", name, "-s", "s", "-n1", "--yes", "--dry-run")}`,
+      `This would skip the oldest 1 entry of subscription s of ${name} on ${urls.adminUrl} (backlog: 1 entry).\n` +
+        "  - s loses 1 entry with 1000 messages\n"
+    )
+    assertFailure(yield* attempt("reset", name, "-s", "s", "--to", `${foreign}`), 2, /is not on .*check --to/)
+    assertFailure(yield* attempt("reset", name, "-s", "s", "--to", "2062-12-25", "-y"), 2, /in the future/)
+    assert.match(`${yield* cli("subscriptions", name)}`, /^s +None +1 .* 1000 +[\d.]+ KiB +\d+s +no consumer$/m)
+  })
+
+  test("compacted messages are read, kept and protected", function*({ subscriptions }, name) {
+    const path = yield* folder
+    const store = ClaimCheckStore.make(
+      yield* Effect.provide(FileSystemStore.make({ folder: path }), NodeServices.layer)
+    )
+    const codec = ClaimCheck.wrap(Codec.string, { threshold: 0, store })
+    const sendKey = (key: string) =>
+      Effect.scoped(
+        Effect.flatMap(Producer.make({ topic: Topic.make(name, { codec }) }), (one) => one.send(key, { key }))
+      )
+    yield* sendKey("a")
+    yield* compactAndTrim(name, sendKey("b"))
+    yield* codec.encode("never sent")
+    for (const file of Object.keys(filesIn(path))) Fs.utimesSync(join(path, file), new Date(0), new Date(0))
+
+    yield* cli("claim", "orphans", name, "--store", path, "--older-than", "1h", "--delete")
+    assert.sameMembers(Object.values(filesIn(path)), ["a", "b"].map(sha256))
+    const keysOf = (output: Buffer) => jsonLines(output).map(({ key }) => key)
+    const plain = yield* attempt("read", name, "--json")
+    assert.deepStrictEqual(keysOf(plain.stdout), ["b"])
+    assert.match(plain.stderr, /warn: older messages .* pass --compacted/)
+    assert.deepStrictEqual(keysOf(yield* runOk(["read", name, "--json", "--compacted"], { env })), ["a", "b"])
+    assertFailure(yield* attempt("unsubscribe", name, "-s", "__compaction", "-y"), 2, /broker's own.*--allow-system/)
+    assertFailure(yield* attempt("consume", name, "-s", "__compaction", "-n1"), 2, /broker's own/)
+    assert.strictEqual(`${yield* cli("letters", name, "--json")}`.trim().split("\n").length, 1)
+    assert.deepStrictEqual(yield* subscriptions.list(name), ["__compaction"])
+  })
+
+  test("a letter stays until something keeps its copy, and holds up no other", function*(admin, name) {
+    const dlq = `${name}-DLQ`
+    yield* admin.topics.create(name)
+    yield* admin.subscriptions.create(dlq, "keep")
+    const producer = yield* Producer.make({ topic: raw(dlq), sending: "chunk" })
+    for (const REAL_TOPIC of ["", name]) yield* producer.send(Buffer.from("a"), { properties: { REAL_TOPIC } })
+    const refused = yield* attempt("letters", "resend", dlq, "-y")
+    assert.match(refused.stderr, /names no topic.* has no subscription and no retention/)
+    assert.deepStrictEqual([refused.code, yield* admin.subscriptions.backlog(dlq, "keep")], [1, 2])
+    yield* admin.topics.setPolicies(name, { retention: { time: "1 hour" } })
+    assert.strictEqual(`${(yield* attempt("letters", "resend", dlq, "-y")).stdout}`, "resent 1 letter\n")
+    assert.deepStrictEqual([yield* stored(name), yield* admin.subscriptions.backlog(dlq, "keep")], [["a"], 1])
+  })
+
+  test("letters of a batch go together, and once", function*({ subscriptions }, name) {
+    const dlq = `${name}-DLQ`
+    for (const topic of [name, dlq]) yield* subscriptions.create(topic, "s")
+    const producer = yield* Producer.make({ topic: raw(dlq) })
+    for (const batch of ["abc", "de"]) {
+      yield* producer.sendAll(Array.from(batch, (one) => Buffer.from(one)), { properties: { REAL_TOPIC: name } })
+    }
+    const refused = yield* attempt("letters", "resend", dlq, "-y", "-n1")
+    assert.match(refused.stderr, /shares a batch with 2 letters.*--whole-batches/)
+    assert.isEmpty(yield* stored(name))
+    assert.strictEqual(`${yield* cli("letters", "resend", dlq, "-y", "-n1", "--whole-batches")}`, "resent 3 letters\n")
+    yield* cli("letters", "resend", dlq, "-y")
+    assert.deepStrictEqual([yield* stored(name), yield* subscriptions.backlog(dlq, "s")], [[..."abcde"], 0])
+  })
+
+  test("--to-retry reaches the failed subscription only, and the copy knows its origin", function*(admin, name) {
+    const dlq = `${name}-billing-DLQ`
+    yield* admin.subscriptions.create(name, "shipping")
+    const consumer = yield* Consumer.make({
+      topic: texts(name),
+      subscription: "billing",
+      type: "shared",
+      deadLetter: { maxRedeliverCount: 1, retryTopic: true, initialSubscription: "keep" }
+    })
+    yield* send(name, ["a"])
+    const giveUp = Effect.tap(consumer.receive, (message) => consumer.deadLetter(message))
+    const isWaiting = eventually(
+      Effect.orElseSucceed(admin.subscriptions.backlog(dlq, "keep"), () => 0),
+      (n) => n === 1
+    )
+    yield* Effect.andThen(giveUp, isWaiting)
+    assert.match(`${yield* cli("letters", "resend", dlq, "--dry-run")}`, /for billing, shipping; for shipping they may/)
+    yield* cli("letters", "resend", dlq, "--to-retry", "-y")
+    assert.strictEqual((yield* giveUp).value, "a")
+    yield* isWaiting
+    const [letter] = yield* admin.subscriptions.peek(dlq, "keep")
+    assert.include(Consumer.letterInfo(letter), { topic: name, subscription: "billing", retries: 0 })
+    assert.strictEqual(yield* admin.subscriptions.backlog(name, "shipping"), 1)
+  })
+
+  test("the printed id of a chunked letter works in the other commands", function*({ subscriptions }, name) {
+    yield* subscriptions.create(name, "keep")
+    const producer = yield* Producer.make({ topic: texts(name), sending: "chunk", maxMessageSize: 2000 })
+    yield* producer.sendAll(["first", "x".repeat(5000), "next"])
+    const id = `${yield* cli("letters", name)}`.split("\n")[2].split(" ")[0]
+    assert.strictEqual(`${yield* runOk(["read", name, "--from", id, "-n1"], { env })}`, `${"x".repeat(5000)}\n`)
+    assert.match((yield* attempt("read", name, "--from", id.split("..")[1], "-n1")).stderr, /no message .* begins at/)
+    const [{ dropped }] = jsonLines(yield* cli("reset", name, "-s", "keep", "--to", id, "-y", "--json"))
+    assert.deepStrictEqual([dropped.entries, (yield* subscriptions.peek(name, "keep"))[0].chunk?.index], [1, 0])
+  })
+
+  test("a copy keeps its order, its key's consumer and its delivery time", function*({ subscriptions }, name) {
+    const options = { topic: raw(name), subscription: "s", type: "keyShared" } as const
+    const consumers = yield* Effect.forEach([0, 1, 2], () => Consumer.make(options))
+    yield* subscriptions.create(name, "keep")
+    const deliverAt = new Date(Date.now() + 86_400_000).toJSON()
+    const lines = [
+      { text: "later", deliverAt },
+      ...Array.from({ length: 600 }, (_, i) => ({ text: `${i}`, key: `${i % 17}` }))
+    ]
+    yield* runOk(["produce", name, "--json"], { env, stdin: lines.map((line) => JSON.stringify(line)).join("\n") })
+    const pairs = yield* Stream.runCollect(Stream.take(
+      Stream.mergeAll(consumers.map((one, i) => Stream.map(one.messages, ({ key }) => `${key} ${i}`)), {
+        concurrency: 3
+      }),
+      600
+    ))
+    assert.strictEqual(new Set(pairs).size, 17)
+    const copied = jsonLines(yield* cli("read", name, "--json"))
+    assert.deepStrictEqual(copied.map(({ text }) => text), lines.map(({ text }) => text))
+    assert.deepStrictEqual([copied[0].deliverAt, copied[1].deliverAt], [deliverAt, undefined])
+  })
+
+  test("raw bytes for an Avro topic get a warning", function*({ schemas, topics }, name) {
+    yield* topics.create(name)
+    yield* schemas.create(name, Codec.avro(Schema.Struct({ id: Schema.String })).schemaInfo!)
+    const { code, stderr } = yield* attempt("produce", name, "-m", `{"id":"2"}`)
+    assert.match(stderr, /warn: .* has a schema of the type AVRO/)
+    assert.strictEqual(code, 0)
+  })
+
+  test("consume goes on inside a batch, and says what that needs", function*({ subscriptions }, name) {
+    yield* subscriptions.create(name, "s")
+    yield* (yield* Producer.make({ topic: texts(name) })).sendAll(["a", "b"])
+    const first = yield* attempt("consume", name, "-s", "s", "-n1")
+    assert.match(first.stderr, /warn: --count ends inside a batch/)
+    assert.strictEqual(`${first.stdout}${yield* runOk(["consume", name, "-s", "s", "-n1"], { env })}`, "a\nb\n")
+  })
+})
