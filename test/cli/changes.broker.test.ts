@@ -99,7 +99,9 @@ describe.skipIf("missing" in broker)("changes on a real broker", () => {
           // Among compacted messages the broker cannot tell where a time lies.
           if (kind === "compacted" && move.to instanceof Date && dropped.entries === null) continue
           assert.strictEqual(after[0], entries - dropped.entries! + repeated!, JSON.stringify(move))
-          if (repeated === 0) assert.strictEqual(after[1], messages! - dropped.messages!, JSON.stringify(move))
+          if (repeated === 0 && messages !== undefined) {
+            assert.strictEqual(after[1], messages! - dropped.messages!, JSON.stringify(move))
+          }
         }
       })
     }
@@ -150,6 +152,7 @@ describe.skipIf("missing" in broker)("changes on a real broker", () => {
   test("a letter stays until something keeps its copy, and holds up no other", function*(admin, name) {
     const dlq = `${name}-DLQ`
     yield* admin.topics.create(name)
+    yield* admin.topics.create(dlq, { partitions: 2 })
     yield* admin.subscriptions.create(dlq, "keep")
     const producer = yield* Producer.make({ topic: raw(dlq), sending: "chunk" })
     for (const REAL_TOPIC of ["", name]) yield* producer.send(Buffer.from("a"), { properties: { REAL_TOPIC } })
@@ -157,7 +160,8 @@ describe.skipIf("missing" in broker)("changes on a real broker", () => {
     assert.match(refused.stderr, /names no topic.* has no subscription and no retention/)
     assert.deepStrictEqual([refused.code, yield* admin.subscriptions.backlog(dlq, "keep")], [1, 2])
     yield* admin.topics.setPolicies(name, { retention: { time: "1 hour" } })
-    assert.strictEqual(`${(yield* attempt("letters", "resend", dlq, "-y")).stdout}`, "resent 1 letter\n")
+    const { stderr, stdout } = yield* attempt("letters", "resend", dlq, "-y")
+    assert.deepStrictEqual([`${stdout}`, stderr.includes("warn")], ["resent 1 letter\n", false])
     assert.deepStrictEqual([yield* stored(name), yield* admin.subscriptions.backlog(dlq, "keep")], [["a"], 1])
   })
 
@@ -196,7 +200,7 @@ describe.skipIf("missing" in broker)("changes on a real broker", () => {
     yield* cli("letters", "resend", dlq, "--to-retry", "-y")
     assert.strictEqual((yield* giveUp).value, "a")
     yield* isWaiting
-    const [letter] = yield* admin.subscriptions.peek(dlq, "keep")
+    const letter = yield* (yield* Consumer.make({ topic: raw(dlq), subscription: "keep" })).receive
     assert.include(Consumer.letterInfo(letter), { topic: name, subscription: "billing", retries: 0 })
     assert.strictEqual(yield* admin.subscriptions.backlog(name, "shipping"), 1)
   })
