@@ -13,16 +13,14 @@ import type { InternalStats, PartitionStats } from "./answers.ts"
 import { entryAt, unacknowledgedOf } from "./storage.ts"
 import { connectedAt, judge, type Judgement, needsCursor } from "./verdict.ts"
 
-/** Why messages do not move. */
+/** Why messages do not move. `blocked` without a subscription is a full backlog quota. */
 export type StallCause =
   | "noBroker"
   | "noConsumer"
   | "blocked"
   | "notAcknowledging"
   | "noPermits"
-  | "openTransaction"
   | "notDelivering"
-  | "backlogQuota"
   | "delayed"
 
 /** One cause, with all partitions that have it. */
@@ -79,7 +77,7 @@ const overQuota = (partition: string, stats: PartitionStats, now: number): Reado
       "producers or drops old messages; consume the backlog, or raise the quota"
     return names.length === 0
       ? []
-      : [{ cause: "backlogQuota", subscription: undefined, partitions: [partition], message } as const]
+      : [{ cause: "blocked", subscription: undefined, partitions: [partition], message } as const]
   }
   return [
     ...over(`${size} bytes`, ({ backlogSize }) => size > 0 && Math.min(backlogSize, stats.backlogSize) >= size),
@@ -101,10 +99,11 @@ const oldestOf = Effect.fnUntraced(
   Effect.orElseSucceed(() => undefined)
 )
 
-const findingsOf = ({ message, partition, state, subscription }: Verdict): ReadonlyArray<Finding> =>
-  state === "ok" || state === "unknown" || state === "system"
-    ? []
-    : [{ cause: state === "redelivering" ? "notAcknowledging" : state, subscription, partitions: [partition], message }]
+const findingsOf = ({ message, partition, state, subscription }: Verdict): ReadonlyArray<Finding> => {
+  if (state === "ok" || state === "unknown" || state === "system") return []
+  const cause = state === "redelivering" ? "notAcknowledging" : state === "openTransaction" ? "notDelivering" : state
+  return [{ cause, subscription, partitions: [partition], message }]
+}
 
 export const diagnose = Effect.fnUntraced(function*(
   { topics }: Service,

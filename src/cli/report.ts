@@ -33,7 +33,6 @@ export const stateNames: Readonly<Record<PulsarAdmin.StallCause | PulsarAdmin.Su
   unknown: "can't tell",
   system: "broker's own",
   noBroker: "no broker",
-  backlogQuota: "over quota",
   noConsumer: "no consumer",
   blocked: "blocked",
   notAcknowledging: "handlers hang",

@@ -97,7 +97,8 @@ const findingLines = (report: Report) =>
     const where = partitions.length < report.partitions
       ? ` (partition ${partitions.map(TopicName.partitionIn).join(", ")})`
       : ""
-    return `${subscription ?? "the topic"} ${cause === "backlogQuota" ? "is full" : "stands still"}${where}: ${message}`
+    const isFull = subscription === undefined && cause === "blocked"
+    return `${subscription ?? "the topic"} ${isFull ? "is full" : "stands still"}${where}: ${message}`
   })
 
 const doubtLines = ({ subscriptions }: Report) =>

@@ -38,7 +38,7 @@ const head = ["TOPIC", "SUBSCRIPTION", "IN/S", "OUT/S", "BACKLOG", "TREND/S", "U
 const rowsOf = (reports: ReadonlyArray<Report>): ReadonlyArray<ReadonlyArray<Cell>> =>
   reports.flatMap(({ findings, rateIn, subscriptions, topic }): Array<Array<Cell>> => {
     const cause = findings.find(({ subscription }) => subscription === undefined)?.cause
-    const state = cause && stateNames[cause]
+    const state = cause === "blocked" ? "over quota" : cause && stateNames[cause]
     if (subscriptions.length === 0) return [[shortName(topic), "", rateIn, "", "", "", "", "", "", state ?? "ok"]]
     return subscriptions.map((one) => [
       shortName(topic),

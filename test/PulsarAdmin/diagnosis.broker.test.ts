@@ -69,7 +69,7 @@ describe.skipIf("missing" in broker).concurrent("the diagnosis on a real broker"
     yield* send(name, Array(40).fill("x".repeat(10_000)))
     yield* topics.setPolicies(name, { backlogQuota: { size: 10_000, policy: "producer_exception" } })
     const { cause, message } = yield* firstFinding(name)
-    assert.strictEqual(cause, "backlogQuota")
+    assert.strictEqual(cause, "blocked")
     assert.match(message, /backlog of s exceeds the backlog quota of 10000 bytes/)
   })
 
