@@ -14,6 +14,7 @@ import { makeLazyIssuer } from "./Auth/lazyIssuer.ts"
 import { makeTokenCache } from "./Auth/tokenCache.ts"
 import { readCredentialFile } from "./internal/credentialFile.ts"
 import { cleanToken, decodeText } from "./internal/credentialText.ts"
+import * as O from "./internal/options.ts"
 import type * as PulsarError from "./PulsarError.ts"
 
 /**
@@ -165,10 +166,26 @@ export interface OAuth2Options {
  * @since 0.1.0
  */
 export const oauth2 = (options: OAuth2Options): Effect.Effect<Auth, never, HttpClient.HttpClient> =>
-  Effect.map(
-    makeLazyIssuer(options),
-    (fetchToken) => ({ method: "token", ...makeTokenCache(fetchToken(options)) })
+  O.check(oauth2Rules, options, { operation: "Auth.oauth2" }).pipe(
+    Effect.orDie,
+    Effect.flatMap(makeLazyIssuer),
+    Effect.map((fetchToken) => ({ method: "token", ...makeTokenCache(fetchToken(options)) }))
   )
+
+const issuerFields = {
+  issuerUrl: O.parsedElsewhere<string | undefined>(),
+  audience: O.text,
+  scope: O.text,
+  wellKnownPath: O.text,
+  tokenEndpoint: O.text,
+  allowInsecure: O.flag
+}
+const oauth2Rules = O.struct<OAuth2Options>()({
+  ...issuerFields,
+  clientId: O.parsedElsewhere(),
+  clientSecret: O.parsedElsewhere()
+})
+const keyFileRules = O.struct<OAuth2KeyFileOptions>()(issuerFields)
 
 /**
  * The settings of OAuth 2 that a key file doesn't hold.
@@ -206,8 +223,9 @@ export interface OAuth2KeyFileOptions extends Omit<OAuth2Options, "issuerUrl" | 
  */
 export const oauth2KeyFile = Effect.fnUntraced(function*(
   file: string | Redacted.Redacted,
-  options: OAuth2KeyFileOptions = {}
+  given?: OAuth2KeyFileOptions
 ): Effect.fn.Return<Auth, never, HttpClient.HttpClient | FileSystem.FileSystem> {
+  const options = yield* Effect.orDie(O.check(keyFileRules, given, { operation: "Auth.oauth2KeyFile" }))
   const fetchToken = yield* makeLazyIssuer({
     ...options,
     allowInsecure: options.allowInsecure ?? false

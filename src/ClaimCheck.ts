@@ -34,7 +34,9 @@ import type { ByteSource, Codec, DecodeContext, Unsent } from "./Codec.ts"
 import { asPlain } from "./internal/bytes.ts"
 import { reportFetched } from "./internal/fetchedBytes.ts"
 import { immediateExit } from "./internal/immediateExit.ts"
+import * as O from "./internal/options.ts"
 import { runDetached } from "./internal/runDetached.ts"
+import type { Size } from "./internal/size.ts"
 import { DecodeError, EncodeError } from "./PulsarError.ts"
 
 export {
@@ -98,7 +100,7 @@ export type Options =
      * Encoded values of at least this many bytes are stored, smaller ones travel in the message. Default 65536; 0 stores
      * everything. It may change at any time, and differ between senders: readers don't need it.
      */
-    readonly threshold?: number | undefined
+    readonly threshold?: Size | undefined
     /** The store. Default: the `ClaimCheckStore` service of whoever sends or receives, or of the producer or consumer. */
     readonly store?: Store | undefined
     /**
@@ -249,11 +251,16 @@ const framingError = ({ key, problem }: { readonly key: string; readonly problem
 const notStored = (cause: StoreError | ClaimNoStoreError) =>
   new EncodeError({ message: `the value was not stored, and not sent: ${cause.message}`, cause })
 
-const timeoutOf = (input: Duration.Input | undefined): Duration.Duration => {
-  const timeout = Duration.fromInput(input ?? "1 minute")
-  if (timeout._tag === "None") throw new TypeError("ClaimCheck: timeout is not a duration")
-  return timeout.value
-}
+const timeout = O.withDefault(O.positiveDuration, "1 minute")
+const keys = O.oneOf(["content", "unique"])
+const rules = O.struct<Options>()({
+  threshold: O.withDefault(O.byteSize(0), defaultThreshold),
+  store: O.shaped<Store>("a store of ClaimCheckStore", (store) => typeof store.get === "function"),
+  timeout,
+  keys,
+  onSendFailed: O.oneOf(["keep", "remove"])
+})
+const streamRules = O.struct<StreamOptions>()({ timeout, keys })
 
 class Wrapped<A> implements ClaimCheck<A> {
   readonly delegate: Codec<A>
@@ -273,18 +280,16 @@ class Wrapped<A> implements ClaimCheck<A> {
   readonly encodeStream: NonNullable<Codec<A>["encodeStream"]>
   /** What the delegate encoded, by the message made of it. Only for one that wants to hear of what wasn't sent. */
   private readonly own = new WeakMap<Uint8Array, Uint8Array>()
-  private readonly options: Options
+  private readonly options: NonNullable<O.Checked<typeof rules>>
   private readonly timeout: Duration.Duration
 
-  constructor(delegate: Codec<A>, options: Options) {
-    const threshold = options.threshold ?? defaultThreshold
-    if (!(Number.isSafeInteger(threshold) && threshold >= 0)) {
-      throw new TypeError(`ClaimCheck: threshold is ${threshold}; it must be a whole number of bytes >= 0`)
-    }
+  constructor(delegate: Codec<A>, given: Options) {
+    const options = O.checkSync(rules, given, "ClaimCheck")
+    const { threshold } = options
     this.delegate = delegate
     this.threshold = threshold
     this.options = options
-    this.timeout = timeoutOf(options.timeout)
+    this.timeout = options.timeout
     this.contentType = delegate.contentType
     this.schemaInfo = delegate.schemaInfo
     this.canDecode = delegate.canDecode
@@ -369,7 +374,7 @@ class Wrapped<A> implements ClaimCheck<A> {
   }
 
   private unframe(bytes: Uint8Array | null, context: DecodeContext | undefined): Effect.Effect<A, DecodeError> {
-    if (bytes === null) return this.delegate.decode(null, context)
+    if (bytes === null || !Framing.isMarked(bytes)) return this.delegate.decode(bytes, context)
     const framed = Framing.parse(bytes)
     if (framed._tag === "Inline") return this.delegate.decode(framed.bytes, context)
     const undecodable = (cause: ClaimCheckError) => new DecodeError({ message: cause.message, cause })
@@ -432,6 +437,8 @@ class Wrapped<A> implements ClaimCheck<A> {
  * is sent; one that can't be fetched is a `DecodeError` of its message, which is not acknowledged unless the consumer's
  * `onUndecodable` says so. The `cause` of both is a {@link ClaimCheckError}, which names the key.
  *
+ * A message that doesn't begin with the frame's mark goes to the inner codec as it is, so a topic in use can get a claim check.
+ *
  * Throws a `TypeError` for options that can't be right.
  *
  * **Example** (Documents in a folder)
@@ -474,14 +481,15 @@ export const putStream = <E, R>(
   options: StreamOptions & { readonly keys?: "content" | "unique" | undefined } = {}
 ): Effect.Effect<Uint8Array, E | StoreError, R | ClaimCheckStore> =>
   Effect.flatMap(ClaimCheckStore, (store) => {
-    const uuid = options.keys === "unique" ? randomUUID() : undefined
-    const call = { operation: "put", key: "", timeout: timeoutOf(options.timeout) } as const
+    const { keys, timeout } = O.checkSync(streamRules, options, "ClaimCheck")
+    const uuid = keys === "unique" ? randomUUID() : undefined
+    const call = { operation: "put", key: "", timeout } as const
     const keyOf = (content: Content.Content) => Content.keyOf(content, uuid)
     return Effect.map(StoreCalls.write(call, store, bytes, keyOf, (error) => error), Framing.claim)
   })
 
 /**
- * The encoded value of a message's payload as a stream, whether it travels in the message or is claimed. The payload may
+ * The encoded value of a message's payload as a stream, whether it has no frame, travels in one, or is claimed. The payload may
  * itself be a stream: the value of a consumer whose `assembly` is `"stream"`. The stream fails at its end when the object
  * was not what its key says: what came before is not to be relied on until then.
  *
@@ -492,12 +500,13 @@ export const getStream = <E = never, R = never>(
   payload: Uint8Array | Stream.Stream<Uint8Array, E, R>,
   options: StreamOptions = {}
 ): Stream.Stream<Uint8Array, ClaimCheckError | E, ClaimCheckStore | R> => {
-  if (!(payload instanceof Uint8Array)) return unframed(payload, options)
+  if (!(payload instanceof Uint8Array)) return fromStream(payload, options)
+  if (!Framing.isMarked(payload)) return Stream.succeed(payload)
   const framed = Framing.parse(payload)
   if (framed._tag === "Foreign") return Stream.fail(framingError(framed))
   if (framed._tag === "Inline") return Stream.succeed(framed.bytes)
   const { key } = framed
-  const call = { operation: "get", key, timeout: timeoutOf(options.timeout) } as const
+  const call = { operation: "get", key, timeout: O.checkSync(streamRules, options, "ClaimCheck").timeout } as const
   return Stream.unwrap(Effect.map(ClaimCheckStore, (store) => {
     const meter = new Content.Meter()
     return Stream.concat(
@@ -514,7 +523,7 @@ export const getStream = <E = never, R = never>(
 }
 
 /** Reads as much of a message as it takes to tell what it is: its first bytes, or all of a key. */
-const unframed = <E, R>(payload: Stream.Stream<Uint8Array, E, R>, options: StreamOptions) =>
+const fromStream = <E, R>(payload: Stream.Stream<Uint8Array, E, R>, options: StreamOptions) =>
   Stream.unwrap(Effect.gen(function*() {
     const pull = yield* Stream.toPull(payload)
     let head: Uint8Array = new Uint8Array(0)

@@ -9,6 +9,7 @@ import * as Effect from "effect/Effect"
 import * as Schedule from "effect/Schedule"
 import * as Stream from "effect/Stream"
 import type { Auth } from "./Auth.ts"
+import * as O from "./internal/options.ts"
 import type { TlsOptions } from "./Transport.ts"
 
 /**
@@ -110,10 +111,19 @@ export const poll = <E, R>(
   ask: Effect.Effect<Cluster, E, R>,
   options: { readonly interval?: Duration.Input | undefined; readonly timeout?: Duration.Input | undefined } = {}
 ): Stream.Stream<Cluster, never, R> =>
-  Stream.flattenIterable(Stream.fromEffectSchedule(
-    Effect.matchCauseEffect(Effect.timeout(ask, options.timeout ?? "30 seconds"), {
-      onSuccess: (cluster) => Effect.succeed([cluster]),
-      onFailure: (cause) => Effect.as(Effect.logWarning("the option clusters gave no cluster", cause), [])
-    }),
-    Schedule.spaced(options.interval ?? "30 seconds")
+  Stream.unwrap(Effect.map(
+    Effect.orDie(O.check(pollRules, options, { operation: "Clusters.poll" })),
+    ({ interval, timeout }) =>
+      Stream.flattenIterable(Stream.fromEffectSchedule(
+        Effect.matchCauseEffect(Effect.timeout(ask, timeout), {
+          onSuccess: (cluster) => Effect.succeed([cluster]),
+          onFailure: (cause) => Effect.as(Effect.logWarning("the option clusters gave no cluster", cause), [])
+        }),
+        Schedule.spaced(interval)
+      ))
   ))
+
+const pollRules = O.struct<NonNullable<Parameters<typeof poll>[1]>>()({
+  interval: O.withDefault(O.duration, "30 seconds"),
+  timeout: O.withDefault(O.positiveDuration, "30 seconds")
+})

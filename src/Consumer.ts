@@ -16,6 +16,7 @@ import type { PulsarClient } from "./PulsarClient.ts"
 import type * as PulsarError from "./PulsarError.ts"
 
 export type { ActiveState } from "./Consumer/activeState.ts"
+export type { PermitAccount } from "./Consumer/consumer.ts"
 export type { RunBatchesOptions, RunTransactionsOptions } from "./Consumer/options.ts"
 
 export type {
@@ -145,14 +146,9 @@ type Made<A, S> = S extends "stream" ? Consumer<ByteStream> : Consumer<A>
  */
 export const make = <A, S extends "whole" | "stream" = "whole">(
   options: AnyOptions<A, S>
-): Effect.Effect<Made<A, S>, PulsarError.PulsarError, PulsarClient | Scope.Scope> => {
-  const { assembly, reuseBuffers = false, ...rest } = options as StreamOptions
-  const opened = assembly === "stream"
-    ? open<unknown>(rest, { streaming: true, reuseBuffers })
-    : open<unknown>(options as Options<unknown>)
+): Effect.Effect<Made<A, S>, PulsarError.PulsarError, PulsarClient | Scope.Scope> =>
   // The type of the values follows from `assembly`, here as in the type.
-  return Effect.map(opened, ({ consumer }) => consumer as Made<A, S>)
-}
+  Effect.map(open<unknown>(options), ({ consumer }) => consumer as Made<A, S>)
 
 /**
  * A consumer as a layer for a service of yours.

@@ -113,9 +113,9 @@ const makeAll = Effect.fnUntraced(function*<A>(
   const settings = yield* settingsOf(options, internals.longestGathering)
   const { loaded = Effect.void } = options.topic.codec
   yield* Effect.mapError(loaded, (reason) => PulsarError.make("createProducer", reason, settings.topic))
-  const { board, sessions } = yield* openSessions(settings, options.partitionUpdateInterval)
-  const plain = yield* makeSender(options, settings, sessions)
-  const calls = options.tracing ?? internals.tracing ? traceSends(settings.baseTopic, plain) : plain
+  const { board, sessions } = yield* openSessions(settings)
+  const plain = yield* makeSender(options.topic.codec, settings, sessions)
+  const calls = settings.tracing ?? internals.tracing ? traceSends(settings.baseTopic, plain) : plain
 
   return withInspection<Producer<A>>({
     topic: settings.topic,

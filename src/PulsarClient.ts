@@ -23,17 +23,22 @@ import * as EventLoop from "./Client/eventLoop.ts"
 import { Activity } from "./Client/inspectorViews.ts"
 import type * as Lookup from "./Client/lookup.ts"
 import { MemoryBudget } from "./Client/memoryBudget.ts"
+import { clusterFields, clusterRules } from "./Client/optionRules.ts"
 import * as Outages from "./Client/outages.ts"
 import * as Supervisor from "./Client/supervisor.ts"
 import type * as Clusters from "./Clusters.ts"
 import * as ConnectionState from "./ConnectionState.ts"
 import { metered } from "./internal/meter.ts"
+import * as O from "./internal/options.ts"
+import type { Size } from "./internal/size.ts"
 import { withInspection } from "./internal/withInspection.ts"
 import * as Compression from "./Protocol/compression.ts"
 import * as PulsarError from "./PulsarError.ts"
-import { guard, Telemetry } from "./Telemetry.ts"
+import { emitter } from "./Telemetry.ts"
 import * as TopicName from "./TopicName.ts"
 import { type TlsOptions, Transport } from "./Transport.ts"
+
+export type { Size }
 
 /**
  * How to reach Pulsar, and how patient to be with it.
@@ -64,13 +69,18 @@ export interface Options {
   readonly keepAliveInterval?: Duration.Input | undefined
   /** A connection that nobody uses is closed after this; `Duration.infinity` keeps it. Default 60 seconds. */
   readonly connectionMaxIdle?: Duration.Input | undefined
-  /** The waits between two attempts: doubling from the first to the second, with jitter. Default 100 ms to 10 s. */
-  readonly backoff?: { readonly initial: Duration.Input; readonly max: Duration.Input } | undefined
+  /** The waits between two attempts: doubling from `initial` to `max`, with jitter. Default 100 ms to 10 s. */
+  readonly backoff?: {
+    readonly initial?: Duration.Input | undefined
+    /** Another name for `initial`. */
+    readonly min?: Duration.Input | undefined
+    readonly max?: Duration.Input | undefined
+  } | undefined
   /**
    * Payload bytes of all producers that may wait for receipts, in bytes; 0 is no limit. A message larger than that is
    * sent when nothing else waits. Default 64 MiB.
    */
-  readonly memoryLimit?: number | undefined
+  readonly memoryLimit?: Size | undefined
   /** How often a lookup follows a redirect. Default 20. */
   readonly maxLookupRedirects?: number | undefined
   /** Lookups that a connection may turn down or leave unanswered before it is closed for another. Default 50. */
@@ -154,6 +164,8 @@ export interface Internals {
   readonly ending: <A>(wait: Effect.Effect<A>) => Effect.Effect<A>
   /** Whether producers and consumers make spans that don't say so themselves. */
   readonly tracing: boolean
+  /** The warnings about options of repeated calls that have been logged. */
+  readonly warned: Set<string>
   readonly nextProducerId: () => number
   readonly nextConsumerId: () => number
 }
@@ -185,6 +197,28 @@ const memoryGauge = Metric.gauge("pulsar_client_memory_bytes", {
   description: "Payload bytes of the memory limit that all producers of the client have taken"
 })
 
+const rules = O.struct<Options | ClustersOptions>()({
+  ...clusterFields,
+  clusters: O.parsedElsewhere<ClustersOptions["clusters"] | undefined>(),
+  connectTimeout: O.withDefault(O.positiveDuration, "10 seconds"),
+  operationTimeout: O.withDefault(O.positiveDuration, "30 seconds"),
+  keepAliveInterval: O.withDefault(O.positiveDuration, "30 seconds"),
+  connectionMaxIdle: O.withDefault(O.positiveDuration, "60 seconds"),
+  backoff: O.withDefault(
+    O.struct<NonNullable<Options["backoff"]>>()({
+      initial: O.positiveDuration,
+      min: O.positiveDuration,
+      max: O.withDefault(O.positiveDuration, Backoff.defaults.maxMillis)
+    }),
+    {}
+  ),
+  memoryLimit: O.withDefault(O.byteSize(0), "64 MiB"),
+  maxLookupRedirects: O.withDefault(O.integer(0), 20),
+  maxRejectedLookups: O.withDefault(O.integer(1), 50),
+  maxConcurrentLookups: O.withDefault(O.integer(1), 500),
+  tracing: O.withDefault(O.flag, false)
+})
+
 const clientVersion = "effect-pulsar-0.1.0"
 
 /**
@@ -200,43 +234,35 @@ export const make = Effect.fnUntraced(function*(
   // An installer only warns of an old Node.js. Messages that it can't decompress would be taken for damaged, and discarded.
   const unfit = Compression.missing("zstd")
   if (unfit !== undefined) return yield* PulsarError.invalidConfig("runtime", unfit)
-  const memoryLimit = yield* atLeast("memoryLimit", options.memoryLimit ?? 64 * 1024 * 1024, 0)
-  const maxRedirects = yield* atLeast("maxLookupRedirects", options.maxLookupRedirects ?? 20, 0)
-  const maxRejectedLookups = yield* atLeast("maxRejectedLookups", options.maxRejectedLookups ?? 50, 1)
-  const maxConcurrentLookups = yield* atLeast("maxConcurrentLookups", options.maxConcurrentLookups ?? 500, 1)
-  const operationTimeout = yield* duration("operationTimeout", options.operationTimeout ?? "30 seconds")
-  const initial = yield* duration("backoff.initial", options.backoff?.initial ?? Backoff.defaults.initialMillis)
-  const max = yield* duration("backoff.max", options.backoff?.max ?? Backoff.defaults.maxMillis)
+  const checked = yield* O.check(rules, options, { operation: "client" })
+  const { connectionMaxIdle, connectTimeout, keepAliveInterval, operationTimeout } = checked
+  const { max, min } = checked.backoff
+  const initial = checked.backoff.initial ?? min ?? Duration.millis(Backoff.defaults.initialMillis)
   if (Duration.isGreaterThan(initial, max)) {
     return yield* PulsarError.invalidConfig("client", "backoff.initial is longer than backoff.max")
   }
-  const connections = {
-    connectTimeout: yield* duration("connectTimeout", options.connectTimeout ?? "10 seconds"),
-    operationTimeout,
-    keepAliveInterval: yield* duration("keepAliveInterval", options.keepAliveInterval ?? "30 seconds"),
-    connectionMaxIdle: yield* duration("connectionMaxIdle", options.connectionMaxIdle ?? "60 seconds"),
-    clientVersion
-  }
+  const connections = { connectTimeout, operationTimeout, keepAliveInterval, connectionMaxIdle, clientVersion }
   const board = yield* ConnectionState.board({ canIdle: true })
   const activity = new Activity(yield* Clock.Clock)
-  const budget = new MemoryBudget(memoryLimit)
+  const budget = new MemoryBudget(checked.memoryLimit)
   const lookups = {
-    maxRedirects,
-    maxRejectedLookups,
-    maxConcurrent: maxConcurrentLookups,
-    listenerName: options.listenerName
+    maxRedirects: checked.maxLookupRedirects,
+    maxRejectedLookups: checked.maxRejectedLookups,
+    maxConcurrent: checked.maxConcurrentLookups,
+    listenerName: checked.listenerName
   }
   const outages = yield* Outages.make
   const backoff = { initialMillis: Duration.toMillis(initial), maxMillis: Duration.toMillis(max) }
   const ending = yield* Ending
   const settings: LinkSettings = { connections, lookups, outages, backoff, ending }
-  const clusters = yield* openClusters(options, settings)
+  const clusters = yield* openClusters(checked, settings)
   const transport = yield* Transport
-  yield* EventLoop.watch(() => clusters.link.pool.size(), activity.recording(guard(yield* Telemetry)))
+  yield* EventLoop.watch(() => clusters.link.pool.size(), activity.recording(yield* emitter))
   yield* metered(
     { service_url: clusters.link.cluster.serviceUrl },
     (meter) => meter.gauge(memoryGauge, () => budget.used)
   )
+  const warned = new Set<string>()
   let producerId = 0
   let consumerId = 0
   return withInspection<PulsarClient>({
@@ -245,7 +271,11 @@ export const make = Effect.fnUntraced(function*(
       return clusters.link.cluster.serviceUrl
     },
     cluster: clusters.changes,
-    switchTo: (cluster) => Effect.provideService(switchByHand(clusters, cluster, settings), Transport, transport),
+    switchTo: (cluster) =>
+      O.check(clusterRules, cluster, { operation: "client", warned }).pipe(
+        Effect.flatMap((to) => switchByHand(clusters, to, settings)),
+        Effect.provideService(Transport, transport)
+      ),
     connection: board,
     memoryUsed: Effect.sync(() => budget.used),
     internals: {
@@ -265,7 +295,8 @@ export const make = Effect.fnUntraced(function*(
       operationTimeout,
       longestGathering: yield* LongestGathering,
       ending,
-      tracing: options.tracing === true,
+      tracing: checked.tracing,
+      warned,
       nextProducerId: () => producerId++,
       nextConsumerId: () => consumerId++
     }
@@ -293,18 +324,6 @@ export const partitions = Effect.fnUntraced(function*(
   const count = yield* Supervisor.retryCreate(name, asked, deadline, internals)
   return count === 0 ? [name] : Array.from({ length: count }, (_, i) => TopicName.partitionOf(name, i))
 })
-
-const atLeast = (name: string, value: number, minimum: number): Effect.Effect<number, PulsarError.PulsarError> =>
-  Number.isSafeInteger(value) && value >= minimum
-    ? Effect.succeed(value)
-    : Effect.fail(PulsarError.invalidConfig("client", `${name} is ${value}; it must be a whole number >= ${minimum}`))
-
-const duration = (name: string, input: Duration.Input): Effect.Effect<Duration.Duration, PulsarError.PulsarError> => {
-  const value = Duration.fromInput(input)
-  return value._tag === "Some" && Duration.toMillis(value.value) > 0
-    ? Effect.succeed(value.value)
-    : Effect.fail(PulsarError.invalidConfig("client", `${name} must be a duration above zero, like "30 seconds"`))
-}
 
 /**
  * The client as a layer. Keep it in a `const`: layers are shared by reference, and a second call makes a second client.

@@ -25,6 +25,7 @@ import * as Supervisor from "./Client/supervisor.ts"
 import type * as ConnectionState from "./ConnectionState.ts"
 import * as Consumer from "./Consumer.ts"
 import { open as openConsumer } from "./Consumer/open.ts"
+import { receivingRules } from "./Consumer/optionRules.ts"
 import * as TopicPosition from "./Consumer/position.ts"
 import type { Destination } from "./Consumer/position.ts"
 import { movesOf } from "./Consumer/seek.ts"
@@ -32,6 +33,8 @@ import type { ConsumerSession } from "./Consumer/session/session.ts"
 import * as TopicEnds from "./Consumer/topicEnds.ts"
 import type * as Encryption from "./Encryption.ts"
 import { resolve } from "./internal/callUserCode.ts"
+import * as O from "./internal/options.ts"
+import type { Size } from "./internal/size.ts"
 import { undoOnFailure } from "./internal/undoOnFailure.ts"
 import { withInspection } from "./internal/withInspection.ts"
 import type { Delivery, Message } from "./Message.ts"
@@ -68,14 +71,16 @@ export interface Options<A> {
   readonly subscriptionPrefix?: string | undefined
   /** Shown in the broker's statistics. */
   readonly readerName?: string | undefined
+  /** Another name for `readerName`. */
+  readonly name?: string | undefined
   /** Read the compacted topic: only the last message of each key. Default false. */
   readonly readCompacted?: boolean | undefined
   /** Messages that the broker may send ahead of a partition, over all partitions at most 50,000. Default 1000. */
   readonly receiverQueueSize?: number | undefined
   /** Bytes that may wait here, not yet read, over all partitions. 0: any number. Default 64 MiB. */
-  readonly maxReceiveBytes?: number | undefined
+  readonly maxReceiveBytes?: Size | undefined
   /** The largest size that a message or batch is decompressed to, in bytes. A larger one is undecodable. Default 2 GiB. */
-  readonly maxUncompressedSize?: number | undefined
+  readonly maxUncompressedSize?: Size | undefined
   /**
    * How encrypted messages are decrypted, see the consumer's option. With `onFailure: "fail"`, the default, a message that
    * can't be is asked for again, for as long as the reader is there, and `messagesToEnd` waits for it.
@@ -160,29 +165,35 @@ export const make = <A>(
   Effect.flatMap(PulsarClient, (client) =>
     Supervisor.allOrNothing(Effect.provideService(open(options), PulsarClient, client)))
 
+const rules = O.struct<Options<unknown>>()({
+  ...receivingRules,
+  start: O.required({ ...O.parsedElsewhere<Destination | undefined>(), allowed: "a position, like \"earliest\"" }),
+  inclusive: O.withDefault(O.flag, false),
+  subscription: O.nonEmptyText,
+  subscriptionPrefix: O.withDefault(O.text, "reader"),
+  readerName: O.text,
+  onUndecodable: O.withDefault(O.oneOf(["fail", "skip"]), "fail")
+})
+
 const open = Effect.fnUntraced(function*<A>(
-  options: Options<A>
+  given: Options<A>
 ): Effect.fn.Return<Reader<A>, PulsarError.PulsarError, PulsarClient | Scope.Scope> {
   const { internals } = yield* PulsarClient
   const clock = yield* Clock.Clock
   const runFork = Effect.runForkWith(yield* Effect.context<never>())
-  const { inclusive = false, onUndecodable = "fail", start, subscriptionPrefix = "reader" } = options
+  const options = yield* O.check(rules, given, { operation: "createReader" })
+  const { inclusive, onUndecodable, start, subscriptionPrefix } = options
   const subscription = options.subscription ?? `${subscriptionPrefix}-${randomUUID().slice(0, 10)}`
-  const invalid = (message: string) => PulsarError.invalidConfig("createReader", message)
-  if (start === undefined) return yield* invalid("start is missing; it says where to begin, like \"earliest\"")
-  if (onUndecodable !== "fail" && onUndecodable !== "skip") {
-    return yield* invalid(`onUndecodable is ${JSON.stringify(onUndecodable)}; it must be "fail" or "skip"`)
-  }
 
   /** A stream that waits for its end looks whether it is there. */
   const waiting = new Set<() => void>()
   const { consumer, deadline, receiveQueue, queue, sessions } = yield* openConsumer<A>({
-    topic: options.topic,
+    topic: given.topic,
     subscription,
     type: "exclusive",
     durable: false,
     createTopic: options.createTopic,
-    consumerName: options.readerName,
+    consumerName: options.readerName ?? options.name,
     readCompacted: options.readCompacted,
     receiverQueueSize: options.receiverQueueSize,
     maxReceiveBytes: options.maxReceiveBytes,
@@ -195,18 +206,16 @@ const open = Effect.fnUntraced(function*<A>(
     // Nothing is to come from where it doesn't begin.
     startPaused: true
   }, {
-    reading: {
-      name: options.subscription ?? subscriptionPrefix,
-      startOf: (partitions) => startsOf(partitions, start, inclusive, clock.currentTimeMillisUnsafe()),
-      startOfNew: (partition) => {
-        // All of it is new, unless a function knows better. A time from before it was there says nothing.
-        if (typeof start !== "function") return TopicPosition.everything
-        const said = startsOf([partition], start, inclusive, clock.currentTimeMillisUnsafe())
-        const place = Result.isSuccess(said) ? said.success[0] : TopicPosition.everything
-        return place._tag === "Place" ? place : TopicPosition.everything
-      },
-      onRead: () => waiting.forEach((look) => look())
-    }
+    name: options.subscription ?? subscriptionPrefix,
+    startOf: (partitions) => startsOf(partitions, start, inclusive, clock.currentTimeMillisUnsafe()),
+    startOfNew: (partition) => {
+      // All of it is new, unless a function knows better. A time from before it was there says nothing.
+      if (typeof start !== "function") return TopicPosition.everything
+      const said = startsOf([partition], start, inclusive, clock.currentTimeMillisUnsafe())
+      const place = Result.isSuccess(said) ? said.success[0] : TopicPosition.everything
+      return place._tag === "Place" ? place : TopicPosition.everything
+    },
+    onRead: () => waiting.forEach((look) => look())
   })
   const { connection, topic } = consumer
   const limit = internals.operationTimeout
@@ -219,7 +228,7 @@ const open = Effect.fnUntraced(function*<A>(
     if (!queue.isEmpty) return true
     const left = ends.filter((end) => !TopicEnds.isReached(end, true))
     return left.length > 0 &&
-        left.every(({ session }) => TopicEnds.mayEndInMarker(session) && !session.buffer.isExhausted)
+        left.every(({ session }) => TopicEnds.mayEndInMarker(session) && !session.buffer.permits.isExhausted)
       ? undefined
       : left.length > 0
   })
@@ -241,7 +250,9 @@ const open = Effect.fnUntraced(function*<A>(
   )
 
   const seek: Reader<A>["seek"] = (to, options) =>
-    options?.inclusive === true && isLatest(to) ? seekToLast : consumer.seek(to, options)
+    Result.getOrUndefined(O.read(O.flag, options?.inclusive)) === true && isLatest(to)
+      ? seekToLast
+      : consumer.seek(to, options)
 
   const inTime = (move: Effect.Effect<void, PulsarError.PulsarError>) =>
     Supervisor.lastStep(move, deadline, "createReader", topic)
@@ -407,7 +418,7 @@ const open = Effect.fnUntraced(function*<A>(
 })
 
 const isLatest = (to: Destination): boolean =>
-  to === "latest" || (MessageId.isMessageId(to) && MessageId.Order(to, MessageId.latest) === 0)
+  TopicPosition.endOf(to) === "latest" || (MessageId.isMessageId(to) && MessageId.Order(to, MessageId.latest) === 0)
 
 /** Every partition needs a start. */
 const startsOf = (

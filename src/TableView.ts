@@ -15,6 +15,7 @@ import * as Stream from "effect/Stream"
 import type { DecodeContext } from "./Codec.ts"
 import type * as ConnectionState from "./ConnectionState.ts"
 import { standalone } from "./internal/bytes.ts"
+import * as O from "./internal/options.ts"
 import { withInspection } from "./internal/withInspection.ts"
 import type { Message } from "./Message.ts"
 import { PulsarClient } from "./PulsarClient.ts"
@@ -68,10 +69,12 @@ export interface TableView<out A> {
 export const make = Effect.fnUntraced(function*<A>(
   options: Options<A>
 ): Effect.fn.Return<TableView<A>, PulsarError.PulsarError, PulsarClient | Scope.Scope> {
-  const { onUndecodable = "skip", subscriptionPrefix = "table-view", topic: { codec, name }, ...others } = options
+  const topicCheck = O.read(O.topic, options?.topic, "topic")
+  if (topicCheck._tag === "Failure") return yield* PulsarError.invalidConfig("createReader", topicCheck.failure)
+  const { codec, name } = options.topic
   const reader = yield* Reader.make<A | null>({
-    ...others,
-    subscriptionPrefix,
+    ...options,
+    subscriptionPrefix: options.subscriptionPrefix ?? "table-view",
     topic: {
       name,
       codec: {
@@ -84,7 +87,7 @@ export const make = Effect.fnUntraced(function*<A>(
     },
     start: "earliest",
     readCompacted: true,
-    onUndecodable
+    onUndecodable: options.onUndecodable ?? "skip"
   })
   const { connection, topic } = reader
   const values = new Map<string, A>()

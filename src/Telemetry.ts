@@ -1,22 +1,30 @@
 /**
- * What the client tells about its work: events, handed to one function in this `Context.Reference`. By default there
- * is none, and then no event is even made.
+ * Events about the client's work. {@link layer} runs an effect for each event, and {@link layerStream} reads them as a Stream.
+ * While nobody listens, no event is made.
  *
  * **Example** (Logging every event)
  *
  * ```ts
- * import { Layer } from "effect"
+ * import { Effect } from "effect"
  * import { Telemetry } from "effect-pulsar"
  *
- * const logging = Layer.succeed(Telemetry.Telemetry, (event) => console.log(event._tag, event.measurements))
+ * const logging = Telemetry.layer((event) => Effect.log(event._tag, event.measurements))
  * ```
  *
  * @since 0.1.0
  */
 import * as Context from "effect/Context"
+import type * as Duration from "effect/Duration"
+import * as Effect from "effect/Effect"
+import * as Layer from "effect/Layer"
+import type * as Scope from "effect/Scope"
+import type * as Stream from "effect/Stream"
 import type { ChunkEvent } from "./Chunking/chunkTelemetry.ts"
 import type { ConnectionEvent } from "./ConnectionState.ts"
 import type { EncryptionEvent } from "./Encryption/encryptionTelemetry.ts"
+import * as O from "./internal/options.ts"
+import type { PulsarError } from "./PulsarError.ts"
+import * as EventBuffer from "./Telemetry/eventBuffer.ts"
 
 export type {
   /**
@@ -97,7 +105,24 @@ export interface ConsumerReconsumedLater {
 export type LetterEvent = ConsumerDeadLettered | ConsumerLetterFailed | ConsumerReconsumedLater
 
 /**
- * Everything that is told.
+ * A consumer has granted `permits` more to the broker. The other measurements are those of `consumer.permits` after the grant.
+ *
+ * @category models
+ * @since 0.1.0
+ */
+export interface ConsumerPermitsGranted {
+  readonly _tag: "ConsumerPermitsGranted"
+  readonly measurements: {
+    readonly permits: number
+    readonly available: number
+    readonly queued: number
+    readonly queued_bytes: number
+  }
+  readonly attributes: { readonly topic: string; readonly subscription_name: string }
+}
+
+/**
+ * The events of a plain {@link Telemetry} listener. This union gets no new members.
  *
  * @category models
  * @since 0.1.0
@@ -105,8 +130,16 @@ export type LetterEvent = ConsumerDeadLettered | ConsumerLetterFailed | Consumer
 export type TelemetryEvent = ChunkEvent | ConnectionEvent | LetterEvent | EncryptionEvent
 
 /**
- * Takes the events. Called synchronously where things happen, so it should be quick; if it throws, the event is lost
- * and nothing else.
+ * All events. Later versions may add members, so give a `switch` over them a default.
+ *
+ * @category models
+ * @since 0.1.0
+ */
+export type Event = TelemetryEvent | ConsumerPermitsGranted
+
+/**
+ * A plain listener. The client calls it in the middle of its work, so it should be quick. If it throws, only the event is lost.
+ * An Effect that it returns is run as by {@link layer}, in the order of each producer or consumer.
  *
  * @category services
  * @since 0.1.0
@@ -115,14 +148,78 @@ export const Telemetry: Context.Reference<((event: TelemetryEvent) => void) | un
   ((event: TelemetryEvent) => void) | undefined
 >("effect-pulsar/Telemetry", { defaultValue: () => undefined })
 
-/** @internal A handler that can't hurt the code that calls it. */
-export const guard = (
-  handler: ((event: TelemetryEvent) => void) | undefined
-): ((event: TelemetryEvent) => void) | undefined =>
-  handler === undefined ? undefined : (event) => {
+/** @internal Never throws and never waits. */
+export type Emit = (event: Event) => void
+
+/** The buffers of the telemetry layers that are provided. */
+const Buffers = Context.Reference<ReadonlyArray<Emit>>("effect-pulsar/Telemetry/Buffers", { defaultValue: () => [] })
+
+/**
+ * @category models
+ * @since 0.1.0
+ */
+export interface Options {
+  /** The events that may wait for the handler. Newer ones are dropped and counted. Default 10,000. */
+  readonly bufferSize?: number | undefined
+  /** The handler's time for the waiting events when the layer closes. Default 3 seconds. */
+  readonly drainTimeout?: Duration.Input | undefined
+}
+
+const rules = O.struct<Options>()({
+  bufferSize: O.withDefault(O.integer(1), 10_000),
+  drainTimeout: O.withDefault(O.duration, "3 seconds")
+})
+
+/**
+ * Gives the events to `read` as one Stream, which ends when the layer closes. Otherwise it works as {@link layer} does.
+ *
+ * @category layers
+ * @since 0.1.0
+ */
+export const layerStream = <X, E, R>(
+  read: (events: Stream.Stream<Event>) => Effect.Effect<X, E, R>,
+  options?: Options
+): Layer.Layer<never, PulsarError, Exclude<R, Scope.Scope>> =>
+  Layer.effect(
+    Buffers,
+    Effect.gen(function*() {
+      const limits = yield* O.check(rules, options, { operation: "Telemetry" })
+      return [...yield* Buffers, yield* EventBuffer.make(read, limits)]
+    })
+  )
+
+/**
+ * Runs the handler for one event after the other, in its own fiber. A slow or failing handler holds up no message.
+ *
+ * Provide this layer to the layers of the client, the producers and the consumers. They look for it when they are made.
+ *
+ * @category layers
+ * @since 0.1.0
+ */
+export const layer = <X, E, R>(
+  handler: (event: Event) => Effect.Effect<X, E, R>,
+  options?: Options
+): Layer.Layer<never, PulsarError, Exclude<R, Scope.Scope>> => layerStream(EventBuffer.oneByOne(handler), options)
+
+const emitToListener = Effect.fnUntraced(function*(listener: (event: TelemetryEvent) => unknown) {
+  const run = yield* EventBuffer.make(
+    EventBuffer.oneByOne((effect: Effect.Effect<unknown, unknown>) => effect),
+    O.defaultsOf(rules)
+  )
+  return (event: Event): void => {
+    if (event._tag === "ConsumerPermitsGranted") return
     try {
-      handler(event)
+      const result = listener(event)
+      if (Effect.isEffect(result)) run(result as Effect.Effect<unknown, unknown>)
     } catch {
       // The listener's fault is not the message's.
     }
   }
+})
+
+/** @internal The way to all who listen, for a client, a producer or a consumer. Undefined when nobody does. */
+export const emitter: Effect.Effect<Emit | undefined, never, Scope.Scope> = Effect.gen(function*() {
+  const listener = yield* Telemetry
+  const all = [...yield* Buffers, ...listener === undefined ? [] : [yield* emitToListener(listener)]]
+  return all.length <= 1 ? all.at(0) : (event: Event) => all.forEach((emit) => emit(event))
+})

@@ -5,13 +5,14 @@
  * @since 0.1.0
  */
 import type * as Context from "effect/Context"
-import type * as Duration from "effect/Duration"
+import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import { dual } from "effect/Function"
+import * as O from "./internal/options.ts"
 import { PulsarClient } from "./PulsarClient.ts"
 import type { PulsarError, TransactionError } from "./PulsarError.ts"
 import { CurrentTransaction } from "./Transaction/openTransaction.ts"
-import { timeoutOf, transact } from "./Transaction/transact.ts"
+import { timeoutRule, transact } from "./Transaction/transact.ts"
 
 /**
  * @category models
@@ -24,6 +25,8 @@ export interface Options {
    */
   readonly timeout?: Duration.Input | undefined
 }
+
+const rules = O.struct<Options>()({ timeout: timeoutRule })
 
 /**
  * Runs an effect in a transaction. Every send and acknowledgement inside takes part. Success commits; a failure, a defect
@@ -64,9 +67,9 @@ export const withTransaction: {
   (args) => Effect.isEffect(args[0]),
   Effect.fnUntraced(function*<A, E, R>(self: Effect.Effect<A, E, R>, options?: Options) {
     const { internals } = yield* PulsarClient
-    const timeoutMillis = yield* timeoutOf("transaction", options?.timeout)
+    const { timeout } = yield* O.check(rules, options, { operation: "transaction", warned: internals.warned })
     const outer = yield* CurrentTransaction
-    if (outer === undefined) return yield* transact(self, internals, timeoutMillis)
+    if (outer === undefined) return yield* transact(self, internals, Duration.toMillis(timeout))
     const refusal = outer.refusal("transaction", internals)
     if (refusal !== undefined) return yield* refusal
     return yield* Effect.onError(

@@ -64,7 +64,7 @@ describe("the numbers", () => {
         yield* consumer.ackAll([a, a])
         assert.deepStrictEqual(yield* unacknowledged, [2])
         yield* consumer.nack(b)
-        assert.deepStrictEqual(yield* unacknowledged, [0])
+        assert.deepStrictEqual(yield* unacknowledged, [1], "c is still queued")
         yield* consumer.ackCumulative(b)
         assert.deepStrictEqual(yield* unacknowledged, [null])
       }))

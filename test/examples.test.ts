@@ -31,6 +31,18 @@ describe("examples", () => {
     ])
   })
 
+  it("telemetry.ts: three chunks pass a queue of two", { timeout: 60_000 }, () => {
+    const lines = run("telemetry.ts").trim().split("\n")
+    assert.deepStrictEqual(lines.filter((line) => !line.startsWith("granted")), [
+      "chunk 0",
+      "chunk 1",
+      "chunk 2",
+      "whole, 3000 bytes",
+      "the broker may send 2, and 0 are queued"
+    ])
+    assert.deepStrictEqual(lines.filter((line) => line.startsWith("granted")).map((line) => line.at(-1)), [..."2111"])
+  })
+
   it("file-drop.ts: an empty file, a small one and one of 12 MB, byte by byte", { timeout: 60_000 }, () => {
     const folder = mkdtempSync(join(tmpdir(), "file-drop-"))
     try {

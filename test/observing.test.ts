@@ -25,9 +25,9 @@ describe("docs/observing.md", () => {
   })
 
   it("has every event", () => {
-    const members = [...source.matchAll(/export type \w+Event =([^;]*?)\n\n/g)].flatMap(([, union]) =>
-      union.match(/\w+/g) ?? []
-    )
+    const members = [...source.matchAll(/export type (?:\w+Event =|Event = TelemetryEvent)([^;]*?)\n\n/g)].flatMap((
+      [, union]
+    ) => union.match(/\w+/g) ?? [])
     assert.deepStrictEqual(rowsOf("Events").sort(), members.filter((name) => !name.endsWith("Event")).sort())
   })
 

@@ -10,10 +10,11 @@ import * as Clock from "effect/Clock"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as MutableRef from "effect/MutableRef"
-import * as Option from "effect/Option"
 import * as Ref from "effect/Ref"
 import * as Result from "effect/Result"
 import type * as Scope from "effect/Scope"
+import * as O from "../internal/options.ts"
+import type { Size } from "../internal/size.ts"
 import type { PulsarError } from "../PulsarError.ts"
 import { invalidConfig } from "../PulsarError.ts"
 import type { Config, Event, FlowLost, Output, State } from "./reducer.ts"
@@ -36,7 +37,7 @@ export interface ChunkOptions {
    * up, reason `memory_limit`, the one that has waited longest first. One message of each partition is let through in any
    * case, however large. Default 64 MiB; 0: any number.
    */
-  readonly maxPendingChunkBytes?: number | undefined
+  readonly maxPendingChunkBytes?: Size | undefined
   /**
    * How long a message may wait for its next chunk, counted from the last one that arrived; then it is given up, reason
    * `expired`. Default 60 seconds; 0: for ever.
@@ -50,14 +51,14 @@ export interface ChunkOptions {
    * who gets the next one. Between one and two of these times pass before it happens. Default 5 seconds; 0: never.
    */
   readonly stallTimeout?: Duration.Input | undefined
-  /** How often is looked for overdue messages. Default 30 seconds; `false`: never, so that none expires. */
+  /** How often is looked for overdue messages. Default 30 seconds; `false` or `Duration.infinity`: never, so that none expires. */
   readonly cleanupInterval?: Duration.Input | false | undefined
   /**
-   * What happens to a message that was given up. `redeliver` (default): its chunks are asked for again, after `nackDelay`
+   * What happens to a message that was given up. `redeliver` (default, also spelled `nack`): its chunks are asked for again, after `nackDelay`
    * and then with growing pauses. `ack`: they are acknowledged, the message is lost. `deadLetter`: what arrived is sent to
    * the dead letter topic, then acknowledged.
    */
-  readonly onIncomplete?: "redeliver" | "ack" | "deadLetter" | undefined
+  readonly onIncomplete?: "redeliver" | "nack" | "ack" | "deadLetter" | undefined
   /** The most chunks that a message is believed to have; one that claims more is invalid. Default 65,536. */
   readonly maxChunks?: number | undefined
   /**
@@ -65,7 +66,7 @@ export interface ChunkOptions {
    * its first chunk, reason `memory_limit`. Default 1 GiB; with `assembly: "stream"` 2 GiB - 1, the most that the protocol
    * can name.
    */
-  readonly maxChunkedMessageSize?: number | undefined
+  readonly maxChunkedMessageSize?: Size | undefined
   /** How many messages that are over are remembered, so that late copies of their chunks are recognised. Default 1000. */
   readonly rememberedMessages?: number | undefined
 }
@@ -124,6 +125,20 @@ export const defaultStallTimeout = 5_000
 
 const maxStreamedSize = 0x7fff_ffff
 
+/** @internal */
+export const chunkRules = O.struct<ChunkOptions>()({
+  maxPendingChunkedMessages: O.withDefault(O.integer(0), defaultConfig.maxPendingChunkedMessages),
+  maxPendingChunkBytes: O.withDefault(O.byteSize(0), defaultConfig.maxPendingChunkBytes),
+  expireIncompleteAfter: O.withDefault(O.duration, defaultConfig.expireIncompleteAfter),
+  maxIncompleteAge: O.withDefault(O.duration, defaultConfig.maxIncompleteAge),
+  stallTimeout: O.withDefault(O.duration, defaultStallTimeout),
+  cleanupInterval: O.withDefault(O.orFalse(O.positiveDuration), defaultCleanupInterval),
+  onIncomplete: O.oneOf(["redeliver", "ack", "deadLetter"], { nack: "redeliver" }),
+  maxChunks: O.withDefault(O.integer(2), defaultConfig.maxChunks),
+  maxChunkedMessageSize: O.byteSize(1),
+  rememberedMessages: O.withDefault(O.integer(0), defaultConfig.rememberedMessages)
+})
+
 /**
  * Checks the options and fills in the defaults. `handOver`: the application takes incomplete messages and settles them
  * itself, whatever `onIncomplete` says. `streaming`: chunks are handed out as they come. `telemetry`: somebody listens to events.
@@ -139,68 +154,31 @@ export const resolve = (
     readonly shared: boolean
     readonly telemetry: boolean
   }
-): Result.Result<Resolved, PulsarError> => {
-  const problems: Array<string> = []
-  const count = (name: keyof ChunkOptions, value: number | undefined, least: number, otherwise: number): number => {
-    if (value === undefined) return otherwise
-    if (!Number.isSafeInteger(value) || value < least) {
-      problems.push(`${name} must be an integer of at least ${least}, got ${value}`)
+): Result.Result<Resolved, PulsarError> =>
+  Result.mapBoth(O.read(O.withDefault(chunkRules, {}), options, "chunks"), {
+    onFailure: (problem) => invalidConfig("subscribe", problem),
+    onSuccess: (checked) => {
+      const millisOrNever = (duration: Duration.Duration | false) =>
+        (duration && Duration.toMillis(duration)) || Infinity
+      const interval = millisOrNever(checked.cleanupInterval)
+      const config: Config = {
+        maxPendingChunkedMessages: checked.maxPendingChunkedMessages,
+        maxPendingChunkBytes: checked.maxPendingChunkBytes,
+        expireIncompleteAfter: millisOrNever(checked.expireIncompleteAfter),
+        maxIncompleteAge: millisOrNever(checked.maxIncompleteAge),
+        maxChunks: checked.maxChunks,
+        maxTotalSize: checked.maxChunkedMessageSize ??
+          (context.streaming ? maxStreamedSize : defaultConfig.maxTotalSize),
+        rememberedMessages: checked.rememberedMessages,
+        onIncomplete: context.handOver ? "handOver" : checked.onIncomplete ?? defaultConfig.onIncomplete,
+        streaming: context.streaming,
+        gathersCopies: context.shared,
+        telemetry: context.telemetry
+      }
+      const stallTimeout = millisOrNever(checked.stallTimeout)
+      return { config, cleanupInterval: interval === Infinity ? undefined : interval, stallTimeout }
     }
-    return value
-  }
-  const time = (name: keyof ChunkOptions, value: Duration.Input | undefined, otherwise: number): number => {
-    if (value === undefined) return otherwise
-    const millis = Option.match(Duration.fromInput(value), { onNone: () => NaN, onSome: Duration.toMillis })
-    if (!(millis >= 0)) problems.push(`${name} must be a duration of at least 0, got ${String(value)}`)
-    return millis === 0 ? Infinity : millis
-  }
-  const { cleanupInterval } = options
-  const interval = cleanupInterval === false
-    ? Infinity
-    : time("cleanupInterval", cleanupInterval, defaultCleanupInterval)
-  if (cleanupInterval !== false && interval === Infinity) problems.push("cleanupInterval must be finite, or false")
-  const config: Config = {
-    maxPendingChunkedMessages: count(
-      "maxPendingChunkedMessages",
-      options.maxPendingChunkedMessages,
-      0,
-      defaultConfig.maxPendingChunkedMessages
-    ),
-    maxPendingChunkBytes: count(
-      "maxPendingChunkBytes",
-      options.maxPendingChunkBytes,
-      0,
-      defaultConfig.maxPendingChunkBytes
-    ),
-    expireIncompleteAfter: time(
-      "expireIncompleteAfter",
-      options.expireIncompleteAfter,
-      defaultConfig.expireIncompleteAfter
-    ),
-    maxIncompleteAge: time("maxIncompleteAge", options.maxIncompleteAge, defaultConfig.maxIncompleteAge),
-    maxChunks: count("maxChunks", options.maxChunks, 2, defaultConfig.maxChunks),
-    maxTotalSize: count(
-      "maxChunkedMessageSize",
-      options.maxChunkedMessageSize,
-      1,
-      context.streaming ? maxStreamedSize : defaultConfig.maxTotalSize
-    ),
-    rememberedMessages: count(
-      "rememberedMessages",
-      options.rememberedMessages,
-      0,
-      defaultConfig.rememberedMessages
-    ),
-    onIncomplete: context.handOver ? "handOver" : options.onIncomplete ?? defaultConfig.onIncomplete,
-    streaming: context.streaming,
-    gathersCopies: context.shared,
-    telemetry: context.telemetry
-  }
-  const stallTimeout = time("stallTimeout", options.stallTimeout, defaultStallTimeout)
-  return problems.length > 0
-    ? Result.fail(invalidConfig("subscribe", problems.join("; ")))
-    : Result.succeed({ config, cleanupInterval: interval === Infinity ? undefined : interval, stallTimeout })
-}
+  })
 
 /**
  * Carries out what a step of the reducer has decided.

@@ -60,6 +60,9 @@ const foreign = (problem: string, key = ""): Framed => ({ _tag: "Foreign", probl
 
 const hex = (byte: number): string => byte.toString(16).toUpperCase().padStart(2, "0")
 
+/** Whether the bytes begin as a frame does. All others were written without a claim check. */
+export const isMarked = (bytes: Uint8Array): boolean => bytes[0] === magic && bytes[1] === version
+
 export const parse = (bytes: Uint8Array): Framed => {
   if (bytes.length < headerLength) return foreign(`it has ${bytes.length} bytes, and the first 3 tell what it is`)
   if (bytes[0] !== magic) return foreign(`it begins with ${hex(bytes[0])}, not with AC`)
@@ -81,7 +84,8 @@ export const parse = (bytes: Uint8Array): Framed => {
 
 /** Whether the first bytes of a message say what it is. A key is only known when it is whole, or too long to be one. */
 export const isTold = (head: Uint8Array): boolean =>
-  head.length >= headerLength && (head[2] === inlineFlag || head.length > headerLength + maxKeyLength)
+  head.length >= headerLength &&
+  (!isMarked(head) || head[2] === inlineFlag || head.length > headerLength + maxKeyLength)
 
 /** A key as it is shown to people: it came from somebody else, and may be anything. */
 export const shown = (key: string): string => JSON.stringify(key.length > 200 ? `${key.slice(0, 200)}…` : key)

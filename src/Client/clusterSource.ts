@@ -17,14 +17,10 @@ import { defaultProbeTopic, makeProbe } from "./clusterProbe.ts"
 import { checkFailover, runFailover } from "./failover.ts"
 import * as ServerError from "./serverError.ts"
 
-type Source =
-  | (Cluster & { readonly clusters?: undefined })
-  | {
-    readonly clusters: Failover | Stream.Stream<Cluster, unknown>
-    readonly serviceUrl?: undefined
-    readonly auth?: undefined
-    readonly tls?: undefined
-  }
+interface Source extends Cluster {
+  /** When it is given, `serviceUrl` is missing. */
+  readonly clusters: Failover | Stream.Stream<Cluster, unknown> | undefined
+}
 
 const invalid = (message: string) => PulsarError.invalidConfig("client", message)
 

@@ -7,12 +7,14 @@ import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import type { Failover } from "../Clusters.ts"
 import { monotonicMillis } from "../internal/monotonicMillis.ts"
+import * as O from "../internal/options.ts"
 import * as PulsarError from "../PulsarError.ts"
 import * as TopicName from "../TopicName.ts"
 import type { ActiveCluster } from "./activeCluster.ts"
 import { checkCluster, type CheckedCluster, type LinkSettings } from "./clusterLink.ts"
 import { defaultProbeTopic, makeProbe, type ProbeSettings } from "./clusterProbe.ts"
 import { afterProbe, chooseCluster, type Delays, type Health } from "./failoverPolicy.ts"
+import { clusterRules } from "./optionRules.ts"
 
 interface Settings extends Delays, ProbeSettings {
   readonly clusters: ReadonlyArray<CheckedCluster>
@@ -21,21 +23,24 @@ interface Settings extends Delays, ProbeSettings {
 
 const invalid = (message: string) => PulsarError.invalidConfig("client", `Clusters.failover: ${message}`)
 
-const millisOf = (
-  name: string,
-  input: Duration.Input,
-  least: number
-): Effect.Effect<number, PulsarError.PulsarError> => {
-  const value = Duration.fromInput(input)
-  return value._tag === "Some" && Duration.toMillis(value.value) >= least
-    ? Effect.succeed(Duration.toMillis(value.value))
-    : Effect.fail(invalid(`${name} must be a duration of at least ${least} ms, like "10 seconds"`))
-}
+const rules = O.struct<Failover>()({
+  _tag: O.parsedElsewhere<string>(),
+  clusters: O.required(O.listOf(clusterRules)),
+  failoverDelay: O.withDefault(O.duration, "30 seconds"),
+  switchBackDelay: O.withDefault(O.duration, "60 seconds"),
+  checkInterval: O.withDefault(O.positiveDuration, "10 seconds"),
+  probeTimeout: O.withDefault(O.positiveDuration, "3 seconds"),
+  probeTopic: O.withDefault(O.text, defaultProbeTopic)
+})
 
 export const checkFailover = Effect.fnUntraced(function*(
-  options: Failover,
+  given: Failover,
   connections: LinkSettings["connections"]
 ): Effect.fn.Return<Settings, PulsarError.PulsarError> {
+  const options = yield* Effect.mapError(
+    O.check(rules, given, { operation: "Clusters.failover" }),
+    ({ reason }) => invalid(reason.message)
+  )
   const clusters = yield* Effect.forEach(
     options.clusters,
     (cluster, i) =>
@@ -44,16 +49,16 @@ export const checkFailover = Effect.fnUntraced(function*(
   if (clusters.length === 0) return yield* invalid("the list of clusters is empty")
   const twice = clusters.find(({ key }, i) => clusters.findIndex((other) => other.key === key) < i)
   if (twice !== undefined) return yield* invalid(`${twice.serviceUrl} is in the list twice`)
-  const topic = TopicName.parse(options.probeTopic ?? defaultProbeTopic)
+  const topic = TopicName.parse(options.probeTopic)
   if (topic._tag === "Failure") return yield* invalid(`probeTopic: ${topic.failure}`)
   return {
     clusters,
     connections,
     topic: TopicName.format(topic.success),
-    timeout: Duration.millis(yield* millisOf("probeTimeout", options.probeTimeout ?? "3 seconds", 1)),
-    intervalMillis: yield* millisOf("checkInterval", options.checkInterval ?? "10 seconds", 1),
-    failoverMillis: yield* millisOf("failoverDelay", options.failoverDelay ?? "30 seconds", 0),
-    switchBackMillis: yield* millisOf("switchBackDelay", options.switchBackDelay ?? "60 seconds", 0)
+    timeout: options.probeTimeout,
+    intervalMillis: Duration.toMillis(options.checkInterval),
+    failoverMillis: Duration.toMillis(options.failoverDelay),
+    switchBackMillis: Duration.toMillis(options.switchBackDelay)
   }
 })
 

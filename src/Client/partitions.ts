@@ -7,28 +7,13 @@
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
+import * as O from "../internal/options.ts"
 import * as PulsarError from "../PulsarError.ts"
 import type { Lookup } from "./lookup.ts"
 import type { Outages } from "./outages.ts"
 
-/** How often is looked by default. */
-const defaultInterval = Duration.minutes(1)
-
-/** The user's interval; infinite: never. */
-export const interval = (
-  input: Duration.Input | undefined,
-  operation: string,
-  topic: string
-): Effect.Effect<Duration.Duration, PulsarError.PulsarError> => {
-  const value = Duration.fromInput(input ?? defaultInterval)
-  return value._tag === "Some" && Duration.toMillis(value.value) > 0
-    ? Effect.succeed(value.value)
-    : Effect.fail(PulsarError.invalidConfig(
-      operation,
-      "partitionUpdateInterval must be a duration above zero, like \"1 minute\", or Duration.infinity for never",
-      topic
-    ))
-}
+/** The option `partitionUpdateInterval`. An infinite one means never. */
+export const updateIntervalRule = O.withDefault(O.positiveDuration, "1 minute")
 
 /** The number of a topic's partitions, if it is still the topic that had `known`. Otherwise a `TopicNotFoundError`. */
 const countUnlessDeleted = (

@@ -168,6 +168,8 @@ export interface Consumer<out A> {
   readonly lastMessageIds: Effect.Effect<ReadonlyArray<TopicMessageId>, PulsarError.PulsarError>
   /** Bytes that have come and that nobody has received yet, metadata included. */
   readonly queuedBytes: Effect.Effect<number>
+  /** The permit account of each partition, and of the retry topic. */
+  readonly permits: Effect.Effect<ReadonlyArray<PermitAccount>>
   /** Sends gathered acknowledgements now. */
   readonly flushAcks: Effect.Effect<void>
   /**
@@ -184,4 +186,28 @@ export interface Consumer<out A> {
   readonly unsubscribeWith: (
     options: { readonly force?: boolean | undefined }
   ) => Effect.Effect<void, PulsarError.PulsarError>
+}
+
+/**
+ * How much the broker may send to a consumer on one topic or partition.
+ *
+ * @category models
+ * @since 0.1.0
+ */
+export interface PermitAccount {
+  /** The full name, with `-partition-n` on a partitioned topic. */
+  readonly topic: string
+  /** -1 on a topic without partitions. */
+  readonly partition: number
+  /**
+   * Permits that are granted and not spent: the broker's `availablePermits`, once nothing is in flight. Negative after a batch that
+   * was larger than the rest, and 0 without a connection.
+   */
+  readonly available: number
+  /** Messages that have arrived and that the application has not taken. */
+  readonly queued: number
+  readonly queuedBytes: number
+  /** This partition's share of the option. */
+  readonly receiverQueueSize: number
+  readonly isPaused: boolean
 }

@@ -186,9 +186,9 @@ export class ReceiveQueue<A> implements MessageHolder {
       const stop = () => {
         if (!isWaiting) return
         isWaiting = false
-        for (const session of this.deps.sessions()) session.buffer.receiverGone()
+        for (const session of this.deps.sessions()) session.buffer.permits.raise({ _tag: "Receivers", change: -1 })
       }
-      for (const session of this.deps.sessions()) session.buffer.receiver()
+      for (const session of this.deps.sessions()) session.buffer.permits.raise({ _tag: "Receivers", change: 1 })
       return Effect.ensuring(
         Effect.flatMap(changed, () => {
           stop()

@@ -8,13 +8,11 @@ import * as Cause from "effect/Cause"
 import * as Clock from "effect/Clock"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
-import * as Result from "effect/Result"
 import { monotonicMillis } from "../internal/monotonicMillis.ts"
 import { undoOnFailure } from "../internal/undoOnFailure.ts"
 import type { Envelope, Message } from "../Message.ts"
 import { fetchedBytesOf } from "./decoding.ts"
 import type { ReceiveQueue, Taking } from "./delivery.ts"
-import type { ReceiveBatchOptions } from "./options.ts"
 import type { MessageQueue } from "./session/messageQueue.ts"
 
 export interface Limits {
@@ -32,19 +30,9 @@ export interface Rules extends Limits {
   readonly isApart?: ((first: Envelope, next: Envelope | undefined) => boolean) | undefined
 }
 
-/** With the defaults; or what can't be right. */
-export const limitsOf = (options: ReceiveBatchOptions, defaultMaxMessages: number): Result.Result<Limits, string> => {
-  const { maxBytes = 10 * 1024 * 1024, maxMessages = defaultMaxMessages, maxWait = 100 } = options
-  if (!(Number.isSafeInteger(maxMessages) && maxMessages > 0)) {
-    return Result.fail(`maxMessages is ${maxMessages}; it must be a whole number above 0`)
-  }
-  if (!(Number.isSafeInteger(maxBytes) && maxBytes > 0)) {
-    return Result.fail(`maxBytes is ${maxBytes}; it must be a whole number above 0`)
-  }
-  const wait = Duration.fromInput(maxWait)
-  if (wait._tag === "None") return Result.fail("maxWait is not a duration")
-  return Result.succeed({ maxBytes, maxMessages, maxWaitMillis: Duration.toMillis(wait.value) })
-}
+export const limitsOf = (
+  { maxBytes, maxMessages, maxWait }: Omit<Limits, "maxWaitMillis"> & { readonly maxWait: Duration.Duration }
+): Limits => ({ maxBytes, maxMessages, maxWaitMillis: Duration.toMillis(maxWait) })
 
 class Group<A> {
   readonly messages: Array<Message<A>> = []

@@ -26,21 +26,12 @@ export interface KeySharedOptions {
 /** The Key_Shared part of SUBSCRIBE, or what is wrong with the option. */
 export const resolve = (options: KeySharedOptions): Result.Result<KeySharedMetaInput, string> => {
   const { allowOutOfOrder = false, ranges } = options
-  if (typeof allowOutOfOrder !== "boolean") return Result.fail("keyShared.allowOutOfOrder is not a boolean")
   const order = allowOutOfOrder ? { allowOutOfOrderDelivery: true } : undefined
   if (ranges === undefined) return Result.succeed({ keySharedMode: pulsar.proto.KeySharedMode.AUTO_SPLIT, ...order })
-  if (!Array.isArray(ranges) || ranges.length === 0) {
+  if (ranges.length === 0) {
     return Result.fail(
       "keyShared.ranges is empty; a consumer without a range would get nothing. Leave it out to get a share"
     )
-  }
-  const isSlot = (slot: unknown) => Number.isSafeInteger(slot) && (slot as number) >= 0 && (slot as number) < slots
-  for (const [first, last] of ranges) {
-    if (!isSlot(first) || !isSlot(last) || first > last) {
-      return Result.fail(
-        `keyShared.ranges has [${first}, ${last}]; a range goes from its first to its last slot, 0 to ${slots - 1}`
-      )
-    }
   }
   const sorted = [...ranges].sort((a, b) => a[0] - b[0])
   for (let i = 1; i < sorted.length; i++) {

@@ -105,9 +105,9 @@ export const inspect = (session: ConsumerSession, name: string, atWork: () => nu
       topic,
       subscription: name,
       broker: subscription.connection?.name ?? null,
-      permits: subscription.connection === undefined ? 0 : buffer.granted,
-      queued: buffer.messages,
-      queuedBytes: buffer.bytes,
+      permits: Math.max(0, buffer.permits.accountUnsafe.available),
+      queued: buffer.permits.accountUnsafe.queued,
+      queuedBytes: buffer.permits.accountUnsafe.queuedBytes,
       unacknowledged: Number.isNaN(stats.unsettled) ? null : stats.unsettled,
       handlers: atWork(),
       received: stats.received,
@@ -130,9 +130,9 @@ export const register = (
     meter.counter(acknowledged, () => stats.acknowledged)
     meter.counter(nacked, () => stats.nacked)
     meter.counter(timedOut, () => stats.timedOut)
-    meter.gauge(queued, () => buffer.messages)
-    meter.gauge(queuedBytes, () => buffer.bytes)
-    meter.gauge(permits, () => subscription.connection === undefined ? 0 : buffer.granted)
+    meter.gauge(queued, () => buffer.permits.accountUnsafe.queued)
+    meter.gauge(queuedBytes, () => buffer.permits.accountUnsafe.queuedBytes)
+    meter.gauge(permits, () => Math.max(0, buffer.permits.accountUnsafe.available))
     meter.gauge(disconnected, () => subscription.connection === undefined ? 1 : 0)
     meter.gauge(handlers, atWork)
     stats.onHandled = meter.duration(handlerSeconds, handlerMillis)

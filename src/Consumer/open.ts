@@ -10,14 +10,14 @@ import * as Effect from "effect/Effect"
 import * as Scheduler from "effect/Scheduler"
 import * as Scope from "effect/Scope"
 import * as ChunkAssembler from "../Chunking/chunkAssembler.ts"
-import * as Partitions from "../Client/partitions.ts"
 import * as Supervisor from "../Client/supervisor.ts"
 import * as ConnectionState from "../ConnectionState.ts"
+import * as O from "../internal/options.ts"
 import { withInspection } from "../internal/withInspection.ts"
 import type { MessageMetadata } from "../Protocol/PulsarApiGenerated.js"
 import { PulsarClient } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
-import { guard, Telemetry } from "../Telemetry.ts"
+import { emitter } from "../Telemetry.ts"
 import { Activity } from "./activeState.ts"
 import type { Consumer } from "./consumer.ts"
 import { Letters, openLetters } from "./deadLetter/writer.ts"
@@ -26,8 +26,9 @@ import { ReceiveQueue, type Taking } from "./delivery.ts"
 import { closedError, terminatedError } from "./errors.ts"
 import { gather, limitsOf } from "./gather.ts"
 import { messageStreams } from "./messageStream.ts"
-import { type Mode, sessionOpener } from "./openSession.ts"
-import type { Options } from "./options.ts"
+import { type Reading, sessionOpener } from "./openSession.ts"
+import { consumerRules, receiveBatchRules, unsubscribeRules } from "./optionRules.ts"
+import type { Options, StreamOptions } from "./options.ts"
 import * as TopicPosition from "./position.ts"
 import { Runs } from "./run/activeRuns.ts"
 import { seekCallsOf } from "./seek.ts"
@@ -49,18 +50,22 @@ export interface Opened<A> {
 }
 
 export const open = Effect.fnUntraced(function*<A>(
-  options: Options<A>,
-  mode: Mode = {}
+  given: Options<A> | StreamOptions,
+  reading?: Reading
 ): Effect.fn.Return<Opened<A>, PulsarError.PulsarError, PulsarClient | Scope.Scope> {
-  const { streaming = false } = mode
   const { internals } = yield* PulsarClient
-  const { policy, selection, ...settings } = yield* settingsOf(options, streaming, internals.longestGathering)
+  const topics = Topics.resolve(given?.topic as Topics.Topics<A>)
+  const call = { operation: "subscribe", topic: topics._tag === "Success" ? topics.success.name : undefined }
+  const options = yield* O.check(consumerRules, given, call)
+  if (topics._tag === "Failure") return yield* PulsarError.invalidConfig("subscribe", topics.failure)
+  const selection = topics.success
   const topic = selection.name
-  const updateInterval = yield* Partitions.interval(options.partitionUpdateInterval, "subscribe", topic)
-  const emit = guard(yield* Telemetry)
+  const { policy, ...settings } = yield* settingsOf(options, selection, internals.longestGathering)
+  const { streaming } = settings
+  const emit = yield* emitter
   const assembler = ChunkAssembler.make<MessageMetadata>(
     yield* Effect.fromResult(ChunkAssembler.resolve(options.chunks ?? {}, {
-      handOver: options.deliverIncomplete === true,
+      handOver: options.deliverIncomplete,
       streaming,
       shared: options.type === "shared" || policy?.retryTopic !== undefined,
       telemetry: emit !== undefined
@@ -80,7 +85,7 @@ export const open = Effect.fnUntraced(function*<A>(
   const { follow, parts } = yield* find(
     {
       name: topic,
-      mayCreate: (part) => options.createTopic !== false || isOfRetry(part),
+      mayCreate: (part) => options.createTopic || isOfRetry(part),
       named: retryTopic === undefined ? named : [...named, retryTopic],
       pattern
     },
@@ -91,7 +96,9 @@ export const open = Effect.fnUntraced(function*<A>(
   const unfit = unfitForParts(settings, main.length, parts.length > 1 || pattern !== undefined)
   if (unfit !== undefined) return yield* PulsarError.invalidConfig("subscribe", unfit, topic)
 
-  const letters = policy === undefined ? undefined : yield* openLetters(policy, selection, options.consumerName, emit)
+  const letters = policy === undefined
+    ? undefined
+    : yield* openLetters(policy, selection, options.consumerName ?? options.name, emit)
   const receiveQueue: ReceiveQueue<A> = new ReceiveQueue<A>({
     ...settings,
     onUndecodable: options.onUndecodable,
@@ -106,7 +113,7 @@ export const open = Effect.fnUntraced(function*<A>(
 
   const runs = new Runs(options, topic, { clock, receiveQueue, internals, letters, queue })
   const activity = new Activity()
-  const openSession = yield* sessionOpener(options, mode, {
+  const openSession = yield* sessionOpener(options, reading, {
     activity,
     assembler,
     board,
@@ -139,7 +146,7 @@ export const open = Effect.fnUntraced(function*<A>(
     queue.shut(closedError("receive", topic))
   })
   yield* Effect.addFinalizer(() => shut)
-  yield* follow(sessions, updateInterval)
+  yield* follow(sessions, options.partitionUpdateInterval)
   // Before the queue is shut: handlers that are at work can still acknowledge.
   yield* Effect.addFinalizer(() => runs.close)
 
@@ -162,14 +169,14 @@ export const open = Effect.fnUntraced(function*<A>(
     messages: streamOf(receiveQueue.deliverWhole),
     deliveries: streamOf(receiveQueue.deliverEverything),
     receive: failAtEnd("receive", receiveQueue.receive),
-    receiveBatch: (batchOptions = {}) => {
-      const limits = limitsOf(batchOptions, 100)
-      if (limits._tag === "Failure") {
-        return Effect.fail(PulsarError.invalidConfig("receiveBatch", limits.failure, topic))
-      }
-      const rules = { ...limits.success, waitsForFirst: false }
-      return failAtEnd("receiveBatch", gather(receiveQueue, queue, rules, receiveQueue.deliverWhole))
-    },
+    receiveBatch: (batchOptions) =>
+      Effect.flatMap(
+        O.check(receiveBatchRules, batchOptions, { operation: "receiveBatch", topic, warned: internals.warned }),
+        (checked) => {
+          const rules = { ...limitsOf(checked), waitsForFirst: false }
+          return failAtEnd("receiveBatch", gather(receiveQueue, queue, rules, receiveQueue.deliverWhole))
+        }
+      ),
     run: runs.run,
     runBatches: runs.runBatches,
     runTransactions: runs.runTransactions(settlement),
@@ -215,13 +222,19 @@ const sessionCallsOf = (
   }),
   pause: Effect.sync(() => sessions.pause()),
   resume: Effect.sync(() => sessions.resume()),
-  queuedBytes: Effect.sync(() => sessions.all.reduce((sum, session) => sum + session.buffer.bytes, 0)),
+  queuedBytes: Effect.sync(() =>
+    sessions.all.reduce((sum, session) => sum + session.buffer.permits.accountUnsafe.queuedBytes, 0)
+  ),
+  permits: Effect.suspend(() => Effect.forEach(sessions.all, ({ buffer }) => buffer.permits.account)),
   flushAcks: Effect.sync(() => {
     for (const session of sessions.all) session.flushAcks()
   }),
   unsubscribe: unsubscribe(sessions, shut, topic, false),
-  unsubscribeWith: (options: { readonly force?: boolean | undefined }) =>
-    unsubscribe(sessions, shut, topic, options.force === true)
+  unsubscribeWith: (options: unknown) =>
+    Effect.flatMap(
+      O.check(unsubscribeRules, options, { operation: "unsubscribe", topic }),
+      ({ force }) => unsubscribe(sessions, shut, topic, force)
+    )
 })
 
 const unsubscribe = (sessions: Sessions, shut: Effect.Effect<void>, topic: string, force: boolean) =>

@@ -16,11 +16,11 @@ import * as ConnectionState from "../ConnectionState.ts"
 import { type MessageMetadata, pulsar } from "../Protocol/PulsarApiGenerated.js"
 import { PulsarClient } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
-import type { TelemetryEvent } from "../Telemetry.ts"
+import type { Emit } from "../Telemetry.ts"
 import type { Activity } from "./activeState.ts"
 import { Letters } from "./deadLetter/writer.ts"
 import * as Metrics from "./metrics.ts"
-import type { Options } from "./options.ts"
+import type { CheckedOptions } from "./optionRules.ts"
 import * as TopicPosition from "./position.ts"
 import type { Runs } from "./run/activeRuns.ts"
 import { MessageQueue } from "./session/messageQueue.ts"
@@ -31,13 +31,6 @@ import { type Checked, retrySettings } from "./settings.ts"
 import * as Topics from "./topics.ts"
 
 const earliest = pulsar.proto.CommandSubscribe.InitialPosition.Earliest
-
-/** The kind of a consumer, which its options don't say. */
-export interface Mode {
-  readonly reading?: Reading | undefined
-  readonly streaming?: boolean | undefined
-  readonly reuseBuffers?: boolean | undefined
-}
 
 /** The settings of a reader, beside the options of a consumer. */
 export interface Reading {
@@ -66,7 +59,7 @@ interface Shared {
   readonly assembler: ChunkAssembler.ChunkAssembler<MessageMetadata>
   readonly activity: Activity
   readonly board: ConnectionState.Board
-  readonly emit: ((event: TelemetryEvent) => void) | undefined
+  readonly emit: Emit | undefined
   readonly queue: MessageQueue
   readonly letters: Letters | undefined
   readonly runs: Pick<Runs<unknown>, "countHandlers">
@@ -74,7 +67,7 @@ interface Shared {
 
 /** Gives the function that opens a session, paused, for the lifetime of its scope. */
 export const sessionOpener = Effect.fnUntraced(
-  function*(options: Options<unknown>, { reading, reuseBuffers = false }: Mode, shared: Shared) {
+  function*(options: CheckedOptions, reading: Reading | undefined, shared: Shared) {
     const { assembler, board, deadline, emit, isOfRetry, letters, main, queue, runs, selection, settings } = shared
     const { hasSeveral, name: topic, pattern } = selection
     const { internals } = yield* PulsarClient
@@ -85,7 +78,7 @@ export const sessionOpener = Effect.fnUntraced(
     if (starts?._tag === "Failure") return yield* PulsarError.invalidConfig("createReader", starts.failure, topic)
     // A broker deletes the idle partitions of a topic that still exists. Subscribing has to bring them back.
     const mayCreate = (part: Topics.Part) =>
-      options.createTopic !== false || !selection.named.some(({ topic }) => topic === part.topic)
+      options.createTopic || !selection.named.some(({ topic }) => topic === part.topic)
     const startOf = (part: Topics.Part, isLate: boolean): TopicPosition.TopicPosition | undefined => {
       if (reading === undefined) return settings.start
       if (isLate) return reading.startOfNew(part)
@@ -115,7 +108,7 @@ export const sessionOpener = Effect.fnUntraced(
           durable: own.durable || !isPersistent,
           startPaused: true,
           isReader: reading !== undefined,
-          reuseBuffers,
+          reuseBuffers: settings.streaming && options.reuseBuffers,
           // The versions of a retry topic are those of its letters, in any order; no reader is compared with them.
           schema: isNeeded && (schema === undefined || isOfRetry(part)) ? autoConsume : schema,
           subscribe: {
@@ -130,7 +123,7 @@ export const sessionOpener = Effect.fnUntraced(
               : { forceTopicCreation: false })
           },
           receiptMillis: Duration.toMillis(internals.operationTimeout),
-          awaitReceipts: options.ackReceipt === true,
+          awaitReceipts: options.ackReceipt,
           consumerId: internals.nextConsumerId()
         }, {
           clock,

@@ -1,11 +1,12 @@
 /**
- * The options of a consumer and of its calls, as users write them. Types only: `settings.ts` checks them and fills in the
+ * The options of a consumer and of its calls, as users write them. Types only: `optionRules.ts` checks them and fills in the
  * defaults.
  */
 import type * as Duration from "effect/Duration"
 import type * as Stream from "effect/Stream"
 import type * as ChunkAssembler from "../Chunking/chunkAssembler.ts"
 import type * as Encryption from "../Encryption.ts"
+import type { Size } from "../internal/size.ts"
 import type { Message } from "../Message.ts"
 import type * as MessageId from "../MessageId.ts"
 import type * as PulsarError from "../PulsarError.ts"
@@ -123,6 +124,8 @@ export interface Options<A> {
    * partitions their order decides nothing: use `priorityLevel` to prefer a consumer.
    */
   readonly consumerName?: string | undefined
+  /** Another name for `consumerName`. */
+  readonly name?: string | undefined
   /** Consumers of a lower number get the messages first. Default 0. */
   readonly priorityLevel?: number | undefined
   /** Read the compacted topic: only the last message of each key. For Exclusive and Failover. Default false. */
@@ -137,12 +140,12 @@ export interface Options<A> {
    * Bytes of messages, metadata included, that may wait here, not yet taken by the application, over all partitions; the
    * broker is asked for no more than what is likely to fit, but for one entry a partition. 0: any number. Default 64 MiB.
    */
-  readonly maxReceiveBytes?: number | undefined
+  readonly maxReceiveBytes?: Size | undefined
   /**
    * The largest size that a message or a batch is decompressed to, in bytes. A few kilobytes on the wire can stand for gigabytes.
    * A larger message is undecodable, and no memory is allocated for it. Default 2 GiB, the most that the protocol allows.
    */
-  readonly maxUncompressedSize?: number | undefined
+  readonly maxUncompressedSize?: Size | undefined
   /** Begin as if `pause` had been called. Default false. */
   readonly startPaused?: boolean | undefined
   /** How acknowledgements are gathered into one command. Default up to 1000 of them or for 100 milliseconds. */
@@ -173,7 +176,7 @@ export interface Options<A> {
   readonly nackBackoff?: RedeliveryBackoff | undefined
   /**
    * A message that isn't acknowledged (or asked for again) this long after it was handed over is asked for again. At
-   * least 1 second. Rounded up by at most a tenth, and never by more than a second. Default: never.
+   * least 1 second. Rounded up by at most a tenth, and never by more than a second. Default, and 0: never.
    */
   readonly ackTimeout?: Duration.Input | undefined
   /** Waits longer than `ackTimeout`, by this much: it grows with the message's `redeliveryCount`. */
@@ -227,7 +230,7 @@ export interface ReceiveBatchOptions {
   /** Default 100. */
   readonly maxMessages?: number | undefined
   /** The bytes of their payloads; one message may be larger. Default 10 MiB. */
-  readonly maxBytes?: number | undefined
+  readonly maxBytes?: Size | undefined
   /** From the call on. Default 100 milliseconds. */
   readonly maxWait?: Duration.Input | undefined
 }
@@ -279,7 +282,7 @@ export interface RunBatchesOptions<in A, in E> extends Pick<RunOptions<A, E>, "d
   /** The most messages in one call of the handler. Default 100. */
   readonly maxMessages?: number | undefined
   /** The most bytes of payload in one call. A single message may be larger. Default 10 MiB. */
-  readonly maxBytes?: number | undefined
+  readonly maxBytes?: Size | undefined
   /** How long the first message waits for others. Default 100 milliseconds. */
   readonly maxWait?: Duration.Input | undefined
   /** The number of calls at the same time. Above 1 there is no order. Default 1. */
@@ -301,7 +304,7 @@ export interface RunTransactionsOptions {
   /** A transaction takes no further entry once it has so many messages. Only `batchIndexAck` lets it cut a batch. Default 500. */
   readonly maxMessages?: number | undefined
   /** The same limit for the bytes of the payloads. Default 10 MiB. */
-  readonly maxBytes?: number | undefined
+  readonly maxBytes?: Size | undefined
   /** How long the first message waits for others. Default 100 milliseconds. */
   readonly maxWait?: Duration.Input | undefined
   /** The number of transactions at the same time. Above 1 the output has no order. Default 1. */

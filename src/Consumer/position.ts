@@ -8,6 +8,7 @@
  */
 import * as Duration from "effect/Duration"
 import * as Result from "effect/Result"
+import { choiceOf, durationOf } from "../internal/options.ts"
 import * as MessageId from "../MessageId.ts"
 import type { MessageIdDataInput } from "../Protocol/PulsarApiGenerated.js"
 import * as Uint64 from "../Protocol/uint64.ts"
@@ -124,8 +125,8 @@ export const resolve = (
   inclusive: boolean,
   now: number
 ): Result.Result<TopicPosition | PublishTime, string> => {
-  if (position === "earliest") return Result.succeed(ofMessage(MessageId.earliest, inclusive))
-  if (position === "latest") return Result.succeed(ofMessage(MessageId.latest, inclusive))
+  const end = endOf(position)
+  if (end !== undefined) return Result.succeed(ofMessage(MessageId[end], inclusive))
   if (MessageId.isMessageId(position)) return Result.succeed(ofMessage(position, inclusive))
   const millis = millisOf(position, now)
   return Number.isFinite(millis) && millis >= 0
@@ -136,12 +137,15 @@ export const resolve = (
     )
 }
 
+/** The end of a topic that a position names, in any spelling. */
+export const endOf = (position: unknown) => choiceOf(["earliest", "latest"], position)
+
 const millisOf = (position: unknown, now: number): number => {
   if (typeof position === "number") return position
   if (position instanceof Date) return position.getTime()
   if (typeof position !== "object" || position === null || !("ago" in position)) return NaN
-  const ago = Duration.fromInput(position.ago as Duration.Input)
-  return ago._tag === "Some" ? Math.max(0, now - Duration.toMillis(ago.value)) : NaN
+  const ago = durationOf(position.ago)
+  return ago === undefined ? NaN : Math.max(0, now - Duration.toMillis(ago))
 }
 
 const describe = (position: unknown): string =>

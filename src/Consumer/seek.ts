@@ -10,6 +10,7 @@ import * as Effect from "effect/Effect"
 import * as Result from "effect/Result"
 import * as Semaphore from "effect/Semaphore"
 import type { Connection } from "../Client/connection.ts"
+import * as O from "../internal/options.ts"
 import { withTimeLimit } from "../internal/withTimeLimit.ts"
 import * as MessageId from "../MessageId.ts"
 import { PulsarClient } from "../PulsarClient.ts"
@@ -17,6 +18,7 @@ import * as PulsarError from "../PulsarError.ts"
 import * as TopicName from "../TopicName.ts"
 import type { Consumer } from "./consumer.ts"
 import { closedError, terminatedError } from "./errors.ts"
+import { seekRules } from "./optionRules.ts"
 import * as TopicPosition from "./position.ts"
 import type { Destination, TopicMessageId } from "./position.ts"
 import { ofAnotherCluster } from "./session/clusterHistory.ts"
@@ -205,21 +207,24 @@ export const seekCallsOf = Effect.fnUntraced(
 
     const seeking = yield* Semaphore.make(1)
     const seekAll: Consumer<unknown>["seek"] = (to, options) =>
-      Effect.suspend(() => {
-        if (sessions.isClosed) return Effect.fail(closedError("seek", topic))
-        const now = clock.currentTimeMillisUnsafe()
-        const moves = movesOf(sessions.ofTopics, to, options?.inclusive === true, now, hasSeveral)
-        if (moves._tag === "Failure") return Effect.fail(PulsarError.invalidConfig("seek", moves.failure, topic))
-        if (sessions.isOver) return Effect.fail(terminatedError("seek", topic))
-        const limit = internals.operationTimeout
-        // All at once: an old message of one partition must not come out while another is on its way.
-        for (const { session } of moves.success) session.buffer.setAside()
-        return Effect.forEach(
-          moves.success,
-          ({ session, to }) => unlessGone(session, seek(session, to, limit)),
-          { concurrency: "unbounded", discard: true }
-        ).pipe(Effect.onError(() => Effect.sync(() => moves.success.forEach(({ session }) => session.buffer.stay()))))
-      }).pipe(seeking.withPermit)
+      Effect.flatMap(
+        O.check(seekRules, options, { operation: "seek", topic, warned: internals.warned }),
+        ({ inclusive }) => {
+          if (sessions.isClosed) return Effect.fail(closedError("seek", topic))
+          const now = clock.currentTimeMillisUnsafe()
+          const moves = movesOf(sessions.ofTopics, to, inclusive, now, hasSeveral)
+          if (moves._tag === "Failure") return Effect.fail(PulsarError.invalidConfig("seek", moves.failure, topic))
+          if (sessions.isOver) return Effect.fail(terminatedError("seek", topic))
+          const limit = internals.operationTimeout
+          // All at once: an old message of one partition must not come out while another is on its way.
+          for (const { session } of moves.success) session.buffer.setAside()
+          return Effect.forEach(
+            moves.success,
+            ({ session, to }) => unlessGone(session, seek(session, to, limit)),
+            { concurrency: "unbounded", discard: true }
+          ).pipe(Effect.onError(() => Effect.sync(() => moves.success.forEach(({ session }) => session.buffer.stay()))))
+        }
+      ).pipe(seeking.withPermit)
 
     const lastMessageIds: Consumer<unknown>["lastMessageIds"] = Effect.suspend(() =>
       sessions.isClosed ? Effect.fail(closedError("lastMessageIds", topic)) : Effect.map(

@@ -178,7 +178,7 @@ export class Sessions {
       (session) => {
         this.all.push(session)
         this.share()
-        if (!this.isPaused) session.buffer.resume()
+        if (!this.isPaused) session.buffer.permits.raise({ _tag: "Resumed" })
       }
     )
   }
@@ -224,12 +224,12 @@ export class Sessions {
 
   pause(): void {
     this.isPaused = true
-    for (const session of this.all) session.buffer.pause()
+    for (const session of this.all) session.buffer.permits.raise({ _tag: "Paused" })
   }
 
   resume(): void {
     this.isPaused = false
-    for (const session of this.all) session.buffer.resume()
+    for (const session of this.all) session.buffer.permits.raise({ _tag: "Resumed" })
   }
 
   /** One of them has received everything. */
@@ -248,7 +248,7 @@ export class Sessions {
 
   private share(): void {
     const share = this.shareOf(this.all.length)
-    for (const session of this.all) session.buffer.resize(share)
+    for (const session of this.all) session.buffer.permits.resize(share)
   }
 
   private shareOf(count: number): Share {

@@ -1,6 +1,6 @@
 /**
- * The options of a consumer, checked and with their defaults: what its sessions are made with, or which option can't be
- * right. It asks no broker and makes nothing.
+ * From a consumer's checked options to the settings of its sessions, or to the options that don't go together.
+ * It asks no broker and makes nothing.
  */
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
@@ -10,37 +10,33 @@ import * as Codec from "../Codec.ts"
 import { faultOf } from "../Codec/registration.ts"
 import type * as Encryption from "../Encryption.ts"
 import { pairsOf } from "../internal/properties.ts"
-import { sealingOf } from "../Producer/options.ts"
 import { largestUncompressedSize } from "../Protocol/compression.ts"
 import { type CommandSubscribeInput, pulsar, type Schema } from "../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../PulsarError.ts"
 import * as DeadLetter from "./deadLetter/policy.ts"
 import * as KeyShared from "./keyShared.ts"
-import type { Options, RedeliveryBackoff } from "./options.ts"
+import type { CheckedOptions } from "./optionRules.ts"
 import * as TopicPosition from "./position.ts"
-import * as Topics from "./topics.ts"
+import type * as Topics from "./topics.ts"
 
 /** Milliseconds for a redelivery count. */
 export type DelayOf = (redeliveryCount: number) => number
 
+type Backoff = NonNullable<CheckedOptions["nackBackoff"]>
+
 /** Or what is wrong with it, the option's name first. */
-export const resolveBackoff = (option: string, backoff: RedeliveryBackoff): Result.Result<DelayOf, string> => {
-  const { multiplier = 2 } = backoff
-  const [min, max] = [Duration.fromInput(backoff.min), Duration.fromInput(backoff.max)]
-  if (min._tag === "None") return Result.fail(`${option}.min is not a duration`)
-  if (max._tag === "None") return Result.fail(`${option}.max is not a duration`)
-  const [shortest, longest] = [Duration.toMillis(min.value), Duration.toMillis(max.value)]
-  if (!(shortest >= 0 && longest >= shortest)) {
-    return Result.fail(`${option} goes from ${shortest} to ${longest} ms; max must be at least min, and min 0 or more`)
-  }
-  if (!(multiplier >= 1 && Number.isFinite(multiplier))) {
-    return Result.fail(`${option}.multiplier is ${multiplier}; it must be a number from 1 on`)
+export const resolveBackoff = (option: string, { max, min, multiplier }: Backoff): Result.Result<DelayOf, string> => {
+  const [shortest, longest] = [Duration.toMillis(min), Duration.toMillis(max)]
+  if (longest < shortest) {
+    return Result.fail(`${option} goes from ${shortest} to ${longest} ms; max must be at least min`)
   }
   // 0 times infinity, far out, is no number.
   return Result.succeed((count) =>
     shortest === 0 ? 0 : Math.floor(Math.min(longest, shortest * multiplier ** Math.max(0, count)))
   )
 }
+
+const fixed = (delay: Duration.Duration): Backoff => ({ min: delay, max: delay, multiplier: 1 })
 
 export type OnDecryptionFailure = "fail" | "discard" | "consume"
 
@@ -123,7 +119,7 @@ export const retrySettings = (settings: Pick<Checked, "singleActive" | "subscrib
   }
 })
 
-/** {@link Options}, checked, with the defaults filled in: what all sessions have in common. */
+/** The settings that all sessions of a consumer have in common. */
 export interface Checked extends
   Omit<
     Settings,
@@ -139,87 +135,39 @@ export interface Checked extends
   >
 {}
 
-interface Resolved<A> extends Checked {
-  readonly selection: Topics.Selection<A>
+interface Resolved extends Checked {
   readonly policy: DeadLetter.Policy | undefined
 }
 
 /** How long a message may stay unsettled, or what is wrong with the options. */
-const timeoutOf = (
-  options: Pick<Options<unknown>, "ackTimeout" | "ackTimeoutBackoff">
-): DelayOf | undefined | string => {
-  const { ackTimeout, ackTimeoutBackoff } = options
-  if (ackTimeout === undefined) {
-    return ackTimeoutBackoff === undefined ? undefined : "ackTimeoutBackoff needs ackTimeout"
-  }
-  const timeout = Duration.fromInput(ackTimeout)
-  if (timeout._tag === "None") return "ackTimeout is not a duration"
-  const millis = Duration.toMillis(timeout.value)
-  if (millis < 1000) return `ackTimeout is ${millis} ms; it must be at least 1 second`
-  const more = resolveBackoff("ackTimeoutBackoff", ackTimeoutBackoff ?? { min: 0, max: 0 })
+const timeoutOf = ({ ackTimeout = Duration.zero, ackTimeoutBackoff }: CheckedOptions): DelayOf | undefined | string => {
+  const millis = Duration.toMillis(ackTimeout)
+  if (millis === 0) return ackTimeoutBackoff === undefined ? undefined : "ackTimeoutBackoff needs ackTimeout"
+  const more = resolveBackoff("ackTimeoutBackoff", ackTimeoutBackoff ?? fixed(Duration.zero))
   return more._tag === "Failure" ? more.failure : (count) => millis + more.success(count)
 }
 
-/** How messages are decrypted, or what is wrong with the options. */
-const decryptionOf = (options: Encryption.ConsumerOptions): DecryptionSettings | string => {
-  const { keys, onFailure = "fail", timeout = "10 seconds" } = options
-  if (typeof keys?.privateKey !== "function") return "encryption.keys is not a key source"
-  if (onFailure !== "fail" && onFailure !== "discard" && onFailure !== "consume") {
-    return `encryption.onFailure is ${JSON.stringify(onFailure)}; it must be "fail", "discard" or "consume"`
-  }
-  const limit = Duration.fromInput(timeout)
-  return limit._tag === "None" || Duration.toMillis(limit.value) <= 0
-    ? "encryption.timeout must be a duration above 0"
-    : { keys, onFailure, timeout: limit.value }
-}
-
-/** Fills in the defaults, or says which option can't be right. */
+/** The settings, or the options that don't go together. */
 export const settingsOf = <A>(
-  options: Options<A>,
-  streaming: boolean,
+  options: CheckedOptions,
+  selection: Topics.Selection<A>,
   longestGathering: Duration.Duration
-): Effect.Effect<Resolved<A>, PulsarError.PulsarError> => {
-  const topics = Topics.resolve(options.topic)
-  const invalid = (message: string) =>
-    Effect.fail(
-      PulsarError.invalidConfig("subscribe", message, topics._tag === "Success" ? topics.success.name : undefined)
-    )
-  if (topics._tag === "Failure") return invalid(topics.failure)
-  const { codecs, named, pattern } = topics.success
-  if (typeof options.subscription !== "string" || options.subscription === "") return invalid("subscription is empty")
-  const type = options.type ?? "exclusive"
-  if (!(type in subTypes)) {
-    return invalid(`type is ${JSON.stringify(type)}; it must be one of ${Object.keys(subTypes).join(", ")}`)
-  }
-  const receiverQueueSize = options.receiverQueueSize ?? 1000
-  if (!(Number.isSafeInteger(receiverQueueSize) && receiverQueueSize >= 0)) {
-    return invalid(`receiverQueueSize is ${receiverQueueSize}; it must be a whole number of at least 0`)
-  }
-  const maxReceiveBytes = options.maxReceiveBytes ?? (streaming ? 8 : 64) * 1024 * 1024
-  if (!(Number.isSafeInteger(maxReceiveBytes) && maxReceiveBytes >= 0)) {
-    return invalid(`maxReceiveBytes is ${maxReceiveBytes}; it must be a whole number of at least 0`)
-  }
-  const { maxUncompressedSize = largestUncompressedSize } = options
-  if (!(Number.isSafeInteger(maxUncompressedSize) && maxUncompressedSize > 0)) {
-    return invalid(`maxUncompressedSize is ${maxUncompressedSize}; it must be a whole number above 0`)
-  }
-  const ackGroupSize = options.ackGrouping?.maxMessages ?? 1000
-  if (!(Number.isSafeInteger(ackGroupSize) && ackGroupSize > 0)) {
-    return invalid(`ackGrouping.maxMessages is ${ackGroupSize}; it must be a whole number above 0`)
-  }
-  const ackDelay = Duration.fromInput(options.ackGrouping?.maxDelay ?? 100)
-  if (ackDelay._tag === "None") return invalid("ackGrouping.maxDelay is not a duration")
+): Effect.Effect<Resolved, PulsarError.PulsarError> => {
+  const invalid = (message: string) => Effect.fail(PulsarError.invalidConfig("subscribe", message, selection.name))
+  const { codecs, named, pattern } = selection
+  const { ackGrouping, durable, type } = options
+  const streaming = options.assembly === "stream"
   if (options.nackDelay !== undefined && options.nackBackoff !== undefined) {
     return invalid("nackDelay and nackBackoff are both given; choose one")
   }
-  const delay = options.nackDelay ?? "1 minute"
-  if (Duration.fromInput(delay)._tag === "None") return invalid("nackDelay is not a duration")
-  const nackDelayOf = resolveBackoff("nackBackoff", options.nackBackoff ?? { min: delay, max: delay })
+  const nackDelayOf = resolveBackoff(
+    "nackBackoff",
+    options.nackBackoff ?? fixed(options.nackDelay ?? Duration.minutes(1))
+  )
   if (nackDelayOf._tag === "Failure") return invalid(nackDelayOf.failure)
   const ackTimeoutOf = timeoutOf(options)
   if (typeof ackTimeoutOf === "string") return invalid(ackTimeoutOf)
-  const durable = options.durable ?? true
-  if (!durable && options.replicateSubscription === true) {
+  if (!durable && options.replicateSubscription) {
     return invalid("replicateSubscription needs a durable subscription; the broker keeps no position of any other")
   }
   if (durable && options.startAfter !== undefined) {
@@ -236,11 +184,11 @@ export const settingsOf = <A>(
   if (streaming && options.deadLetter !== undefined) {
     return invalid("deadLetter needs assembly: \"whole\"; of a message that came as a stream the bytes are gone")
   }
-  if (streaming && options.deliverIncomplete === true) {
+  if (streaming && options.deliverIncomplete) {
     return invalid("deliverIncomplete needs assembly: \"whole\"; a stream that isn't complete fails instead")
   }
   const singleActive = type === "exclusive" || type === "failover"
-  if (options.readCompacted === true && !singleActive) {
+  if (options.readCompacted && !singleActive) {
     return invalid(`readCompacted needs an exclusive or failover subscription, not ${type}`)
   }
   if (options.keyShared !== undefined && type !== "keyShared") {
@@ -254,10 +202,6 @@ export const settingsOf = <A>(
       return invalid(`${option} is "deadLetter", which needs the option deadLetter; {} is enough`)
     }
   }
-  const letterSealing = options.deadLetter?.encryption && sealingOf(options.deadLetter.encryption)
-  if (typeof letterSealing === "string") return invalid(`deadLetter.encryption.${letterSealing}`)
-  const decryption = options.encryption && decryptionOf(options.encryption)
-  if (typeof decryption === "string") return invalid(decryption)
   const baseTopics = named.map(({ baseTopic }) => baseTopic)
   const policy = options.deadLetter && DeadLetter.resolve(options.deadLetter, {
     topics: baseTopics,
@@ -268,13 +212,12 @@ export const settingsOf = <A>(
   })
   if (policy?._tag === "Failure") return invalid(policy.failure)
   return Effect.succeed({
-    selection: topics.success,
     policy: policy?.success,
-    receiverQueueSize,
-    maxReceiveBytes,
+    receiverQueueSize: options.receiverQueueSize,
+    maxReceiveBytes: options.maxReceiveBytes ?? (streaming ? 8 : 64) * 1024 * 1024,
     // A stream may be acknowledged before it is read.
-    poolMessages: options.poolMessages === true && !streaming,
-    startPaused: options.startPaused === true,
+    poolMessages: options.poolMessages && !streaming,
+    startPaused: options.startPaused,
     streaming,
     singleActive,
     durable,
@@ -286,7 +229,7 @@ export const settingsOf = <A>(
       initialPosition: options.initialPosition === "earliest"
         ? pulsar.proto.CommandSubscribe.InitialPosition.Earliest
         : pulsar.proto.CommandSubscribe.InitialPosition.Latest,
-      consumerName: options.consumerName,
+      consumerName: options.consumerName ?? options.name,
       priorityLevel: options.priorityLevel,
       readCompacted: options.readCompacted,
       replicateSubscriptionState: options.replicateSubscription || undefined,
@@ -296,12 +239,12 @@ export const settingsOf = <A>(
     },
     nackDelayOf: nackDelayOf.success,
     ackTimeoutOf,
-    batchIndexAck: options.batchIndexAck ?? false,
-    ackGroupMillis: Duration.toMillis(Duration.min(ackDelay.value, longestGathering)),
-    ackGroupSize,
-    writesIncomplete: options.chunks?.onIncomplete === "deadLetter" && options.deliverIncomplete !== true,
+    batchIndexAck: options.batchIndexAck,
+    ackGroupMillis: Duration.toMillis(Duration.min(ackGrouping.maxDelay, longestGathering)),
+    ackGroupSize: ackGrouping.maxMessages,
+    writesIncomplete: options.chunks?.onIncomplete === "deadLetter" && !options.deliverIncomplete,
     spareBytes: (options.chunks?.maxPendingChunkBytes ?? ChunkAssembly.defaultConfig.maxPendingChunkBytes) || Infinity,
-    decryption,
-    maxUncompressedSize: Math.min(maxUncompressedSize, largestUncompressedSize)
+    decryption: options.encryption,
+    maxUncompressedSize: Math.min(options.maxUncompressedSize ?? Infinity, largestUncompressedSize)
   })
 }

@@ -5,8 +5,9 @@
  * An id stands for its message wherever the client holds that message. Otherwise the session tells the broker the id alone.
  */
 import * as Deferred from "effect/Deferred"
-import * as Duration from "effect/Duration"
+import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
+import * as O from "../internal/options.ts"
 import { recordOf } from "../internal/properties.ts"
 import type { Envelope } from "../Message.ts"
 import * as MessageId from "../MessageId.ts"
@@ -121,10 +122,10 @@ export class Settlement {
     properties?: Readonly<Record<string, string>>
   ): Settled =>
     this.post("reconsumeLater", message, (letters) => {
-      const duration = Duration.fromInput(delay)
-      return duration._tag === "None"
-        ? Effect.fail(PulsarError.invalidConfig("reconsumeLater", "delay is not a duration", this.settings.topic))
-        : letters.reconsumeLater(message, wholeMillis(duration.value), recordOf(properties))
+      const duration = O.read(O.required(O.timeLeft), delay, "delay")
+      return duration._tag === "Failure"
+        ? Effect.fail(PulsarError.invalidConfig("reconsumeLater", duration.failure, this.settings.topic))
+        : letters.reconsumeLater(message, wholeMillis(duration.success), recordOf(properties))
     })
 
   /** Notes acknowledgements for the commit, all or none. One step: the transaction can't end in between. */

@@ -5,6 +5,7 @@ import * as Effect from "effect/Effect"
 import * as HttpRouter from "effect/http/HttpRouter"
 import * as HttpServerResponse from "effect/http/HttpServerResponse"
 import type * as Layer from "effect/Layer"
+import * as O from "../internal/options.ts"
 import * as PulsarAdmin from "../PulsarAdmin.ts"
 import type { PulsarClient } from "../PulsarClient.ts"
 import { contentSecurityPolicy, page } from "./page.ts"
@@ -20,6 +21,17 @@ export interface Options {
   /** The page also shows the broker's view of these topics: all their subscriptions and clients. Needs `PulsarAdmin`. */
   readonly topics?: ReadonlyArray<string> | undefined
 }
+
+const rules = O.struct<Options>()({
+  path: O.withDefault(
+    O.rule(
+      "a path that begins with /",
+      (path) => typeof path === "string" && path.startsWith("/") ? path as `/${string}` : undefined
+    ),
+    "/pulsar"
+  ),
+  topics: O.withDefault(O.listOf(O.text), [])
+})
 
 const headers = {
   "cache-control": "no-store",
@@ -63,9 +75,10 @@ const brokerViewOf = (name: string) =>
 type Needs = PulsarClient | PulsarAdmin.PulsarAdmin
 
 export const routes = (
-  { path = "/pulsar", topics = [] }: Options
+  options: Options
 ): Layer.Layer<never, never, HttpRouter.HttpRouter | Needs> =>
   HttpRouter.use(Effect.fnUntraced(function*(router) {
+    const { path, topics } = yield* Effect.orDie(O.check(rules, options, { operation: "Inspector" }))
     const context = yield* Effect.context<Needs>()
     // Many open pages must not multiply the requests to the broker.
     const brokerViews = yield* Effect.cachedWithTTL(

@@ -6,11 +6,15 @@
 import type * as Clock from "effect/Clock"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
+import { updateIntervalRule } from "../Client/partitions.ts"
 import type { AutoProduce } from "../Codec.ts"
 import { faultOf } from "../Codec/registration.ts"
 import * as SchemaInfo from "../Codec/schemaInfo.ts"
 import type * as Encryption from "../Encryption.ts"
+import { encryptionRules } from "../Encryption/optionRules.ts"
+import * as O from "../internal/options.ts"
 import { pairsOf } from "../internal/properties.ts"
+import type { Size } from "../internal/size.ts"
 import * as Compression from "../Protocol/compression.ts"
 import { pulsar, type Schema } from "../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../PulsarError.ts"
@@ -75,7 +79,7 @@ export interface BatchOptions {
   /** Messages in a batch at most. Default 1000. */
   readonly maxMessages?: number | undefined
   /** Payload bytes in a batch at most, before compression. Default 131072 (128 KiB). */
-  readonly maxBytes?: number | undefined
+  readonly maxBytes?: Size | undefined
   /** How long the first message of a batch waits for others. Default 1 millisecond. */
   readonly maxDelay?: Duration.Input | undefined
   /**
@@ -100,12 +104,12 @@ export type SendingOptions = {
   readonly sending: "chunk"
   readonly batching?: undefined
   /** The largest chunk, in payload bytes. Default, and at most: what the broker accepts. */
-  readonly maxMessageSize?: number | undefined
+  readonly maxMessageSize?: Size | undefined
 } | {
   readonly sending: "auto"
   readonly batching?: BatchOptions | undefined
   /** The largest message that isn't cut, and the largest chunk, in payload bytes. Default, and at most: what the broker accepts. */
-  readonly maxMessageSize?: number | undefined
+  readonly maxMessageSize?: Size | undefined
 } | {
   // The last one, since that is whose complaints the compiler tells.
   readonly sending?: "batch" | undefined
@@ -211,47 +215,67 @@ const chunkWindowBytes = 32 * 1024 * 1024
 /** The window of a stream, which isn't in memory otherwise: two of the largest chunks, 240 MiB/s over 50 ms. */
 const streamWindowBytes = 12 * 1024 * 1024
 
-const millisOf = (time: number | Date): number => typeof time === "number" ? time : time.getTime()
+const millisOf = (time: number | Date): number => typeof time === "number" ? time : time?.getTime?.() ?? NaN
 
-const unlessTime = (option: string, time: number | Date | undefined): string | undefined =>
-  time === undefined || typeof time === "number" || typeof time?.getTime === "function" ?
-    undefined
-    : `${option} is neither a Date nor milliseconds since 1970; for text use new Date(text)`
+const isTime = (millis: number | undefined) =>
+  millis === undefined || (millis >= 0 && millis <= Number.MAX_SAFE_INTEGER)
+const aTime = "a Date after 1970, or milliseconds since then; for text use new Date(text)"
 
-/** The wire form of a message's options; a sentence for the user when they can't be right. */
+export const wholeNumber = O.required(O.integer(0))
+
+export const sendOptionNames = Object.keys(
+  {
+    key: 0,
+    nullKey: 0,
+    orderingKey: 0,
+    properties: 0,
+    eventTime: 0,
+    deliverAt: 0,
+    deliverAfter: 0,
+    sequenceId: 0,
+    replicateTo: 0,
+    length: 0
+  } satisfies Record<keyof SendStreamOptions, 0>
+)
+
+/** The wire form of a message's options, or a sentence for the user. Plain code and no table, because it runs for each send. */
 export const fieldsOf = (options: SendOptions | undefined, clock: Clock.Clock): Fields | undefined | string => {
   if (options === undefined) return undefined
-  const { deliverAfter, deliverAt, eventTime, key, orderingKey, properties, replicateTo, sequenceId } = options
-  if (sequenceId !== undefined && !(Number.isSafeInteger(sequenceId) && sequenceId >= 0)) {
-    return `sequenceId is ${sequenceId}; it must be a whole number >= 0`
-  }
+  const { deliverAfter, deliverAt, eventTime, key, nullKey, orderingKey, properties, replicateTo, sequenceId } = options
+  const id = sequenceId === undefined ? undefined : O.read(wholeNumber, sequenceId, "sequenceId")
+  if (id?._tag === "Failure") return id.failure
   // From plain JavaScript anything can come, and would be written as something else.
   if (key !== undefined && typeof key !== "string" && !(key instanceof Uint8Array)) {
-    return "key is neither text nor bytes"
+    return O.refusalOf("key", key, "text or bytes")
   }
-  if (orderingKey !== undefined && !(orderingKey instanceof Uint8Array)) return "orderingKey is not bytes"
+  if (orderingKey !== undefined && !(orderingKey instanceof Uint8Array)) {
+    return O.refusalOf("orderingKey", orderingKey, "bytes")
+  }
   if (replicateTo !== undefined && !(Array.isArray(replicateTo) && replicateTo.every((it) => typeof it === "string"))) {
-    return "replicateTo is not a list of clusters' names"
+    return O.refusalOf("replicateTo", replicateTo, "a list of clusters' names")
   }
   if (properties !== undefined && (typeof properties !== "object" || Array.isArray(properties))) {
-    return "properties is not an object of strings"
+    return O.refusalOf("properties", properties, "an object of strings")
   }
   const pairs = properties === undefined ? undefined : pairsOf(properties)
   const odd = pairs?.find(({ value }) => typeof value !== "string")
-  if (odd !== undefined) return `property ${JSON.stringify(odd.key)} is not a string`
-  const noTime = unlessTime("eventTime", eventTime) ?? unlessTime("deliverAt", deliverAt)
-  if (noTime !== undefined) return noTime
-  const delay = deliverAfter === undefined ? undefined : Duration.fromInput(deliverAfter)
-  if (delay?._tag === "None") return "deliverAfter is not a duration"
+  if (odd !== undefined) return O.refusalOf(`properties.${odd.key}`, odd.value, "text")
+  const delay = deliverAfter === undefined ? undefined : O.read(O.required(O.timeLeft), deliverAfter, "deliverAfter")
+  if (delay?._tag === "Failure") return delay.failure
   const deliverAtTime = delay !== undefined
-    ? clock.currentTimeMillisUnsafe() + Duration.toMillis(delay.value)
+    ? clock.currentTimeMillisUnsafe() + Duration.toMillis(delay.success)
     : deliverAt === undefined
     ? undefined
     : millisOf(deliverAt)
   const event = eventTime === undefined ? undefined : millisOf(eventTime)
-  if ([deliverAtTime, event].some((time) => time !== undefined && !(time >= 0 && time <= Number.MAX_SAFE_INTEGER))) {
-    return "eventTime and deliverAt must be times after 1970, in milliseconds"
+  if (!isTime(event)) return O.refusalOf("eventTime", eventTime, aTime)
+  if (!isTime(deliverAtTime)) {
+    return delay === undefined
+      ? O.refusalOf("deliverAt", deliverAt, aTime)
+      : O.refusalOf("deliverAfter", deliverAfter, "a finite duration")
   }
+  const isNullKey = nullKey === undefined ? undefined : O.read(O.flag, nullKey, "nullKey")
+  if (isNullKey?._tag === "Failure") return isNullKey.failure
   return {
     partitionKey: key === undefined
       ? undefined
@@ -259,7 +283,7 @@ export const fieldsOf = (options: SendOptions | undefined, clock: Clock.Clock): 
       ? key
       : Buffer.from(key.buffer, key.byteOffset, key.byteLength).toString("base64"),
     partitionKeyB64Encoded: key instanceof Uint8Array,
-    nullPartitionKey: (key === undefined && options.nullKey === true) || undefined,
+    nullPartitionKey: (key === undefined && isNullKey?.success) || undefined,
     orderingKey: orderingKey && Buffer.from(orderingKey),
     properties: pairs,
     eventTime: event === undefined ? undefined : Math.trunc(event),
@@ -271,6 +295,10 @@ export const fieldsOf = (options: SendOptions | undefined, clock: Clock.Clock): 
 
 export interface Checked extends Omit<Settings, "producerId" | "instance"> {
   readonly sealing: Sealing | undefined
+  readonly routing: Router.Routing
+  readonly hashingScheme: Router.HashingScheme
+  readonly partitionUpdateInterval: Duration.Duration
+  readonly tracing: boolean | undefined
 }
 
 /** {@link Encryption.ProducerOptions}, checked, with the defaults filled in. */
@@ -282,140 +310,90 @@ export interface Sealing {
   readonly timeout: Duration.Duration
 }
 
-/** Fills in the defaults, or says what can't be right, without the name of the option. */
-export const sealingOf = (options: Encryption.ProducerOptions): Sealing | string => {
-  const { keyNames, keys, onFailure = "fail", renewAfter = "4 hours", timeout = "10 seconds" } = options
-  if (!Array.isArray(keyNames) || keyNames.length === 0 || keyNames.some((name) => typeof name !== "string" || !name)) {
-    return "keyNames must name at least one key, and none by an empty name"
-  }
-  if (new Set(keyNames).size < keyNames.length) return "keyNames names a key twice"
-  if (typeof keys?.publicKey !== "function") return "keys is not a key source"
-  if (onFailure !== "fail" && onFailure !== "send") {
-    return `onFailure is ${JSON.stringify(onFailure)}; it must be "fail" or "send"`
-  }
-  const renewMillis = durationOf(renewAfter)
-  if (renewMillis === undefined || Duration.toMillis(renewMillis) < 1000) {
-    return "renewAfter must be a duration of 1 second or more"
-  }
-  const limit = durationOf(timeout)
-  if (limit === undefined || Duration.isZero(limit)) return "timeout must be a duration above 0"
-  return { keyNames: [...keyNames], keys, onFailure, renewMillis: Duration.toMillis(renewMillis), timeout: limit }
-}
+const batchRules = O.struct<BatchOptions>()({
+  maxMessages: O.withDefault(O.integer(1), 1000),
+  maxBytes: O.withDefault(O.byteSize(1), "128 KiB"),
+  maxDelay: O.withDefault(O.duration, 1),
+  byKey: O.withDefault(O.flag, false)
+})
+const defaultBatching = O.defaultsOf(batchRules)
 
-/** A duration of 0 or more. */
-const durationOf = (input: Duration.Input): Duration.Duration | undefined => {
-  const duration = Duration.fromInput(input)
-  return duration._tag === "None" || Number.isNaN(input) || Duration.toMillis(duration.value) < 0
-    ? undefined
-    : duration.value
-}
+const routingRule = O.oneOf(["roundRobin", "single"], {
+  RoundRobinPartition: "roundRobin",
+  RoundRobinDistribution: "roundRobin",
+  SinglePartition: "single",
+  UseSinglePartition: "single"
+})
+
+const rules = O.struct<Options<unknown>>()({
+  topic: O.topic,
+  name: O.nonEmptyText,
+  sending: O.withDefault(O.oneOf(["batch", "chunk", "auto"]), "batch"),
+  batching: O.or(batchRules, "false", (value): value is boolean => typeof value === "boolean"),
+  maxMessageSize: O.byteSize(1),
+  accessMode: O.withDefault(O.oneOf(["shared", "exclusive", "waitForExclusive", "exclusiveWithFencing"]), "shared"),
+  compression: O.withDefault(O.oneOf(["none", "lz4", "zlib", "zstd", "snappy"]), "none"),
+  encryption: encryptionRules,
+  maxPendingMessages: O.withDefault(O.integer(0), 1000),
+  onQueueFull: O.withDefault(O.oneOf(["wait", "fail"]), "wait"),
+  onSwitch: O.oneOf(["resend", "fail"]),
+  sendTimeout: O.withDefault(O.duration, "30 seconds"),
+  initialSequenceId: O.integer(-1),
+  routing: O.withDefault(
+    O.or(routingRule, "a function", (value): value is Exclude<Router.Routing, string> => typeof value === "function"),
+    "roundRobin"
+  ),
+  hashingScheme: O.withDefault(O.oneOf(["javaStringHash", "murmur3"], { Murmur3_32Hash: "murmur3" }), "javaStringHash"),
+  initialSubscription: O.nonEmptyText,
+  partitionUpdateInterval: updateIntervalRule,
+  tracing: O.flag,
+  properties: O.properties
+})
 
 /** Fills in the defaults, or says which option can't be right. */
-export const settingsOf = <A>(
-  options: Options<A>,
+export const settingsOf = Effect.fnUntraced(function*<A>(
+  given: Options<A>,
   longestGathering: Duration.Duration
-): Effect.Effect<Checked, PulsarError.PulsarError> => {
-  const invalid = (message: string) =>
-    Effect.fail(PulsarError.invalidConfig("createProducer", message, String(options.topic?.name)))
-  const name = TopicName.parse(String(options.topic?.name ?? ""))
-  if (name._tag === "Failure") return invalid(name.failure)
-  const sending = options.sending ?? "batch"
-  if (sending !== "batch" && sending !== "chunk" && sending !== "auto") {
-    return invalid(`sending is ${JSON.stringify(sending)}; it must be "batch", "chunk" or "auto"`)
+): Effect.fn.Return<Checked, PulsarError.PulsarError> {
+  const call = { operation: "createProducer", topic: given?.topic?.name }
+  const invalid = (message: string) => PulsarError.invalidConfig(call.operation, message, call.topic)
+  const { batching, encryption, sending, sendTimeout, ...options } = yield* O.check(rules, given, call)
+  const name = TopicName.parse(String(given.topic.name ?? ""))
+  if (name._tag === "Failure") return yield* invalid(name.failure)
+  if (sending === "chunk" && batching) {
+    return yield* invalid(`sending is "chunk" and batching is set; choose sending: "auto" to have both`)
   }
-  const batching = options.batching as BatchOptions | false | undefined
-  if (sending === "chunk" && batching !== undefined && batching !== false) {
-    return invalid(`sending is "chunk" and batching is set; choose sending: "auto" to have both`)
-  }
-  const maxMessageSize = options.maxMessageSize as number | undefined
-  if (maxMessageSize !== undefined) {
-    if (sending === "batch") return invalid(`maxMessageSize is the size of chunks; choose sending: "chunk" or "auto"`)
-    if (!(Number.isSafeInteger(maxMessageSize) && maxMessageSize > 0)) {
-      return invalid(`maxMessageSize is ${maxMessageSize}; it must be a whole number of bytes above 0`)
-    }
+  if (sending === "batch" && options.maxMessageSize !== undefined) {
+    return yield* invalid(`maxMessageSize is the size of chunks; choose sending: "chunk" or "auto"`)
   }
   if (sending !== "batch" && !name.success.persistent) {
-    return invalid(
+    return yield* invalid(
       "a non-persistent topic can't carry chunks: its entries may be lost one by one; choose sending: \"batch\""
     )
   }
-  const batch = sending === "chunk" || batching === false ? undefined : batching ?? {}
-  const maxMessages = batch?.maxMessages ?? 1000
-  const maxBytes = batch?.maxBytes ?? 128 * 1024
-  const maxDelay = durationOf(batch?.maxDelay ?? 1)
-  if (!(Number.isSafeInteger(maxMessages) && maxMessages > 0)) {
-    return invalid(`batching.maxMessages is ${maxMessages}; it must be a whole number above 0`)
-  }
-  if (!(Number.isSafeInteger(maxBytes) && maxBytes > 0)) {
-    return invalid(`batching.maxBytes is ${maxBytes}; it must be a whole number above 0`)
-  }
-  if (maxDelay === undefined) return invalid("batching.maxDelay is not a duration of 0 or more")
-  const byKey = batch?.byKey ?? false
-  if (typeof byKey !== "boolean") return invalid(`batching.byKey is ${JSON.stringify(byKey)}; it must be true or false`)
-  const sendTimeout = durationOf(options.sendTimeout ?? "30 seconds")
-  if (sendTimeout === undefined) {
-    return invalid(
-      `sendTimeout is ${JSON.stringify(options.sendTimeout)}; it must be a duration like "30 seconds", or 0 for none`
-    )
-  }
-  const maxPendingMessages = options.maxPendingMessages ?? 1000
-  if (!(Number.isSafeInteger(maxPendingMessages) && maxPendingMessages >= 0)) {
-    return invalid(`maxPendingMessages is ${maxPendingMessages}; it must be a whole number >= 0`)
-  }
-  if (options.name === "") return invalid("name is empty; leave it out to let the broker choose one")
-  if (options.initialSubscription === "") return invalid("initialSubscription is empty; leave it out to make none")
-  const initial = options.initialSequenceId
-  if (initial !== undefined && !(Number.isSafeInteger(initial) && initial >= -1)) {
-    return invalid(`initialSequenceId is ${initial}; it must be a whole number >= -1`)
-  }
-  // From Config or plain JavaScript anything can come.
-  const choices: ReadonlyArray<readonly [name: string, value: unknown, known: ReadonlyArray<string>]> = [
-    ["accessMode", options.accessMode, Object.keys(accessModes)],
-    ["onQueueFull", options.onQueueFull, ["wait", "fail"]],
-    ["onSwitch", options.onSwitch, ["resend", "fail"]],
-    ["hashingScheme", options.hashingScheme, ["javaStringHash", "murmur3"]],
-    ["routing", typeof options.routing === "function" ? undefined : options.routing, ["roundRobin", "single"]],
-    ["compression", options.compression, ["none", "lz4", "zlib", "zstd", "snappy"]]
-  ]
-  for (const [option, value, known] of choices) {
-    if (value !== undefined && !known.includes(value as string)) {
-      return invalid(`${option} is ${JSON.stringify(value)}; it must be one of ${known.join(", ")}`)
-    }
-  }
-  const compression = options.compression ?? "none"
-  const missing = Compression.missing(compression)
-  if (missing !== undefined) return invalid(missing)
-  const { autoProduce, schemaInfo } = options.topic.codec
-  const fault = schemaInfo && faultOf(schemaInfo)
-  if (fault !== undefined) return invalid(fault)
-  const sealing = options.encryption && sealingOf(options.encryption)
-  if (typeof sealing === "string") return invalid(`encryption.${sealing}`)
+  const { autoProduce, schemaInfo } = given.topic.codec
+  const fault = Compression.missing(options.compression) ?? (schemaInfo && faultOf(schemaInfo))
+  if (fault !== undefined) return yield* invalid(fault)
+  const batch = typeof batching === "object" ? batching : defaultBatching
   const topic = TopicName.format(name.success)
-  return Effect.succeed({
-    sealing,
-    encrypted: sealing?.onFailure === "fail",
+  return {
+    ...options,
+    sealing: encryption && { ...encryption, renewMillis: Duration.toMillis(encryption.renewAfter) },
+    encrypted: encryption?.onFailure === "fail",
     topic,
     baseTopic: topic.replace(/-partition-\d+$/, ""),
     partition: name.success.partition,
-    name: options.name,
-    accessMode: accessModes[options.accessMode ?? "shared"],
+    accessMode: accessModes[options.accessMode],
     properties: pairsOf(options.properties),
-    initialSequenceId: initial,
-    initialSubscription: options.initialSubscription,
-    compression,
     chunking: sending !== "batch",
-    maxMessageSize,
-    batching: batch === undefined
+    batching: sending === "chunk" || batching === false
       ? undefined
-      : { maxMessages, maxBytes, maxDelay: Duration.min(maxDelay, longestGathering), byKey },
-    maxPendingMessages,
-    onSwitch: options.onSwitch,
-    onQueueFull: options.onQueueFull ?? "wait",
+      : { ...batch, maxDelay: Duration.min(batch.maxDelay, longestGathering) },
     // For ever is never.
     sendTimeout: Duration.isFinite(sendTimeout) ? sendTimeout : Duration.zero,
     chunkWindow: chunkWindowBytes,
     streamWindow: streamWindowBytes,
     schema: SchemaInfo.toWire(schemaInfo),
     autoProduce
-  })
-}
+  }
+})

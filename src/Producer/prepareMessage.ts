@@ -12,6 +12,7 @@ import * as Fiber from "effect/Fiber"
 import * as Random from "effect/Random"
 import type * as Stream from "effect/Stream"
 import * as ChunkSplitter from "../Chunking/chunkSplitter.ts"
+import type { Codec } from "../Codec.ts"
 import { bytes as bytesCodec } from "../Codec.ts"
 import * as CodecRun from "../Codec/codecRun.ts"
 import { ownBytes } from "../Codec/ownBytes.ts"
@@ -19,12 +20,20 @@ import { pooledFormOf } from "../Codec/textEncoding.ts"
 import { asBuffer, isTransferred } from "../internal/bytes.ts"
 import { immediateExit } from "../internal/immediateExit.ts"
 import { monotonicMillis } from "../internal/monotonicMillis.ts"
+import * as O from "../internal/options.ts"
 import * as Compression from "../Protocol/compression.ts"
 import { PulsarClient } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
 import { CurrentTransaction, notAllowed, type OpenTransaction } from "../Transaction/openTransaction.ts"
 import { ByteStreamSource, exactly, whileReading } from "./byteStream.ts"
-import { type Checked, fieldsOf, type Options, type SendOptions, type SendStreamOptions } from "./options.ts"
+import {
+  type Checked,
+  fieldsOf,
+  sendOptionNames,
+  type SendOptions,
+  type SendStreamOptions,
+  wholeNumber
+} from "./options.ts"
 import { first, isItem, type Prepared, SendParts, submit, submitOne } from "./partitionFanOut.ts"
 import { changedError, hasChanged, protect } from "./payloadGuard.ts"
 import type { Fields, Item, Resume, SendReceipt } from "./pipeline/pendingSend.ts"
@@ -45,13 +54,12 @@ const noOwnSequenceId = "sequenceId can't be chosen in a transaction: the id sta
   "deduplication would drop the next try; leave it out"
 
 export const makeSender = Effect.fnUntraced(
-  function*<A>(options: Options<A>, settings: Checked, sessions: ReadonlyArray<ProducerSession>) {
+  function*<A>(codec: Codec<A>, settings: Checked, sessions: ReadonlyArray<ProducerSession>) {
     const clock = yield* Clock.Clock
     const { internals } = yield* PulsarClient
-    const { codec } = options.topic
     const route = Router.make({
-      routing: options.routing ?? "roundRobin",
-      hashingScheme: options.hashingScheme ?? "javaStringHash",
+      routing: settings.routing,
+      hashingScheme: settings.hashingScheme,
       switchMillis: settings.batching === undefined
         ? 0
         : Math.max(1, Duration.toMillis(settings.batching.maxDelay) * switchEveryBatchDelays),
@@ -72,7 +80,7 @@ export const makeSender = Effect.fnUntraced(
     ): ProducerSession | PulsarError.PulsarError => {
       const refusal = transaction && refusalIn(transaction, fields)
       if (refusal !== undefined) return refusal
-      if (sessions.length === 1 && typeof options.routing !== "function") return sessions[0]
+      if (sessions.length === 1 && typeof settings.routing !== "function") return sessions[0]
       let index: number
       try {
         index = route(fields?.partitionKey, sessions.length, monotonicMillis(clock))
@@ -99,6 +107,19 @@ export const makeSender = Effect.fnUntraced(
     const encodeKey = CodecRun.keyEncoder(codec, context)
     const { autoProduce } = codec
     const noFields = fieldsOf({}, clock) as Fields
+
+    /** A key is looked at once, because finding its nearest name costs more than a send. */
+    const seenKeys = new Set(sendOptionNames)
+    const fieldsOfSend = (given: SendOptions | undefined) => {
+      for (const key in given) {
+        if (seenKeys.has(key) || seenKeys.size > O.maxWarned || Reflect.get(given, key) === undefined) continue
+        seenKeys.add(key)
+        Effect.runForkWith(context)(
+          O.warnOfKey({ operation: "send", topic: settings.topic }, key, sendOptionNames, given)
+        )
+      }
+      return fieldsOf(given, clock)
+    }
 
     /** The fields of a send's options, with the key that the codec makes of the value. */
     const fieldsFor = (value: A, given: Fields | undefined | string): Fields | undefined | PulsarError.PulsarError => {
@@ -166,7 +187,7 @@ export const makeSender = Effect.fnUntraced(
       resume: Resume<SendReceipt>
     ): void => {
       const transaction = Fiber.getCurrent()!.getRef(CurrentTransaction)
-      const fields = fieldsFor(value, fieldsOf(sendOptions, clock))
+      const fields = fieldsFor(value, fieldsOfSend(sendOptions))
       if (fields instanceof PulsarError.PulsarError) return resume(Effect.fail(fields))
       const session = sessionFor(fields, transaction)
       if (session instanceof PulsarError.PulsarError) return resume(Effect.fail(session))
@@ -198,12 +219,9 @@ export const makeSender = Effect.fnUntraced(
             })
           )
         }
-        if (!(Number.isSafeInteger(length) && length >= 0)) {
-          return refuse(
-            new PulsarError.InvalidConfigError({ message: `length is ${length}; it must be a whole number >= 0` })
-          )
-        }
-        const fields = fieldsOf(sendOptions, clock)
+        const checked = O.read(wholeNumber, length, "length")
+        if (checked._tag === "Failure") return refuse(new PulsarError.InvalidConfigError({ message: checked.failure }))
+        const fields = fieldsOfSend(sendOptions)
         if (typeof fields === "string") return refuse(new PulsarError.InvalidConfigError({ message: fields }))
         if (encode !== undefined) {
           const value = { bytes: exactly(stream, length, settings.topic), length }
@@ -243,10 +261,10 @@ export const makeSender = Effect.fnUntraced(
     ): SendParts | Exit.Exit<never, PulsarError.PulsarError> => {
       const paths: Array<SendPath> | undefined = sessions.length === 1 ? undefined : new Array(values.length)
       const parts = new SendParts(values.length, paths ?? sessions[0].path, ownTime, transaction)
-      const common = typeof sendOptions === "function" ? undefined : fieldsOf(sendOptions, clock)
+      const common = typeof sendOptions === "function" ? undefined : fieldsOfSend(sendOptions)
       const encodeEach = values.length === 1 ? encode : encodeOneOfMany
       for (let i = 0; i < values.length; i++) {
-        const given = typeof sendOptions === "function" ? fieldsOf(sendOptions(values[i], i), clock) : common
+        const given = typeof sendOptions === "function" ? fieldsOfSend(sendOptions(values[i], i)) : common
         const fields = fieldsFor(values[i], given)
         if (fields instanceof PulsarError.PulsarError) return Exit.fail(fields)
         const session = sessionFor(fields, transaction)

@@ -5,7 +5,6 @@
  * No message passes through here; `prepareMessage.ts` chooses a session for each.
  */
 import * as Clock from "effect/Clock"
-import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Scope from "effect/Scope"
 import { v4 as uuidV4 } from "uuid"
@@ -14,7 +13,7 @@ import * as Supervisor from "../Client/supervisor.ts"
 import * as ConnectionState from "../ConnectionState.ts"
 import { PulsarClient } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
-import { guard, Telemetry } from "../Telemetry.ts"
+import { emitter } from "../Telemetry.ts"
 import * as TopicName from "../TopicName.ts"
 import { makePayloadEncryption } from "./encryption.ts"
 import * as Metrics from "./metrics.ts"
@@ -22,16 +21,11 @@ import type { Checked } from "./options.ts"
 import { ProducerSession } from "./session.ts"
 
 export const openSessions = Effect.fnUntraced(
-  function*({ sealing, ...settings }: Checked, partitionUpdateInterval: Duration.Input | undefined) {
+  function*({ partitionUpdateInterval: updateInterval, sealing, ...settings }: Checked) {
     const { internals } = yield* PulsarClient
     const clock = yield* Clock.Clock
     const runFork = Effect.runForkWith(yield* Effect.context<never>())
-    const emit = guard(yield* Telemetry)
-    const updateInterval = yield* Partitions.interval(
-      partitionUpdateInterval,
-      "createProducer",
-      settings.topic
-    )
+    const emit = yield* emitter
     const instance = uuidV4()
     const board = yield* ConnectionState.board({ canIdle: false })
     const encryption = sealing && (yield* makePayloadEncryption(sealing, settings.topic, emit))

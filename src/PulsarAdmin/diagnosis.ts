@@ -6,6 +6,7 @@
 import * as Clock from "effect/Clock"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
+import * as O from "../internal/options.ts"
 import type { PulsarError } from "../PulsarError.ts"
 import * as TopicName from "../TopicName.ts"
 import type { Service, Topics, TopicStats } from "./admin.ts"
@@ -61,6 +62,11 @@ export interface DiagnoseOptions {
   readonly previous?: Diagnosis | undefined
 }
 
+const rules = O.struct<DiagnoseOptions>()({
+  stalledAfter: O.withDefault(O.duration, "10 seconds"),
+  previous: O.shaped<Diagnosis>("a result of diagnose", ({ verdicts }) => Array.isArray(verdicts))
+})
+
 const noBroker = (partitions: ReadonlyArray<string>, why: string): Finding => ({
   cause: "noBroker",
   subscription: undefined,
@@ -108,12 +114,13 @@ const findingsOf = ({ message, partition, state, subscription }: Verdict): Reado
 export const diagnose = Effect.fnUntraced(function*(
   { topics }: Service,
   name: string,
-  options?: DiagnoseOptions
+  given?: DiagnoseOptions
 ): Effect.fn.Return<Diagnosis, PulsarError> {
+  const options = yield* O.check(rules, given, { operation: "diagnose", topic: name })
   const parsed = TopicName.parse(name)
   const topic = parsed._tag === "Success" ? TopicName.format(parsed.success) : name
   const now = yield* Clock.currentTimeMillis
-  const stalledAfterMillis = Duration.toMillis(options?.stalledAfter ?? "10 seconds")
+  const stalledAfterMillis = Duration.toMillis(options.stalledAfter)
   const answer = yield* topics.stats(topic, { oldestInBacklog: true }).pipe(
     // Reading the oldest entry fails when the storage is in trouble. The other numbers matter most then.
     Effect.filterOrElse((stats) => stats.missingPartitions.length === 0, () => topics.stats(topic)),
@@ -129,7 +136,7 @@ export const diagnose = Effect.fnUntraced(function*(
   const stats = answer.success
   const { missingPartitions, partitions } = stats
   const parts = Object.entries(Object.keys(partitions).length > 0 ? partitions : { [topic]: stats })
-  const earlier = new Map(options?.previous?.verdicts.map((one) => [`${one.partition}\n${one.subscription}`, one]))
+  const earlier = new Map(options.previous?.verdicts.map((one) => [`${one.partition}\n${one.subscription}`, one]))
   const verdicts: Array<Verdict> = []
   for (const [partition, part] of parts) {
     const askStorage = yield* Effect.cached(

@@ -20,6 +20,7 @@ import { formatJson, parseJson } from "../Codec/plainData.ts"
 import { tooLate } from "../internal/withTimeLimit.ts"
 import * as PulsarError from "../PulsarError.ts"
 import type { Call, Method, Options } from "./admin.ts"
+import { checkClient } from "./optionRules.ts"
 import { mayRepeat, reasonOfFailure, reasonOfStatus, type RequestKind } from "./refusals.ts"
 
 export interface Answer {
@@ -122,13 +123,8 @@ export const makeRest = Effect.fnUntraced(function*(
   options: Options,
   http: HttpClient.HttpClient
 ): Effect.fn.Return<Rest, PulsarError.PulsarError> {
-  const bases = yield* Effect.catch(Effect.fromResult(parseAdminUrl(options.adminUrl)), invalid)
-  const timeout = Option.getOrElse(Duration.fromInput(options.operationTimeout ?? "30 seconds"), () => Duration.zero)
-  if (!(Duration.toMillis(timeout) > 0)) {
-    return yield* invalid("operationTimeout must be a duration above zero, like \"30 seconds\"")
-  }
-  const { auth = Auth.none, maxRetries = Infinity } = options
-  if (!(maxRetries >= 0)) return yield* invalid(`maxRetries is ${maxRetries}; it must be 0 or more`)
+  const { adminUrl, auth = Auth.none, maxRetries, operationTimeout: timeout } = yield* checkClient(options)
+  const bases = yield* Effect.catch(Effect.fromResult(parseAdminUrl(adminUrl)), invalid)
   let preferred = 0
 
   const execute = Effect.fnUntraced(function*(request: HttpClientRequest.HttpClientRequest) {

@@ -8,6 +8,7 @@ import type { PulsarError } from "../PulsarError.ts"
 import type { Clusters, DeleteOptions, Namespaces, Options, Service, Tenants } from "./admin.ts"
 import * as Answers from "./answers.ts"
 import { named, onName, onNamespace, segmentOf } from "./names.ts"
+import { checkDelete, checkNewTenant } from "./optionRules.ts"
 import * as Policies from "./policies.ts"
 import { contentOf, makeRest, type Rest } from "./rest.ts"
 import { makeSchemas } from "./schemas.ts"
@@ -17,7 +18,7 @@ import { makeTopics } from "./topics.ts"
 const list = (rest: Rest, path: string) => Effect.map(rest.get(Answers.Names, path), (names) => names.toSorted())
 
 const remove = (rest: Rest, path: string, options: DeleteOptions | undefined) =>
-  rest.send("DELETE", `${path}?force=${options?.force === true}`)
+  Effect.flatMap(checkDelete(options), ({ force }) => rest.send("DELETE", `${path}?force=${force}`))
 
 const makeClusters = (rest: Rest): Clusters => ({
   list: named("clusters.list", list(rest, "clusters")),
@@ -35,8 +36,9 @@ const makeTenants = (rest: Rest): Tenants => ({
       "tenants.create",
       tenant,
       Effect.fnUntraced(function*(name) {
-        const allowedClusters = options?.allowedClusters ?? (yield* list(rest, "clusters"))
-        yield* rest.send("PUT", `tenants/${name}`, { adminRoles: options?.adminRoles ?? [], allowedClusters })
+        const { adminRoles, ...given } = yield* checkNewTenant(options)
+        const allowedClusters = given.allowedClusters ?? (yield* list(rest, "clusters"))
+        yield* rest.send("PUT", `tenants/${name}`, { adminRoles, allowedClusters })
       })
     ),
   delete: (tenant, options) => onName("tenants.delete", tenant, (name) => remove(rest, `tenants/${name}`, options))

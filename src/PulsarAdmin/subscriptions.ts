@@ -6,6 +6,7 @@ import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Option from "effect/Option"
 import { isEnd, type Position } from "../Consumer/position.ts"
+import { choiceOf, durationOf, refusalOf } from "../internal/options.ts"
 import * as MessageId from "../MessageId.ts"
 import * as PulsarError from "../PulsarError.ts"
 import type { Call, PeekedMessage, Subscriptions } from "./admin.ts"
@@ -13,24 +14,28 @@ import { countOf, timeOf } from "./amounts.ts"
 import * as Answers from "./answers.ts"
 import { isAlreadyThere, isConflict, isNotAllowed, isNotFound } from "./errors.ts"
 import { onTopic, partitionOf, segmentOf, type Target } from "./names.ts"
+import { checkCounting, checkDelete, checkNewSubscription } from "./optionRules.ts"
 import { fail, invalid, type Rest } from "./rest.ts"
 import { isFuture, locate } from "./storage.ts"
 import { countPartitions, eachPartition, eachStoredPartition, peekAt, statsOf } from "./topics.ts"
 
 /** A position as a message id, or as milliseconds since 1970. */
 const resolve = Effect.fnUntraced(function*(position: Position) {
-  if (position === "earliest" || position === "latest") return MessageId[position]
+  const end = choiceOf(["earliest", "latest"], position)
+  if (end !== undefined) return MessageId[end]
   if (MessageId.isMessageId(position)) return position
   const now = yield* Clock.currentTimeMillis
   const millis = typeof position === "number" || position instanceof Date
     ? Math.ceil(Number(position))
-    : Option.match(Duration.fromInput(position?.ago), {
+    : Option.match(Option.fromUndefinedOr(durationOf(typeof position === "object" && position?.ago)), {
       onNone: () => NaN,
       onSome: (ago) => Math.max(0, Math.ceil(now - Duration.toMillis(ago)))
     })
   return Number.isSafeInteger(millis) && millis >= 0
     ? millis
-    : yield* invalid("a position is \"earliest\", \"latest\", a message id, a Date, or { ago: \"2 hours\" }")
+    : yield* invalid(
+      refusalOf("the position", position, `"earliest", "latest", a message id, a Date, or { ago: "2 hours" }`)
+    )
 })
 
 const bodyOf = (id: MessageId.MessageId) => {
@@ -148,7 +153,7 @@ export const makeSubscriptions = (rest: Rest): Subscriptions => {
         if (name.includes("/")) {
           return yield* invalid("the admin API cannot create a subscription with a slash in its name")
         }
-        const at = yield* resolve(options?.at ?? "latest")
+        const at = yield* resolve((yield* checkNewSubscription(options)).at ?? "latest")
         if (typeof at !== "number") {
           if (isEnd(at)) return yield* rest.send("PUT", on(topic), bodyOf(at))
           yield* requireOnePartition(topic, "a message id")
@@ -170,7 +175,8 @@ export const makeSubscriptions = (rest: Rest): Subscriptions => {
     ),
     delete: onSubscription(
       "delete",
-      ({ on, topic }, options) => rest.send("DELETE", `${on(topic)}?force=${options?.force === true}`)
+      ({ on, topic }, options) =>
+        Effect.flatMap(checkDelete(options), ({ force }) => rest.send("DELETE", `${on(topic)}?force=${force}`))
     ),
     backlog: onSubscription(
       "backlog",
@@ -185,7 +191,8 @@ export const makeSubscriptions = (rest: Rest): Subscriptions => {
     ),
     countMessages: onSubscription(
       "countMessages",
-      Effect.fnUntraced(function*({ name, on, topic }, options) {
+      Effect.fnUntraced(function*({ name, on, topic }, given) {
+        const options = yield* checkCounting(given)
         const { missingPartitions, partitions, subscriptions } = yield* statsOf(rest, topic)
         if (!Object.hasOwn(subscriptions, name)) return yield* notFound(name)
         const { backlogSize, msgBacklog } = subscriptions[name]
@@ -193,9 +200,9 @@ export const makeSubscriptions = (rest: Rest): Subscriptions => {
           return undefined
         }
         if (msgBacklog === 0) return 0
-        if (options?.from !== undefined) yield* requireOnePartition(topic, "counting from an entry")
+        if (options.from !== undefined) yield* requireOnePartition(topic, "counting from an entry")
         if (!(yield* countsSafely)) return undefined
-        const from = options?.from && { ledgerId: options.from.ledgerId, entryId: options.from.entryId }
+        const from = options.from && { ledgerId: options.from.ledgerId, entryId: options.from.entryId }
         const counts = Object.values(
           yield* eachPartition(
             rest,

@@ -11,6 +11,7 @@ import { countOf } from "./amounts.ts"
 import * as Answers from "./answers.ts"
 import { isNotFound } from "./errors.ts"
 import { onNamespace, onTopic, partitionOf, type Target } from "./names.ts"
+import { checkDelete, checkNewTopic, checkStats } from "./optionRules.ts"
 import { messagesOf } from "./peek.ts"
 import * as Policies from "./policies.ts"
 import { concurrency, decode, fail, type Rest } from "./rest.ts"
@@ -165,8 +166,9 @@ export const makeTopics = (rest: Rest): Topics => {
     create: (topic, options) =>
       onTopic("topics.create", topic, ({ path }) =>
         Effect.flatMap(
-          countOf("partitions", options?.partitions ?? 0, 0),
-          (count) => count === 0 ? rest.send("PUT", path) : rest.send("PUT", `${path}/partitions`, count)
+          checkNewTopic(options),
+          ({ partitions: count }) =>
+            count === 0 ? rest.send("PUT", path) : rest.send("PUT", `${path}/partitions`, count)
         )),
     partitions: (topic) => onTopic("topics.partitions", topic, (target) => countOfExisting(rest, target)),
     setPartitions: (topic, partitions) =>
@@ -186,12 +188,16 @@ export const makeTopics = (rest: Rest): Topics => {
         })
       ),
     delete: (topic, options) =>
-      onTopic("topics.delete", topic, (target) =>
-        Effect.flatMap(countPartitions(rest, target), (count) =>
-          rest.send(
-            "DELETE",
-            `${target.path}${count > 0 ? "/partitions" : ""}?force=${options?.force === true}&deleteSchema=true`
-          ))),
+      onTopic(
+        "topics.delete",
+        topic,
+        (target) =>
+          Effect.flatMap(Effect.zip(checkDelete(options), countPartitions(rest, target)), ([{ force }, count]) =>
+            rest.send(
+              "DELETE",
+              `${target.path}${count > 0 ? "/partitions" : ""}?force=${force}&deleteSchema=true`
+            ))
+      ),
     unload: (topic) => onTopic("topics.unload", topic, ({ path }) => rest.send("PUT", `${path}/unload`)),
     terminate: onEach(
       "topics.terminate",
@@ -213,7 +219,11 @@ export const makeTopics = (rest: Rest): Topics => {
     peek: (topic, { entryId, ledgerId }) =>
       onTopic("topics.peek", topic, (part) => peekAt(rest, part, `${part.path}/ledger/${ledgerId}/entry/${entryId}`)),
     stats: (topic, options) =>
-      onTopic("topics.stats", topic, (target) => statsOf(rest, target, options?.oldestInBacklog)),
+      onTopic(
+        "topics.stats",
+        topic,
+        (target) => Effect.flatMap(checkStats(options), ({ oldestInBacklog }) => statsOf(rest, target, oldestInBacklog))
+      ),
     internalStats: onEach("topics.internalStats", ({ path }) =>
       Effect.map(
         rest.get(Answers.InternalStats, `${path}/internalStats`),

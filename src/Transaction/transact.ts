@@ -3,12 +3,12 @@
  */
 import * as Clock from "effect/Clock"
 import * as Deferred from "effect/Deferred"
-import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Metric from "effect/Metric"
 import { byConvention, updateMetric } from "../internal/metricNames.ts"
 import { monotonicMillis } from "../internal/monotonicMillis.ts"
+import * as O from "../internal/options.ts"
 import type { Internals } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
 import { begin } from "./commands.ts"
@@ -26,17 +26,11 @@ const seconds = Metric.histogram("pulsar_transaction_duration_seconds", {
   boundaries: [0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60]
 })
 
-/** The option `timeout` in milliseconds. */
-export const timeoutOf = (
-  operation: string,
-  timeout: Duration.Input = "1 minute"
-): Effect.Effect<number, PulsarError.PulsarError> => {
-  const duration = Duration.fromInput(timeout)
-  const millis = duration._tag === "Some" ? Duration.toMillis(duration.value) : 0
-  return millis > 0 && Number.isFinite(millis) ? Effect.succeed(millis) : Effect.fail(
-    PulsarError.invalidConfig(operation, "timeout must be a finite duration above zero, like \"30 seconds\"")
-  )
-}
+/** The option `timeout` of a transaction. */
+export const timeoutRule = O.withDefault(
+  O.durationWhere("a finite duration above 0", (millis) => millis > 0 && millis < Infinity),
+  "1 minute"
+)
 
 const outcomeOf = (exit: Exit.Exit<unknown, unknown>): { readonly outcome: string; readonly reason: string } => {
   if (Exit.isSuccess(exit)) return { outcome: "committed", reason: "none" }

@@ -223,7 +223,7 @@ export const asFlags = (message: string): string =>
     .replace(/\btokenEndpoint\b/g, "--oauth2-token-endpoint")
     .replace(/\bissuerUrl\b/g, "issuer")
     .replace(/\bmaxMessageSize\b/g, "--max-message-size")
-    .replace(/^subscription is empty$/, "--subscription is empty; give the subscription a name")
+    .replace(/^subscription is "";.*$/, "--subscription is empty; give the subscription a name")
 
 /** What is wrong with a path, in words that a person uses. */
 export const whyNot = (error: PlatformError.PlatformError): string => {

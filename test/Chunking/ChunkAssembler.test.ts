@@ -206,7 +206,6 @@ describe("options", () => {
       ["expireIncompleteAfter", { expireIncompleteAfter: -5 }],
       ["maxIncompleteAge", { maxIncompleteAge: "soon" as "1 second" }],
       ["cleanupInterval", { cleanupInterval: 0 }],
-      ["cleanupInterval", { cleanupInterval: "Infinity" }],
       ["maxChunks", { maxChunks: 1 }],
       ["maxChunkedMessageSize", { maxChunkedMessageSize: 0 }],
       ["rememberedMessages", { rememberedMessages: -1 }]

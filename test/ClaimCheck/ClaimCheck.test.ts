@@ -207,15 +207,19 @@ describe("ClaimCheck", () => {
         })
       ))
 
-    it.effect("wrong framing is no parser error of the delegate", () =>
+    it.effect("bytes without the mark go to the delegate, with no store", () =>
+      Effect.gen(function*() {
+        for (const bytes of [[], [0xac], [0xac, 2, 0], [1, 0xac, 1, 0], [0x7b, 0x7d]]) {
+          assert.deepStrictEqual([...yield* ClaimCheck.wrap(Codec.bytes).decode(new Uint8Array(bytes))], bytes)
+        }
+      }))
+
+    it.effect("a damaged frame is no parser error of the delegate", () =>
       withStore(() =>
         Effect.gen(function*() {
           for (
             const [bytes, why] of [
-              [text(`{"id":"1"}`), /begins with 7B/],
-              [new Uint8Array(0), /0 bytes/],
               [new Uint8Array([0xac, 0x01]), /2 bytes/],
-              [new Uint8Array([0xac, 0x02, 0x00]), /version 2/],
               [new Uint8Array([0xac, 0x01, 0x07]), /third byte is 07/],
               [new Uint8Array([0xac, 0x01, 0x01]), /empty/],
               [claimOf("a\nb"), /control characters; key "a\\nb"/]
@@ -327,8 +331,8 @@ describe("ClaimCheck", () => {
           yield* store.remove(key)
           const missing = yield* Effect.flip(Stream.runDrain(ClaimCheck.getStream(claim)))
           assert.strictEqual(missing._tag, "ClaimNotFoundError")
-          const foreign = yield* Effect.flip(Stream.runDrain(ClaimCheck.getStream(text("{}"))))
-          assert.strictEqual(foreign._tag, "ClaimFramingError")
+          const damaged = yield* Effect.flip(Stream.runDrain(ClaimCheck.getStream(new Uint8Array([0xac, 1, 7]))))
+          assert.strictEqual(damaged._tag, "ClaimFramingError")
         }).pipe(Effect.provideService(ClaimCheckStore.ClaimCheckStore, store))
       ))
 
@@ -337,7 +341,7 @@ describe("ClaimCheck", () => {
         Effect.gen(function*() {
           const claim = yield* ClaimCheck.putStream(pieces)
           const inline = (yield* ClaimCheck.wrap(Codec.bytes).encode(whole))!
-          for (const payload of [claim, inline]) {
+          for (const payload of [claim, inline, whole]) {
             for (const size of [1, 2, 3, 4, 50, 1000]) {
               const cut = Array.from(
                 { length: Math.ceil(payload.length / size) },
@@ -349,10 +353,17 @@ describe("ClaimCheck", () => {
           }
           const broken = Stream.concat(Stream.make(inline.subarray(0, 7)), Stream.fail("no more" as const))
           assert.strictEqual(yield* Effect.flip(Stream.runDrain(ClaimCheck.getStream(broken))), "no more")
-          for (const foreign of [Stream.empty, Stream.make(text("{}")), Stream.forever(Stream.make(filled(100)))]) {
-            const error = yield* Effect.flip(Stream.runDrain(ClaimCheck.getStream(foreign)))
-            assert.strictEqual(error._tag, "ClaimFramingError")
-          }
+          assert.lengthOf(Buffer.concat(yield* Stream.runCollect(ClaimCheck.getStream(Stream.empty))), 0)
+          const endless = ClaimCheck.getStream(Stream.forever(Stream.make(filled(100))))
+          assert.lengthOf(yield* Stream.runCollect(Stream.take(endless, 3)), 3)
+          const damaged = Stream.concat(
+            Stream.make(new Uint8Array([0xac, 1, 1])),
+            Stream.forever(Stream.make(filled(100)))
+          )
+          assert.strictEqual(
+            (yield* Effect.flip(Stream.runDrain(ClaimCheck.getStream(damaged))))._tag,
+            "ClaimFramingError"
+          )
         }).pipe(Effect.provideService(ClaimCheckStore.ClaimCheckStore, store))
       ))
 

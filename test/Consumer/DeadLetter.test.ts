@@ -68,13 +68,9 @@ describe("the policy", () => {
   })
 
   const wrong: ReadonlyArray<readonly [DeadLetter.DeadLetterOptions, Partial<DeadLetter.Source>, string]> = [
-    [{ maxRedeliverCount: 0 }, {}, "maxRedeliverCount is 0"],
-    [{ maxRedeliverCount: 1.5 }, {}, "maxRedeliverCount is 1.5"],
-    [{ maxRedeliverCount: NaN }, {}, "maxRedeliverCount is NaN"],
     [{ retryTopic: true }, {}, "needs deadLetter.maxRedeliverCount"],
     [{ maxRedeliverCount: 1 }, { isCounted: false }, "needs a shared or keyShared subscription"],
     [{ maxRedeliverCount: 1, retryTopic: true }, { durable: false }, "needs a durable subscription"],
-    [{ initialSubscription: "" }, {}, "initialSubscription is empty"],
     [{ topic: "a/b" }, {}, "is not a topic name"],
     [{ topic: "non-persistent://a/b/c" }, {}, "must be a persistent topic"],
     [{}, { topics: ["non-persistent://a/b/c"] }, "must be a persistent topic"],

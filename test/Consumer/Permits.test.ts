@@ -1,8 +1,90 @@
 import { assert, describe, it } from "@effect/vitest"
-import { Schema } from "effect"
-import { Permits } from "../../src/Consumer/session/permits.ts"
+import { Effect, Schema } from "effect"
+import { FlowControl } from "../../src/Consumer/session/flowControl.ts"
+import { type Account, type Event, initial, step } from "../../src/Consumer/session/permits.ts"
 
 const int = (minimum: number, maximum: number) => Schema.Int.check(Schema.isBetween({ minimum, maximum }))
+
+/** Steps an account. Each account is frozen, so a step that changes one throws. */
+class Permits {
+  account: Account
+  constructor(queueSize: number, maxBytes: number, isPaused = false, spareBytes = 0) {
+    this.account = initial({ queueSize, maxBytes: maxBytes || Infinity, spareBytes }, isPaused)
+  }
+  raise(event: Event): number {
+    const [next, grant] = step(Object.freeze(this.account), event)
+    this.account = next
+    return grant
+  }
+  open = (largestEntry: number) => this.raise({ _tag: "Opened", largestEntry })
+  close = () => this.raise({ _tag: "Closed" })
+  spend = (permits: number, bytes: number) => this.raise({ _tag: "Spent", permits, bytes })
+  queue = (bytes: number) => void (this.account = { ...this.account, queuedBytes: this.account.queuedBytes + bytes })
+  giveBack = (permits: number, bytes = 0) => this.raise({ _tag: "Returned", permits, bytes })
+  more = () => this.giveBack(0)
+  pause = () => this.raise({ _tag: "Paused" })
+  resume = () => this.raise({ _tag: "Resumed" })
+  receiver = () => this.raise({ _tag: "Receivers", change: 1 })
+  receiverGone = () => this.raise({ _tag: "Receivers", change: -1 })
+  hungry = () => this.raise({ _tag: "HungryReaders", change: 1 })
+  fed = () => this.raise({ _tag: "HungryReaders", change: -1 })
+}
+
+describe("FlowControl", () => {
+  it.prop(
+    "adding up returned permits grants the same, at the same time, as a step for each",
+    {
+      window: int(0, 60),
+      maxBytes: int(0, 2000),
+      steps: Schema.Array(Schema.Union([
+        Schema.Struct({ send: int(1, 30), bytes: int(0, 100) }),
+        Schema.Struct({ take: int(1, 40) }),
+        Schema.Struct({
+          other: Schema.Literals(["Paused", "Resumed", "Nudged", "Opened", "Receivers", "HungryReaders"])
+        })
+      ])).check(Schema.isMinLength(30))
+    },
+    ({ maxBytes, steps, window }) => {
+      let granted = 0
+      const flow = new FlowControl(
+        { receiverQueueSize: window, maxReceiveBytes: maxBytes, spareBytes: 0, startPaused: false } as never,
+        {
+          subscription: { connection: {} as never, grant: (permits) => void (granted += permits) },
+          runFork: Effect.runFork,
+          emit: undefined,
+          onGrant: () => {}
+        }
+      )
+      const plain = new Permits(window, maxBytes)
+      let expected = 0
+      let queue: Array<number> = []
+      for (const step of [{ other: "Opened" } as const, ...steps]) {
+        if ("send" in step) {
+          flow.spend(step.send, step.send * step.bytes)
+          flow.hold(step.send * step.bytes)
+          flow.refill()
+          plain.spend(step.send, step.send * step.bytes)
+          expected += plain.giveBack(0, -step.send * step.bytes)
+          queue.push(...Array(step.send).fill(step.bytes))
+        } else if ("take" in step) {
+          for (const bytes of queue.splice(0, step.take)) {
+            flow.giveBack(1, bytes)
+            expected += plain.giveBack(1, bytes)
+            assert.strictEqual(granted, expected)
+          }
+        } else {
+          const event = { _tag: step.other, largestEntry: 10, change: 1 } as const
+          flow.raise(event)
+          expected += plain.raise(event)
+          if (step.other === "Opened") queue = []
+        }
+        assert.strictEqual(granted, expected)
+        const { available, queued, queuedBytes } = plain.account
+        assert.include(Effect.runSync(flow.account), { available, queued, queuedBytes })
+      }
+    }
+  )
+})
 
 describe("Permits", () => {
   it("gives back half a window at a time, one by one when the window is small", () => {
@@ -30,7 +112,7 @@ describe("Permits", () => {
     permits.close()
     assert.strictEqual(permits.giveBack(0), 0)
     assert.strictEqual(permits.open(100), 10)
-    assert.strictEqual(permits.bytes, 0)
+    assert.strictEqual(permits.account.queuedBytes, 0)
     permits.spend(5, 5)
     assert.strictEqual(permits.giveBack(4), 0)
     assert.strictEqual(permits.giveBack(1), 5)
@@ -91,10 +173,10 @@ describe("Permits", () => {
       permits.queue(100)
     }
     assert.strictEqual(permits.more(), 0)
-    assert.strictEqual(permits.bytes, 1000)
+    assert.strictEqual(permits.account.queuedBytes, 1000)
     const grants = Array.from({ length: 10 }, () => permits.giveBack(1, 100))
     assert.deepStrictEqual(grants, [0, 0, 0, 0, 5, 0, 0, 0, 0, 5])
-    assert.strictEqual(permits.bytes, 0)
+    assert.strictEqual(permits.account.queuedBytes, 0)
   })
 
   it("after a batch larger than what was left, the broker gets no more than the window", () => {
@@ -220,8 +302,8 @@ describe("Permits", () => {
           for (; receivers > step.receivers; receivers--) permits.receiverGone()
         }
         const inHand = hand.reduce((sum, { cost }) => sum + cost, 0)
-        assert.strictEqual(permits.bytes, hand.reduce((sum, { bytes }) => sum + bytes, 0))
-        assert.strictEqual(permits.isExhausted, atBroker <= 0)
+        assert.strictEqual(permits.account.queuedBytes, hand.reduce((sum, { bytes }) => sum + bytes, 0))
+        assert.strictEqual(permits.account.available, atBroker)
         if (window > 0) assert.isAtMost(atBroker + inHand, window + Math.max(0, inHand - window))
         if (inHand === 0 && !paused && wanted() > 0) assert.isAbove(atBroker, 0, "the broker may send to who waits")
       }
@@ -253,7 +335,7 @@ describe("Permits", () => {
           atBroker += permits.more()
         }
         for (let n = taken[i] ?? 0; n > 0 && queue.length > 0; n--) atBroker += permits.giveBack(1, queue.shift()!)
-        assert.isAtMost(permits.bytes, maxBytes + largest)
+        assert.isAtMost(permits.account.queuedBytes, maxBytes + largest)
       }
     }
   )

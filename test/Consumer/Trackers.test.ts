@@ -4,7 +4,7 @@
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Schema } from "effect"
-import type { RedeliveryBackoff } from "../../src/Consumer/options.ts"
+import * as Duration from "effect/Duration"
 import { ackSetOf } from "../../src/Consumer/session/deliveredEntry.ts"
 import { NackedEntries } from "../../src/Consumer/session/redelivery.ts"
 import { IncompleteBackoff } from "../../src/Consumer/session/redelivery.ts"
@@ -16,8 +16,8 @@ const entry = (entryId: number, ledgerId = 1): EntryId => ({ ledgerId: BigInt(le
 const numbers = (entries: ReadonlyArray<EntryId>) => entries.map(({ entryId }) => Number(entryId))
 
 describe("Backoff", () => {
-  const delays = (backoff: RedeliveryBackoff) => {
-    const delayOf = resolveBackoff("x", backoff)
+  const delays = ({ max, min, multiplier = 2 }: { min: number; max: number; multiplier?: number }) => {
+    const delayOf = resolveBackoff("x", { min: Duration.millis(min), max: Duration.millis(max), multiplier })
     if (delayOf._tag === "Failure") throw new Error(delayOf.failure)
     return [-1, 0, 1, 2, 3, 4, 1e6].map(delayOf.success)
   }
@@ -27,17 +27,6 @@ describe("Backoff", () => {
     assert.deepStrictEqual(delays({ min: 100, max: 1000, multiplier: 1.5 }), [100, 100, 150, 225, 337, 506, 1000])
     assert.deepStrictEqual(delays({ min: 0, max: 1000 }), [0, 0, 0, 0, 0, 0, 0])
     assert.deepStrictEqual(delays({ min: 5, max: 5, multiplier: 1 }), [5, 5, 5, 5, 5, 5, 5])
-  })
-
-  it("says what can't be", () => {
-    const message = (backoff: RedeliveryBackoff) => {
-      const resolved = resolveBackoff("nackBackoff", backoff)
-      return resolved._tag === "Failure" ? resolved.failure : "fine"
-    }
-    assert.include(message({ min: 10, max: 5 }), "nackBackoff goes from 10 to 5 ms")
-    assert.include(message({ min: 1, max: 5, multiplier: 0.5 }), "nackBackoff.multiplier is 0.5")
-    assert.include(message({ min: "soon" as never, max: 5 }), "nackBackoff.min is not a duration")
-    assert.include(message({ min: 1, max: "late" as never }), "nackBackoff.max is not a duration")
   })
 })
 

@@ -600,7 +600,7 @@ describe("what can't be decrypted", () => {
       const { consume } = yield* begin()
       for (
         const [options, text] of [
-          [{ encryption: {} }, "encryption.keys is not a key source"],
+          [{ encryption: {} }, "encryption.keys is missing"],
           [{ encryption: { keys, onFailure: "ignore" } }, "encryption.onFailure is \"ignore\""],
           [{ encryption: { keys, timeout: 0 } }, "encryption.timeout"],
           [{ type: "shared", deadLetter: { encryption: { keyNames: [], keys } } }, "deadLetter.encryption.keyNames"]

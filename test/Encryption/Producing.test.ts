@@ -264,10 +264,10 @@ describe("keys that can't be had", () => {
       const { producer } = yield* start()
       for (
         const [encryption, text] of [
-          [{ keyNames: [], keys }, "encryption.keyNames must name at least one"],
-          [{ keyNames: [""], keys }, "encryption.keyNames must name"],
-          [{ keyNames: ["a", "a"], keys }, "names a key twice"],
-          [{ keyNames: ["a"] }, "encryption.keys is not a key source"],
+          [{ keyNames: [], keys }, "encryption.keyNames is []"],
+          [{ keyNames: [""], keys }, "none of them empty"],
+          [{ keyNames: ["a", "a"], keys }, "there twice"],
+          [{ keyNames: ["a"] }, "encryption.keys is missing"],
           [{ ...both, onFailure: "ignore" }, "encryption.onFailure is \"ignore\""],
           [{ ...both, renewAfter: 999 }, "encryption.renewAfter"],
           [{ ...both, renewAfter: "soon" }, "encryption.renewAfter"],

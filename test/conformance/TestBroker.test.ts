@@ -8,6 +8,7 @@ import { deliveries } from "./deliveries.ts"
 import { encrypted } from "./encryption.ts"
 import { letters } from "./letters.ts"
 import { nonPersistent } from "./nonPersistent.ts"
+import { observing } from "./observing.ts"
 import { ownership } from "./ownership.ts"
 import { partitions } from "./partitions.ts"
 import { positions } from "./positions.ts"
@@ -43,6 +44,7 @@ subscriptions("subscriptions on the TestBroker", () => broker)
 streams("streams on the TestBroker", () => broker)
 sending("sending to the TestBroker", () => broker)
 settling("settling on the TestBroker", () => broker)
+observing("observing on the TestBroker", () => broker)
 schemas("schemas on the TestBroker", () => broker)
 redelivery("redelivery on the TestBroker", () => broker)
 activity("activity on the TestBroker", () => broker)

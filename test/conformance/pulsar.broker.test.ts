@@ -6,6 +6,7 @@ import { deliveries } from "./deliveries.ts"
 import { encrypted } from "./encryption.ts"
 import { letters } from "./letters.ts"
 import { nonPersistent } from "./nonPersistent.ts"
+import { observing } from "./observing.ts"
 import { ownership } from "./ownership.ts"
 import { partitions } from "./partitions.ts"
 import { positions } from "./positions.ts"
@@ -38,6 +39,7 @@ describe.skipIf("missing" in given)("a real Pulsar", () => {
   streams("streams on Pulsar", () => broker)
   sending("sending to Pulsar", () => broker)
   settling("settling on Pulsar", () => broker)
+  observing("observing on Pulsar", () => broker)
   schemas("schemas on Pulsar", () => broker)
   redelivery("redelivery on Pulsar", () => broker)
   ownership("ownership on Pulsar", () => broker)

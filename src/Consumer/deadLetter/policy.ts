@@ -205,13 +205,10 @@ export const sentWith = (message: Envelope): Letter => ({
   properties: Object.fromEntries(Object.entries(message.properties).filter(([name]) => !added.has(name)))
 })
 
-/** Checks the options and fills in the names. The failure is a sentence for the user. */
+/** Checks that the options go together, and fills in the names. The failure is a sentence for the user. */
 export const resolve = (options: DeadLetterOptions, source: Source): Result.Result<Policy, string> => {
   const { initialSubscription, maxRedeliverCount, retryTopic } = options
   const { subscription, topics } = source
-  if (maxRedeliverCount !== undefined && !(Number.isSafeInteger(maxRedeliverCount) && maxRedeliverCount >= 1)) {
-    return Result.fail(`deadLetter.maxRedeliverCount is ${maxRedeliverCount}; it must be a whole number above 0`)
-  }
   if (maxRedeliverCount === undefined && retryTopic !== undefined) {
     return Result.fail("deadLetter.retryTopic needs deadLetter.maxRedeliverCount, which ends the retries")
   }
@@ -225,9 +222,6 @@ export const resolve = (options: DeadLetterOptions, source: Source): Result.Resu
     return Result.fail(
       "deadLetter.retryTopic needs a durable subscription; without one, what waits there would be lost"
     )
-  }
-  if (initialSubscription === "") {
-    return Result.fail("deadLetter.initialSubscription is empty; write false to make none")
   }
   const nameOf = (option: string, given: string | undefined, suffix: string): Result.Result<string, string> => {
     if (given === undefined && topics.length === 0) {

@@ -27,6 +27,7 @@ import type { SchemaInfo } from "../../Codec/schemaInfo.ts"
 import { resolve } from "../../internal/callUserCode.ts"
 import { updateMetric } from "../../internal/metricNames.ts"
 import { monotonicMillis } from "../../internal/monotonicMillis.ts"
+import * as O from "../../internal/options.ts"
 import type { Envelope, UndecodableMessage } from "../../Message.ts"
 import { type EntryId, lastOf, type MessageId } from "../../MessageId.ts"
 import * as Producer from "../../Producer.ts"
@@ -350,7 +351,8 @@ export class Letters {
   unfit(action: "deadLetter" | { readonly reconsumeLater: Duration.Input }): string | undefined {
     if (action === "deadLetter") return undefined
     if (this.later === undefined) return noRetryTopic
-    return Duration.fromInput(action.reconsumeLater)._tag === "None" ? "reconsumeLater is not a duration" : undefined
+    const delay = O.read(O.required(O.timeLeft), action.reconsumeLater, "reconsumeLater")
+    return delay._tag === "Failure" ? delay.failure : undefined
   }
 
   /** Whether the action would write the message to the dead letter topic, and not to the retry topic. */

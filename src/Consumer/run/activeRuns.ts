@@ -5,25 +5,24 @@
 import type * as Clock from "effect/Clock"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
-import * as Result from "effect/Result"
 import * as Scheduler from "effect/Scheduler"
 import { monotonicMillis } from "../../internal/monotonicMillis.ts"
+import * as O from "../../internal/options.ts"
 import type { Internals } from "../../PulsarClient.ts"
 import * as PulsarError from "../../PulsarError.ts"
 import { CurrentTransaction, notAllowed, useOutside } from "../../Transaction/openTransaction.ts"
-import { timeoutOf } from "../../Transaction/transact.ts"
 import type { Consumer } from "../consumer.ts"
 import type { Letters } from "../deadLetter/writer.ts"
 import type { ReceiveQueue } from "../delivery.ts"
 import { closedError } from "../errors.ts"
 import { type Limits, limitsOf } from "../gather.ts"
-import type { Options, ReceiveBatchOptions, RunOptions } from "../options.ts"
+import { type CheckedOptions, runBatchesRules, runRules, runTransactionsRules } from "../optionRules.ts"
 import type { MessageQueue } from "../session/messageQueue.ts"
 import type { ConsumerSession } from "../session/session.ts"
 import type { Settlement } from "../settlement.ts"
 import { batchJobs } from "./batchLoop.ts"
 import type { GroupDeps } from "./groupLoop.ts"
-import { laneOf, messageJobs } from "./messageLoop.ts"
+import { messageJobs } from "./messageLoop.ts"
 import { RunningMessages } from "./runningMessages.ts"
 import { transactionJobs } from "./transactionLoop.ts"
 import { Turn } from "./turn.ts"
@@ -44,13 +43,13 @@ type Shutdown = Pick<PoolSettings, "concurrency" | "drainMillis" | "graceMillis"
 
 export class Runs<A> {
   readonly running = new RunningMessages<A>()
-  private readonly options: Options<A>
+  private readonly options: CheckedOptions
   private readonly topic: string
   private readonly deps: Deps<A>
   private readonly loops = new Set<Loop>()
   private isClosing = false
 
-  constructor(options: Options<A>, topic: string, deps: Deps<A>) {
+  constructor(options: CheckedOptions, topic: string, deps: Deps<A>) {
     this.options = options
     this.topic = topic
     this.deps = deps
@@ -69,53 +68,48 @@ export class Runs<A> {
     return Effect.forEach(Array.from(this.loops), (loop) => loop.stop, { concurrency: "unbounded", discard: true })
   })
 
-  readonly run: Consumer<A>["run"] = (handler, options = {}) => {
-    const { onFailure, ordering = "none" } = options
-    const pool = ordering in laneOf
-      ? poolOf(options)
-      : Result.fail(`ordering is ${JSON.stringify(ordering)}; it must be one of ${Object.keys(laneOf).join(", ")}`)
-    if (pool._tag === "Failure") return this.invalid("run", pool.failure)
-    return this.start("run", pool.success, (deps) => messageJobs(deps, handler, ordering, onFailure))
-  }
+  readonly run: Consumer<A>["run"] = (handler, given) =>
+    Effect.flatMap(
+      this.check("run", runRules, given),
+      (options) =>
+        this.start("run", poolOf(options), (deps) => messageJobs(deps, handler, options.ordering, given?.onFailure))
+    )
 
-  readonly runBatches: Consumer<A>["runBatches"] = (handler, options = {}) => {
-    const checked = Result.all([poolOf(options), this.limitsOf(options, 100)])
-    if (checked._tag === "Failure") return this.invalid("runBatches", checked.failure)
-    if (this.isStreaming) return this.invalid("runBatches", "it needs whole messages; leave out the option assembly")
-    const [pool, limits] = checked.success
-    return this.start("runBatches", pool, (deps) => batchJobs(deps, handler, limits, options.onFailure))
-  }
+  readonly runBatches: Consumer<A>["runBatches"] = (handler, given) =>
+    Effect.flatMap(this.check("runBatches", runBatchesRules, given), (options) => {
+      if (this.isStreaming) return this.invalid("runBatches", "it needs whole messages; leave out the option assembly")
+      const limits = this.limitsOf(options)
+      return this.start("runBatches", poolOf(options), (deps) => batchJobs(deps, handler, limits, given?.onFailure))
+    })
 
-  readonly runTransactions = (settlement: Settlement): Consumer<A>["runTransactions"] => (handler, options = {}) => {
-    const { deps: { internals }, topic } = this
-    const checked = Result.all([poolOf({ concurrency: options.concurrency }), this.limitsOf(options, 500)])
-    if (checked._tag === "Failure") return this.invalid("runTransactions", checked.failure)
-    if (this.options.durable === false || topic.includes("non-persistent://") || this.isStreaming) {
-      return this.invalid("runTransactions", "it needs whole messages of a durable subscription on persistent topics")
-    }
-    const [pool, limits] = checked.success
-    const batchIndexAck = this.options.batchIndexAck === true
-    return Effect.flatMap(timeoutOf("runTransactions", options.timeout), (timeoutMillis) =>
-      this.start(
+  readonly runTransactions = (settlement: Settlement): Consumer<A>["runTransactions"] => (handler, given) =>
+    Effect.flatMap(this.check("runTransactions", runTransactionsRules, given), (options) => {
+      const { deps: { internals }, options: { batchIndexAck, durable }, topic } = this
+      if (!durable || topic.includes("non-persistent://") || this.isStreaming) {
+        return this.invalid("runTransactions", "it needs whole messages of a durable subscription on persistent topics")
+      }
+      const limits = this.limitsOf(options)
+      const timeoutMillis = Duration.toMillis(options.timeout)
+      return this.start(
         "runTransactions",
         // A shutdown aborts at once, and waits for a commit that has begun.
-        { ...pool, drainMillis: 0, graceMillis: Infinity },
+        { concurrency: options.concurrency, drainMillis: 0, graceMillis: Infinity },
         (deps) =>
           transactionJobs({ ...deps, batchIndexAck, internals, settlement, timeoutMillis, topic }, handler, limits)
-      ))
-  }
+      )
+    })
 
   /** A streamed message that waits for others would hold up their chunks. */
   private get isStreaming(): boolean {
-    return (this.options.assembly ?? "whole") !== "whole"
+    return this.options.assembly === "stream"
   }
 
-  private limitsOf(options: ReceiveBatchOptions, defaultMaxMessages: number): Result.Result<Limits, string> {
-    const longest = Duration.toMillis(this.deps.internals.longestGathering)
-    return Result.map(
-      limitsOf(options, defaultMaxMessages),
-      (limits) => ({ ...limits, maxWaitMillis: Math.min(limits.maxWaitMillis, longest) })
-    )
+  private check<B>(operation: string, rules: O.Rule<B | undefined>, given: unknown) {
+    return O.check(rules, given, { operation, topic: this.topic, warned: this.deps.internals.warned })
+  }
+
+  private limitsOf(options: Parameters<typeof limitsOf>[0]): Limits {
+    return limitsOf({ ...options, maxWait: Duration.min(options.maxWait, this.deps.internals.longestGathering) })
   }
 
   private invalid(operation: string, message: string): Work<never> {
@@ -154,14 +148,5 @@ export class Runs<A> {
 }
 
 const poolOf = (
-  options: Pick<RunOptions<never, never>, "concurrency" | "drainTimeout">
-): Result.Result<Shutdown, string> => {
-  const { concurrency = 1, drainTimeout = "10 seconds" } = options
-  if (!(Number.isSafeInteger(concurrency) && concurrency > 0)) {
-    return Result.fail(`concurrency is ${concurrency}; it must be a whole number above 0`)
-  }
-  const drain = Duration.fromInput(drainTimeout)
-  return drain._tag === "None"
-    ? Result.fail("drainTimeout is not a duration")
-    : Result.succeed({ concurrency, drainMillis: Duration.toMillis(drain.value), graceMillis })
-}
+  { concurrency, drainTimeout }: { readonly concurrency: number; readonly drainTimeout: Duration.Duration }
+): Shutdown => ({ concurrency, drainMillis: Duration.toMillis(drainTimeout), graceMillis })

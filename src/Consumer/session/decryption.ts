@@ -112,7 +112,7 @@ export class Decryption {
     const way = this.isHolding ? undefined : this.wayOf(arrived)
     if (way !== undefined) return way()
     this.waiting.push(arrived)
-    this.deps.buffer.holdBytes(arrived.weight)
+    this.deps.buffer.permits.hold(arrived.weight)
     this.prepare(arrived.metadata.encryptionKeys)
   }
 
@@ -192,7 +192,7 @@ export class Decryption {
     if (action === "consume") return this.letThrough(arrived, error)
     if (action === "fail") return deps.reader.askAgain(arrived)
     deps.acks.refuseEntries([entry], pulsar.proto.CommandAck.ValidationError.DecryptionError)
-    deps.buffer.giveBack(arrived.cost)
+    deps.buffer.permits.giveBack(arrived.cost)
   }
 
   private warn(message: string, action: OnDecryptionFailure): void {
@@ -254,7 +254,7 @@ export class Decryption {
         break
       }
       this.waiting.shift()
-      this.deps.buffer.holdBytes(-next.weight)
+      this.deps.buffer.permits.hold(-next.weight)
       way()
     }
     this.deps.buffer.onReadEnd()

@@ -121,8 +121,11 @@ export class DeliveredEntry {
   reuseBuffer: (() => void) | undefined
   /** Called when the last of its messages is settled. */
   onSettled: (() => void) | undefined
-  /** The state of each message of a batch. A single message has `state`, which saves the array. */
-  private readonly states: Uint8Array | undefined
+  /**
+   * The state of each message of a batch. A single message has `state`, which saves the array. The array is empty until the first
+   * event, because the broker's count of messages may be a lie.
+   */
+  private states: Uint8Array | undefined
   private state: State = State.queued
   /** The number of unsettled messages among those that were queued. */
   private unsettled = 0
@@ -164,7 +167,7 @@ export class DeliveredEntry {
     this.firstArrival = fields.firstArrival ?? 0
     this.batchSize = fields.batchSize
     this.ackGuard = fields.ackGuard
-    if (fields.batchSize > 1) this.states = new Uint8Array(fields.batchSize)
+    if (fields.batchSize > 1) this.states = noStates
   }
 
   /** More of it has come: what there is now. */
@@ -258,7 +261,7 @@ export class DeliveredEntry {
   }
 
   private storedState(batchIndex: number): State {
-    return this.states === undefined ? this.state : this.states[batchIndex] as State
+    return this.states === undefined ? this.state : (this.states[batchIndex] ?? State.queued) as State
   }
 
   private missedEvent(batchIndex: number): Event | undefined {
@@ -281,6 +284,7 @@ export class DeliveredEntry {
 
   private enter(batchIndex: number, state: State, next: State): State {
     if (next === state) return next
+    if (this.states === noStates) this.states = new Uint8Array(this.batchSize)
     if (this.states === undefined) this.state = next
     else this.states[batchIndex] = next
     // A dead letter, a transaction's next try, a late handler or the next taker may still read the bytes.
@@ -395,4 +399,5 @@ export const ackSetOf = (size: number, isLeft: (index: number) => boolean): Read
   return words
 }
 
+const noStates = new Uint8Array(0)
 const none: ReadonlyArray<EntryId> = []

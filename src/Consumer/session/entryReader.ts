@@ -193,7 +193,7 @@ export class EntryReader {
     const cost = costOf(command, metadata)
     const weight = weightOf(body!.length, metadata.properties.length)
     // A batch waits in the queue decompressed.
-    buffer.spendPermits(cost, this.isUnpacked(metadata) ? Math.max(weight, metadata.uncompressedSize) : weight)
+    buffer.permits.spend(cost, this.isUnpacked(metadata) ? Math.max(weight, metadata.uncompressedSize) : weight)
     const { length } = metadata.properties
     if (length > SingleMessage.maxProperties) {
       return this.discard([entry], validation.BatchDeSerializeError, SingleMessage.tooManyProperties(length), cost)
@@ -205,14 +205,14 @@ export class EntryReader {
 
   /** An entry that isn't wanted: nobody looks at it. */
   private passOver(command: CommandMessage, body: Uint8Array | undefined): void {
-    this.deps.buffer.giveBack(this.spendUnread(command, body))
+    this.deps.buffer.permits.giveBack(this.spendUnread(command, body))
   }
 
   /** Gives what the broker has taken off for an entry that isn't read. */
   private spendUnread(command: CommandMessage, body: Uint8Array | undefined): number {
     const cost = costOfUnread(command, body)
     this.deps.silence.heard(MessageId.entryFromProto(command.messageId), false)
-    this.deps.buffer.spendPermits(cost, body?.length ?? 0)
+    this.deps.buffer.permits.spend(cost, body?.length ?? 0)
     return cost
   }
 
@@ -281,7 +281,7 @@ export class EntryReader {
     )
     if (batchSize > 1) forbidTransfer(body.success.buffer)
     buffer.addBatch(new QueuedBatch(received, messages.success, wanted, weight - payload.length))
-    if (cost > wanted.length) buffer.giveBack(cost - wanted.length)
+    if (cost > wanted.length) buffer.permits.giveBack(cost - wanted.length)
     if (received.isDone) session.acknowledge(received)
   }
 
@@ -297,7 +297,7 @@ export class EntryReader {
   private drop(entries: ReadonlyArray<MessageId.EntryId>, permits: number): void {
     // What a consumer was handed without a cursor on the broker isn't settled by that.
     if (this.settings.durable || this.settings.isReader) this.deps.acks.addEntries(entries)
-    this.deps.buffer.giveBack(permits)
+    this.deps.buffer.permits.giveBack(permits)
   }
 
   /** Entries that can't be read: the broker is told why, and their permits go back. The connection is fine. */
@@ -312,7 +312,7 @@ export class EntryReader {
       `${this.settings.topic}: entry ${last.ledgerId}:${last.entryId} is damaged and was discarded: ${message}`
     ))
     this.deps.acks.refuseEntries(entries, validationError)
-    this.deps.buffer.giveBack(permits)
+    this.deps.buffer.permits.giveBack(permits)
   }
 
   private warnNoMemory(what: string, cause: Error): void {
@@ -332,7 +332,7 @@ export class EntryReader {
     this.holdEntry(entry)
     if (singleActive && !streaming) this.isWaitingForChunks = true
     redelivery.askLater([entry], command.redeliveryCount, failureMillis)
-    buffer.giveBack(cost)
+    buffer.permits.giveBack(cost)
   }
 
   // ---- chunks --------------------------------------------------------------------------------------------------
@@ -387,7 +387,7 @@ export class EntryReader {
     const furthest = () => ChunkAssembly.furthest(this.assembly, topic)
     const { next, stalledSince } = this.stalls!.look(furthest() !== undefined)
     const { connection } = subscription
-    if (stalledSince === undefined || connection === undefined || buffer.isExhausted) {
+    if (stalledSince === undefined || connection === undefined || buffer.permits.isExhausted) {
       return timers.startIn("stall", next)
     }
     const before = buffer.time.now() - stalledSince
@@ -428,7 +428,7 @@ export class EntryReader {
           const received = this.receivedParts(output, undefined)
           const payload = this.join(output.payloads, received)
           if (payload === undefined) {
-            buffer.giveBack(output.permits)
+            buffer.permits.giveBack(output.permits)
             break
           }
           received.ackGuard?.release(allOf(received))
@@ -458,7 +458,7 @@ export class EntryReader {
           else redelivery.askIncompleteLater(output.entries, output.redeliveryCount)
           break
         case "Permits":
-          buffer.giveBack(output.permits)
+          buffer.permits.giveBack(output.permits)
           break
         case "Emit":
           this.deps.emit?.(output.event)
@@ -624,7 +624,7 @@ export class EntryReader {
     this.isWaitingForChunks = false
     this.step({ _tag: "Epoch", topic: this.settings.topic })
     this.streamed.forgetEpoch()
-    for (const { cost, weight } of this.decryption.forgetEpoch()) this.deps.buffer.giveBack(cost, weight)
+    for (const { cost, weight } of this.decryption.forgetEpoch()) this.deps.buffer.permits.giveBack(cost, weight)
   }
 
   stop(): void {

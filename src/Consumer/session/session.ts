@@ -14,17 +14,16 @@ import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import type * as ChunkAssembler from "../../Chunking/chunkAssembler.ts"
-import type { ConsumerChunkEvent } from "../../Chunking/chunkTelemetry.ts"
 import type { ClusterSwitch } from "../../Client/activeCluster.ts"
 import type { Connection } from "../../Client/connection.ts"
 import type { Lookup } from "../../Client/lookup.ts"
 import type { SilenceCause } from "../../ConnectionState.ts"
-import type { ConsumerDecryptionFailed } from "../../Encryption/encryptionTelemetry.ts"
 import * as MessageId from "../../MessageId.ts"
 import * as EntrySet from "../../MessageId/entrySet.ts"
 import type { CompressionError } from "../../Protocol/compression.ts"
 import { type MessageMetadata, pulsar } from "../../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../../PulsarError.ts"
+import type { Emit } from "../../Telemetry.ts"
 import type { Letters } from "../deadLetter/writer.ts"
 import * as TopicPosition from "../position.ts"
 import type { Settings } from "../settings.ts"
@@ -54,8 +53,7 @@ interface Deps {
   readonly queue: MessageQueue
   readonly schemas: SchemaSettings
   readonly letters: Letters | undefined
-  /** Where the events of chunk assembly and decryption go, when somebody listens. */
-  readonly emit: ((event: ConsumerChunkEvent | ConsumerDecryptionFailed) => void) | undefined
+  readonly emit: Emit | undefined
   readonly nextConsumerId: () => number
   readonly onSilence: (cause: SilenceCause) => void
   /** The broker delivers to this session, or no longer. */
@@ -188,7 +186,7 @@ export class ConsumerSession implements Receiver, ReadingSession {
     if (received.epoch !== this.epoch) return
     this.history.onTaken(received.entries[0].ledgerId)
     received.ackGuard?.passed(allOf(received))
-    this.buffer.giveBack(permits, heldBytes)
+    this.buffer.permits.giveBack(permits, heldBytes)
   }
 
   onPutBack(message: EntryMessage): void {

@@ -8,13 +8,15 @@
 import type * as Clock from "effect/Clock"
 import { monotonicMillis } from "../../internal/monotonicMillis.ts"
 import * as Uint64 from "../../Protocol/uint64.ts"
+import type { Emit } from "../../Telemetry.ts"
 import type { Settings } from "../settings.ts"
 import type { Session } from "./deliveredEntry.ts"
+import { DeliveryClock } from "./deliveryClock.ts"
+import { FlowControl } from "./flowControl.ts"
 import { type MessageQueue, type Queued, type Undecoded, unpack } from "./messageQueue.ts"
-import { DeliveryClock, Permits } from "./permits.ts"
 import type { QueuedBatch } from "./queuedBatch.ts"
 import type { Subscription } from "./subscription.ts"
-import type { Timers } from "./timers.ts"
+import type { RunFork, Timers } from "./timers.ts"
 
 interface Deps {
   readonly clock: Clock.Clock
@@ -22,6 +24,8 @@ interface Deps {
   readonly subscription: Subscription
   readonly queue: MessageQueue
   readonly timers: Timers
+  readonly runFork: RunFork
+  readonly emit: Emit | undefined
   /** Something arrived, whatever became of it. */
   readonly onRead?: (() => void) | undefined
 }
@@ -37,8 +41,8 @@ export class SessionBuffer {
   readonly time: DeliveryClock
   /** A seek worked, and the session is not back yet. */
   hasMoved = false
+  readonly permits: FlowControl
   private readonly deps: Deps
-  private readonly permits: Permits
   private readonly onSchema = () => this.onReadEnd()
   /** The messages of the current read, behind those that wait for a writer's schema. */
   private gathered: Array<Queued> = []
@@ -48,23 +52,14 @@ export class SessionBuffer {
   /** During a seek: what comes, and what was queued. Handed over if the seek fails, dropped if it doesn't. */
   private aside: Array<Queued> | undefined
 
-  constructor(
-    settings: Pick<Settings, "receiverQueueSize" | "maxReceiveBytes" | "startPaused" | "spareBytes" | "singleActive">,
-    deps: Deps
-  ) {
-    const { maxReceiveBytes, receiverQueueSize, spareBytes, startPaused } = settings
+  constructor(settings: Settings, deps: Deps) {
     this.deps = deps
     this.keepsDelays = !settings.singleActive
-    this.permits = new Permits(receiverQueueSize, maxReceiveBytes, startPaused, spareBytes)
     this.time = new DeliveryClock(() => monotonicMillis(deps.clock))
+    this.permits = new FlowControl(settings, { ...deps, onGrant: () => this.time.goOn() })
   }
 
   // ---- messages ------------------------------------------------------------------------------------------------
-
-  /** An entry has come that the broker has spent permits for. */
-  spendPermits(permits: number, bytes: number): void {
-    this.permits.spend(permits, bytes)
-  }
 
   /** A message waits for the application, and counts for so many bytes. It is offered when the read ends. */
   addMessage(message: Undecoded, heldBytes: number): void {
@@ -81,7 +76,7 @@ export class SessionBuffer {
     stats.received += count
     queued.received.countUnsettled(count)
     if (queued.received.redeliveryCount > 0) stats.redelivered += count
-    this.permits.queue(queued.heldBytes)
+    this.permits.hold(queued.heldBytes)
     if (!this.keepsDelays || !this.holdIfEarly(queued)) this.gathered.push(queued)
   }
 
@@ -105,18 +100,8 @@ export class SessionBuffer {
     this.onReadEnd()
   }
 
-  /** So many bytes more wait that are in no message yet, or less. */
-  holdBytes(bytes: number): void {
-    this.permits.queue(bytes)
-  }
-
-  /** Gives back the permits and bytes of something that was taken, or dropped. */
-  giveBack(permits: number, bytes = 0): void {
-    this.grant(this.permits.giveBack(permits, bytes))
-  }
-
   onReadEnd(): void {
-    this.grant(this.permits.more())
+    this.permits.refill()
     if (this.permits.isExhausted) this.time.stop()
     this.deps.onRead?.()
     if (this.gathered.length === 0) return
@@ -146,84 +131,22 @@ export class SessionBuffer {
       permits += message.permits
       bytes += message.heldBytes
     }
-    this.giveBack(permits, bytes)
+    this.permits.giveBack(permits, bytes)
     return all
   }
 
-  // ---- what the broker may send --------------------------------------------------------------------------------
-
-  private grant(messagePermits: number): void {
-    if (messagePermits === 0) return
-    this.time.goOn()
-    this.deps.subscription.grant(messagePermits)
-  }
-
-  /** Grants one more permit, which makes a broker read again. False when the broker has too many already. */
-  grantExtra(): boolean {
-    const permits = this.permits.extra()
-    this.grant(permits)
-    return permits > 0
-  }
-
-  /** Whether it is not the broker's turn: it can't send before the application has done something. */
-  get isExhausted(): boolean {
-    return this.permits.isExhausted
-  }
-
-  /** Messages that the broker may still send, if it is there. */
-  get granted(): number {
-    return this.permits.granted
-  }
-
-  /** Messages that wait for the application. */
-  get messages(): number {
-    return this.permits.messages
-  }
-
-  /** Bytes that wait for the application. */
-  get bytes(): number {
-    return this.permits.bytes
-  }
-
-  /** Nothing more is asked for. What was asked for still comes, and what is queued can be taken. */
-  pause(): void {
-    this.permits.pause()
-  }
-
-  resume(): void {
-    this.grant(this.permits.resume())
-  }
-
-  /** Changes how much may wait here. */
-  resize({ maxReceiveBytes, receiverQueueSize }: Pick<Settings, "receiverQueueSize" | "maxReceiveBytes">): void {
-    this.grant(this.permits.resize(receiverQueueSize, maxReceiveBytes))
-  }
-
-  /** Somebody waits for a message, until `receiverGone`. */
-  receiver(): void {
-    this.grant(this.permits.receiver())
-  }
-
-  receiverGone(): void {
-    this.permits.receiverGone()
-  }
-
-  /** One more reader waits for the next part of a message, or one less. */
-  hungry(isHungry: boolean): void {
-    if (isHungry) this.grant(this.permits.hungry())
-    else this.permits.fed()
-  }
+  // ---- the consumer at the broker -----------------------------------------------------------------------------
 
   /** There is no consumer at the broker. */
   close(): void {
-    this.permits.close()
+    this.permits.raise({ _tag: "Closed" })
   }
 
   /** There is a new one, which sends nothing before it is asked to. */
   open(largestEntry: number): void {
     if (this.hasMoved) this.aside = undefined
     this.hasMoved = false
-    this.grant(this.permits.open(largestEntry))
+    this.permits.raise({ _tag: "Opened", largestEntry })
   }
 
   // ---- seeking -------------------------------------------------------------------------------------------------

@@ -100,7 +100,7 @@ export class SilenceWatch {
       return this.lookIn(firstWaitMillis)
     }
     spell.wait = Math.min(longestWaitMillis, 2 * spell.wait)
-    if (buffer.isExhausted || subscription.isSeeking || !subscription.isActive) {
+    if (buffer.permits.isExhausted || subscription.isSeeking || !subscription.isActive) {
       spell.last = undefined
       return this.lookIn(spell.wait)
     }
@@ -129,7 +129,7 @@ export class SilenceWatch {
       spell.lacking = 0
       if (spell.last === undefined || isOver()) return
       if (last === undefined) return void (spell.wait = firstWaitMillis)
-      const { granted } = buffer
+      const granted = Math.max(0, buffer.permits.accountUnsafe.available)
       const view = yield* subscription.view(connection)
       if (isOver()) return
       if (view.isBlocked) return this.report(spell, "too_many_unacknowledged")
@@ -162,7 +162,7 @@ export class SilenceWatch {
   private nudge(spell: Spell, last: EntryId, holdsNothing: boolean, connection: Connection): void {
     const { buffer, subscription, timers } = this.deps
     const { durable, singleActive } = this.settings
-    const isGranted = buffer.grantExtra()
+    const isGranted = buffer.permits.raise({ _tag: "Nudged" }) > 0
     // The broker drops a non-durable subscription with its consumer, and only the broker knows its delayed messages.
     const isLastResort = ++spell.nudges === nudgesToResubscribe &&
       (singleActive || (durable && spell.nudge === undefined))

@@ -16,6 +16,7 @@ import * as Stream from "effect/Stream"
 import { forbidTransfer } from "../../internal/bytes.ts"
 import { Fifo } from "../../internal/fifo.ts"
 import * as PulsarError from "../../PulsarError.ts"
+import type * as Permits from "./permits.ts"
 
 /** The permits and bytes that a chunk that is taken, or dropped, gives back. */
 export interface Freed {
@@ -38,7 +39,12 @@ const pieceBytes = 256 * 1024
 /** The session's side of a streamed message. */
 export interface FlowEvents {
   /** The session's buffer: it counts the bytes that wait, and the readers that wait for a chunk. */
-  readonly buffer: { holdBytes(bytes: number): void; hungry(isHungry: boolean): void }
+  readonly buffer: {
+    readonly permits: {
+      hold(bytes: number): void
+      raise(event: Extract<Permits.Event, { _tag: "HungryReaders" }>): void
+    }
+  }
   /** The application takes a chunk, or nobody wants it. */
   onTaken(chunkId: number): void
   /** All of a chunk has been taken: nobody looks at its payload any more. */
@@ -90,7 +96,7 @@ export class StreamedMessage {
 
   /** The next chunk. `bytes` is what it counts for while it is here. */
   push(chunkId: number, payload: Uint8Array, permits: number, bytes: number): void {
-    this.events.buffer.holdBytes(bytes)
+    this.events.buffer.permits.hold(bytes)
     this.items.push({ chunkId, payload, permits, bytes, at: 0 })
     if (this.isSkipped) this.drop()
     else this.tell()
@@ -195,14 +201,14 @@ export class StreamedMessage {
           return resume(Effect.void)
         }
         this.wake = () => {
-          this.events.buffer.hungry(false)
+          this.events.buffer.permits.raise({ _tag: "HungryReaders", change: -1 })
           // Not at once: whoever reads may close everything, in the middle of what was about to be done with the chunk.
           queueMicrotask(() => resume(Effect.void))
         }
-        this.events.buffer.hungry(true)
+        this.events.buffer.permits.raise({ _tag: "HungryReaders", change: 1 })
         return Effect.sync(() => {
           this.wake = undefined
-          this.events.buffer.hungry(false)
+          this.events.buffer.permits.raise({ _tag: "HungryReaders", change: -1 })
         })
       }),
       () => this.pull

@@ -69,7 +69,7 @@ class OpenMessage implements FlowEvents {
   }
 
   onFreed(payload: Uint8Array, { bytes, permits }: Freed): void {
-    if (permits > 0 || bytes > 0) this.buffer.giveBack(permits, bytes)
+    if (permits > 0 || bytes > 0) this.buffer.permits.giveBack(permits, bytes)
     this.owner.deps.subscription.recycle(payload)
     this.owner.forgetIfDrained(this.flow.id)
   }
@@ -155,7 +155,7 @@ export class StreamedMessages {
   }
 
   private giveBack({ bytes, permits }: Freed): void {
-    this.deps.buffer.giveBack(permits, bytes)
+    this.deps.buffer.permits.giveBack(permits, bytes)
   }
 
   forgetIfDrained(id: number): void {

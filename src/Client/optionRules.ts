@@ -1,0 +1,42 @@
+/**
+ * The rules of the options that say how a cluster is reached.
+ */
+import * as Effect from "effect/Effect"
+import type { Auth } from "../Auth.ts"
+import type { Cluster } from "../Clusters.ts"
+import * as O from "../internal/options.ts"
+import type { TlsOptions } from "../Transport.ts"
+
+export const authRule = O.shaped<Auth>(
+  "a value of the module Auth, such as Auth.token(...)",
+  (auth) => Effect.isEffect(auth.data)
+)
+
+const tlsRules = O.struct<TlsOptions>()({
+  ca: O.parsedElsewhere<TlsOptions["ca"]>(),
+  cert: O.parsedElsewhere<TlsOptions["cert"]>(),
+  key: O.parsedElsewhere<TlsOptions["key"]>(),
+  allowInsecure: O.flag,
+  serverName: O.text
+})
+
+/** Unknown keys stay, because a user's own Transport may read them. */
+const tlsRule: O.Rule<Cluster["tls"]> = {
+  allowed: tlsRules.allowed,
+  read: (tls, name, warn) => {
+    if (tls === true) return {}
+    if (Effect.isEffect(tls)) return tls as Cluster["tls"]
+    const checked = tlsRules.read(tls, name, warn)
+    return checked &&
+      { ...tls as TlsOptions, ...checked.allowInsecure !== undefined && { allowInsecure: checked.allowInsecure } }
+  }
+}
+
+export const clusterFields = {
+  serviceUrl: O.parsedElsewhere<string>(),
+  auth: authRule,
+  tls: tlsRule,
+  listenerName: O.text
+}
+
+export const clusterRules = O.struct<Cluster>()(clusterFields)

@@ -1,0 +1,141 @@
+/**
+ * The rule and the default of each option in `options.ts`. `settings.ts` checks whether they go together.
+ */
+import { chunkRules } from "../Chunking/chunkAssembler.ts"
+import { updateIntervalRule } from "../Client/partitions.ts"
+import { decryptionRules, encryptionRules } from "../Encryption/optionRules.ts"
+import * as O from "../internal/options.ts"
+import { isMessageId, type MessageId } from "../MessageId.ts"
+import { timeoutRule } from "../Transaction/transact.ts"
+import type { DeadLetterOptions } from "./deadLetter/policy.ts"
+import { type KeySharedOptions, slots } from "./keyShared.ts"
+import type {
+  Options,
+  ReceiveBatchOptions,
+  RedeliveryBackoff,
+  RunBatchesOptions,
+  RunOptions,
+  RunTransactionsOptions,
+  StreamOptions
+} from "./options.ts"
+
+const off = O.withDefault(O.flag, false)
+const on = O.withDefault(O.flag, true)
+
+const backoffRules = O.struct<RedeliveryBackoff>()({
+  min: O.required(O.duration),
+  max: O.required(O.duration),
+  multiplier: O.withDefault(O.number(1, Number.MAX_SAFE_INTEGER), 2)
+})
+
+const isSlot = (slot: unknown) => typeof slot === "number" && Number.isInteger(slot) && slot >= 0 && slot < slots
+
+const keySharedRules = O.struct<KeySharedOptions>()({
+  ranges: O.listOf(O.rule(
+    `a range from its first to its last slot, within [0, ${slots - 1}]`,
+    (range) =>
+      Array.isArray(range) && isSlot(range[0]) && isSlot(range[1]) && range[0] <= range[1]
+        ? [range[0] as number, range[1] as number] as const
+        : undefined
+  )),
+  allowOutOfOrder: O.flag
+})
+
+const deadLetterRules = O.struct<DeadLetterOptions>()({
+  maxRedeliverCount: O.integer(1),
+  topic: O.text,
+  retryTopic: O.or(O.text, "true", (value): value is true => value === true),
+  initialSubscription: O.orFalse(O.nonEmptyText),
+  encryption: encryptionRules,
+  errorMessage: O.orFalse(O.callback<(error: unknown) => string>())
+})
+
+/** The options that a reader has too. */
+export const receivingRules = {
+  topic: O.parsedElsewhere<unknown>(),
+  name: O.text,
+  createTopic: on,
+  readCompacted: O.flag,
+  receiverQueueSize: O.withDefault(O.integer(0), 1000),
+  maxReceiveBytes: O.byteSize(0),
+  maxUncompressedSize: O.byteSize(1),
+  encryption: decryptionRules,
+  chunks: chunkRules,
+  partitionUpdateInterval: updateIntervalRule,
+  properties: O.properties
+}
+
+export const consumerRules = O.struct<Options<unknown> | StreamOptions>()({
+  ...receivingRules,
+  subscription: O.required(O.nonEmptyText),
+  assembly: O.withDefault(O.oneOf(["whole", "stream"]), "whole"),
+  reuseBuffers: off,
+  type: O.withDefault(O.oneOf(["exclusive", "failover", "shared", "keyShared"]), "exclusive"),
+  initialPosition: O.withDefault(O.oneOf(["earliest", "latest"]), "latest"),
+  durable: on,
+  startAfter: O.shaped<MessageId>("a message id", isMessageId),
+  keyShared: keySharedRules,
+  replicateSubscription: off,
+  consumerName: O.text,
+  priorityLevel: O.number(-(2 ** 31), 2 ** 31 - 1),
+  startPaused: off,
+  ackGrouping: O.withDefault(
+    O.struct<NonNullable<Options<unknown>["ackGrouping"]>>()({
+      maxMessages: O.withDefault(O.integer(1), 1000),
+      maxDelay: O.withDefault(O.duration, 100)
+    }),
+    {}
+  ),
+  batchIndexAck: off,
+  ackReceipt: off,
+  nackDelay: O.duration,
+  nackBackoff: backoffRules,
+  // 0 is the other clients' word for never.
+  ackTimeout: O.durationWhere("0 for never, or a duration of at least 1 second", (ms) => ms === 0 || ms >= 1000),
+  ackTimeoutBackoff: backoffRules,
+  deadLetter: deadLetterRules,
+  onUndecodable: O.oneOf(["nack", "ack", "deadLetter"]),
+  poolMessages: off,
+  deliverIncomplete: off,
+  tracing: O.flag,
+  subscriptionProperties: O.properties
+})
+
+/** A consumer's options, each of them checked. */
+export type CheckedOptions = NonNullable<O.Checked<typeof consumerRules>>
+
+const groupRules = (maxMessages: number) => ({
+  maxMessages: O.withDefault(O.integer(1), maxMessages),
+  maxBytes: O.withDefault(O.byteSize(1), "10 MiB"),
+  maxWait: O.withDefault(O.timeLeft, 100)
+})
+
+const concurrency = O.withDefault(O.integer(1), 1)
+const drainTimeout = O.withDefault(O.duration, "10 seconds")
+const onFailure = O.callback<unknown>()
+
+export const receiveBatchRules = O.struct<ReceiveBatchOptions>()(groupRules(100))
+
+export const runRules = O.struct<RunOptions<never, never>>()({
+  concurrency,
+  ordering: O.withDefault(O.oneOf(["key", "partition", "none"]), "none"),
+  onFailure,
+  drainTimeout
+})
+
+export const runBatchesRules = O.struct<RunBatchesOptions<never, never>>()({
+  ...groupRules(100),
+  concurrency,
+  onFailure,
+  drainTimeout
+})
+
+export const runTransactionsRules = O.struct<RunTransactionsOptions>()({
+  ...groupRules(500),
+  concurrency,
+  timeout: timeoutRule
+})
+
+export const seekRules = O.struct<{ inclusive: unknown }>()({ inclusive: off })
+
+export const unsubscribeRules = O.struct<{ force: unknown }>()({ force: off })

@@ -1,0 +1,128 @@
+/**
+ * The Effect edge of permit accounting: the account of `permits.ts` in a Ref, and each grant as an effect.
+ *
+ * Events come in synchronously, from the connection's read loop and from takers. Returned permits are added up until they could
+ * lead to a grant, so taking a message costs no step.
+ */
+import * as Effect from "effect/Effect"
+import * as MutableRef from "effect/MutableRef"
+import * as Ref from "effect/Ref"
+import type { Emit } from "../../Telemetry.ts"
+import type { PermitAccount } from "../consumer.ts"
+import type { Settings } from "../settings.ts"
+import * as Permits from "./permits.ts"
+import type { Subscription } from "./subscription.ts"
+import type { RunFork } from "./timers.ts"
+
+export type Share = Pick<Settings, "receiverQueueSize" | "maxReceiveBytes">
+
+interface Deps {
+  readonly subscription: Pick<Subscription, "connection" | "grant">
+  readonly runFork: RunFork
+  readonly emit: Emit | undefined
+  readonly onGrant: () => void
+}
+
+export class FlowControl {
+  private readonly settings: Settings
+  private readonly deps: Deps
+  private readonly state: Ref.Ref<Permits.Account>
+  /** Returned since the last `Returned` event. */
+  private returned = 0
+  private returnedBytes = 0
+  private returnsUntilGrant = 0
+
+  constructor(settings: Settings, deps: Deps) {
+    this.settings = settings
+    this.deps = deps
+    this.state = Ref.makeUnsafe(Permits.initial(this.limitsOf(settings), settings.startPaused))
+  }
+
+  private limitsOf({ maxReceiveBytes, receiverQueueSize }: Share): Permits.Limits {
+    return { queueSize: receiverQueueSize, maxBytes: maxReceiveBytes || Infinity, spareBytes: this.settings.spareBytes }
+  }
+
+  private step(event: Permits.Event): number {
+    const [next, permits] = Permits.step(Ref.getUnsafe(this.state), event)
+    MutableRef.set(this.state.ref, next)
+    this.returnsUntilGrant = Permits.returnsUntilGrant(next)
+    if (permits > 0) this.deps.runFork(this.grant(permits, next))
+    return permits
+  }
+
+  private grant(permits: number, { available, queued, queuedBytes }: Permits.Account): Effect.Effect<void> {
+    const { deps: { emit, onGrant, subscription }, settings: { subscribe, topic } } = this
+    return Effect.sync(() => {
+      onGrant()
+      subscription.grant(permits)
+      // Without a connection the broker gets nothing, and the next subscribe starts a new account.
+      if (subscription.connection === undefined) return
+      emit?.({
+        _tag: "ConsumerPermitsGranted",
+        measurements: { permits, available, queued, queued_bytes: queuedBytes },
+        attributes: { topic, subscription_name: subscribe.subscription }
+      })
+    })
+  }
+
+  /** Applies an event after all that was returned before it. Gives the permits that the event has granted. */
+  raise(event: Exclude<Permits.Event, { _tag: "Spent" | "Returned" }>): number {
+    if (event._tag === "Opened" || event._tag === "Closed") this.returned = this.returnedBytes = 0
+    else if (this.returned !== 0 || this.returnedBytes !== 0) this.refill()
+    return this.step(event)
+  }
+
+  /** An entry has arrived. */
+  spend(permits: number, bytes: number): void {
+    this.step({ _tag: "Spent", permits, bytes })
+  }
+
+  /** These bytes wait for the application from now on. */
+  hold(bytes: number): void {
+    this.returnedBytes -= bytes
+  }
+
+  /** Returns the permits and bytes of something that was taken or dropped. */
+  giveBack(permits: number, bytes = 0): void {
+    this.returned += permits
+    this.returnedBytes += bytes
+    if (this.returned >= this.returnsUntilGrant) this.refill()
+  }
+
+  /** Books what was returned, and grants what is due. */
+  refill(): void {
+    const { returned: permits, returnedBytes: bytes } = this
+    this.returned = this.returnedBytes = 0
+    this.step({ _tag: "Returned", permits, bytes })
+  }
+
+  resize(share: Share): void {
+    this.raise({ _tag: "Resized", limits: this.limitsOf(share) })
+  }
+
+  /** Whether the broker can't send before the application has done something. */
+  get isExhausted(): boolean {
+    return Ref.getUnsafe(this.state).available <= 0
+  }
+
+  private view({ available, isPaused, limits, queued, queuedBytes }: Permits.Account): PermitAccount {
+    return {
+      topic: this.settings.topic,
+      partition: this.settings.partition,
+      available: this.deps.subscription.connection === undefined ? 0 : available,
+      queued: queued - this.returned,
+      queuedBytes: queuedBytes - this.returnedBytes,
+      receiverQueueSize: limits.queueSize,
+      isPaused
+    }
+  }
+
+  get account(): Effect.Effect<PermitAccount> {
+    return Effect.map(Ref.get(this.state), (account) => this.view(account))
+  }
+
+  /** For gauges, which can't run an effect. */
+  get accountUnsafe(): PermitAccount {
+    return this.view(Ref.getUnsafe(this.state))
+  }
+}

@@ -1,0 +1,102 @@
+/**
+ * The bounded buffer between the client, which never waits, and the fiber that runs a user's telemetry effects.
+ *
+ * It counts what it drops, and bounds the time that its end takes. It doesn't know what an event is.
+ */
+import type * as Cause from "effect/Cause"
+import * as Clock from "effect/Clock"
+import type * as Context from "effect/Context"
+import type * as Duration from "effect/Duration"
+import * as Effect from "effect/Effect"
+import * as Fiber from "effect/Fiber"
+import * as Metric from "effect/Metric"
+import * as Queue from "effect/Queue"
+import type * as Scope from "effect/Scope"
+import * as Stream from "effect/Stream"
+import { byConvention, updateMetric } from "../internal/metricNames.ts"
+
+export interface Limits {
+  readonly bufferSize: number
+  readonly drainTimeout: Duration.Duration
+}
+
+const droppedEvents = Metric.counter("pulsar_telemetry_dropped_events", {
+  description: "Events that did not reach a telemetry handler, or at which it failed",
+  incremental: true
+})
+
+const counterOf = (context: Context.Context<never>, reason: "buffer_full" | "closed") =>
+  Metric.withAttributes(byConvention(droppedEvents, context), { reason })
+
+/** A reader that runs the handler for one item after the other. A failure costs only its item. */
+export const oneByOne = <A, R>(handler: (item: A) => Effect.Effect<unknown, unknown, R>) =>
+  Effect.fnUntraced(function*(items: Stream.Stream<A>) {
+    let hasWarned = false
+    const onFailure = (cause: Cause.Cause<unknown>) => {
+      const count = updateMetric(droppedEvents, 1, { reason: "handler_failed" })
+      if (hasWarned) return count
+      hasWarned = true
+      return Effect.andThen(
+        count,
+        Effect.logWarning("a telemetry handler failed; later failures are only counted", cause)
+      )
+    }
+    yield* Stream.runForEach(items, (item) => Effect.catchCause(Effect.suspend(() => handler(item)), onFailure))
+  })
+
+/** Also passes under a TestClock that nobody moves, where a slow handler would otherwise hang the end of a test. */
+const sleepOnEitherClock = (time: Duration.Duration) =>
+  Effect.raceFirst(
+    Effect.sleep(time),
+    Effect.provideService(Effect.sleep(time), Clock.Clock, Clock.Clock.defaultValue())
+  )
+
+/** Runs `read` until the scope closes. Gives the function that adds an item to its Stream. */
+export const make = Effect.fnUntraced(function*<A, R>(
+  read: (items: Stream.Stream<A>) => Effect.Effect<unknown, unknown, R>,
+  { bufferSize, drainTimeout }: Limits
+): Effect.fn.Return<(item: A) => void, never, R | Scope.Scope> {
+  const context = yield* Effect.context<never>()
+  const queue = yield* Queue.dropping<A, Cause.Done>(bufferSize)
+  const full = counterOf(context, "buffer_full")
+  const closed = counterOf(context, "closed")
+  let isOpen = true
+  let hasWarned = false
+
+  // One item for each pull, so that the buffer's size and the count of dropped items are exact.
+  const items = Stream.fromPull(Effect.succeed(Effect.map(Queue.take(queue), (item) => [item] as const)))
+  const reader = yield* Effect.suspend(() => read(items)).pipe(
+    Effect.catchCause((cause) =>
+      Effect.logError("the reader of the telemetry Stream failed, and gets no more events", cause)
+    ),
+    Effect.ensuring(Effect.sync(() => {
+      isOpen = false
+      const left = Queue.sizeUnsafe(queue)
+      if (left > 0) closed.updateUnsafe(left, context)
+    })),
+    Effect.forkDetach({ startImmediately: true })
+  )
+  yield* Effect.addFinalizer(Effect.fnUntraced(function*() {
+    isOpen = false
+    yield* Queue.end(queue)
+    if (reader.pollUnsafe() !== undefined) return
+    yield* Effect.raceFirst(Fiber.await(reader), sleepOnEitherClock(drainTimeout))
+    if (reader.pollUnsafe() !== undefined) return
+    yield* Effect.logWarning(
+      `a telemetry handler did not finish within drainTimeout; events left: ${Queue.sizeUnsafe(queue)}`
+    )
+    // Not awaited: an uninterruptible handler must not hold up the scope.
+    reader.interruptUnsafe()
+  }))
+
+  return (item) => {
+    if (!isOpen) return closed.updateUnsafe(1, context)
+    if (Queue.offerUnsafe(queue, item)) return
+    full.updateUnsafe(1, context)
+    if (hasWarned) return
+    hasWarned = true
+    Effect.runForkWith(context)(Effect.logWarning(
+      `the telemetry buffer of ${bufferSize} events is full, so new events are dropped; speed up the handler, or raise bufferSize`
+    ))
+  }
+})

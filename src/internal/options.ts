@@ -1,0 +1,309 @@
+/**
+ * The one owner of option checks. A rule reads one value, as plain JavaScript or a Config may give it, and says what it allows.
+ *
+ * Each options type has a table of rules, made by {@link struct}. The compiler demands a rule for each of the type's keys. A check
+ * that involves two options stays with the module that knows both.
+ */
+import * as ByteSize from "effect/ByteSize"
+import * as Duration from "effect/Duration"
+import * as Effect from "effect/Effect"
+import * as Option from "effect/Option"
+import * as Result from "effect/Result"
+import { inspect } from "node:util"
+import { invalidConfig, type PulsarError } from "../PulsarError.ts"
+import { nearestName, plainName } from "./nearestName.ts"
+import { type Properties, recordOf } from "./properties.ts"
+
+type Warn = (warning: string) => void
+
+export interface Rule<out A> {
+  /** Completes the sentence "it must be". */
+  readonly allowed: string
+  /** Throws a {@link Refusal}. */
+  readonly read: (value: unknown, name: string, warn: Warn) => A
+}
+
+/** The value that a rule gives. */
+export type Checked<R> = R extends Rule<infer A> ? A : never
+
+class Refusal extends Error {}
+
+const show = (value: unknown): string =>
+  Duration.isDuration(value)
+    ? Duration.format(value)
+    : typeof value === "string"
+    ? JSON.stringify(value.length > 100 ? `${value.slice(0, 100)}…` : value)
+    : inspect(value, { depth: 0, breakLength: Infinity, maxArrayLength: 5, maxStringLength: 40 })
+
+/** For a place where a secret may stand. */
+const showKind = (value: unknown): string =>
+  typeof value === "string"
+    ? "text"
+    : typeof value === "object"
+    ? Array.isArray(value) ? "a list" : "another object"
+    : show(value)
+
+/** The sentence that refuses a value. */
+export const refusalOf = (name: string, value: unknown, allowed: string, shown = show): string =>
+  `${name || "the options argument"} is ${shown(value)}; it must be ${allowed}`
+
+/** A rule for an option that may be left out, or be null. `parse` refuses by giving undefined. */
+export const rule = <A>(
+  allowed: string,
+  parse: (value: {}, name: string, warn: Warn) => A | undefined,
+  shown = show
+): Rule<A | undefined> => ({
+  allowed,
+  read: (value, name, warn) => {
+    if (value === undefined || value === null) return undefined
+    const parsed = parse(value, name, warn)
+    if (parsed === undefined) {
+      throw new Refusal(refusalOf(name, value, allowed, shown))
+    }
+    return parsed
+  }
+})
+
+/** `otherwise` is written as a user would write it. */
+export const withDefault = <A>({ allowed, read }: Rule<A | undefined>, otherwise: {}): Rule<A> => {
+  const parsed = read(otherwise, "", () => {})!
+  return { allowed, read: (value, name, warn) => read(value, name, warn) ?? parsed }
+}
+
+export const required = <A>({ allowed, read }: Rule<A | undefined>): Rule<A> => ({
+  allowed,
+  read: (value, name, warn) => {
+    const parsed = read(value, name, warn)
+    if (parsed === undefined) throw new Refusal(`${name} is missing; it must be ${allowed}`)
+    return parsed
+  }
+})
+
+/** An option that its own parser checks, such as a topic or a URL. */
+export const parsedElsewhere = <A>(): Rule<A> => ({ allowed: "anything", read: (value) => value as A })
+
+/** An object or a function that is taken as it is. The refusal doesn't show the value. */
+export const shaped = <A>(allowed: string, is: (value: Readonly<Record<string, unknown>>) => boolean) =>
+  rule(allowed, (value) => is(value) ? value as A : undefined, showKind)
+
+/** A topic whose codec is needed at once. Its name has its own parser. */
+export const topic = required(
+  shaped("a topic with its codec, from Topic.make", ({ codec }) => typeof codec === "object")
+)
+
+export const callback = <F>() => shaped<F>("a function", (value) => typeof value === "function")
+
+/** A value that `is` accepts stays as it is, and any other goes to the rule. */
+export const or = <A, B>(other: Rule<A | undefined>, allowed: string, is: (value: unknown) => value is B) => ({
+  allowed: `${other.allowed}, or ${allowed}`,
+  read(value: unknown, name: string, warn: Warn): A | B | undefined {
+    try {
+      return is(value) ? value : other.read(value, name, warn)
+    } catch (error) {
+      const isOwn = error instanceof Refusal && error.message.startsWith(`${name} is `)
+      throw isOwn ? new Refusal(`${error.message}, or ${allowed}`) : error
+    }
+  }
+})
+
+export const orFalse = <A>(other: Rule<A | undefined>) => or(other, "false", (value): value is false => value === false)
+
+const flags = new Map<unknown, boolean>([[true, true], ["true", true], [1, true], [false, false], ["false", false], [
+  0,
+  false
+]])
+
+export const flag = rule("true or false", (value) => flags.get(value))
+
+const textOf = (value: unknown) =>
+  typeof value === "string" ? value : Number.isFinite(value) ? String(value) : undefined
+
+export const text = rule("text", textOf)
+
+export const nonEmptyText = rule("text that is not empty", (value) => textOf(value) || undefined)
+
+export const integer = (least: number, most = Number.MAX_SAFE_INTEGER) =>
+  rule(
+    most === Number.MAX_SAFE_INTEGER
+      ? `a whole number of at least ${least}`
+      : `a whole number from ${least} to ${most}`,
+    (value) =>
+      typeof value === "number" && Number.isInteger(value) && value >= least && value <= most ? value : undefined
+  )
+
+/** Also takes a number as text. */
+export const number = (least: number, most = Infinity) =>
+  rule(most === Infinity ? `a number of at least ${least}` : `a number from ${least} to ${most}`, (value) => {
+    const parsed = typeof value === "number" || (typeof value === "string" && value !== "") ? Number(value) : NaN
+    return parsed >= least && parsed <= most ? parsed : undefined
+  })
+
+/** Gives bytes. */
+export const byteSize = (least: number) =>
+  rule(`a whole number of bytes, at least ${least}, or a size like "64 MiB"`, (value) => {
+    const bytes = Option.getOrUndefined(Option.flatMap(ByteSize.fromInput(value as ByteSize.Input), ByteSize.toNumber))
+    return bytes !== undefined && bytes >= least ? bytes : undefined
+  })
+
+const durationUnits = ["weeks", "days", "hours", "minutes", "seconds", "milliseconds", "microseconds", "nanoseconds"]
+
+/** Undefined for nonsense. `Duration.fromInput` alone reads NaN, and any object that it doesn't know, as zero. */
+export const durationOf = (value: unknown): Duration.Duration | undefined => {
+  if (Duration.isDuration(value)) return value
+  const parts: ReadonlyArray<unknown> = typeof value !== "object" || value === null
+    ? [value]
+    : Array.isArray(value)
+    ? value
+    : durationUnits.map((unit) => Reflect.get(value, unit)).filter((part) => part !== undefined)
+  const isNonsense = parts.length === 0 ||
+    parts.some((part) => typeof value === "object" ? Number.isNaN(Number(part)) : Number.isNaN(part))
+  return isNonsense ? undefined : Option.getOrUndefined(Duration.fromInput(value as Duration.Input))
+}
+
+export const durationWhere = (allowed: string, fits: (millis: number) => boolean) =>
+  rule(`${allowed}, like "30 seconds"`, (value) => {
+    const parsed = durationOf(value)
+    return parsed !== undefined && fits(Duration.toMillis(parsed)) ? parsed : undefined
+  })
+
+export const duration = durationWhere("a duration of 0 or more", (millis) => millis >= 0)
+
+export const positiveDuration = durationWhere("a duration above 0", (millis) => millis > 0)
+
+/** The time until a deadline, which may have passed. */
+export const timeLeft = durationWhere("a duration", () => true)
+
+/** The choice that a text means in any spelling, such as `Key_Shared` for `keyShared`. */
+export const choiceOf = <const C extends string>(choices: ReadonlyArray<C>, value: unknown): C | undefined =>
+  typeof value === "string" ? choices.find((choice) => plainName(choice) === plainName(value)) : undefined
+
+/** `aliases` are other words for a choice. Errors don't list them. */
+export const oneOf = <const C extends string>(
+  choices: ReadonlyArray<C>,
+  aliases: Readonly<Record<string, NoInfer<C>>> = {}
+) =>
+  rule<C>(`one of ${choices.map((choice) => `"${choice}"`).join(", ")}`, (value) => {
+    const alias = choiceOf(Object.keys(aliases), value)
+    return alias === undefined ? choiceOf(choices, value) : aliases[alias]
+  })
+
+export const listOf = <A>(item: Rule<A | undefined>) =>
+  rule<ReadonlyArray<A>>(
+    "a list",
+    (value, name, warn) =>
+      Array.isArray(value) ? value.map((one, i) => required(item).read(one, `${name}[${i}]`, warn)) : undefined,
+    showKind
+  )
+
+const propertyValue = required(rule("text", (value) => typeof value === "boolean" ? String(value) : textOf(value)))
+
+export const properties = rule<Properties>(
+  "an object of strings",
+  (value, name, warn) =>
+    typeof value !== "object" || Array.isArray(value) ? undefined : Object.fromEntries(
+      Object.entries(recordOf(value as Properties)).map((
+        [key, one]
+      ) => [key, propertyValue.read(one, `${name}.${key}`, warn)])
+    )
+)
+
+const unknownKey = (prefix: string, key: string, names: ReadonlyArray<string>, given: object): string => {
+  const missing = names.filter((name) => Reflect.get(given, name) === undefined)
+  const nearest = nearestName(key, missing.length > 0 ? missing : names)
+  return `the option ${prefix}${key} is unknown and has no effect; the nearest name is ${prefix}${nearest}`
+}
+
+/** A value that merely fits the type, such as a message or a TestBroker, has further keys by right. */
+const isWrittenAsOptions = (given: object): boolean =>
+  [Object.prototype, null].includes(Object.getPrototypeOf(given)) &&
+  !Object.keys(given).some((key) => key.startsWith("~"))
+
+const findUnknownKeys = (given: object, names: ReadonlyArray<string>, warn: Warn, prefix: string): void => {
+  for (const key of isWrittenAsOptions(given) ? Object.keys(given) : []) {
+    if (!names.includes(key) && Reflect.get(given, key) !== undefined) warn(unknownKey(prefix, key, names, given))
+  }
+}
+
+type KeysOf<T> = T extends unknown ? keyof T : never
+
+export type Fields<R> = { readonly [K in keyof R]: Checked<R[K]> }
+
+/** The table of the options type `T`. As for a single value, `false` from `condition && { ... }` leaves the options out. */
+export const struct = <T>() => <R extends Readonly<Record<KeysOf<T>, Rule<unknown>>>>(rules: R) => {
+  const names = Object.keys(rules) as Array<keyof R & string>
+  const whole = rule(`an object with the keys ${names.join(", ")}`, (given, name, warn) => {
+    if (typeof given !== "object" || Array.isArray(given)) return undefined
+    const prefix = name === "" ? "" : `${name}.`
+    findUnknownKeys(given, names, warn, prefix)
+    const fields: Record<string, unknown> = {}
+    const problems: Array<string> = []
+    for (const key of names) {
+      const field = read(rules[key], Reflect.get(given, key), prefix + key, warn)
+      if (field._tag === "Success") fields[key] = field.success
+      else problems.push(field.failure)
+    }
+    if (problems.length > 0) throw new Refusal(problems.join(". "))
+    return fields as Fields<R>
+  }, showKind)
+  const table: Rule<Fields<R> | undefined> = {
+    allowed: whole.allowed,
+    read: (value, name, warn) => whole.read(value || undefined, name, warn)
+  }
+  return table
+}
+
+export const defaultsOf = <A>(table: Rule<A | undefined>): A => table.read({}, "", () => {})!
+
+/** The checked value, or the sentence for the user. */
+export const read = <A>(rule: Rule<A>, value: unknown, name = "", warn: Warn = () => {}): Result.Result<A, string> => {
+  try {
+    return Result.succeed(rule.read(value, name, warn))
+  } catch (error) {
+    if (error instanceof Refusal) return Result.fail(error.message)
+    throw error
+  }
+}
+
+export interface Call {
+  readonly operation: string
+  readonly topic?: string | undefined
+  /** The warnings that have been logged. A call that is made again and again passes the same set. */
+  readonly warned?: Set<string> | undefined
+}
+
+/** Enough for any program, and a bound for one that spreads its data into options. */
+export const maxWarned = 100
+
+/** Logs a warning about the options of a call, unless it has been logged. */
+const warnOnce = ({ operation, topic, warned }: Call, warning: string): Effect.Effect<void> => {
+  const line = `${operation}${topic === undefined ? "" : ` on ${topic}`}: ${warning}`
+  if (warned !== undefined && (warned.has(line) || warned.size >= maxWarned)) return Effect.void
+  warned?.add(line)
+  return Effect.logWarning(line)
+}
+
+/** For a hot path that looks for unknown keys by itself. */
+export const warnOfKey = (call: Call, key: string, names: ReadonlyArray<string>, given: object): Effect.Effect<void> =>
+  isWrittenAsOptions(given) ? warnOnce(call, unknownKey("", key, names, given)) : Effect.void
+
+/** Checks a call's options, and logs a warning for each unknown key. */
+export const check = <A>(table: Rule<A | undefined>, given: unknown, call: Call): Effect.Effect<A, PulsarError> =>
+  Effect.suspend(() => {
+    let logged = Effect.void
+    const checked = read(table, given || {}, "", (warning) => {
+      logged = Effect.andThen(logged, warnOnce(call, warning))
+    })
+    return Effect.andThen(
+      logged,
+      checked._tag === "Success"
+        ? Effect.succeed(checked.success!)
+        : Effect.fail(invalidConfig(call.operation, checked.failure, call.topic))
+    )
+  })
+
+/** The same for a constructor that is no effect. It throws a `TypeError`, and its warnings go to the default logger. */
+export const checkSync = <A>(table: Rule<A | undefined>, given: unknown, operation: string): A => {
+  const checked = Effect.runSync(Effect.result(check(table, given, { operation })))
+  if (checked._tag === "Failure") throw new TypeError(`${operation}: ${checked.failure.reason.message}`)
+  return checked.success
+}

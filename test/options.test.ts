@@ -1,0 +1,529 @@
+/**
+ * Every public option, with wrong values. A table has a row for each key of its options type, or this file doesn't compile.
+ */
+import { assert, describe, it } from "@effect/vitest"
+import { Cause, Duration, Effect, FileSystem, Layer, Redacted, Stream } from "effect"
+import { FetchHttpClient, HttpRouter } from "effect/http"
+import {
+  Auth,
+  type Chunking,
+  ClaimCheck,
+  Clusters,
+  Codec,
+  Consumer,
+  Encryption,
+  Inspector,
+  NodeTransport,
+  Producer,
+  PulsarAdmin,
+  PulsarClient,
+  Reader,
+  TableView,
+  Telemetry,
+  Topic,
+  Transaction,
+  type Transport
+} from "../src/index.ts"
+import * as TestBroker from "../src/testing/TestBroker.ts"
+import { logs } from "./support/logs.ts"
+
+const time = [NaN, -5, "soon", "30", { second: 5 }, { seconds: NaN }, true]
+const positiveTime = [...time, 0]
+const timeLeft = time.filter((value) => value !== -5)
+const count = [NaN, -2, 1.5, Infinity, "many"]
+const positiveCount = [...count, 0]
+const size = [...count, "64 furlongs"]
+const positiveSize = [...size, 0]
+const flag = ["yes", NaN, {}]
+const choice = ["sideways", "", 1]
+const text = [NaN, {}]
+const name = [...text, ""]
+const object = ["text", 5, [1]]
+const callback = ["ack", {}]
+const properties = [...object, { a: {} }]
+
+const topic = Topic.make("t", { codec: Codec.string })
+const keys = Encryption.fromPem({})
+const serviceUrl = "pulsar://127.0.0.1:1"
+const adminUrl = "http://127.0.0.1:1"
+const idle = () => Effect.void
+
+type Keys<T> = T extends unknown ? keyof T : never
+type Use = (options: any) => Effect.Effect<unknown, unknown, any>
+
+/** `path` leads to the options inside the argument of `use`. */
+const table = <T>(title: string, use: Use, rows: Record<Keys<T>, ReadonlyArray<unknown>>, path = "") => ({
+  title,
+  use,
+  rows,
+  path
+})
+
+const consumer = (options: object) => Consumer.make({ topic, subscription: "s", type: "shared", ...options })
+const producer = (options: object) => Producer.make({ topic, sending: "auto", ...options } as Producer.Options<string>)
+const client = (options: object) => PulsarClient.make({ serviceUrl, ...options })
+const onConsumer =
+  (use: (consumer: Consumer.Consumer<string>, options: any) => Effect.Effect<unknown, unknown>): Use => (options) =>
+    Effect.flatMap(consumer({}), (it) => use(it, options))
+const onAdmin =
+  (use: (admin: PulsarAdmin.PulsarAdmin, options: any) => Effect.Effect<unknown, unknown>): Use => (options) =>
+    Effect.flatMap(PulsarAdmin.PulsarAdmin, (it) => use(it, options))
+
+const receiving = {
+  topic: [5, [], {}],
+  name: text,
+  createTopic: flag,
+  receiverQueueSize: count,
+  maxReceiveBytes: size,
+  maxUncompressedSize: positiveSize,
+  encryption: object,
+  chunks: object,
+  partitionUpdateInterval: positiveTime,
+  properties,
+  subscription: name,
+  onUndecodable: choice
+}
+const viewing = { ...receiving, subscriptionPrefix: text, readerName: text }
+const group = { maxMessages: positiveCount, maxBytes: positiveSize, maxWait: timeLeft }
+const loop = { concurrency: positiveCount, onFailure: callback, drainTimeout: time }
+const backoff = { min: time, max: time, multiplier: [NaN, 0.5, Infinity, "twice"] }
+const sealing = {
+  keyNames: [[], [""], ["a", "a"], "a"],
+  keys: object,
+  onFailure: choice,
+  renewAfter: [...time, 999],
+  timeout: positiveTime
+}
+const issuer = { audience: text, scope: text, wellKnownPath: text, tokenEndpoint: text, allowInsecure: flag }
+const transactionTime = [...positiveTime, Infinity]
+
+const tables = [
+  table<PulsarClient.Options | PulsarClient.ClustersOptions>("client", client, {
+    serviceUrl: [5, "", "http://a"],
+    clusters: object,
+    auth: object,
+    tls: object,
+    connectTimeout: positiveTime,
+    operationTimeout: positiveTime,
+    keepAliveInterval: positiveTime,
+    connectionMaxIdle: positiveTime,
+    backoff: object,
+    memoryLimit: size,
+    maxLookupRedirects: count,
+    maxRejectedLookups: positiveCount,
+    maxConcurrentLookups: positiveCount,
+    tracing: flag,
+    listenerName: text
+  }),
+  table<NonNullable<PulsarClient.Options["backoff"]>>("client", (backoff) => client({ backoff }), {
+    initial: positiveTime,
+    min: positiveTime,
+    max: positiveTime
+  }, "backoff."),
+  table<Omit<Transport.TlsOptions, "ca" | "cert" | "key">>(
+    "client",
+    (tls) => client({ serviceUrl: "pulsar+ssl://127.0.0.1:1", tls }),
+    {
+      allowInsecure: flag,
+      serverName: text
+    },
+    "tls."
+  ),
+  table<Clusters.FailoverOptions>(
+    "Clusters.failover",
+    (options) => PulsarClient.make({ clusters: Clusters.failover([{ serviceUrl }], options) }),
+    {
+      failoverDelay: time,
+      switchBackDelay: time,
+      checkInterval: positiveTime,
+      probeTimeout: positiveTime,
+      probeTopic: [...text, "a/b"]
+    }
+  ),
+  table<NonNullable<Parameters<typeof Clusters.poll>[1]>>(
+    "Clusters.poll",
+    (options) => Stream.runHead(Clusters.poll(Effect.succeed({ serviceUrl }), options)),
+    { interval: time, timeout: positiveTime }
+  ),
+  table<Producer.Options<string>>("producer", producer, {
+    topic: ["t", 5],
+    name,
+    sending: choice,
+    batching: object,
+    maxMessageSize: positiveSize,
+    accessMode: choice,
+    compression: choice,
+    encryption: object,
+    maxPendingMessages: count,
+    onQueueFull: choice,
+    onSwitch: choice,
+    sendTimeout: time,
+    initialSequenceId: count,
+    routing: [...choice, "CustomPartition"],
+    hashingScheme: [...choice, "BoostHash"],
+    initialSubscription: name,
+    partitionUpdateInterval: positiveTime,
+    tracing: flag,
+    properties
+  }),
+  table<Producer.BatchOptions>("producer", (batching) => producer({ batching }), {
+    maxMessages: positiveCount,
+    maxBytes: positiveSize,
+    maxDelay: time,
+    byKey: flag
+  }, "batching."),
+  table<Encryption.ProducerOptions>(
+    "producer",
+    (it) => producer({ encryption: { keyNames: ["a"], keys, ...it } }),
+    sealing,
+    "encryption."
+  ),
+  table<Producer.SendStreamOptions>(
+    "send",
+    (options) => Effect.flatMap(producer({}), (it) => it.sendStream(Stream.empty, { length: 0, ...options })),
+    {
+      key: [5, {}],
+      nullKey: flag,
+      orderingKey: ["text"],
+      properties,
+      eventTime: [NaN, -1, "today"],
+      deliverAt: [NaN, -1, "today"],
+      deliverAfter: timeLeft,
+      sequenceId: count,
+      replicateTo: ["east", [{}]],
+      length: count
+    }
+  ),
+  table<Consumer.Options<string> | Consumer.StreamOptions>("consumer", consumer, {
+    ...receiving,
+    assembly: choice,
+    reuseBuffers: flag,
+    type: choice,
+    initialPosition: choice,
+    durable: flag,
+    startAfter: object,
+    keyShared: object,
+    replicateSubscription: flag,
+    consumerName: text,
+    priorityLevel: [NaN, Infinity, "high"],
+    readCompacted: flag,
+    startPaused: flag,
+    ackGrouping: object,
+    batchIndexAck: flag,
+    ackReceipt: flag,
+    nackDelay: time,
+    nackBackoff: [...object, { min: 10, max: 5 }],
+    ackTimeout: [...time, 999],
+    ackTimeoutBackoff: [...object, { min: 1, max: 2 }],
+    deadLetter: object,
+    poolMessages: flag,
+    deliverIncomplete: flag,
+    tracing: flag,
+    subscriptionProperties: properties
+  }),
+  table<NonNullable<Consumer.Options<string>["ackGrouping"]>>("consumer", (ackGrouping) => consumer({ ackGrouping }), {
+    maxMessages: positiveCount,
+    maxDelay: time
+  }, "ackGrouping."),
+  ...["nackBackoff", "ackTimeoutBackoff"].map((key) =>
+    table<Consumer.RedeliveryBackoff>(
+      "consumer",
+      (it) => consumer({ ackTimeout: 1000, [key]: { min: 1, max: 2, ...it } }),
+      backoff,
+      `${key}.`
+    )
+  ),
+  table<Consumer.KeySharedOptions>("consumer", (keyShared) => consumer({ type: "keyShared", keyShared }), {
+    ranges: [5, [], [5], [[2, 1]], [[-1, 1]], [[0, 65536]], [[0.5, 2]]],
+    allowOutOfOrder: flag
+  }, "keyShared."),
+  table<Consumer.DeadLetterOptions>("consumer", (deadLetter) => consumer({ deadLetter }), {
+    maxRedeliverCount: positiveCount,
+    topic: [...text, "a/b"],
+    retryTopic: text,
+    initialSubscription: name,
+    encryption: object,
+    errorMessage: callback
+  }, "deadLetter."),
+  table<Encryption.ConsumerOptions>("consumer", (it) => consumer({ encryption: { keys, ...it } }), {
+    keys: object,
+    onFailure: choice,
+    timeout: positiveTime
+  }, "encryption."),
+  table<Chunking.ChunkOptions>("consumer", (chunks) => consumer({ chunks }), {
+    maxPendingChunkedMessages: count,
+    maxPendingChunkBytes: size,
+    expireIncompleteAfter: time,
+    maxIncompleteAge: time,
+    stallTimeout: time,
+    cleanupInterval: positiveTime,
+    onIncomplete: choice,
+    maxChunks: [...positiveCount, 1],
+    maxChunkedMessageSize: positiveSize,
+    rememberedMessages: count
+  }, "chunks."),
+  table<Consumer.ReceiveBatchOptions>("receiveBatch", onConsumer((it, options) => it.receiveBatch(options)), group),
+  table<Consumer.RunOptions<string, never>>("run", onConsumer((it, options) => it.run(idle, options)), {
+    ...loop,
+    ordering: choice
+  }),
+  table<Consumer.RunBatchesOptions<string, never>>(
+    "runBatches",
+    onConsumer((it, options) => it.runBatches(idle, options)),
+    { ...group, ...loop }
+  ),
+  table<Consumer.RunTransactionsOptions>(
+    "runTransactions",
+    onConsumer((it, options) => it.runTransactions(idle, options)),
+    {
+      ...group,
+      concurrency: positiveCount,
+      timeout: transactionTime
+    }
+  ),
+  table<{ inclusive: 0 }>("seek", onConsumer((it, options) => it.seek("earliest", options)), { inclusive: flag }),
+  table<{ force: 0 }>("unsubscribeWith", onConsumer((it, options) => it.unsubscribeWith(options)), { force: flag }),
+  table<Reader.Options<string>>("reader", (options) => Reader.make({ topic, start: "earliest", ...options }), {
+    ...viewing,
+    start: ["sideways", NaN, { ago: NaN }],
+    inclusive: flag,
+    readCompacted: flag
+  }),
+  table<TableView.Options<string>>("table view", (options) => TableView.make({ topic, ...options }), viewing),
+  table<Transaction.Options>("withTransaction", (options) => Transaction.withTransaction(Effect.void, options), {
+    timeout: transactionTime
+  }),
+  table<ClaimCheck.Options>("ClaimCheck.wrap", (options) => Effect.sync(() => ClaimCheck.wrap(Codec.string, options)), {
+    threshold: size,
+    store: object,
+    timeout: positiveTime,
+    keys: choice,
+    onSendFailed: choice
+  }),
+  table<ClaimCheck.StreamOptions>(
+    "ClaimCheck.getStream",
+    (options) => Effect.sync(() => ClaimCheck.getStream(Uint8Array.of(0xac, 1, 1, 97), options)),
+    { timeout: positiveTime }
+  ),
+  table<Telemetry.Options>("Telemetry", (options) => Layer.build(Telemetry.layer(idle, options)), {
+    bufferSize: positiveCount,
+    drainTimeout: time
+  }),
+  table<Inspector.Options>(
+    "Inspector",
+    (options) => Layer.build(Layer.provide(Inspector.layer(options), HttpRouter.layer)),
+    {
+      path: ["pulsar", 5],
+      topics: ["t", [{}]]
+    }
+  ),
+  table<Omit<Auth.OAuth2Options, "issuerUrl" | "clientId" | "clientSecret">>(
+    "Auth.oauth2",
+    (options) => Auth.oauth2({ issuerUrl: adminUrl, clientId: "a", clientSecret: Redacted.make("b"), ...options }),
+    issuer
+  ),
+  table<Omit<Auth.OAuth2KeyFileOptions, "issuerUrl">>(
+    "Auth.oauth2KeyFile",
+    (options) => Auth.oauth2KeyFile("key.json", options),
+    issuer
+  ),
+  table<PulsarAdmin.Options>("admin", (options) => PulsarAdmin.make({ adminUrl, ...options }), {
+    adminUrl: [5, "", "pulsar://a"],
+    auth: object,
+    operationTimeout: positiveTime,
+    maxRetries: [NaN, -1, "often"]
+  }),
+  table<PulsarAdmin.DiagnoseOptions>("diagnose", (options) => PulsarAdmin.diagnose("t", options), {
+    stalledAfter: time,
+    previous: object
+  }),
+  table<{ partitions: 0 }>("topics.create", onAdmin((it, options) => it.topics.create("t", options)), {
+    partitions: count
+  }),
+  table<{ oldestInBacklog: 0 }>("topics.stats", onAdmin((it, options) => it.topics.stats("t", options)), {
+    oldestInBacklog: flag
+  }),
+  table<PulsarAdmin.Tenant>("tenants.create", onAdmin((it, options) => it.tenants.create("a", options)), {
+    adminRoles: ["a"],
+    allowedClusters: ["a"]
+  }),
+  table<{ at: 0 }>("subscriptions.create", onAdmin((it, options) => it.subscriptions.create("t", "s", options)), {
+    at: ["sideways", NaN]
+  }),
+  table<{ from: 0 }>("countMessages", onAdmin((it, options) => it.subscriptions.countMessages("t", "s", options)), {
+    from: object
+  }),
+  table<PulsarAdmin.DeleteOptions>("topics.delete", onAdmin((it, options) => it.topics.delete("t", options)), {
+    force: flag
+  }),
+  table<PulsarAdmin.DeleteOptions>(
+    "subscriptions.delete",
+    onAdmin((it, options) => it.subscriptions.delete("t", "s", options)),
+    { force: flag }
+  ),
+  table<PulsarAdmin.DeleteOptions>(
+    "namespaces.delete",
+    onAdmin((it, options) => it.namespaces.delete("a/b", options)),
+    { force: flag }
+  )
+]
+
+/** The options whose own parser describes the mistake, in words for its subject. */
+const wordOf: Readonly<Record<string, RegExp>> = {
+  topic: /topic/i,
+  serviceUrl: /URL/i,
+  adminUrl: /URL/i,
+  start: /position|start/,
+  at: /position/
+}
+
+const inWorld = <A, E>(effect: Effect.Effect<A, E, any>) =>
+  Effect.provide(
+    Effect.scoped(effect),
+    [TestBroker.layer(), NodeTransport.layer, FetchHttpClient.layer, FileSystem.layerNoop({})]
+  ) as Effect.Effect<A, E>
+
+const refusalOf = (use: Use, options: object) =>
+  Effect.map(Effect.exit(Effect.scoped(Effect.suspend(() => use(options)))), (exit) => {
+    if (exit._tag === "Success") return "accepted"
+    const error = Cause.squash(exit.cause) as { reason?: { _tag: string; message: string }; message: string }
+    return error.reason?._tag === "InvalidConfigError"
+      ? error.reason.message
+      : error.message.startsWith("ClaimCheck: ")
+      ? error.message
+      : "crashed"
+  })
+
+describe("a wrong value is refused, with the option's name", () => {
+  for (const { path, rows, title, use } of tables) {
+    it.effect(`${title} ${path}`, () =>
+      inWorld(Effect.gen(function*() {
+        const unclear: Array<unknown> = []
+        for (const [key, values] of Object.entries<ReadonlyArray<unknown>>(rows)) {
+          for (const value of values) {
+            const refusal = yield* refusalOf(use, { [key]: value })
+            const isNamed = refusal.includes(path + key) || wordOf[key]?.test(refusal) === true
+            const isShown = !Number.isNaN(value) || /NaN/.test(refusal)
+            if (!isNamed || !isShown) unclear.push([key, value, refusal])
+          }
+        }
+        assert.deepStrictEqual(unclear, [])
+      })))
+  }
+
+  it.effect("the error has the value and the allowed values, for each wrong option", () =>
+    inWorld(Effect.gen(function*() {
+      assert.strictEqual(
+        yield* refusalOf(consumer, { nackDelay: NaN, initialPosition: "first" }),
+        `initialPosition is "first"; it must be one of "earliest", "latest". ` +
+          `nackDelay is NaN; it must be a duration of 0 or more, like "30 seconds"`
+      )
+    })))
+
+  it.effect("a secret in the wrong place is not shown", () =>
+    inWorld(Effect.gen(function*() {
+      const secret = "s3cr3t"
+      for (
+        const refusal of yield* Effect.all([
+          refusalOf(client, { auth: secret }),
+          refusalOf(client, { auth: { token: secret } }),
+          refusalOf(client, { tls: secret }),
+          refusalOf(consumer, { encryption: { keys: { a: secret } } }),
+          refusalOf(producer, { encryption: secret })
+        ])
+      ) assert.match(refusal, /^(?!.*s3cr3t).*it must be/)
+    })))
+})
+
+describe("an unknown key", () => {
+  const warningsOf = (effect: Effect.Effect<unknown, unknown, any>) => {
+    const { lines, within } = logs()
+    return Effect.map(inWorld(within(effect)), () => lines)
+  }
+
+  it.effect.each(
+    [
+      [consumer, "subscriptionType", "type"],
+      [consumer, "subscriptionInitialPosition", "initialPosition"],
+      [consumer, "nAckRedeliverTimeoutMs", "nackDelay"],
+      [consumer, "ackTimeoutMs", "ackTimeout"],
+      [consumer, "deadLetterPolicy", "deadLetter"],
+      [consumer, "maxRecieveBytes", "maxReceiveBytes"],
+      [producer, "producerName", "name"],
+      [producer, "compressionType", "compression"],
+      [producer, "blockIfQueueFull", "onQueueFull"],
+      [producer, "batchingEnabled", "batching"],
+      [client, "authentication", "auth"],
+      [client, "operationTimeoutSeconds", "operationTimeout"]
+    ] as ReadonlyArray<readonly [Use, string, string]>
+  )(
+    "%#: gets one warning with the nearest name",
+    ([use, key, nearest]) =>
+      Effect.map(warningsOf(use({ [key]: 1, other: undefined, type: undefined })), (lines) => {
+        assert.lengthOf(lines, 1)
+        assert.match(lines[0], new RegExp(`^Warn: .*the option ${key} is unknown.* is ${nearest}$`))
+      })
+  )
+
+  it.effect("is named once in nested options, through a reader, and in calls that repeat", () =>
+    Effect.gen(function*() {
+      const lines = yield* warningsOf(Effect.gen(function*() {
+        yield* Reader.make({ topic, start: "latest", chunks: { maxChunk: 5 } as never })
+        const [from, to] = [yield* consumer({}), yield* producer({})]
+        for (let i = 0; i < 3; i++) {
+          yield* to.send("a", { partitionKey: "k" } as never)
+          const [message] = yield* from.receiveBatch({ maxMessages: 1, maxNumBytes: 1 } as never)
+          yield* to.send("a message as the options is no mistake", message as never)
+        }
+      }))
+      assert.deepStrictEqual(lines.map((line) => line.match(/option (\S+) .* (\S+)$/)!.slice(1)), [
+        ["chunks.maxChunk", "chunks.maxChunks"],
+        ["partitionKey", "key"],
+        ["maxNumBytes", "maxBytes"]
+      ])
+    }))
+})
+
+describe("other spellings", () => {
+  it.effect("reach the broker as what they mean", () =>
+    inWorld(Effect.gen(function*() {
+      const broker = yield* TestBroker.TestBroker
+      yield* consumer({
+        name: "mine",
+        type: "Failover",
+        initialPosition: "EARLIEST",
+        durable: "false",
+        properties: { pid: 7 }
+      })
+      const [{ command }] = yield* broker.received("SUBSCRIBE")
+      assert.deepInclude({ ...command.subscribe }, {
+        consumerName: "mine",
+        subType: 2,
+        initialPosition: 1,
+        durable: false
+      })
+      assert.strictEqual(command.subscribe!.metadata[0].value, "7")
+    })))
+
+  it.effect.each(
+    [
+      [client, { memoryLimit: "64 MiB", backoff: { min: 5 }, listenerName: null }],
+      [consumer, { ackTimeout: 0, maxReceiveBytes: "1 MiB", deadLetter: false, nackDelay: Duration.infinity }],
+      [consumer, {
+        chunks: { onIncomplete: "nack", cleanupInterval: Duration.infinity, expireIncompleteAfter: Duration.infinity }
+      }],
+      [producer, {
+        accessMode: "WaitForExclusive",
+        routing: "UseSinglePartition",
+        compression: "ZSTD",
+        batching: true
+      }],
+      [producer, { routing: "RoundRobinPartition", hashingScheme: "JavaStringHash", maxMessageSize: "1 MiB" }],
+      [onConsumer((it, options) => it.receiveBatch(options)), { maxWait: -5 }]
+    ] as ReadonlyArray<readonly [Use, object]>
+  )(
+    "%#: are accepted",
+    ([use, options]) =>
+      inWorld(Effect.map(refusalOf(use, options), (refusal) => assert.strictEqual(refusal, "accepted")))
+  )
+})
