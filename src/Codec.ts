@@ -15,20 +15,21 @@
  */
 import * as Effect from "effect/Effect"
 import * as Result from "effect/Result"
-import * as Schema from "effect/Schema"
+import type * as Schema from "effect/Schema"
 import type * as Stream from "effect/Stream"
 import { type Auto, autoDecoder } from "./Codec/auto.ts"
 import { type AvroDefinition, type AvroOptions, makeAvro } from "./Codec/avro/codec.ts"
-import { definitionOf } from "./Codec/avroDefinition.ts"
-import * as JsonForm from "./Codec/jsonForm.ts"
+import { type JsonOptions, makeJson } from "./Codec/json/codec.ts"
 import { isPairKey, type KeyValue, type KeyValueOptions, makeKeyValue, saysSeparated } from "./Codec/keyValue.ts"
-import { construct, Mismatch, tombstone } from "./Codec/mismatch.ts"
+import { construct, tombstone } from "./Codec/mismatch.ts"
+import { type DecodeLimit, type FormatOptions, maxSizeOf } from "./Codec/options.ts"
+import { makeTextEncode } from "./Codec/pooledEncoding.ts"
 import * as Primitives from "./Codec/primitives.ts"
 import { makeProtobuf, type ProtobufType, type ProtobufValue } from "./Codec/protobuf/codec.ts"
 import { faultOf } from "./Codec/registration.ts"
-import { makeSchemaEncoder } from "./Codec/schemaEncoder.ts"
 import type { DecodeContext, SchemaInfo, SchemaType } from "./Codec/schemaInfo.ts"
-import { makeTextEncode } from "./Codec/textEncoding.ts"
+import { wrapWithRules } from "./Codec/topicRules.ts"
+import { marked, markOf } from "./Codec/unionCases.ts"
 import { DecodeError, EncodeError, invalidConfig, type InvalidConfigError, type PulsarError } from "./PulsarError.ts"
 
 export type {
@@ -52,6 +53,21 @@ export type {
    * @since 0.1.0
    */
   DecodeContext,
+  /**
+   * @category models
+   * @since 0.1.0
+   */
+  DecodeLimit,
+  /**
+   * @category models
+   * @since 0.1.0
+   */
+  FormatOptions,
+  /**
+   * @category models
+   * @since 0.1.0
+   */
+  JsonOptions,
   /**
    * @category models
    * @since 0.1.0
@@ -248,12 +264,13 @@ export const bytes: Codec<Uint8Array> = make({
   canDecode: () => true
 })
 
-const encoder = new TextEncoder()
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true })
 const noData = new Uint8Array(0)
 
 const encodeText = makeTextEncode((value: string) =>
-  typeof value === "string" ? value : new EncodeError({ message: `expected a string, got ${typeof value}` })
+  typeof value === "string"
+    ? Effect.succeed(value)
+    : Effect.fail(new EncodeError({ message: `expected a string, got ${typeof value}` }))
 )
 
 const decodeText = (bytes: Uint8Array | null): Result.Result<string, DecodeError> => {
@@ -418,35 +435,19 @@ export const localTime: Codec<string> = primitive("LOCAL_TIME", Primitives.local
 export const localDateTime: Codec<string> = primitive("LOCAL_DATE_TIME", Primitives.localDateTime)
 
 /**
- * How a JSON codec describes itself to the broker.
- *
- * @category models
- * @since 0.1.0
- */
-export interface JsonOptions {
-  /** The name of the record in the definition. Default: the schema's identifier (of a class its name), else `Record`. */
-  readonly name?: string | undefined
-  /** The namespace of the records, for a Java class its package. Default none. */
-  readonly namespace?: string | undefined
-  /**
-   * The Avro definition to register, instead of the one that is made from the schema. `false`: register nothing.
-   */
-  readonly definition?: Readonly<Record<string, unknown>> | false | undefined
-}
-
-/**
  * JSON of whatever an Effect Schema describes. A value that doesn't fit the schema is an `EncodeError` when it is sent
  * and a `DecodeError` when it is received.
  *
  * The JSON is that of `Schema.toCodecJson`, so that whatever the schema takes comes back: a `Schema.Date` is ISO text, bytes
  * are base64, a number that isn't finite is `"NaN"`, `"Infinity"` or `"-Infinity"`, as in Java. An optional field that is
- * `undefined` is left out.
+ * `undefined` is left out. The codec also reads the numbers that other clients write for a `BigInt` or a `BigDecimal`, and
+ * takes a null for an absent field and the reverse. With `javaForms` or `register: false` it writes Java's JSON.
  *
  * A struct or class registers as a `JSON` schema, with the definition that the Java client makes of a class with the
  * same fields: text, lists, maps and records may be null, a whole number is a `long` and any other a `double`, both only
  * null where the schema says so. For other types annotate the field: `Schema.Int.annotate({ avro: "int" })`. A schema
  * that Avro can't express (a union of structs, a tuple, a field whose name has a hyphen) has no `schemaInfo` and
- * registers nothing.
+ * registers nothing; the codec logs a warning that names the field.
  *
  * **Example** (A codec from a class)
  *
@@ -461,50 +462,11 @@ export interface JsonOptions {
  * @category constructors
  * @since 0.1.0
  */
-export const json = <A, I>(schema: Schema.Codec<A, I>, options: JsonOptions = {}): Codec<A> => {
-  const text = JsonForm.textOf(schema)
-  const encode = makeSchemaEncoder(text)
-  const decode = Schema.decodeUnknownResult(text)
-  return make({
-    contentType: "application/json",
-    schemaInfo: jsonSchemaInfo(schema, options),
-    encode: makeTextEncode((value: A) => {
-      const result = encode(value)
-      return result._tag === "Success"
-        ? result.success
-        : new EncodeError({ message: `the value doesn't fit its schema: ${result.failure}`, cause: result.failure })
-    }),
-    decode: (bytes) => {
-      const text = decodeText(bytes)
-      if (text._tag === "Failure") return Effect.fail(text.failure)
-      const result = decode(text.success)
-      return result._tag === "Success"
-        ? Effect.succeed(result.success)
-        : Effect.fail(
-          new DecodeError({ message: `the message doesn't fit its schema: ${result.failure}`, cause: result.failure })
-        )
-    },
+export const json = <A, I>(schema: Schema.Codec<A, I>, options: JsonOptions = {}): Codec<A> =>
+  make<A>({
+    ...construct("Codec.json", () => makeJson(schema, options)),
     canDecode: (contentType) => /^application\/(.*\+)?json$/.test(essence(contentType))
   })
-}
-
-const jsonSchemaInfo = (schema: Schema.Top, options: JsonOptions): SchemaInfo | undefined => {
-  if (options.definition === false) return undefined
-  let definition: unknown
-  try {
-    definition = options.definition ?? definitionOf(schema.ast, "JSON", options)
-  } catch (thrown) {
-    if (thrown instanceof Mismatch) return undefined
-    throw thrown
-  }
-  const name = (definition as { readonly name?: unknown }).name
-  return {
-    type: "JSON",
-    name: typeof name === "string" ? name : "JSON",
-    data: encoder.encode(JSON.stringify(definition)),
-    properties: {}
-  }
-}
 
 /**
  * Avro, the Java client's `Schema.AVRO`. Each message is read by its writer's schema, and resolved to the codec's.
@@ -529,7 +491,10 @@ const jsonSchemaInfo = (schema: Schema.Top, options: JsonOptions): SchemaInfo | 
  */
 export const avro: {
   <A, I>(schema: Schema.Codec<A, I>, options?: AvroOptions): Codec<A>
-  <A = unknown>(definition: AvroDefinition, options?: Pick<AvroOptions, "assumeOwnSchema" | "jsr310">): Codec<A>
+  <A = unknown>(
+    definition: AvroDefinition,
+    options?: Pick<AvroOptions, "assumeOwnSchema" | "jsr310" | keyof FormatOptions>
+  ): Codec<A>
 } = (source: Schema.Codec<unknown, unknown> | AvroDefinition, options: AvroOptions = {}): Codec<any> =>
   construct("Codec.avro", () => make(makeAvro(source, options)))
 
@@ -541,8 +506,10 @@ export const avro: {
  * @category constructors
  * @since 0.1.0
  */
-export const protobufNative = <T extends ProtobufType, A = ProtobufValue<T>>(type: T): Codec<NoInfer<A>> =>
-  construct("Codec.protobufNative", () => make(makeProtobuf<A>("PROTOBUF_NATIVE", type)))
+export const protobufNative = <T extends ProtobufType, A = ProtobufValue<T>>(
+  type: T,
+  options: FormatOptions = {}
+): Codec<NoInfer<A>> => construct("Codec.protobufNative", () => make(makeProtobuf<A>("PROTOBUF_NATIVE", type, options)))
 
 /**
  * Protobuf with an Avro definition as the schema, the Java client's `Schema.PROTOBUF`. The messages are those of
@@ -551,8 +518,10 @@ export const protobufNative = <T extends ProtobufType, A = ProtobufValue<T>>(typ
  * @category constructors
  * @since 0.1.0
  */
-export const protobuf = <T extends ProtobufType, A = ProtobufValue<T>>(type: T): Codec<NoInfer<A>> =>
-  construct("Codec.protobuf", () => make(makeProtobuf<A>("PROTOBUF", type)))
+export const protobuf = <T extends ProtobufType, A = ProtobufValue<T>>(
+  type: T,
+  options: FormatOptions = {}
+): Codec<NoInfer<A>> => construct("Codec.protobuf", () => make(makeProtobuf<A>("PROTOBUF", type, options)))
 
 /**
  * Pairs of a key and a value, the Java client's `Schema.KeyValue`. Either part may be `null`.
@@ -564,6 +533,54 @@ export const keyValue = <K, V>(key: Codec<K>, value: Codec<V>, options: KeyValue
   construct("Codec.keyValue", () => make<KeyValue<K, V>>(makeKeyValue(key, value, options)))
 
 /**
+ * Gives the full name of the union's branch that a plain Avro record was read from. Undefined where the union has no other
+ * record or map, and for a copy of the record.
+ *
+ * @category unions
+ * @since 0.1.0
+ */
+export const branchOf = (record: unknown): string | undefined => {
+  const mark = markOf(record)
+  return typeof mark === "string" ? mark : undefined
+}
+
+/**
+ * Makes a copy of a plain record that `Codec.avro(definition)` writes as the union's branch of this name.
+ *
+ * **Example** (Two cases with the same fields)
+ *
+ * ```ts
+ * import { Codec } from "effect-pulsar"
+ *
+ * const event = { op: Codec.asBranch("Withdrawal", { amount: 7 }) }
+ * Codec.branchOf(event.op) // "Withdrawal"
+ * ```
+ *
+ * @category unions
+ * @since 0.1.0
+ */
+export const asBranch = <A extends object>(name: string, record: A): A => marked({ ...record }, name)
+
+/**
+ * Makes a codec like {@link auto}, with another limit on the size of a decoded message.
+ *
+ * @category constructors
+ * @since 0.1.0
+ */
+export const autoWith = (options: DecodeLimit): Codec<Auto> =>
+  make({
+    contentType: "application/octet-stream",
+    needsSchema: true,
+    encode: () =>
+      Effect.fail(new EncodeError({ message: "Codec.auto only reads; send encoded bytes with Codec.encodedAs" })),
+    decode: autoDecoder([
+      ...[boolean, int8, int16, int32, int64, float, double],
+      ...[date, time, timestamp, instant, localDate, localTime, localDateTime]
+    ], construct("Codec.autoWith", () => maxSizeOf(options))),
+    canDecode: () => true
+  })
+
+/**
  * Reads any topic, each message by its writer's schema: the Java client's `Schema.AUTO_CONSUME`.
  *
  * Records are plain objects. A number of 64 bits is a `bigint`, bytes are a `Uint8Array`, an Avro timestamp is a `Date`,
@@ -572,17 +589,7 @@ export const keyValue = <K, V>(key: Codec<K>, value: Codec<V>, options: KeyValue
  * @category constructors
  * @since 0.1.0
  */
-export const auto: Codec<Auto> = make({
-  contentType: "application/octet-stream",
-  needsSchema: true,
-  encode: () =>
-    Effect.fail(new EncodeError({ message: "Codec.auto only reads; send encoded bytes with Codec.encodedAs" })),
-  decode: autoDecoder([
-    ...[boolean, int8, int16, int32, int64, float, double],
-    ...[date, time, timestamp, instant, localDate, localTime, localDateTime]
-  ]),
-  canDecode: () => true
-})
+export const auto: Codec<Auto> = autoWith({})
 
 /**
  * A message's bytes and the schema that they were written with.
@@ -648,7 +655,9 @@ export const encodedAs: {
  * @category combinators
  * @since 0.1.0
  */
-export const nullable = <A>(codec: Codec<A>): Codec<A | null> => ({
+export const nullable = <A>(codec: Codec<A>): Codec<A | null> => wrapWithRules(codec, withTombstones)
+
+const withTombstones = <A>(codec: Codec<A>): Codec<A | null> => ({
   ...codec,
   encode: (value) => value === null ? Effect.succeed(null) : codec.encode(value),
   encodeKey: codec.encodeKey && ((value) => value === null ? Effect.succeed(undefined) : codec.encodeKey!(value)),
@@ -661,7 +670,8 @@ export const nullable = <A>(codec: Codec<A>): Codec<A | null> => ({
 
 /**
  * The same codec without a schema: nothing is registered, and the broker compares nothing. For a topic that shall not
- * have a schema, and for one whose schema is another that the codec reads all the same.
+ * have a schema, and for one whose schema is another that the codec reads all the same. Don't send Avro with it:
+ * Java reads such bytes by its own definition, and gets wrong values. Use the option `register: false` instead.
  *
  * @category combinators
  * @since 0.1.0

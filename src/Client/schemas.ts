@@ -6,7 +6,7 @@ import { Buffer } from "node:buffer"
 import { asBuffer } from "../internal/bytes.ts"
 import { CommandType } from "../Protocol/frame.ts"
 import type { Schema } from "../Protocol/PulsarApiGenerated.js"
-import type { PulsarError } from "../PulsarError.ts"
+import { IncompatibleSchemaError, make, type PulsarError } from "../PulsarError.ts"
 import type { Connection } from "./connection.ts"
 
 /** The type of bytes, which a broker also gives for a deleted schema. */
@@ -16,7 +16,7 @@ export const noSchemaType = 0
 export const autoConsume: Schema = { name: "AutoConsume", schemaData: new Uint8Array(0), type: 21, properties: [] }
 
 /** The earlier versions that are searched for an equivalent schema. */
-const maxEarlierVersions = 20n
+const maxEarlierVersions = 20
 
 /** Undefined for bytes that are no version. A broker closes the connection when it is asked for those. */
 export const versionOf = (bytes: Uint8Array): bigint | undefined =>
@@ -67,17 +67,30 @@ export const getOrCreateSchema = (
     ({ getOrCreateSchemaResponse }) => getOrCreateSchemaResponse!.schemaVersion
   )
 
-const findStored = Effect.fnUntraced(
-  function*(connection: Connection, topic: string, isWanted: (stored: Schema) => boolean) {
+/** The newest `count` versions since the last deletion, the newest first. The list ends with the first that `isLast` takes. */
+export const listSchemas = Effect.fnUntraced(
+  function*(connection: Connection, topic: string, count: number, isLast: (stored: Schema) => boolean = () => false) {
+    const list: Array<Stored> = []
     let stored = yield* getSchema(connection, topic)
-    const latest = stored?.version ?? 0n
-    for (let version = latest - 1n; stored !== undefined && !isWanted(stored.schema); version--) {
-      if (version < 0n || version < latest - maxEarlierVersions) return undefined
-      stored = yield* getSchema(connection, topic, version)
+    while (stored !== undefined && stored.schema.type !== noSchemaType) {
+      const { schema, version = 0n } = stored
+      if (list.push(stored) >= count || version <= 0n || isLast(schema)) break
+      stored = yield* getSchema(connection, topic, version - 1n)
     }
-    return stored?.schema
+    return list
   }
 )
+
+/** With `register: false` the schema is never added to a topic. */
+export type OwnSchema = Schema & { readonly register?: false | undefined }
+
+/** The part that looks into schemas. */
+export interface Judge {
+  readonly isProducer: boolean
+  readonly meansTheSame: (own: Schema, stored: Schema) => boolean
+  /** A refusal with the fields that cause it, and advice. Undefined keeps the refusal's text. */
+  readonly explain: (refusal: string, own: OwnSchema, latest: Schema) => string | undefined
+}
 
 /**
  * Makes a request that brings a schema. When the broker refuses the schema and has one that means the same, the request
@@ -86,16 +99,36 @@ const findStored = Effect.fnUntraced(
 export const withStoredEquivalent = <A>(
   connection: Connection,
   topic: string,
-  own: Schema | undefined,
-  meansTheSame: (own: Schema, stored: Schema) => boolean,
+  own: OwnSchema | undefined,
+  given: Judge | Judge["meansTheSame"],
   request: (schema: Schema | undefined) => Effect.Effect<A, PulsarError>
-): Effect.Effect<A, PulsarError> =>
-  own === undefined || own.schemaData.length === 0 ? request(own) : Effect.catchIf(
+): Effect.Effect<A, PulsarError> => {
+  const judge = typeof given === "function"
+    ? { isProducer: false, meansTheSame: given, explain: () => undefined }
+    : given
+  if (own === undefined || own === autoConsume) return request(own)
+  const isEquivalent = (stored: Schema) => own.schemaData.length > 0 && judge.meansTheSame(own, stored)
+  const requestStored = (list: ReadonlyArray<Stored>, operation: string, refusal: string) => {
+    if (list.length > 0 && isEquivalent(list.at(-1)!.schema)) return request(list.at(-1)!.schema)
+    const message = (list[0] && judge.explain(refusal, own, list[0].schema)) ?? refusal
+    return Effect.fail(make(operation, new IncompatibleSchemaError({ message }), topic))
+  }
+  if (own.register === false) {
+    return !judge.isProducer ? request(autoConsume) : Effect.flatMap(
+      listSchemas(connection, topic, Infinity, isEquivalent),
+      (list) => requestStored(list, "createProducer", "the topic has no version with the codec's definition")
+    )
+  }
+  return Effect.catchIf(
     request(own),
     ({ reason }) => reason._tag === "IncompatibleSchemaError",
     (refusal) =>
-      Effect.matchEffect(findStored(connection, topic, (stored) => meansTheSame(own, stored)), {
-        onSuccess: (stored) => stored === undefined ? Effect.fail(refusal) : request(stored),
-        onFailure: (error) => Effect.fail(error.isRetryable ? error : refusal)
-      })
+      Effect.matchEffect(
+        listSchemas(connection, topic, own.schemaData.length > 0 ? 1 + maxEarlierVersions : 1, isEquivalent),
+        {
+          onSuccess: (list) => requestStored(list, refusal.operation, refusal.reason.message),
+          onFailure: (error) => Effect.fail(error.isRetryable ? error : refusal)
+        }
+      )
   )
+}

@@ -55,9 +55,7 @@ export const toReason = (code: number, text: string): PulsarError.Reason => {
     case codes.TopicTerminatedError:
       return new PulsarError.TopicTerminatedError({ message })
     case codes.IncompatibleSchema:
-      return new PulsarError.IncompatibleSchemaError({
-        message: `${message}; change the codec, or register nothing (Codec.withoutSchema)`
-      })
+      return new PulsarError.IncompatibleSchemaError({ message: `${message}; change the codec` })
     case codes.ProducerFenced:
       return new PulsarError.ProducerFencedError({ message })
     case codes.SubscriptionNotFound:

@@ -5,9 +5,11 @@ import * as Effect from "effect/Effect"
 import type { Codec } from "../Codec.ts"
 import type { DecodeError } from "../PulsarError.ts"
 import { avroReaderOf } from "./avro/codec.ts"
-import { jsonReaderOf } from "./genericJson.ts"
+import { Budget } from "./budget.ts"
+import { jsonReaderOf } from "./json/generic.ts"
 import { type KeyValue, pairDecoder, saysSeparated } from "./keyValue.ts"
 import { failDecoding, tombstone } from "./mismatch.ts"
+import { spendOnMessage } from "./protobuf/measure.ts"
 import { rootShapeOf } from "./protobuf/nativeSchema.ts"
 import { readMessage } from "./protobuf/wire.ts"
 import { type DecodeContext, perSchema, type SchemaInfo, type SchemaType } from "./schemaInfo.ts"
@@ -40,7 +42,7 @@ export type Auto =
 
 type Decode<A> = (bytes: Uint8Array | null, context?: DecodeContext) => Effect.Effect<A, DecodeError>
 
-const readerOf = perSchema((schema): (bytes: Uint8Array) => unknown => {
+const readerOf = perSchema((schema): (bytes: Uint8Array, budget: Budget) => unknown => {
   switch (schema.type) {
     case "AVRO":
       return avroReaderOf(schema)
@@ -48,7 +50,10 @@ const readerOf = perSchema((schema): (bytes: Uint8Array) => unknown => {
       return jsonReaderOf(schema.data)
     case "PROTOBUF_NATIVE": {
       const shape = rootShapeOf(schema.data)
-      return (bytes) => readMessage(shape, bytes)
+      return (bytes, budget) => {
+        spendOnMessage(budget, shape, bytes)
+        return readMessage(shape, bytes)
+      }
     }
     case "STRING": {
       const charset = schema.properties.__charset ?? "UTF-8"
@@ -66,7 +71,10 @@ const readerOf = perSchema((schema): (bytes: Uint8Array) => unknown => {
 })
 
 /** `primitives` are the codecs of the types that have a fixed size. */
-export const autoDecoder = (primitives: ReadonlyArray<Pick<Codec<unknown>, "decode" | "schemaInfo">>): Decode<Auto> => {
+export const autoDecoder = (
+  primitives: ReadonlyArray<Pick<Codec<unknown>, "decode" | "schemaInfo">>,
+  maxSize: number | undefined
+): Decode<Auto> => {
   const byType = new Map<SchemaType, Decode<unknown>>(
     primitives.map(({ decode, schemaInfo }) => [schemaInfo!.type, decode])
   )
@@ -78,7 +86,7 @@ export const autoDecoder = (primitives: ReadonlyArray<Pick<Codec<unknown>, "deco
     if (bytes === null) return Effect.fail(tombstone)
     if (schema === undefined) return Effect.succeed(bytes)
     try {
-      return byType.get(schema.type)?.(bytes) ?? Effect.succeed(readerOf(schema)(bytes))
+      return byType.get(schema.type)?.(bytes) ?? Effect.succeed(readerOf(schema)(bytes, new Budget(bytes, maxSize)))
     } catch (thrown) {
       return failDecoding(`the message can't be read as ${schema.type}`, thrown)
     }

@@ -13,6 +13,7 @@
  */
 import * as Schema from "effect/Schema"
 import * as SchemaAST from "effect/SchemaAST"
+import { declaredAs, hasForm, isWhole, onTheWire } from "./members.ts"
 import { inField, mismatch } from "./mismatch.ts"
 
 type Avro = string | { readonly [name: string]: unknown } | ReadonlyArray<unknown>
@@ -24,6 +25,9 @@ interface Options {
   readonly namespace?: string | undefined
   readonly jsr310?: boolean | undefined
   readonly alwaysAllowNull?: boolean | undefined
+  readonly javaForms?: boolean | undefined
+  /** Is told of an annotation that the definition ignores. */
+  readonly onIgnored?: ((path: string) => void) | undefined
 }
 
 const none = (subject: string): never => mismatch(`Avro has no type for ${subject}`)
@@ -31,25 +35,32 @@ const none = (subject: string): never => mismatch(`Avro has no type for ${subjec
 export const toAvroName = (identifier: string): string =>
   identifier.replace(/^.*[/.]/, "").replace(/[^A-Za-z0-9_]/g, "_").replace(/^(?=\d|$)/, "_")
 
-/** The name of a class that Effect declares: `Date`, `Uint8Array`, `ReadonlyMap`. */
-export const declaredAs = (ast: SchemaAST.Declaration): string | undefined =>
-  (ast.annotations?.representation as { readonly id?: string } | undefined)?.id?.replace("effect/schema/", "")
+const javaDecimal: Avro = { type: "string", "java-class": "java.math.BigDecimal" }
+
+/** The schemas to write instead of classes that have no plain form in Avro. */
+const encodedForms: Readonly<Record<string, string>> = {
+  Duration: "DurationFromMillis",
+  Redacted: "RedactedFromValue",
+  URL: "URLFromString",
+  DateTimeZoned: "DateTimeZonedFromString",
+  TimeZone: "TimeZoneFromString",
+  Chunk: "Array",
+  HashSet: "ReadonlySet",
+  HashMap: "ReadonlyMap"
+}
 
 const avroName = /^[A-Za-z_][A-Za-z0-9_]*$/
 
-/** The same on the wire: what a value is turned into by all of its encodings. */
-export const onTheWire = (ast: SchemaAST.AST): SchemaAST.AST => {
-  let at = ast
-  while (at.encoding !== undefined) at = at.encoding[at.encoding.length - 1].to
-  return at
-}
+/** Also finds an annotation that Effect hides behind a later check. */
+export const anyAnnotationOf = (ast: SchemaAST.AST): Avro | undefined =>
+  [onTheWire(ast), ast].flatMap((node) => [node, ...node.checks ?? []])
+    .findLast(({ annotations }) => annotations?.avro !== undefined)?.annotations?.avro as Avro | undefined
 
-/** Effect hides an annotation behind a later check. In JSON that is harmless; in Avro the annotation decides the bytes. */
-const annotationOf = (ast: SchemaAST.AST, format: Format): Avro | undefined =>
-  format === "JSON"
+/** JSON ignores a hidden annotation: topics have the definitions that were made without it. */
+const annotationOf = (ast: SchemaAST.AST, format: Format, { javaForms }: Options): Avro | undefined =>
+  format === "JSON" && javaForms !== true
     ? SchemaAST.resolveAt<Avro>("avro")(ast) ?? SchemaAST.resolveAt<Avro>("avro")(onTheWire(ast))
-    : [onTheWire(ast), ast].flatMap((node) => [node, ...node.checks ?? []])
-      .findLast(({ annotations }) => annotations?.avro !== undefined)?.annotations?.avro as Avro | undefined
+    : anyAnnotationOf(ast)
 
 /** The `_tag` of a tagged struct. */
 const tagOf = ({ propertySignatures }: SchemaAST.Objects): string | undefined => {
@@ -68,6 +79,9 @@ const byName = (a: { readonly name: PropertyKey }, b: { readonly name: PropertyK
 const primitives = new Set(["boolean", "int", "long", "float", "double"])
 
 class Walk {
+  /** The suspended schemas since the last record. Only a record has a name by which it can hold itself. */
+  private suspended = new Set<SchemaAST.AST>()
+  private readonly fieldNames: Array<string> = []
   /** By their fields, which a struct shares with its optional self, and by the identifier that it goes by. */
   private readonly names = new Map<unknown, Map<string | undefined, string>>()
   /** What was defined by hand, as JSON, by its full name. */
@@ -75,8 +89,6 @@ class Walk {
   private readonly taken = new Set<string>()
   private readonly format: Format
   private readonly options: Options
-  /** The records around the current type. An inner record inherits the namespace. */
-  private depth = 0
 
   constructor(format: Format, options: Options) {
     this.format = format
@@ -85,13 +97,22 @@ class Walk {
 
   /** A type as an item or a value: never null unless the schema says so. */
   type(ast: SchemaAST.AST, path: string): Avro {
-    const own = annotationOf(ast, this.format)
+    const own = annotationOf(ast, this.format, this.options)
     if (own !== undefined) return this.once(own)
+    if (anyAnnotationOf(ast) !== undefined) this.options.onIgnored?.(this.fieldNames.join("."))
+    if (this.options.javaForms === true && ast._tag === "Declaration" && declaredAs(ast) === "BigDecimal") {
+      return javaDecimal
+    }
     const identifier = SchemaAST.resolveIdentifier(ast)
     const wire = onTheWire(ast)
     switch (wire._tag) {
-      case "Suspend":
-        return this.type(wire.thunk(), path)
+      case "Suspend": {
+        if (this.suspended.has(wire)) return none("a schema that holds itself without a struct in between")
+        this.suspended.add(wire)
+        const type = this.type(wire.thunk(), path)
+        this.suspended.delete(wire)
+        return type
+      }
       case "String":
       case "TemplateLiteral":
         return "string"
@@ -117,7 +138,11 @@ class Walk {
         return this.object(wire, identifier ?? SchemaAST.resolveIdentifier(wire), path)
       case "BigInt":
       case "Declaration": {
-        if (this.format === "AVRO") return wire._tag === "BigInt" ? "long" : this.declared(wire, path)
+        if (this.format === "AVRO" || this.options.javaForms === true) {
+          return wire._tag === "BigInt"
+            ? "long"
+            : this.declared(wire, path)
+        }
         // A Date, say: what its JSON is.
         const json = onTheWire(Schema.toCodecJson(Schema.make(wire)).ast)
         return json._tag === "Declaration" ? none("a type of one's own") : this.type(json, path)
@@ -131,7 +156,14 @@ class Walk {
     const name = declaredAs(ast)
     const [first, second] = ast.typeParameters
     switch (name) {
+      case "BigDecimal":
+        return javaDecimal
+      case "Option":
+        return hasForm(first, "null", "undefined", "Option")
+          ? none("an Option of a value that may be null")
+          : orNull(this.type(first, path))
       case "Date":
+      case "DateTimeUtc":
         return { type: "long", logicalType: this.options.jsr310 === true ? "timestamp-millis" : "timestamp-micros" }
       case "Uint8Array":
         return { type: "bytes", "java-class": "[B" }
@@ -142,9 +174,9 @@ class Walk {
           ? { type: "map", values: this.type(second, path) }
           : none("a map whose keys aren't strings")
       default:
-        return none(
-          `${name ?? "this class"}; use a schema that encodes it, such as OptionFromNullOr or DateTimeUtcFromDate`
-        )
+        return name !== undefined && Object.hasOwn(encodedForms, name)
+          ? none(`${name}; use Schema.${encodedForms[name]}`)
+          : none(`${name ?? "this class"}; give it an encoding with Schema.decodeTo`)
     }
   }
 
@@ -187,15 +219,21 @@ class Walk {
     if (known !== undefined) return known
     const name = this.nameFor(identifier ?? (this.format === "AVRO" ? tagOf(ast) : undefined) ?? path)
     this.names.set(ast.propertySignatures, names.set(identifier, name))
-    const namespace = this.depth++ === 0 || this.format === "JSON" ? this.options.namespace : undefined
+    // An inner record inherits the namespace.
+    const namespace = this.fieldNames.length === 0 || this.format === "JSON" ? this.options.namespace : undefined
+    const { suspended } = this
+    this.suspended = new Set()
     const fields = ast.propertySignatures.toSorted(byName).map((property) => {
+      this.fieldNames.push(String(property.name))
       try {
         return this.field(property, name)
       } catch (thrown) {
         throw inField(String(property.name), thrown)
+      } finally {
+        this.fieldNames.pop()
       }
     })
-    this.depth--
+    this.suspended = suspended
     return { type: "record", name, ...(namespace === undefined ? undefined : { namespace }), fields }
   }
 
@@ -207,7 +245,8 @@ class Walk {
     const own = this.type(ast, `${record}_${name}`)
     const mayBeAbsent = SchemaAST.isOptional(ast) || SchemaAST.isOptional(wire) ||
       (this.format === "AVRO" && wire._tag === "Union" && wire.types.some(SchemaAST.isUndefined))
-    const isObject = annotationOf(ast, this.format) === undefined && !(typeof own === "string" && primitives.has(own))
+    const isObject = annotationOf(ast, this.format, this.options) === undefined &&
+      !(typeof own === "string" && primitives.has(own))
     const type = mayBeAbsent || (isObject && this.options.alwaysAllowNull !== false) ? orNull(own) : own
     return { name, type, ...(Array.isArray(type) && type[0] === "null" ? { default: null } : undefined) }
   }
@@ -220,13 +259,6 @@ class Walk {
     return free
   }
 }
-
-const isWhole = (ast: SchemaAST.AST): boolean =>
-  (ast.checks ?? []).some(function whole(check): boolean {
-    if (check._tag === "FilterGroup") return check.checks.some(whole)
-    const id = (check.annotations?.representation as { readonly id?: unknown } | undefined)?.id
-    return id === "effect/schema/isInt"
-  })
 
 const ofLiteral = (literal: unknown): Avro =>
   typeof literal === "string"

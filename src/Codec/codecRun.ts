@@ -13,7 +13,7 @@ import * as Stream from "effect/Stream"
 import type { ByteSource, Codec, DecodeContext } from "../Codec.ts"
 import { immediateExit, isEffect } from "../internal/immediateExit.ts"
 import * as PulsarError from "../PulsarError.ts"
-import { pooledFormOf } from "./textEncoding.ts"
+import { pooledFormOf } from "./pooledEncoding.ts"
 
 type Services = Context.Context<never>
 

@@ -1,16 +1,18 @@
 /**
  * Pairs of a key and a value, with the schema and the bytes of Java's `Schema.KeyValue`.
  *
- * A broker takes both encodings for the same schema. So each message's form decides how it is read, not the stored property.
+ * A broker takes both encodings for the same schema. So each message's form decides how it is read, and the stored
+ * property only where both forms fit.
  */
 import * as Effect from "effect/Effect"
 import { Buffer } from "node:buffer"
-import type { Codec, Unsent } from "../Codec.ts"
+import type { Codec, MakeOptions, Unsent } from "../Codec.ts"
 import { asBuffer, asPlain } from "../internal/bytes.ts"
 import { type DecodeError, EncodeError } from "../PulsarError.ts"
-import { failDecoding, mismatch, tombstone } from "./mismatch.ts"
+import { failDecoding, inField, mismatch, tombstone } from "./mismatch.ts"
 import { isObject } from "./plainData.ts"
 import { type DecodeContext, isSchemaType, perSchema, type SchemaInfo } from "./schemaInfo.ts"
+import { type Finding, inPart, readFindingsOf, rulesOf, type TopicRules, withRules } from "./topicRules.ts"
 
 /**
  * @category models
@@ -36,8 +38,8 @@ type Decode<A> = (bytes: Uint8Array, context?: DecodeContext) => Effect.Effect<A
 const noData = new Uint8Array(0)
 const nothing = Effect.succeed(null)
 
-const joinParts = (key: Uint8Array | null, value: Uint8Array | null): Uint8Array => {
-  const bytes = Buffer.allocUnsafe(8 + (key?.length ?? 0) + (value?.length ?? 0))
+const joforParts = (key: Uint8Array | null, value: Uint8Array | null): Uint8Array => {
+  const bytes = Buffer.allocUnsafeSlow(8 + (key?.length ?? 0) + (value?.length ?? 0))
   bytes.set(key ?? noData, bytes.writeInt32BE(key?.length ?? -1))
   bytes.set(value ?? noData, bytes.writeInt32BE(value?.length ?? -1, 4 + (key?.length ?? 0)))
   return asPlain(bytes)
@@ -86,18 +88,13 @@ export const saysSeparated = ({ properties }: SchemaInfo): boolean => properties
 export const isPairKey = (key: DecodeContext["key"]): key is Uint8Array | null =>
   key === null || key instanceof Uint8Array
 
-const asSeparated = (value: Uint8Array | null, key: DecodeContext["key"]): Parts | undefined =>
-  isPairKey(key) ? { key: key && asPlain(key), value } : undefined
+export const pairDecoder = <K, V>(decodeKey: Decode<K>, decodeValue: Decode<V>, isSeparated: boolean) => {
+  type Decoded = Effect.Effect<KeyValue<K, V>, DecodeError>
 
-export const pairDecoder =
-  <K, V>(decodeKey: Decode<K>, decodeValue: Decode<V>, isSeparated: boolean) =>
-  (bytes: Uint8Array | null, context?: DecodeContext): Effect.Effect<KeyValue<K, V>, DecodeError> => {
-    let parts = isSeparated ? asSeparated(bytes, context?.key) : undefined
-    if (parts === undefined && bytes === null) return Effect.fail(tombstone)
+  const decodeParts = (parts: Parts | undefined, context: DecodeContext | undefined): Decoded => {
     let schemas: ReturnType<typeof splitSchema> | undefined
     try {
-      parts ??= splitParts(bytes!) ?? asSeparated(bytes, context?.key) ??
-        mismatch("its lengths don't add up, and it has no separated key")
+      if (parts === undefined) return mismatch("its lengths don't add up, and it has no separated key")
       schemas = context?.schema && splitSchema(context.schema)
     } catch (thrown) {
       return failDecoding("the message can't be read as KEY_VALUE", thrown)
@@ -112,7 +109,88 @@ export const pairDecoder =
     )
   }
 
-export const makeKeyValue = <K, V>(key: Codec<K>, value: Codec<V>, { encoding = "inline" }: KeyValueOptions) => {
+  return (bytes: Uint8Array | null, context?: DecodeContext): Decoded => {
+    const key = context?.key
+    const inline = bytes === null ? undefined : splitParts(bytes)
+    // The C++ client sends a separated key as text. Any inline pair may have such a key too.
+    const hasTextKey = typeof key === "string" && (isSeparated || (context?.schema && saysSeparated(context.schema)))
+    const separated = isPairKey(key)
+      ? { key: key && asPlain(key), value: bytes }
+      : hasTextKey
+      ? { key: new TextEncoder().encode(key), value: bytes }
+      : undefined
+    if (bytes === null && !(isSeparated && separated)) return Effect.fail(tombstone)
+    if (inline === undefined || separated === undefined) return decodeParts(inline ?? separated, context)
+    const stored = context?.schema === undefined ? context?.fetchSchema : Effect.succeed(context.schema)
+    return Effect.flatMapEager(stored ?? Effect.undefined, (schema) => {
+      const own = isSeparated ? separated : inline
+      const first = hasTextKey
+        ? inline
+        : schema?.type !== "KEY_VALUE"
+        ? own
+        : saysSeparated(schema)
+        ? separated
+        : inline
+      // The stored encoding is that of the first producer, and not always the writer's.
+      const decoded = decodeParts(first, context)
+      return first === own ? decoded : Effect.catchEager(decoded, () => decodeParts(own, context))
+    })
+  }
+}
+
+const forPart = <A>(part: keyof Parts, run: () => A): A => {
+  try {
+    return run()
+  } catch (thrown) {
+    throw inField(part, thrown)
+  }
+}
+
+const pairRules = <K, V>(key: Codec<K>, value: Codec<V>, options: KeyValueOptions): TopicRules<KeyValue<K, V>> => {
+  const codecs: Record<keyof Parts, Codec<any>> = { key, value }
+  const rules = [rulesOf(key), rulesOf(value)]
+  const ofParts = <F extends Finding>(
+    stored: SchemaInfo,
+    find: (codec: Codec<unknown>, schema: SchemaInfo | undefined) => ReadonlyArray<F>
+  ) =>
+    (["key", "value"] as const).flatMap((part) =>
+      forPart(part, () => find(codecs[part], splitSchema(stored)[part]))
+        .map((finding) => inPart(part, finding))
+    )
+  const writing = (part: keyof Parts, stored: SchemaInfo): Codec<any> =>
+    forPart(part, () => {
+      const [codec, schema] = [codecs[part], splitSchema(stored)[part]]
+      const own = rulesOf(codec)
+      if (own !== undefined && schema !== undefined) return { ...codec, ...own.writeBy(schema) }
+      return own === undefined && codec.schemaInfo?.type === schema?.type
+        ? codec
+        : mismatch(`the topic's schema is ${schema?.type ?? "BYTES"}`)
+    })
+  return {
+    takesDefinition: rules.some((it) => it?.takesDefinition),
+    isStrict: rules.some((it) => it?.isStrict),
+    readFindings: (writer) => ofParts(writer, readFindingsOf),
+    writeBy: (stored) => {
+      const pair = makeKeyValue(writing("key", stored), writing("value", stored), options)
+      return saysSeparated(stored) === (options.encoding === "separated")
+        ? pair
+        : mismatch(`the topic has the encoding "${saysSeparated(stored) ? "separated" : "inline"}"`)
+    },
+    unitConflicts: rules.some((it) => it?.unitConflicts !== undefined)
+      ? (stored) =>
+        stored.type !== "KEY_VALUE"
+          ? []
+          : ofParts(stored, (codec, schema) => (schema && rulesOf(codec)?.unitConflicts?.(schema)) ?? [])
+      : undefined
+  }
+}
+
+export const makeKeyValue = <K, V>(
+  key: Codec<K>,
+  value: Codec<V>,
+  options: KeyValueOptions
+): MakeOptions<KeyValue<K, V>> => {
+  const { encoding = "inline" } = options
   if (encoding !== "inline" && encoding !== "separated") mismatch(`encoding must be "inline" or "separated"`)
   const codecs = [key, value]
   if (codecs.some((codec) => codec.encodeKey !== undefined || codec.autoProduce !== undefined)) {
@@ -128,7 +206,7 @@ export const makeKeyValue = <K, V>(key: Codec<K>, value: Codec<V>, { encoding = 
   const encodeKey = encodePart("key", key)
   const encodeValue = encodePart("value", value)
   const encodeInline = (pair: KeyValue<K, V>) =>
-    Effect.flatMapEager(encodeKey(pair), (key) => Effect.mapEager(encodeValue(pair), (value) => joinParts(key, value)))
+    Effect.flatMapEager(encodeKey(pair), (key) => Effect.mapEager(encodeValue(pair), (value) => joforParts(key, value)))
   const onUnsent = (bytes: Uint8Array, unsent: Unsent) => {
     const parts = isSeparated ? { key: null, value: bytes } : splitParts(bytes)!
     return Effect.andThen(
@@ -139,14 +217,15 @@ export const makeKeyValue = <K, V>(key: Codec<K>, value: Codec<V>, { encoding = 
   const schemaInfo: SchemaInfo = {
     type: "KEY_VALUE",
     name: "KeyValue",
-    data: joinParts(key.schemaInfo?.data ?? noData, value.schemaInfo?.data ?? noData),
+    data: joforParts(key.schemaInfo?.data ?? noData, value.schemaInfo?.data ?? noData),
     properties: {
       ...propertiesOf("key", key.schemaInfo),
       ...propertiesOf("value", value.schemaInfo),
       "kv.encoding.type": encoding.toUpperCase()
-    }
+    },
+    ...(codecs.some((codec) => codec.schemaInfo?.register === false) ? { register: false } : undefined)
   }
-  return {
+  return withRules<MakeOptions<KeyValue<K, V>>>({
     contentType: "application/octet-stream",
     // A part that reads any schema must not be registered as bytes.
     schemaInfo: codecs.some((codec) => codec.needsSchema && codec.schemaInfo === undefined) ? undefined : schemaInfo,
@@ -161,5 +240,5 @@ export const makeKeyValue = <K, V>(key: Codec<K>, value: Codec<V>, { encoding = 
       isSeparated
     ),
     onUnsent: codecs.some((codec) => codec.onUnsent !== undefined) ? onUnsent : undefined
-  }
+  }, pairRules(key, value, options))
 }

@@ -3,6 +3,7 @@
  *
  * A walk throws a `Mismatch`. The functions here turn it into a typed error, so no `Mismatch` leaves a codec.
  */
+import * as Cause from "effect/Cause"
 import * as Exit from "effect/Exit"
 import { DecodeError, EncodeError, invalidConfig } from "../PulsarError.ts"
 
@@ -34,10 +35,27 @@ export const inField = (name: string, thrown: unknown): unknown => {
   return thrown
 }
 
-const detailsOf = (subject: string, thrown: unknown) =>
+export const pathTo = (path: string, name: string): string =>
+  path === "" ? name : path.length < maxPathLength ? `${path}.${name}` : path
+
+/** Effect's parsers recurse, and wrap what they catch. */
+export const isStackOverflow = (thrown: unknown): boolean =>
+  thrown instanceof RangeError
+    ? /call stack/i.test(thrown.message)
+    : thrown instanceof Error && Cause.isCause(thrown.cause) && isStackOverflow(Cause.squash(thrown.cause))
+
+/** A failure in words, behind its path. */
+export const problemOf = (thrown: unknown): string =>
   thrown instanceof Mismatch
-    ? { message: `${subject}: ${thrown.path === "" ? "" : `${thrown.path}: `}${thrown.problem}` }
-    : { message: `${subject}: ${thrown instanceof Error ? thrown.message : thrown}`, cause: thrown }
+    ? `${thrown.path === "" ? "" : `${thrown.path}: `}${thrown.problem}`
+    : isStackOverflow(thrown)
+    ? "the nesting is too deep, or has no end"
+    : String(thrown instanceof Error ? thrown.message : thrown)
+
+const detailsOf = (subject: string, thrown: unknown) => ({
+  message: `${subject}: ${problemOf(thrown)}`,
+  ...(thrown instanceof Mismatch ? undefined : { cause: thrown })
+})
 
 export const failDecoding = (subject: string, thrown: unknown): Exit.Exit<never, DecodeError> =>
   Exit.fail(new DecodeError(detailsOf(subject, thrown)))

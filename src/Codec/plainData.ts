@@ -6,6 +6,15 @@ export type PlainObject = Record<string, unknown>
 export const isObject = (value: unknown): value is PlainObject =>
   typeof value === "object" && value !== null && !Array.isArray(value)
 
+/** Whether an object's content is its keys. */
+export const hasFields = (value: unknown): value is PlainObject =>
+  isObject(value) &&
+  !(value instanceof Date || value instanceof Uint8Array || value instanceof Map || value instanceof Set)
+
+/** A field may be called `constructor`, which every object inherits. */
+export const ownField = (record: PlainObject, name: string): unknown =>
+  Object.hasOwn(record, name) ? record[name] : undefined
+
 export const setOwn = (target: PlainObject, key: string, value: unknown): void => {
   if (key !== "__proto__") target[key] = value
   else Object.defineProperty(target, key, { value, enumerable: true, writable: true, configurable: true })
@@ -15,15 +24,15 @@ export const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true })
 
 export const isWholeNumber = (digits: string): boolean => /^-?\d{1,20}$/.test(digits)
 
-const exactNumber = (digits: string): number | bigint =>
+export const exactNumber = (digits: string): number | bigint =>
   Number.isSafeInteger(Number(digits)) || !isWholeNumber(digits) ? Number(digits) : BigInt(digits)
 
-/** Parses JSON. By default a whole number beyond 2^53 becomes a `bigint`. */
-export const parseJson = (text: string, toNumber: (digits: string) => unknown = exactNumber): unknown =>
+/** Parses JSON. A whole number beyond 2^53 becomes a `bigint`. */
+export const parseJson = (text: string): unknown =>
   JSON.parse(
     text,
     (_, value, context?: { readonly source: string }) =>
-      typeof value === "number" ? toNumber(context?.source ?? String(value)) : value
+      typeof value === "number" ? exactNumber(context?.source ?? String(value)) : value
   )
 
 /** A number that `JSON.stringify` writes with exactly these digits. */

@@ -53,10 +53,32 @@ const meaningOf = (schema: SchemaInfo | undefined): unknown => {
 }
 
 /** Whether the messages of one schema may carry the version of the other. */
-export const meansTheSame = (own: Schema, stored: Schema): boolean => {
+export const meanTheSame = (own: SchemaInfo | undefined, stored: SchemaInfo | undefined): boolean => {
   try {
-    return own.type === stored.type && isDeepStrictEqual(meaningOf(fromWire(own)), meaningOf(fromWire(stored)))
+    return isDeepStrictEqual(meaningOf(own), meaningOf(stored))
   } catch {
     return false
   }
+}
+
+export const meansTheSame = (own: Schema, stored: Schema): boolean =>
+  own.type === stored.type && meanTheSame(fromWire(own), fromWire(stored))
+
+/** The bytes that readers skip in front of each Avro part. */
+export const headersOf = (schema: SchemaInfo | undefined): ReadonlyArray<string> => {
+  if (schema?.type === "AVRO") return [schema.properties.__AVRO_READ_OFFSET__ ?? "0"]
+  try {
+    return schema?.type === "KEY_VALUE" ? Object.values(splitSchema(schema)).flatMap(headersOf) : []
+  } catch {
+    return []
+  }
+}
+
+/** Brokers don't compare properties. So they give a producer the version of an equal definition with another header. */
+export const headerConflictOf = (own: SchemaInfo | undefined, stored: SchemaInfo | undefined): string | undefined => {
+  const [written, skipped] = [headersOf(own), headersOf(stored)]
+  return written.length !== skipped.length || written.every((size, i) => Number(size) === Number(skipped[i]))
+    ? undefined
+    : `readers of the topic's schema skip ${skipped.join(" and ")} bytes (__AVRO_READ_OFFSET__), and the codec's ` +
+      `messages have a header of ${written.join(" and ")}; write to another topic`
 }

@@ -7,6 +7,7 @@ import type * as Result from "effect/Result"
 import * as Schema from "effect/Schema"
 import * as SchemaAST from "effect/SchemaAST"
 import * as SchemaParser from "effect/SchemaParser"
+import { isClass } from "./members.ts"
 import { copy, mapChildren, oncePerNode } from "./schemaNodes.ts"
 
 /** The parser of a class's fields, which are its one type parameter. */
@@ -18,7 +19,7 @@ const parseFields: SchemaAST.Declaration["run"] = ([fields]) => {
 const openDeclaration = (node: SchemaAST.Declaration): SchemaAST.AST => {
   const typeParameters = node.typeParameters.map(openClasses)
   // An encoder gets the type parameters flipped, so the parser keeps these.
-  const run = node.annotations?.["~constructor"] === undefined ? node.run : () => parseFields(typeParameters)
+  const run = isClass(node as SchemaAST.AST) ? () => parseFields(typeParameters) : node.run
   return copy(node, { typeParameters, run })
 }
 

@@ -5,6 +5,7 @@
  *
  * @since 0.1.0
  */
+import type * as Effect from "effect/Effect"
 import { asBuffer } from "../internal/bytes.ts"
 import { fromPairs } from "../internal/properties.ts"
 import type { Schema } from "../Protocol/PulsarApiGenerated.js"
@@ -50,6 +51,8 @@ export interface SchemaInfo {
   /** For `JSON` and `AVRO` an Avro definition as JSON text in UTF-8; empty for the primitive types. */
   readonly data: Uint8Array
   readonly properties: Readonly<Record<string, string>>
+  /** `false`: the schema is never added to a topic. A consumer brings none, and a producer needs a stored version of it. */
+  readonly register?: false | undefined
 }
 
 /**
@@ -64,6 +67,8 @@ export interface DecodeContext {
   readonly schemaVersion?: Uint8Array | undefined
   /** The key as it was sent: text or bytes. `null` is the null key of a separated pair. */
   readonly key?: string | Uint8Array | null | undefined
+  /** @internal Fetches the writer's schema, for a codec that needs it for few messages. Undefined when it is unavailable. */
+  readonly fetchSchema?: Effect.Effect<SchemaInfo | undefined> | undefined
 }
 
 const numbers: Readonly<Record<SchemaType, number>> = {
@@ -109,13 +114,18 @@ export const fromWire = ({ name, properties, schemaData, type }: Schema): Schema
  *
  * @internal
  */
-export const toWire = (info: SchemaInfo | undefined): Schema | undefined =>
+export const toWire = (info: SchemaInfo | undefined): (Schema & Pick<SchemaInfo, "register">) | undefined =>
   info && {
+    ...registerOf(info),
     name: info.name,
     schemaData: info.data,
     type: numbers[info.type],
     properties: Object.entries(info.properties).map(([key, value]) => ({ key, value }))
   }
+
+/** @internal The part of a schema that says whether it may be registered. */
+export const registerOf = ({ register }: { readonly register?: boolean | undefined }): Pick<SchemaInfo, "register"> =>
+  register === false ? { register } : {}
 
 /** @internal */
 export const isSchemaType = (name: string): name is SchemaType => Object.hasOwn(numbers, name)

@@ -10,13 +10,14 @@ import * as Random from "effect/Random"
 import * as Semaphore from "effect/Semaphore"
 import * as Backoff from "../Client/backoff.ts"
 import type { Connection } from "../Client/connection.ts"
-import { getOrCreateSchema, getSchema, noSchemaType, withStoredEquivalent } from "../Client/schemas.ts"
+import { getOrCreateSchema, getSchema, noSchemaType, versionOf, withStoredEquivalent } from "../Client/schemas.ts"
 import type { SessionState } from "../Client/sessionState.ts"
 import type { AutoProduce } from "../Codec.ts"
-import { meansTheSame } from "../Codec/registration.ts"
+import { producerJudge } from "../Codec/compatibility.ts"
+import { headerConflictOf, headersOf } from "../Codec/registration.ts"
 import { fromWire, identityOf, type SchemaInfo, toWire } from "../Codec/schemaInfo.ts"
 import { immediateExit } from "../internal/immediateExit.ts"
-import type { Schema } from "../Protocol/PulsarApiGenerated.js"
+import type { BaseCommand, Schema } from "../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../PulsarError.ts"
 
 type Asking<A> = Effect.Effect<A, PulsarError.PulsarError>
@@ -49,24 +50,28 @@ export class ProducerSchemas {
   }
 
   /** Creates the producer with its schema, and renews the versions of messages that are under way. */
-  create<A>(
+  create(
     connection: Connection,
     hasSends: () => boolean,
-    request: (schema: Schema | undefined) => Asking<A>
-  ): Asking<A> {
+    request: (schema: Schema | undefined) => Asking<BaseCommand>
+  ): Asking<BaseCommand> {
     const { autoProduce, schema, topic } = this.settings
-    if (autoProduce === undefined) return withStoredEquivalent(connection, topic, schema, meansTheSame, request)
+    // The broker has the producer by then, and must not keep it after a failure.
+    const leaveOnError = <A>(step: Asking<A>) => Effect.tapError(step, () => Effect.sync(() => this.life.leave()))
+    if (autoProduce === undefined) {
+      return Effect.tap(
+        withStoredEquivalent(connection, topic, schema, producerJudge, request),
+        ({ producerSuccess }) =>
+          leaveOnError(this.checkHeader(connection, schema && fromWire(schema), producerSuccess!.schemaVersion))
+      )
+    }
     return Effect.gen({ self: this }, function*() {
       // A reconnect must not change the meaning of the bytes that the application sends.
       if (autoProduce.from === "message" || this.current === undefined) this.current = yield* this.latest(connection)
       const answer = yield* request(toWire(this.current))
       if (!hasSends()) this.registered.clear()
       for (const entry of this.registered.values()) {
-        // The broker has the producer by now, and must not keep it after a failure.
-        entry.version = yield* Effect.tapError(
-          this.versionOf(connection, entry.schema!),
-          () => Effect.sync(() => this.life.leave())
-        )
+        entry.version = yield* leaveOnError(this.versionOf(connection, entry.schema!))
       }
       return answer
     })
@@ -113,8 +118,25 @@ export class ProducerSchemas {
       connection,
       topic,
       toWire(schema),
-      meansTheSame,
+      producerJudge,
       (it) => getOrCreateSchema(connection, topic, it!)
+    ).pipe(Effect.tap((version) => this.checkHeader(connection, schema, version)))
+  }
+
+  /** Refuses a version whose readers would skip another number of bytes than the messages have in front. */
+  private checkHeader(connection: Connection, own: SchemaInfo | undefined, versionBytes: Uint8Array): Asking<void> {
+    const { topic } = this.settings
+    const version = versionOf(versionBytes)
+    if (version === undefined || headersOf(own).length === 0) return Effect.void
+    return getSchema(connection, topic, version).pipe(
+      // A producer needs no permission to read schemas.
+      Effect.catchIf(({ isRetryable }) => !isRetryable, () => Effect.undefined),
+      Effect.flatMap((stored) => {
+        const message = stored && headerConflictOf(own, fromWire(stored.schema))
+        return message === undefined
+          ? Effect.void
+          : Effect.fail(PulsarError.make("createProducer", new PulsarError.IncompatibleSchemaError({ message }), topic))
+      })
     )
   }
 

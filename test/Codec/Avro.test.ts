@@ -244,7 +244,16 @@ describe("Codec.avro", () => {
       () => Codec.avro(Schema.Struct({ a: Schema.Struct({ b: Schema.Tuple([Int32]) }) }))
     ],
     ["a: Avro has no type for Unknown", () => Codec.avro(Schema.Struct({ a: Schema.Unknown }))],
-    ["OptionFromNullOr", () => Codec.avro(Schema.Struct({ a: Schema.Option(Int32) }))],
+    [
+      "a: Avro has no type for Duration; use Schema.DurationFromMillis",
+      () => Codec.avro(Schema.Struct({ a: Schema.Duration }))
+    ],
+    ["use Schema.URLFromString", () => Codec.avro(Schema.Struct({ a: Schema.URL }))],
+    ["use Schema.RedactedFromValue", () => Codec.avro(Schema.Struct({ a: Schema.Redacted(Schema.String) }))],
+    [
+      "a: Avro has no type for an Option of",
+      () => Codec.avro(Schema.Struct({ a: Schema.Option(Schema.NullOr(Int32)) }))
+    ],
     ["a-b: an Avro name", () => Codec.avro(Schema.Struct({ "a-b": Int32 }))],
     ["JSON", () => Codec.avro("order.avsc")],
     ["union at the top", () => Codec.avro(Schema.NullOr(Point))],
@@ -252,7 +261,7 @@ describe("Codec.avro", () => {
     ["a: the name R is defined twice", () => Codec.avro(recordOf({ a: recordOf({}) }))],
     [
       "a: the default 1 doesn't fit",
-      () => Codec.avro({ ...recordOf({}), fields: [{ name: "a", type: ["null", "int"], default: 1 }] })
+      () => Codec.avro({ ...recordOf({}), fields: [{ name: "a", type: ["null", "string"], default: 1 }] })
     ],
     ["the definition lacks y", () => Codec.avro(Point, { definition: recordOf({ x: "int" }) })],
     ["y: the schema has number", () => Codec.avro(Point, { definition: recordOf({ x: "int", y: "string" }) })]

@@ -36,3 +36,27 @@ it("a pair with a Protobuf value has Java's schema and bytes", async () => {
   const pair = await Effect.runPromise(codec.decode(fromHex(hex), { key: fromHex("0000000000000001") }))
   assert.deepStrictEqual([pair.key, pair.value?.units, encode(codec, pair)], [1n, -1n, hex])
 })
+
+describe("a pair", () => {
+  const [inline, separated] = (["inline", "separated"] as const).map((encoding) =>
+    Codec.keyValue(Codec.string, Codec.string, { encoding })
+  )
+  const pair = { key: "k", value: "v" }
+
+  it("that fits both encodings is read by the stored one", () => {
+    const context = { schema: inline.schemaInfo, key: fromHex("6f") }
+    assert.deepStrictEqual(Effect.runSync(separated.decode(fromHex(encode(inline, pair)), context)), pair)
+  })
+
+  it("is read by the codec's encoding where the stored one gives no value", () => {
+    const numbers = Codec.keyValue(Codec.string, Codec.int64, { encoding: "separated" })
+    const context = { schema: Codec.keyValue(Codec.string, Codec.int64).schemaInfo, key: fromHex("6b") }
+    assert.deepStrictEqual(Effect.runSync(numbers.decode(new Uint8Array(8), context)), { key: "k", value: 0n })
+  })
+
+  it("may have a separated key that is sent as text", () => {
+    assert.deepStrictEqual(Effect.runSync(separated.decode(fromHex("76"), { key: "k" })), pair)
+    assert.deepStrictEqual(Effect.runSync(separated.decode(fromHex(encode(inline, pair)), { key: "other" })), pair)
+    assert.include(Effect.runSync(Effect.flip(inline.decode(fromHex("76"), { key: "k" }))).message, "don't add up")
+  })
+})

@@ -14,6 +14,7 @@ import {
   fixtures,
   fromHex,
   toHex,
+  warningsOf,
   whyNotDecoded,
   whyNotEncoded
 } from "./golden.ts"
@@ -88,4 +89,53 @@ describe("Protobuf", () => {
       )
     }
   )
+})
+
+describe("a protobufjs type", () => {
+  const typeOf = (fields: string, head = `syntax = "proto3";`) =>
+    protobufjs.parse(`${head} message M { ${fields} }`).root.lookupType("M")
+  const type = typeOf("string order_id = 1; int32 n = 2; int64 big = 3; M next = 4; map<uint32, uint64> counts = 5;")
+  const codec = Codec.protobufNative(type)
+
+  it.each<[unknown, string]>([
+    [{ order_id: "a" }, "M has no field order_id; protobufjs calls it orderId"],
+    [[], "expected an object"],
+    [{ next: new Date(0) }, "next: expected an object"],
+    [{ next: { n: 2 ** 32 + 5 } }, "next.n: 4294967301 is out of the range of int32"],
+    [{ big: 1e19 }, "big: 10000000000000000000 is out of the range"],
+    [{ counts: { "-1": 1 } }, "counts: -1 is out of the range"],
+    [{ counts: new Map([[1, 1]]) }, "counts: expected a plain object"]
+  ])("refuses %o", (value, words) => assert.include(whyNotEncoded(codec, value), words))
+
+  it("warns of another unknown key, and refuses it if strict", () => {
+    assert.include(warningsOf(() => codec.encode({ n: 1, note: "a" }))[0], "M has no field note")
+    assert.include(whyNotEncoded(Codec.protobufNative(type, { strict: true }), { note: "a" }), "M has no field note")
+  })
+
+  it("takes a bigint", () => {
+    const value = { big: -(2n ** 63n), counts: { 1: 2n ** 64n - 1n } }
+    assert.deepInclude(decode(Codec.auto, encode(codec, value), codec.schemaInfo).value, value)
+  })
+
+  it("sends on the fields that it doesn't know", () => {
+    assert.strictEqual(encode(codec, decode(codec, "1001f80105")), "1001f80105")
+  })
+
+  it("sends the zero of an edition's implicit field", () => {
+    const implicit = Codec.protobufNative(
+      typeOf("int32 n = 1; double d = 2; string s = 3;", `edition = "2023"; option features.field_presence = IMPLICIT;`)
+    )
+    assert.deepStrictEqual(decode(Codec.auto, encode(implicit, { n: 0, s: "a" }), implicit.schemaInfo).value, {
+      n: 0,
+      d: 0,
+      s: "a"
+    })
+  })
+
+  it("describes the largest default of 64 bits", () => {
+    const { schemaInfo } = Codec.protobufNative(
+      typeOf("optional int64 n = 1 [default = 9223372036854775807];", `syntax = "proto2";`)
+    )
+    assert.include(atob(JSON.parse(definitionText(schemaInfo)).fileDescriptorSet), "9223372036854775807")
+  })
 })

@@ -26,7 +26,9 @@ const test = (
         Effect.provideService(body(broker), PulsarClient.PulsarClient, client))
   )
 
-const questions = (broker: TestBroker.TestBroker) => broker.commands.filter(({ type }) => type === "GET_SCHEMA").length
+const countOf = (broker: TestBroker.TestBroker, type: string) => broker.commands.filter((it) => it.type === type).length
+/** The questions of consumers. An Avro producer asks once too, for the header of its version. */
+const questions = (broker: TestBroker.TestBroker) => countOf(broker, "GET_SCHEMA") - countOf(broker, "PRODUCER")
 
 /** Lets time pass until the effect is done. */
 const inTime = <A, E, R>(effect: Effect.Effect<A, E, R>) =>
@@ -76,7 +78,7 @@ describe("the writer's schema", () => {
       const consumer = yield* log.within(
         subscribe("", v1, { topic: [Topic.make("slow", { codec: v1 }), Topic.make("fast", { codec: v1 })] })
       )
-      yield* broker.received("GET_SCHEMA")
+      yield* broker.received("GET_SCHEMA", { count: 2 })
       yield* write("fast", v1, { n: 2 })
       assert.deepStrictEqual((yield* consumer.receive).value, { n: 2 })
       assert.include(log.lines[0], "slow: messages wait for schema version 0")
@@ -91,7 +93,7 @@ describe("the writer's schema", () => {
       yield* write("t", v1, { n: 1 })
       broker.on("GET_SCHEMA", 1, TestBroker.delay("5 seconds"))
       const consumer = yield* subscribe("t", v1)
-      yield* broker.received("GET_SCHEMA")
+      yield* broker.received("GET_SCHEMA", { count: 2 })
       yield* inTime(consumer.seek("latest"))
       yield* write("t", v2, { n: 2 })
       assert.deepStrictEqual((yield* inTime(consumer.receive)).value, { n: 2 })
@@ -115,8 +117,8 @@ describe("the writer's schema", () => {
     test(
       `that ${words} makes messages undecodable for 30 seconds, and the connection stays`,
       Effect.fnUntraced(function*(broker) {
-        broker.on("GET_SCHEMA", 1, action)
         const [producer, consumer] = [yield* produce("t", v1), yield* subscribe("t", v1)]
+        broker.on("GET_SCHEMA", 1, action)
         for (const n of [1, 2]) yield* producer.send({ n })
         for (const message of yield* take(consumer, 2)) {
           assert.include(outcomeOf(message), words)

@@ -4,6 +4,7 @@
 import { Effect, Schema } from "effect"
 import { readFileSync } from "node:fs"
 import * as Codec from "../../src/Codec.ts"
+import { logs } from "../support/logs.ts"
 
 export const fixtures = `${import.meta.dirname}/../fixtures/schemas`
 export const fromHex = (hex: string) => new Uint8Array(Buffer.from(hex, "hex"))
@@ -74,3 +75,20 @@ export const Instants = Schema.Struct({
   time: Schema.NullOr(Schema.Int.annotate({ avro: { type: "int", logicalType: "time-millis" } }))
 }).annotate({ identifier: "Instants" })
 export const instants = { at: new Date("2023-11-14T22:13:20.123Z"), day: new Date("2024-02-29"), time: 36_930_123 }
+
+/** The schema of a writer with this definition. */
+export const writerOf = (definition: unknown, type: Codec.SchemaType = "AVRO"): Codec.SchemaInfo => ({
+  type,
+  name: "",
+  data: Buffer.from(typeof definition === "string" ? definition : JSON.stringify(definition)),
+  properties: {}
+})
+
+export const hexOf = (text: string) => toHex(Buffer.from(text))
+
+/** The warnings that some calls of a codec log. */
+export const warningsOf = (...calls: ReadonlyArray<() => Effect.Effect<unknown, unknown>>): ReadonlyArray<string> => {
+  const log = logs()
+  Effect.runSync(log.within(Effect.forEach(calls, (call) => call())))
+  return log.lines
+}

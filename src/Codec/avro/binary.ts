@@ -4,6 +4,7 @@
  * `Input` checks every length against the bytes that are left. It allocates nothing by an announced size.
  */
 import { Buffer } from "node:buffer"
+import type { Budget } from "../budget.ts"
 import { maxDepth, mismatch, tooDeep } from "../mismatch.ts"
 import { utf8 } from "../plainData.ts"
 
@@ -17,6 +18,7 @@ const codesByLength = Array.from({ length: shortText + 1 }, (_, length) => Array
 const endsEarly = (): never => mismatch("the bytes end too early")
 
 export class Input {
+  readonly budget: Budget
   private readonly bytes: Uint8Array
   private at = 0
   private depth = 0
@@ -24,13 +26,22 @@ export class Input {
   private wordsLeft: number
   private emptyItemsLeft = 1_000_000
 
-  constructor(bytes: Uint8Array) {
+  constructor(bytes: Uint8Array, budget: Budget) {
+    this.budget = budget
     this.bytes = bytes
     this.wordsLeft = 250_000 + 64 * bytes.length
   }
 
   get remaining(): number {
     return this.bytes.length - this.at
+  }
+
+  /** Reads ahead, and returns to the current place. */
+  peek<A>(read: (input: Input) => A): A {
+    const { at } = this
+    const value = read(this)
+    this.at = at
+    return value
   }
 
   /** Begins a record, an array or a map. */
@@ -138,10 +149,11 @@ export class Output {
     spare = undefined
   }
 
-  /** The bytes that were written. The output can't be used afterwards. */
+  /** The bytes that were written, as a view of a shared buffer. The output can't be used afterwards. */
   finish(): Uint8Array {
     const { at, buffer, start } = this
-    if (buffer.length === slabSize) {
+    // A message that fills the buffer owns it.
+    if (buffer.length === slabSize && at < slabSize) {
       spare = buffer
       spareStart = at
     }

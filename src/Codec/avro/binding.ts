@@ -4,46 +4,51 @@
  * A `long` becomes a number, a `bigint` or a `Date`, and a null becomes an absent field, as the schema wants. A schema
  * whose values the type can't hold is refused, so a definition by hand loses no field.
  */
-import * as Schema from "effect/Schema"
-import * as SchemaAST from "effect/SchemaAST"
-import { declaredAs, onTheWire, toAvroName } from "../avroDefinition.ts"
-import { inField, mismatch } from "../mismatch.ts"
-import { branchesOf, type Field, nameOf, type RecordType, type Type } from "./type.ts"
+import type * as SchemaAST from "effect/SchemaAST"
+import { anyAnnotationOf } from "../avroDefinition.ts"
+import type { Doubts } from "../doubts.ts"
+import {
+  hasForm,
+  itemsOf,
+  literalsOf,
+  type Member,
+  membersOf,
+  propertiesOf,
+  type Property,
+  symbolsOf,
+  titleOf
+} from "../members.ts"
+import { inField, mismatch, pathTo } from "../mismatch.ts"
+import { needsMarks } from "../unionCases.ts"
+import * as Adapters from "./adapters.ts"
+import {
+  branchesOf,
+  describe,
+  type Field,
+  isDecimal,
+  nameOf,
+  type RecordType,
+  takesNull,
+  type Type,
+  unitOf
+} from "./type.ts"
+import { pairMembers } from "./unionPairing.ts"
 
-/** One alternative of a schema's encoded side. */
-interface Member {
-  readonly ast: SchemaAST.AST
-  /** The kind of its values: `string`, `number`, `struct`, `Date` and so on. */
-  readonly form: string
-  readonly identifier: string | undefined
+export interface BindOptions {
+  /**
+   * `"derived"`: the definition was made of the schema. `"given"`: the user gave it. `"read"` and `"write"`: it is a
+   * topic's, for that direction alone.
+   */
+  readonly origin: "derived" | "given" | "read" | "write"
+  /** Whether the user has chosen the unit of a derived definition's times. */
+  readonly hasUnit?: boolean | undefined
+  readonly doubts: Doubts
 }
 
-const formOf = (ast: SchemaAST.AST): string => {
-  switch (ast._tag) {
-    case "Literal":
-      return typeof ast.literal
-    case "Enum":
-      return typeof ast.enums[0]?.[1]
-    case "TemplateLiteral":
-      return "string"
-    case "Arrays":
-      return ast.rest.length === 1 && ast.elements.every((item) => item === ast.rest[0]) ? "array" : "tuple"
-    case "Objects":
-      return ast.indexSignatures.length > 0 ? "Record" : "struct"
-    case "Declaration":
-      return declaredAs(ast) ?? "class"
-    case "Any":
-      return "unknown"
-    default:
-      return ast._tag.toLowerCase()
-  }
-}
-
-const membersOf = (given: SchemaAST.AST): ReadonlyArray<Member> => {
-  const ast = onTheWire(given)
-  if (ast._tag === "Suspend") return membersOf(ast.thunk())
-  if (ast._tag === "Union") return ast.types.flatMap(membersOf)
-  return [{ ast, form: formOf(ast), identifier: SchemaAST.resolveIdentifier(given) }]
+interface Place {
+  readonly path: string
+  /** No annotation has replaced this part of a derived definition. */
+  readonly isDerived: boolean
 }
 
 /** The forms that a type's values can take, the best first. */
@@ -52,16 +57,18 @@ const formsOf = (type: Type): ReadonlyArray<string> => {
     case "int":
     case "long": {
       const numbers = type.kind === "int" ? ["number", "bigint"] : ["bigint", "number"]
-      return type.unit?.since === "1970" ? ["Date", ...numbers] : numbers
+      return unitOf(type)?.since === "1970" ? ["Date", "DateTimeUtc", ...numbers] : numbers
     }
     case "float":
     case "double":
       return ["number"]
+    case "string":
+      return isDecimal(type) ? ["BigDecimal", "string"] : ["string", "BigDecimal"]
     case "enum":
       return ["string"]
     case "bytes":
     case "fixed":
-      return type.decimal === undefined ? ["Uint8Array"] : ["string", "Uint8Array"]
+      return type.decimal === undefined ? ["Uint8Array"] : ["BigDecimal", "string", "Uint8Array"]
     case "array":
       return ["array", "ReadonlySet"]
     case "map":
@@ -73,98 +80,183 @@ const formsOf = (type: Type): ReadonlyArray<string> => {
   }
 }
 
-/** The schema of a collection's items or values. */
-const partOf = (ast: SchemaAST.AST): SchemaAST.AST =>
-  ast._tag === "Arrays"
-    ? ast.rest[0]
-    : ast._tag === "Objects"
-    ? ast.indexSignatures[0].type
-    : (ast as SchemaAST.Declaration).typeParameters.at(-1)!
-
-const isNullable = (type: Type): boolean => branchesOf(type).some(({ kind }) => kind === "null")
-
-const nullFormOf = (ast: SchemaAST.AST): Field["nullAs"] => {
-  const forms = membersOf(ast).map(({ form }) => form)
-  if (forms.includes("null")) return undefined
-  return SchemaAST.isOptional(onTheWire(ast)) ? "absent" : forms.includes("undefined") ? "undefined" : undefined
+/** The schema for a type's values, as advice. */
+export const schemaFor = (type: Type): string => {
+  const [branch] = branchesOf(type).filter(({ kind }) => kind !== "null")
+  if (branch === undefined) return "Schema.Null"
+  if (branch.kind === "enum") return "Schema.Literals"
+  if (branch.kind === "long" && unitOf(branch) === undefined) {
+    return "Schema.BigInt, or Schema.DateFromMillis for a time in milliseconds"
+  }
+  const [form] = formsOf(branch)
+  return `Schema.${
+    branch.kind === "int" && form === "number"
+      ? "Int"
+      : form === "bigint"
+      ? "BigInt"
+      : form[0].toUpperCase() + form.slice(1)
+  }`
 }
 
-/** Pairs the records of a union with its structs: by name, and the others in their order. */
-const pairRecords = (branches: ReadonlyArray<Type>, members: ReadonlyArray<Member>): Map<Type, Member | undefined> => {
-  const records = branches.filter((branch) => branch.kind === "record")
-  const structs = members.filter(({ form }) => form === "struct")
-  const byName = records.map(({ name }) => structs.find(({ identifier }) => toAvroName(identifier ?? "") === name))
-  const others = structs.filter((struct) => !byName.includes(struct))
-  return new Map(records.map((record, i) => [record, byName[i] ?? others.shift()]))
+/** The member `{ _tag, value }` whose tag names a branch that is no record. */
+const boxFor = (branch: Type, members: ReadonlyArray<Member>): Member | undefined =>
+  branch.kind === "record" ? undefined : members.find((member) => {
+    const properties = propertiesOf(member)
+    return properties.size === 2 && properties.has("value") && properties.get("_tag")?.literal === nameOf(branch)
+  })
+
+const nullFormOf = ({ ast, isOptional }: Property): Field["nullAs"] =>
+  hasForm(ast, "null") ? undefined : isOptional ? "absent" : hasForm(ast, "undefined") ? "undefined" : undefined
+
+/** The value of a property that the definition lacks, as an entry or none. */
+const constantOf = (property: Property, isReading: boolean): ReadonlyArray<readonly [string, unknown]> => {
+  const { ast, isOptional, literal, name } = property
+  if (literal !== undefined && !(isReading && isOptional)) return [[name, literal]]
+  if (isReading && isOptional) return []
+  if (isReading && hasForm(ast, "Option")) return [[name, Adapters.option.fromAvro(null)]]
+  if (isReading && hasForm(ast, "null", "undefined")) return [[name, hasForm(ast, "null") ? null : undefined]]
+  return mismatch(`the definition lacks ${name}`)
 }
 
 class Binder {
-  private readonly records = new Map<RecordType, Map<unknown, RecordType>>()
+  private readonly records = new Map<RecordType, Map<Member, RecordType>>()
+  private readonly options: BindOptions
 
-  bind(type: Type, ast: SchemaAST.AST): Type {
-    const members = membersOf(ast)
-    if (members.some(({ form }) => form === "unknown")) return type
-    const forms = new Set(["undefined", ...branchesOf(type).flatMap(formsOf)])
-    const unfit = members.find(({ form }) => !forms.has(form))
-    if (unfit !== undefined) mismatch(`the schema has ${unfit.form}, and the definition has ${nameOf(type)}`)
-    const structs = pairRecords(branchesOf(type), members)
-    const branches = branchesOf(type).map((branch) => {
-      const member = branch.kind === "record"
-        ? structs.get(branch)
-        : formsOf(branch).flatMap((form) => members.filter((it) => it.form === form))[0]
-      return member === undefined ? branch : this.bindBranch(branch, member)
-    })
-    if (members.filter(({ form }) => form === "struct").length > structs.size) {
-      mismatch(`the schema has more structs than ${nameOf(type)} has records`)
-    }
-    return type.kind === "union" ? { kind: "union", branches } : branches[0]
+  constructor(options: BindOptions) {
+    this.options = options
   }
 
-  private bindBranch(type: Type, { ast, form }: Member): Type {
+  bind(type: Type, ast: SchemaAST.AST, outer: Place, isOptional = false): Type {
+    const { origin } = this.options
+    const all = membersOf(ast)
+    const place = { ...outer, isDerived: outer.isDerived && anyAnnotationOf(ast) === undefined }
+    if (hasForm(ast, "unknown")) return type
+    const option = all.find(({ form }) => form === "Option")
+    if (option !== undefined) {
+      if (all.some((it) => it !== option && it.form !== "undefined")) mismatch("an Option can't be a member of a union")
+      return Adapters.adapted(this.bind(type, itemsOf(option), place, true), Adapters.option)
+    }
+    const boxes = branchesOf(type).map((branch) => type.kind === "union" ? boxFor(branch, all) : undefined)
+    const members = all.filter((member) => !boxes.includes(member))
+    // A null that a topic's definition doesn't allow fails when it is sent.
+    const forms = new Set([
+      "undefined",
+      ...origin === "read" || origin === "write" ? ["null"] : [],
+      ...branchesOf(type).flatMap(formsOf)
+    ])
+    const unfit = members.filter(({ form }) => !forms.has(form))
+    const isOfNoUse = members.every((it) => unfit.includes(it) || it.form === "null" || it.form === "undefined")
+    if (unfit.length > 0 && (origin !== "read" || isOfNoUse)) {
+      const advice = unfit[0].form === "null" ? "" : `; use ${schemaFor(type)}`
+      mismatch(`the schema has ${unfit[0].form}, and the definition has ${describe(type)}${advice}`)
+    }
+    const structs = this.pair(type, members, place)
+    const chosen = branchesOf(type).map((branch, i) =>
+      branch.kind === "record"
+        ? structs.get(branch)
+        : boxes[i] ?? formsOf(branch).flatMap((form) => members.filter((it) => it.form === form))[0]
+    )
+    const branches = branchesOf(type).map((branch, i): Type => {
+      const member = chosen[i]
+      if (branch.kind === "null") {
+        if (member !== undefined || isOptional) return branch
+        return hasForm(ast, "undefined")
+          ? { ...branch, adapter: Adapters.undefinedForNull }
+          : { ...branch, isUnwanted: true }
+      }
+      if (member === undefined) return { ...branch, isUnwanted: true }
+      if (member !== boxes[i]) return this.bindBranch(branch, member, ast, place)
+      const inner = this.bind(branch, propertiesOf(member).get("value")!.ast, place)
+      return Adapters.adapted(inner, Adapters.tagged(nameOf(branch)))
+    })
+    if (type.kind !== "union") return branches[0]
+    return { kind: "union", branches, isBound: true, members: needsMarks(all) ? chosen : undefined }
+  }
+
+  private pair(type: Type, members: ReadonlyArray<Member>, place: Place): ReadonlyMap<RecordType, Member> {
+    const { doubts, origin } = this.options
+    const records = branchesOf(type).filter((branch) => branch.kind === "record")
+    const structs = members.filter(({ form }) => form === "struct")
+    if (records.length === structs.length && (place.isDerived || records.length === 1)) {
+      return new Map(records.map((record, i) => [record, structs[i]]))
+    }
+    const pairing = pairMembers(records, structs, !doubts.isStrict)
+    const advice = (member: Member) =>
+      `no record of ${nameOf(type)} has the name of ${
+        titleOf(member)
+      }; give the struct its record's name as _tag or identifier`
+    const left = structs.find((member) => ![...pairing.members.values()].includes(member))
+    if (left !== undefined && origin !== "read") mismatch(advice(left))
+    for (const record of pairing.guessed) {
+      const member = pairing.members.get(record)!
+      doubts.raise(place.path, `${advice(member)}; it is taken for ${record.name}`)
+    }
+    // A single struct without a tag reads the fields that all cases have.
+    const isCommon = structs.length === 1 && pairing.guessed.length === 1 && literalsOf(structs[0]).length === 0
+    if (!isCommon) return pairing.members
+    const names = [...propertiesOf(structs[0]).keys()]
+    const holders = records.filter(({ fields }) => names.every((name) => fields.some((field) => field.name === name)))
+    return new Map([...pairing.guessed, ...holders].map((record) => [record, structs[0]]))
+  }
+
+  private bindBranch(type: Type, member: Member, ast: SchemaAST.AST, outer: Place): Type {
+    const { form } = member
+    const place = { ...outer, isDerived: outer.isDerived && anyAnnotationOf(member.node) === undefined }
+    const common = { member, adapter: Adapters.adapterOfForm(form) }
     switch (type.kind) {
       case "int":
       case "long":
-        return { ...type, as: form as typeof type.as }
+        if (form === "number" || form === "bigint") return { ...type, member, as: form }
+        return { ...type, ...common, as: "Date", isDefaultUnit: place.isDerived && this.options.hasUnit !== true }
+      case "string":
+        return { ...type, ...common }
+      case "enum":
+        return { ...type, wanted: symbolsOf(ast) }
       case "bytes":
       case "fixed":
-        return form === "string" ? type : { ...type, decimal: undefined }
+        return form === "Uint8Array" ? { ...type, decimal: undefined } : { ...type, ...common }
       case "array":
-        return { ...type, items: this.bind(type.items, partOf(ast)), asSet: form === "ReadonlySet" }
+        return { ...type, items: this.bind(type.items, itemsOf(member), place), asSet: form === "ReadonlySet" }
       case "map":
-        return { ...type, values: this.bind(type.values, partOf(ast)), asMap: form === "ReadonlyMap" }
+        return { ...type, values: this.bind(type.values, itemsOf(member), place), asMap: form === "ReadonlyMap" }
       case "record":
-        return this.bindRecord(type, ast as SchemaAST.Objects)
+        return this.records.get(type)?.get(member) ?? this.bindRecord(type, member, place)
       default:
         return type
     }
   }
 
-  private bindRecord(type: RecordType, ast: SchemaAST.Objects): RecordType {
-    const bound = this.records.get(type) ?? new Map<unknown, RecordType>()
-    const known = bound.get(ast.propertySignatures)
-    if (known !== undefined) return known
-    const properties = new Map(ast.propertySignatures.map(({ name, type }) => [String(name), type]))
-    const constants = [...properties]
-      .filter(([name]) => !type.fields.some((field) => field.name === name))
-      .map(([name, ast]) => [name, ast._tag === "Literal" ? ast.literal : mismatch(`the definition lacks ${name}`)])
-    let accepts: RecordType["accepts"]
+  private bindRecord(type: RecordType, member: Member, place: Place): RecordType {
+    const { origin } = this.options
+    const properties = propertiesOf(member)
+    const constants = [...properties.values()]
+      .filter(({ name }) => !type.fields.some((field) => field.name === name))
+      .flatMap((property) => constantOf(property, origin === "read"))
     const record: RecordType = {
       ...type,
+      member,
       fields: [],
       constants: constants.length === 0 ? undefined : Object.fromEntries(constants),
-      accepts: (value) => (accepts ??= Schema.is(Schema.make<Schema.Top>(SchemaAST.toEncoded(ast))))(value)
+      isAnonymous: place.isDerived && member.identifier === undefined && properties.get("_tag")?.literal === undefined
     }
-    this.records.set(type, bound.set(ast.propertySignatures, record))
+    this.records.set(type, (this.records.get(type) ?? new Map<Member, RecordType>()).set(member, record))
     for (const field of type.fields) {
       const property = properties.get(field.name)
       try {
-        record.fields.push(
-          property === undefined ? field : {
+        if (property !== undefined) {
+          const { ast, isOptional } = property
+          const nullAs = takesNull(field.type) ? nullFormOf(property) : undefined
+          record.fields.push({
             ...field,
-            type: this.bind(field.type, property),
-            nullAs: isNullable(field.type) ? nullFormOf(property) : undefined
-          }
-        )
+            type: this.bind(field.type, ast, { ...place, path: pathTo(place.path, field.name) }, nullAs !== undefined),
+            nullAs,
+            hasThreeStates: hasForm(ast, "null", "Option") && (isOptional || hasForm(ast, "undefined"))
+          })
+        } else if (origin === "write" && field.default === undefined && !takesNull(field.type)) {
+          mismatch(`the schema lacks this field, and it has no default; add it as ${schemaFor(field.type)}`)
+        } else {
+          record.fields.push({ ...field, isSkipped: true })
+        }
       } catch (thrown) {
         throw inField(field.name, thrown)
       }
@@ -173,4 +265,5 @@ class Binder {
   }
 }
 
-export const bindType = (type: Type, ast: SchemaAST.AST): Type => new Binder().bind(type, ast)
+export const bindType = (type: Type, ast: SchemaAST.AST, options: BindOptions): Type =>
+  new Binder(options).bind(type, ast, { path: "", isDerived: options.origin === "derived" })

@@ -3,18 +3,27 @@
  *
  * Without the writer's schema the codec refuses a message. Avro bytes read by another schema give wrong values, and no error.
  */
+import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Result from "effect/Result"
 import * as Schema from "effect/Schema"
 import { DecodeError } from "../../PulsarError.ts"
 import { definitionOf } from "../avroDefinition.ts"
+import { Budget, spendOnDecoding } from "../budget.ts"
+import { Doubts } from "../doubts.ts"
 import { failDecoding, failEncoding, mismatch, tombstone } from "../mismatch.ts"
-import { formatJson } from "../plainData.ts"
+import { doubtsOf, type FormatOptions, maxSizeOf } from "../options.ts"
+import { formatJson, type PlainObject } from "../plainData.ts"
+import { makeBytesEncode } from "../pooledEncoding.ts"
 import { makeSchemaEncoder } from "../schemaEncoder.ts"
-import { type DecodeContext, javaProperties, perSchema, type SchemaInfo } from "../schemaInfo.ts"
-import { bindType } from "./binding.ts"
-import { makeReader } from "./reader.ts"
+import { type DecodeContext, javaProperties, perSchema, registerOf, type SchemaInfo } from "../schemaInfo.ts"
+import { encodeNeedsTopic, withRules } from "../topicRules.ts"
+import { withExactCases } from "../unionCases.ts"
+import { type BindOptions, bindType } from "./binding.ts"
+import { findingsOf, makeReader, type MessageReader } from "./reader.ts"
+import { canRead } from "./resolution.ts"
 import { parseType, type Type } from "./type.ts"
+import { hasTimes, unitConflictsOf } from "./units.ts"
 import { makeWriter } from "./writer.ts"
 
 /**
@@ -29,12 +38,15 @@ export type AvroDefinition = string | Readonly<Record<string, unknown>>
  * @category models
  * @since 0.1.0
  */
-export interface AvroOptions {
+export interface AvroOptions extends FormatOptions {
   /** The record's name. Default: the schema's identifier (of a class its name), else `Record`. */
   readonly name?: string | undefined
   /** The namespace of the records; for a Java class its package. Default none. */
   readonly namespace?: string | undefined
-  /** The definition to register and to write by, instead of the one that is made from the schema. */
+  /**
+   * The definition to register and to write by. Default: one that is made from the schema, or with `register: false` the
+   * topic's.
+   */
   readonly definition?: AvroDefinition | undefined
   /** Java's `withJSR310ConversionEnabled`: a `Date` is in milliseconds. Default `false`: in microseconds. */
   readonly jsr310?: boolean | undefined
@@ -42,16 +54,23 @@ export interface AvroOptions {
   readonly alwaysAllowNull?: boolean | undefined
   /** Reads a message without a schema version by the codec's own definition. Default `false`: it is undecodable. */
   readonly assumeOwnSchema?: boolean | undefined
+  /** Puts each value into a record with one field of this name. Brokers refuse a union at the top of a definition. */
+  readonly envelope?: string | undefined
 }
 
-/** Reads the messages of a writer's schema as a type; by default as the writer's own. */
-export const avroReaderOf = (schema: SchemaInfo, reader?: Type): (bytes: Uint8Array) => unknown => {
-  if (schema.type !== "AVRO") mismatch(`its writer's schema is ${schema.type}`)
-  // Kafka Connect leaves its header in front of the value.
-  const offset = schema.properties.__AVRO_READ_OFFSET__ ?? "0"
-  if (!/^\d+$/.test(offset)) mismatch(`__AVRO_READ_OFFSET__ of its writer's schema is no number`)
-  const writer = parseType(schema.data)
-  return makeReader(writer, reader ?? writer, Number(offset))
+/** Kafka Connect leaves its header in front of the value. */
+export const headerSizeOf = ({ properties }: SchemaInfo): number => {
+  const offset = properties.__AVRO_READ_OFFSET__ ?? "0"
+  return /^\d+$/.test(offset) ? Number(offset) : mismatch(`__AVRO_READ_OFFSET__ of its writer's schema is no number`)
+}
+
+const typeOf = (schema: SchemaInfo): Type =>
+  schema.type === "AVRO" ? parseType(schema.data) : mismatch(`its writer's schema is ${schema.type}`)
+
+/** Reads the messages of a writer's schema as plain values. */
+export const avroReaderOf = (schema: SchemaInfo): MessageReader => {
+  const type = typeOf(schema)
+  return makeReader(type, type, headerSizeOf(schema), new Doubts("Codec.auto", true))
 }
 
 const withoutWriter = (context: DecodeContext | undefined) =>
@@ -62,42 +81,98 @@ const withoutWriter = (context: DecodeContext | undefined) =>
         "set assumeOwnSchema if its writer used the codec's definition"
   })
 
-export const makeAvro = (source: Schema.Codec<unknown, unknown> | AvroDefinition, options: AvroOptions) => {
-  const schema = Schema.isSchema(source) ? source as Schema.Codec<unknown, unknown> : undefined
-  const given = schema === undefined ? source : options.definition
+type AnySchema = Schema.Codec<unknown, unknown>
+
+/** The steps between the user's values and the encoded side of the schema. */
+const conversionsOf = (schema: AnySchema | undefined, doubts: Doubts) => {
+  if (schema === undefined) return { toEncoded: Result.succeed, fromEncoded: Result.succeed }
+  const exact = Schema.make<AnySchema>(withExactCases(schema.ast, "AVRO", doubts))
+  return { toEncoded: makeSchemaEncoder(exact), fromEncoded: Schema.decodeUnknownResult(exact) }
+}
+
+/** Undefined for a codec that takes the topic's definition. */
+const ownDefinition = (given: AvroDefinition | undefined, schema: AnySchema | undefined, options: AvroOptions) => {
+  if (given === undefined && options.register === false) return undefined
   const text = typeof given === "string"
     ? given.trim()
     : formatJson(given ?? definitionOf(schema!.ast, "AVRO", options))
   const data = new TextEncoder().encode(text)
-  const schemaInfo: SchemaInfo = { type: "AVRO", name: "", data, properties: javaProperties(options) }
   const parsed = parseType(data)
-  if (parsed.kind === "union") mismatch("brokers refuse a union at the top; put it into a field of a record")
-  const type = schema === undefined ? parsed : bindType(parsed, schema.ast)
-  const write = makeWriter(type)
-  const readerOf = perSchema((writer) => avroReaderOf(writer, type))
-  const toEncoded = schema === undefined ? Result.succeed : makeSchemaEncoder(schema)
-  const fromEncoded = schema === undefined ? Result.succeed : Schema.decodeUnknownResult(schema)
-  return {
-    contentType: "application/avro",
-    schemaInfo,
-    needsSchema: true,
-    encode: (value: unknown) => {
+  if (parsed.kind === "union") {
+    mismatch(`brokers refuse a union at the top; put it into a record with the option envelope: "event"`)
+  }
+  const info: SchemaInfo = { type: "AVRO", name: "", data, properties: javaProperties(options), ...registerOf(options) }
+  return { info, parsed }
+}
+
+export const makeAvro = (source: AnySchema | AvroDefinition, options: AvroOptions) => {
+  const { envelope } = options
+  const inner = Schema.isSchema(source) ? source as AnySchema : undefined
+  const schema = inner && envelope !== undefined ? Schema.Struct({ [envelope]: inner }) as AnySchema : inner
+  const given = schema === undefined ? source as AvroDefinition : options.definition
+  const doubts = doubtsOf("Codec.avro", options)
+  const maxSize = maxSizeOf(options)
+  const bind = (type: Type, origin: BindOptions["origin"]): Type =>
+    schema === undefined ? type : bindType(type, schema.ast, { origin, doubts, hasUnit: options.jsr310 !== undefined })
+  const own = ownDefinition(given, schema, options)
+  const type = own && bind(own.parsed, given === undefined ? "derived" : "given")
+  const { fromEncoded, toEncoded } = conversionsOf(schema, doubts)
+
+  const encodeBy = (type: Type, checksDefaults: boolean) => {
+    const write = makeWriter(type, doubts, checksDefaults)
+    return makeBytesEncode((value: unknown) => {
       try {
-        return Exit.succeed(write(Result.getOrThrow(toEncoded(value))))
+        const encoded = Result.getOrThrow(toEncoded(envelope === undefined ? value : { [envelope]: value }))
+        return doubts.logBefore(Exit.succeed(write(encoded)))
       } catch (thrown) {
-        return failEncoding("the value doesn't fit its schema", thrown)
+        return doubts.logBefore(failEncoding("the value doesn't fit its schema", thrown))
       }
-    },
-    decode: (bytes: Uint8Array | null, context?: DecodeContext): Exit.Exit<unknown, DecodeError> => {
-      if (bytes === null) return Exit.fail(tombstone)
-      const isAssumed = options.assumeOwnSchema === true && context?.schemaVersion === undefined
-      const writer = context?.schema ?? (isAssumed ? schemaInfo : undefined)
-      if (writer === undefined) return Exit.fail(withoutWriter(context))
-      try {
-        return Exit.succeed(Result.getOrThrow(fromEncoded(readerOf(writer)(bytes))))
-      } catch (thrown) {
-        return failDecoding("the message can't be read as AVRO", thrown)
-      }
+    })
+  }
+
+  const typesFor = (writer: SchemaInfo): [written: Type, wanted: Type] => {
+    const written = typeOf(writer)
+    return [written, type ?? bind(written, "read")]
+  }
+  const readerOf = perSchema((writer) => makeReader(...typesFor(writer), headerSizeOf(writer), doubts))
+
+  const read = (bytes: Uint8Array, writer: SchemaInfo): Exit.Exit<unknown, DecodeError> => {
+    try {
+      const budget = new Budget(bytes, maxSize)
+      const encoded = readerOf(writer)(bytes, budget)
+      if (schema !== undefined && Budget.measures(bytes, maxSize)) spendOnDecoding(budget, encoded, schema.ast)
+      const value = Result.getOrThrow(fromEncoded(encoded))
+      return Exit.succeed(envelope === undefined ? value : (value as PlainObject)[envelope])
+    } catch (thrown) {
+      return failDecoding("the message can't be read as AVRO", thrown)
     }
   }
+
+  return withRules({
+    contentType: "application/avro",
+    schemaInfo: own?.info,
+    needsSchema: true,
+    encode: type === undefined ? encodeNeedsTopic() : encodeBy(type, options.register !== false),
+    decode: (bytes: Uint8Array | null, context?: DecodeContext): Effect.Effect<unknown, DecodeError> => {
+      if (bytes === null) return Effect.fail(tombstone)
+      const isAssumed = options.assumeOwnSchema === true && context?.schemaVersion === undefined
+      const writer = context?.schema ?? (isAssumed ? own?.info : undefined)
+      return writer === undefined ? Effect.fail(withoutWriter(context)) : doubts.logBefore(read(bytes, writer))
+    }
+  }, {
+    takesDefinition: own === undefined,
+    isStrict: doubts.isStrict,
+    readFindings: (writer) => findingsOf(...typesFor(writer), doubts),
+    writeBy: (stored) => {
+      if (stored.type !== "AVRO") mismatch(`the topic's schema is ${stored.type}`)
+      if (headerSizeOf(stored) > 0) mismatch("the topic's messages begin with a header of Kafka Connect")
+      const parsed = parseType(stored.data)
+      const bound = bind(parsed, "write")
+      if (own !== undefined && !canRead(own.parsed, parsed)) mismatch("the topic's definition can't hold all values")
+      return { encode: encodeBy(bound, false) }
+    },
+    unitConflicts: type !== undefined && hasTimes(type)
+      ? (stored) => stored.type === "AVRO" ? unitConflictsOf(type, parseType(stored.data)) : []
+      : undefined
+  })
 }

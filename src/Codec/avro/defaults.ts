@@ -2,13 +2,14 @@
  * The default of a field, from its JSON to Avro bytes. Readers and writers then treat a default like any other value.
  */
 import { Buffer } from "node:buffer"
-import { mismatch } from "../mismatch.ts"
+import { maxDepth, mismatch, tooDeep } from "../mismatch.ts"
 import { formatJson, isObject } from "../plainData.ts"
 import { Output } from "./binary.ts"
 import { type Field, nameOf, type Type } from "./type.ts"
 
 /** Writes the JSON as a value of the type. False when the JSON doesn't fit. */
-const writeJson = (output: Output, type: Type, json: unknown): boolean => {
+const writeJson = (output: Output, type: Type, json: unknown, depth: number): boolean => {
+  if (depth > maxDepth) tooDeep()
   switch (type.kind) {
     case "null":
       return json === null
@@ -39,9 +40,16 @@ const writeJson = (output: Output, type: Type, json: unknown): boolean => {
     case "enum":
       output.writeLong(type.symbols.indexOf(json as string))
       return type.symbols.includes(json as string)
-    case "union":
-      output.writeLong(0)
-      return type.branches.length > 0 && writeJson(output, type.branches[0], json)
+    case "union": {
+      for (const [index, branch] of type.branches.entries()) {
+        const bytes = tryJson(branch, json, depth)
+        if (bytes === undefined) continue
+        output.writeLong(index)
+        output.writeFixed(bytes)
+        return true
+      }
+      return false
+    }
     case "array":
     case "map": {
       if (!(type.kind === "array" ? Array.isArray(json) : isObject(json))) return false
@@ -49,29 +57,32 @@ const writeJson = (output: Output, type: Type, json: unknown): boolean => {
       if (entries.length > 0) output.writeLong(entries.length)
       for (const [key, value] of entries) {
         if (type.kind === "map") output.writeString(key)
-        if (!writeJson(output, type.kind === "map" ? type.values : type.items, value)) return false
+        if (!writeJson(output, type.kind === "map" ? type.values : type.items, value, depth + 1)) return false
       }
       output.writeLong(0)
       return true
     }
     case "record":
       if (!isObject(json)) return false
-      output.enter()
-      for (const field of type.fields) {
-        if (!writeJson(output, field.type, Object.hasOwn(json, field.name) ? json[field.name] : field.default)) {
-          return false
-        }
-      }
-      output.leave()
-      return true
+      return type.fields.every((field) =>
+        writeJson(output, field.type, Object.hasOwn(json, field.name) ? json[field.name] : field.default, depth + 1)
+      )
   }
 }
 
-/** Undefined for a field without a default. */
-export const encodeDefault = ({ default: json, type }: Field): Uint8Array | undefined => {
-  if (json === undefined) return undefined
+const tryJson = (type: Type, json: unknown, depth: number): Uint8Array | undefined => {
   const output = new Output()
-  if (writeJson(output, type, json)) return output.finish()
-  const wanted = type.kind === "union" ? `the first branch of ${nameOf(type)}` : nameOf(type)
-  return mismatch(`the default ${formatJson(json)} doesn't fit ${wanted}`)
+  const fits = writeJson(output, type, json, depth)
+  const bytes = output.finish()
+  return fits ? bytes : undefined
+}
+
+/** Undefined for a field without a default that fits. The default of a union belongs to the first branch that it fits. */
+export const encodeDefault = ({ default: json, type }: Field): Uint8Array | undefined =>
+  json === undefined ? undefined : tryJson(type, json, 0)
+
+/** Brokers store wrong defaults, so only a codec's own definition is checked. */
+export const checkDefault = (field: Field): void => {
+  if (field.default === undefined || encodeDefault(field) !== undefined) return
+  mismatch(`the default ${formatJson(field.default)} doesn't fit ${nameOf(field.type)}`)
 }

@@ -32,6 +32,22 @@ const timeUnits: ReadonlyArray<TimeUnit> = [
 export const timeUnitOf = (kind: TimeUnit["kind"], name: unknown): TimeUnit | undefined =>
   timeUnits.find((unit) => unit.kind === kind && unit.name === name)
 
+const connectUnits = new Map([
+  ["org.apache.kafka.connect.data.Date", "date"],
+  ["org.apache.kafka.connect.data.Time", "time-millis"],
+  ["org.apache.kafka.connect.data.Timestamp", "timestamp-millis"],
+  ["io.debezium.time.Date", "date"],
+  ["io.debezium.time.Time", "time-millis"],
+  ["io.debezium.time.MicroTime", "time-micros"],
+  ["io.debezium.time.Timestamp", "timestamp-millis"],
+  ["io.debezium.time.MicroTimestamp", "timestamp-micros"],
+  ["io.debezium.time.NanoTimestamp", "timestamp-nanos"]
+])
+
+/** Debezium gives its times a `connect.name`, and no logical type. */
+export const connectUnitOf = (name: unknown): TimeUnit | undefined =>
+  timeUnits.find((unit) => unit.name === connectUnits.get(name as string))
+
 /** Converts a count between two units, given in nanoseconds. The result is rounded towards the past. */
 export const rescale = (from: bigint, to: bigint): (count: number | bigint) => number | bigint => {
   if (from >= to) {
@@ -64,20 +80,28 @@ export const decimalOf = ({ logicalType, precision, scale = 0 }: PlainObject): D
     ? { precision, scale }
     : undefined
 
-export const formatDecimal = (bytes: Uint8Array, { scale }: Decimal): string => {
-  if (bytes.length > maxDigits / 2) mismatch(`a decimal has more than ${maxDigits} digits`)
-  const unscaled = BigInt.asIntN(8 * bytes.length, BigInt(`0x0${asBuffer(bytes).toString("hex")}`))
+/** The text of `unscaled` times 10 to the power of minus `scale`. Trailing zeros stay, because Java compares them. */
+export const decimalText = (unscaled: bigint, scale: number): string => {
+  if (scale < 0 || scale > maxDigits) return `${unscaled}e${-scale}`
   const digits = String(unscaled < 0n ? -unscaled : unscaled).padStart(scale + 1, "0")
   return (unscaled < 0n ? "-" : "") + (scale === 0 ? digits : `${digits.slice(0, -scale)}.${digits.slice(-scale)}`)
 }
 
-export const decimalPattern = /^(-?)(\d{1,1000})(?:\.(\d{1,1000}))?$/
+export const formatDecimal = (bytes: Uint8Array, { scale }: Decimal): string => {
+  if (bytes.length > maxDigits / 2) mismatch(`a decimal has more than ${maxDigits} digits`)
+  return decimalText(BigInt.asIntN(8 * bytes.length, BigInt(`0x0${asBuffer(bytes).toString("hex")}`)), scale)
+}
+
+export const decimalPattern = /^(-?)(\d{1,1000})(?:\.(\d{1,1000}))?(?:[eE]([+-]?\d{1,3}))?$/
 
 /** The bytes of a decimal: `size` of them, or as few as possible. Nothing is rounded. */
 export const parseDecimal = (text: string, { precision, scale }: Decimal, size: number | undefined): Uint8Array => {
-  const [, sign, whole, fraction = ""] = decimalPattern.exec(text) ?? mismatch(`expected a decimal like "12.34"`)
-  if (/[1-9]/.test(fraction.slice(scale))) mismatch(`${text} has more than ${scale} decimal places`)
-  const magnitude = BigInt(whole + fraction.slice(0, scale).padEnd(scale, "0"))
+  const [, sign, whole, fraction = "", exponent = "0"] = decimalPattern.exec(text) ??
+    mismatch(`expected a decimal like "12.34"`)
+  const end = Math.max(0, whole.length + Number(exponent) + scale)
+  const digits = (whole + fraction).padEnd(end, "0")
+  if (/[1-9]/.test(digits.slice(end))) mismatch(`${text} has more than ${scale} decimal places`)
+  const magnitude = BigInt(digits.slice(0, end))
   const unscaled = sign === "" ? magnitude : -magnitude
   const needed = ((unscaled < 0n ? ~unscaled : unscaled).toString(2).length >> 3) + 1
   const length = size ?? needed

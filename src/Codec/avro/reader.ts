@@ -4,133 +4,65 @@
  * Two types become a tree of closures; no code is made of text. A pair that can't be resolved fails when a message
  * reaches it, so other messages of the same version are read. Times and decimals keep the writer's meaning.
  */
-import { inField, mismatch } from "../mismatch.ts"
-import { type PlainObject, setOwn } from "../plainData.ts"
+import { Budget, sizes } from "../budget.ts"
+import type { Doubts } from "../doubts.ts"
+import { literalsOf } from "../members.ts"
+import { mismatch, pathTo } from "../mismatch.ts"
+import { errorAt, type Finding, warningAt } from "../topicRules.ts"
+import { type Mark, marked } from "../unionCases.ts"
 import { Input } from "./binary.ts"
 import { encodeDefault } from "./defaults.ts"
-import { formatDecimal, nanosPerMilli, rescale, toDate } from "./logicalTypes.ts"
-import { branchFor, isReadable, pairFields } from "./resolution.ts"
+import { nanosPerMilli, rescale } from "./logicalTypes.ts"
+import * as Values from "./readValues.ts"
+import type { Read, ReadCount, Step } from "./readValues.ts"
+import { branchFor, hasName, isReadable, pairFields } from "./resolution.ts"
 import {
+  branchesOf,
   type BytesType,
+  describe,
   type EnumType,
   type Field,
   type IntegerType,
   nameOf,
   type RecordType,
-  type Type
+  source,
+  type Type,
+  unitOf
 } from "./type.ts"
+import { caseFor, isSameWord } from "./unionPairing.ts"
 
-type Read = (input: Input) => unknown
+const withoutUnit = "the writer's number has no unit of time; " +
+  `use Schema.DateFromMillis, or annotate the Date with { avro: { type: "long", logicalType: "timestamp-micros" } }`
 
-const failWith = (problem: string): Read => () => mismatch(problem)
+/** Microseconds from 1973 to 3237. A time of these years in any other unit is outside. */
+const mayBeMicros = (count: number | bigint): boolean =>
+  Math.abs(Number(count)) >= 1e14 && Math.abs(Number(count)) < 4e16
 
-const toSafeNumber = (value: number | bigint): number =>
-  Number.isSafeInteger(Number(value))
-    ? Number(value)
-    : mismatch(`${value} is too large for a number; read the field as Schema.BigInt`)
+const recordsOf = (type: Type): ReadonlyArray<RecordType> => branchesOf(type).filter((it) => it.kind === "record")
 
-const readInteger = (writer: IntegerType, reader: IntegerType): Read => {
-  const from = writer.unit ?? reader.unit
-  const to = reader.unit
-  if (to !== undefined && from!.since !== to.since) return failWith(`${from!.name} can't be read as ${to.name}`)
-  const read = writer.kind === "int" ? (input: Input) => input.readInt() : (input: Input) => input.readLong()
-  const convert = reader.as === "Date" ? toDate : reader.as === "bigint" ? BigInt : toSafeNumber
-  if (to === undefined) return writer.kind === "int" && reader.as === "number" ? read : (input) => convert(read(input))
-  const scale = rescale(from!.nanos, reader.as === "Date" ? nanosPerMilli : to.nanos)
-  return (input) => convert(scale(read(input)))
-}
+const adapted = (read: Read, { adapter }: Type): Read =>
+  adapter === undefined ? read : Values.costing(sizes.object, (input) => adapter.fromAvro(read(input)))
 
-const readBytes = (writer: Type, reader: BytesType): Read => {
-  const read = (input: Input) => input.readFixed(reader.kind === "fixed" ? reader.size : input.readInt())
-  if (reader.decimal === undefined) return (input) => new Uint8Array(read(input))
-  if (!("decimal" in writer)) return failWith("a string can't be read as a decimal")
-  const decimal = writer.decimal ?? reader.decimal
-  return (input) => formatDecimal(read(input), decimal)
-}
-
-const readEnum = (writer: EnumType, reader: EnumType): Read => {
-  const known = new Set(reader.symbols)
-  return (input) => {
-    const index = input.readInt()
-    const symbol = writer.symbols[index] ?? mismatch(`${writer.name} has no symbol number ${index}`)
-    return known.has(symbol)
-      ? symbol
-      : reader.default ?? mismatch(`the reader's ${reader.name} lacks the symbol ${symbol}, and has no default`)
-  }
-}
-
-const checkCount = (count: number, bytes: number): void => {
-  if (count > bytes) mismatch(`${count} items are announced, and ${bytes} bytes are left`)
-}
-
-const readArray = (readItem: Read, asSet = false): Read => (input) => {
-  const items: Array<unknown> = []
-  input.enter(0)
-  for (let count = input.readBlockCount(); count > 0; count = input.readBlockCount()) {
-    const before = input.remaining
-    items.push(readItem(input))
-    // All values of a type take bytes, or none does.
-    if (input.remaining === before) input.countEmptyItems(count)
-    else checkCount(count, before)
-    while (--count > 0) items.push(readItem(input))
-  }
-  input.leave()
-  return asSet ? new Set(items) : items
-}
-
-const readMap = (readValue: Read, asMap = false): Read => (input) => {
-  const map: Map<string, unknown> | PlainObject = asMap ? new Map() : {}
-  input.enter(0)
-  for (let count = input.readBlockCount(); count > 0; count = input.readBlockCount()) {
-    checkCount(count, input.remaining)
-    for (; count > 0; count--) {
-      if (map instanceof Map) map.set(input.readString(), readValue(input))
-      else setOwn(map, input.readString(), readValue(input))
-    }
-  }
-  input.leave()
-  return map
-}
-
-const readUnion = (branches: ReadonlyArray<Read>): Read => (input) => {
-  const index = input.readInt()
-  return (branches[index] ?? mismatch(`the union has no branch number ${index}`))(input)
-}
-
-/** One field of a record. Without a `target` the reader has no such field. */
-interface Step {
-  readonly name: string
-  readonly read: Read
-  readonly target: Field | undefined
-}
-
-/** The steps are planned at the first value: a record may hold itself. */
-const readRecord = (plan: () => ReadonlyArray<Step>, writer: RecordType, constants?: PlainObject): Read => {
-  let planned: ReadonlyArray<Step> | undefined
-  return (input) => {
-    const steps = planned ??= plan()
-    const record: PlainObject = constants === undefined ? {} : { ...constants }
-    input.enter(writer.fields.length)
-    let i = 0
-    try {
-      for (; i < steps.length; i++) {
-        const { read, target } = steps[i]
-        const value = read(input)
-        if (target === undefined) continue
-        if (value !== null || target.nullAs === undefined) setOwn(record, target.name, value)
-        else if (target.nullAs === "undefined") setOwn(record, target.name, undefined)
-      }
-    } catch (thrown) {
-      throw inField(steps[i].name, thrown)
-    }
-    input.leave()
-    return record
-  }
+/** The mark that tells a schema or a writer the branch of a value, where the value doesn't show it. */
+const markFor = (branch: Type, union: Type): Mark | undefined => {
+  if (union.kind !== "union" || (branch.kind !== "record" && branch.kind !== "map")) return undefined
+  if (union.isBound) return union.members?.[union.branches.indexOf(branch)]?.node
+  return union.branches.some((it) => it !== branch && (it.kind === "record" || it.kind === "map"))
+    ? nameOf(branch)
+    : undefined
 }
 
 class Resolver {
   /** The readers of named types, by writer and reader. A named type may be used any number of times. */
   private readonly known = new Map<Type, Map<Type | undefined, Read>>()
+  private readonly doubts: Doubts
+  readonly findings: Array<Finding> = []
+  /** The plans of records, which are otherwise made at the first value. */
+  readonly plans: Array<() => unknown> = []
+
+  constructor(doubts: Doubts) {
+    this.doubts = doubts
+  }
 
   private once(writer: Type, reader: Type | undefined, make: () => Read): Read {
     const byReader = this.known.get(writer) ?? new Map<Type | undefined, Read>()
@@ -138,22 +70,88 @@ class Resolver {
     return byReader.get(reader)!
   }
 
-  resolve(writer: Type, wanted: Type): Read {
-    if (writer.kind === "union") {
-      return readUnion(writer.branches.map((branch) => this.resolve(branch, writer === wanted ? branch : wanted)))
+  private fail(path: string, problem: string): () => never {
+    this.findings.push(errorAt(path, problem))
+    return () => mismatch(problem)
+  }
+
+  resolve(written: Type, wanted: Type, path: string): Read {
+    const reads = branchesOf(written).map((writer) => this.resolveBranch(writer, written, wanted, path))
+    const read = written.kind === "union" ? Values.readUnion(reads) : reads[0]
+    return wanted.kind === "union" ? adapted(read, wanted) : read
+  }
+
+  private resolveBranch(writer: Type, written: Type, wanted: Type, path: string): Read {
+    const unreadable = (to = nameOf(wanted)) => this.fail(path, `the writer's ${nameOf(writer)} can't be read as ${to}`)
+    const readAs = (reader: Type | undefined): Read => {
+      if (reader === undefined || !isReadable(writer, reader)) return unreadable()
+      if (reader.isUnwanted && reader.kind === "record") return unreadable("any struct of the schema")
+      if (reader.isUnwanted) {
+        this.findings.push(
+          reader.kind !== "null"
+            ? errorAt(path, `the schema has nothing for ${describe(writer)}`)
+            : written.kind === "null"
+            ? errorAt(path, "the field is always null, and the schema needs a value")
+            : warningAt(path, "the field may be null, and the schema needs a value; use Schema.NullOr")
+        )
+      }
+      const read = adapted(this.resolvePlain(writer, reader, path), reader)
+      const mark = markFor(reader, wanted)
+      return mark === undefined ? read : Values.costing(sizes.list, (input) => marked(read(input), mark))
     }
-    const reader = wanted.kind === "union" ? branchFor(writer, wanted.branches) : wanted
-    if (reader === undefined || reader.kind === "union" || !isReadable(writer, reader)) {
-      return failWith(`the writer's ${nameOf(writer)} can't be read as ${nameOf(wanted)}`)
+    if (written === wanted) return readAs(writer)
+    if (writer.kind !== "record") return readAs(branchFor(writer, branchesOf(wanted)))
+    const found = caseFor(writer, recordsOf(written), recordsOf(wanted))
+    if (found === undefined) return unreadable()
+    if ("field" in found) {
+      const reads = new Map(
+        Array.from(found.records, ([literal, record]) => [literal, this.quietly(record, writer, readAs)])
+      )
+      const [{ fields }] = found.records.values()
+      const peek = this.peekAt(writer, fields.find(({ name }) => name === found.field)!, path)
+      return (input) => {
+        const literal = peek(input)
+        return (reads.get(literal) ?? mismatch(`no member of the union has ${found.field}: ${String(literal)}`))(input)
+      }
     }
+    const read = readAs(found.record)
+    if (found.isGuess !== true) return read
+    const problem = `the writer's ${writer.name} is one of ${nameOf(written)}, and the reader has no case of this name`
+    this.findings.push((this.doubts.isStrict ? errorAt : warningAt)(path, problem))
+    return (input) => (this.doubts.raise(path, problem), read(input))
+  }
+
+  /** Only a message shows which case a writer's record is. So the cases with other fields are no findings. */
+  private quietly(reader: RecordType, writer: RecordType, readAs: (reader: Type) => Read): Read {
+    const { length } = this.plans
+    const read = readAs(reader)
+    const { targets, unwritten } = pairFields(writer.fields, reader.fields)
+    if (unwritten.length > 0 || targets.includes(undefined)) this.plans.length = length
+    return read
+  }
+
+  /** Reads one field of a record, and returns to the record's start. */
+  private peekAt(writer: RecordType, field: Field, path: string): Read {
+    const place = writer.fields.findIndex(({ name }) => name === field.name)
+    const skips = writer.fields.slice(0, place).map(({ type }) => this.skip(type))
+    const read = this.resolve(writer.fields[place].type, field.type, pathTo(path, field.name))
+    const readAhead: Read = (input) => {
+      for (const skip of skips) skip(input)
+      return read(input)
+    }
+    return (input) => input.peek(readAhead)
+  }
+
+  private resolvePlain(writer: Type, reader: Type, path: string): Read {
     switch (reader.kind) {
       case "null":
+      case "union":
         return () => null
       case "boolean":
         return (input) => input.readBoolean()
       case "int":
       case "long":
-        return readInteger(writer as IntegerType, reader)
+        return this.readInteger(writer as IntegerType, reader, path)
       case "float":
       case "double":
         if (writer.kind === "float") return (input) => input.readFloat(4)
@@ -161,44 +159,120 @@ class Resolver {
         if (reader.kind === "float") return (input) => Math.fround(Number(input.readLong()))
         return (input) => Number(input.readLong())
       case "string":
-        return "decimal" in writer && writer.decimal ? readBytes(writer, writer) : (input) => input.readString()
+        if (writer.kind !== "bytes") return Values.readString
+        if (writer.decimal !== undefined) return Values.readBytes(undefined, writer.decimal)
+        return writer[source]?.logicalType === "decimal" || reader.member?.meaning === "BigDecimal"
+          ? this.fail(path, "the writer's bytes have no valid scale, so their number is unknown; use Schema.Uint8Array")
+          : Values.readString
       case "bytes":
       case "fixed":
-        return readBytes(writer, reader)
+        return this.readBytes(writer, reader, path)
       case "enum":
-        return this.once(writer, reader, () => readEnum(writer as EnumType, reader))
+        return this.once(writer, reader, () => this.readEnum(writer as EnumType, reader, path))
       case "array":
-        return readArray(this.resolve((writer as typeof reader).items, reader.items), reader.asSet)
+        return Values.readArray(
+          this.resolve((writer as typeof reader).items, reader.items, path),
+          reader.asSet ? "Set" : "array"
+        )
       case "map":
-        return readMap(this.resolve((writer as typeof reader).values, reader.values), reader.asMap)
+        return Values.readMap(
+          this.resolve((writer as typeof reader).values, reader.values, path),
+          reader.asMap ? "Map" : "object"
+        )
       case "record":
-        return this.resolveRecord(writer as RecordType, reader)
+        return this.resolveRecord(writer as RecordType, reader, path)
     }
   }
 
-  private resolveRecord(writer: RecordType, reader: RecordType | undefined): Read {
+  private readInteger(writer: IntegerType, reader: IntegerType, path: string): Read {
+    const [written, wanted] = [unitOf(writer), unitOf(reader)]
+    if (written !== undefined && wanted !== undefined && written.since !== wanted.since) {
+      return this.fail(path, `${written.name} can't be read as ${wanted.name}`)
+    }
+    let read: ReadCount = writer.kind === "int" ? (input) => input.readInt() : (input) => input.readLong()
+    if (written === undefined && reader.isDefaultUnit === true) {
+      const [readPlain, refuse] = [read, this.fail(path, withoutUnit)]
+      // A number that can only be microseconds is right in the default unit.
+      read = (input) => {
+        const count = readPlain(input)
+        return mayBeMicros(count) ? (this.doubts.raise(path, withoutUnit), count) : refuse()
+      }
+    }
+    const from = (written ?? wanted)?.nanos
+    const to = reader.as === "Date" ? nanosPerMilli : reader.member?.nanos ?? wanted?.nanos
+    if (from === undefined || to === undefined || from === to) {
+      return writer.kind === "int" && reader.as === "number" ? read : Values.readCountAs(read, reader.as)
+    }
+    const scale = rescale(from, to)
+    return Values.readCountAs((input) => scale(read(input)), reader.as)
+  }
+
+  private readBytes(writer: Type, reader: BytesType, path: string): Read {
+    const size = reader.kind === "fixed" ? reader.size : undefined
+    if (reader.decimal === undefined) return Values.readBytes(size, undefined)
+    if (!("decimal" in writer)) return this.fail(path, "a string can't be read as a decimal")
+    if (writer.decimal === undefined && writer[source]?.logicalType === "decimal") {
+      return this.fail(
+        path,
+        "the writer's bytes have no valid scale, so their number is unknown; use Schema.Uint8Array"
+      )
+    }
+    return Values.readBytes(size, writer.decimal ?? reader.decimal)
+  }
+
+  private readEnum(writer: EnumType, reader: EnumType, path: string): Read {
+    const lacking = writer.symbols.filter((symbol) => {
+      const value = reader.symbols.includes(symbol) ? symbol : reader.default
+      return value === undefined || reader.wanted?.includes(value) === false
+    })
+    if (lacking.length > 0) this.findings.push(errorAt(path, `the codec lacks the symbols ${lacking.join(", ")}`))
+    return Values.readEnum(writer, reader)
+  }
+
+  private resolveRecord(writer: RecordType, reader: RecordType | undefined, path: string): Read {
     const plan = (): ReadonlyArray<Step> => {
       const { targets, unwritten } = pairFields(writer.fields, reader?.fields ?? [])
       return [
         ...writer.fields.map(({ name, type }, i) => {
-          const target = targets[i]
-          return { name, read: target === undefined ? this.skip(type) : this.resolve(type, target.type), target }
+          const target = targets[i]?.isSkipped ? undefined : targets[i]
+          const read = target === undefined ? this.skip(type) : this.resolve(type, target.type, pathTo(path, name))
+          return { name, read, target }
         }),
-        ...unwritten.map((target) => ({ name: target.name, read: this.readDefault(target), target }))
+        ...unwritten.filter(({ isSkipped }) => !isSkipped).map((target) => ({
+          name: target.name,
+          read: this.readTag(writer, reader!, target) ?? this.readDefault(target, pathTo(path, target.name)),
+          target
+        }))
       ]
     }
-    return this.once(writer, reader, () => readRecord(plan, writer, reader?.constants))
+    return this.once(writer, reader, () => (this.plans.push(plan), Values.readRecord(plan, writer, reader)))
   }
 
-  private readDefault(field: Field): Read {
-    if (field.default === null) return () => null
+  /** The name of the writer's record stands for a tag that the writer lacks. */
+  private readTag(writer: RecordType, reader: RecordType, { name }: Field): Read | undefined {
+    const tag = reader.member && literalsOf(reader.member).find((it) => it.name === name)?.literal
+    const isNamed = isSameWord(tag, writer.name) || (name === "_tag" && tag !== undefined && hasName(reader, writer))
+    return isNamed ? () => tag : undefined
+  }
+
+  private readDefault(field: Field, path: string): Read {
     const bytes = encodeDefault(field)
-    if (bytes === undefined) return failWith("the writer lacks this field, and the reader has no default for it")
-    const read = this.resolve(field.type, field.type)
-    return () => read(new Input(bytes))
+    if (bytes === undefined) return this.fail(path, "the writer lacks this field, and the reader has no default for it")
+    if (field.default === null && branchesOf(field.type).some((it) => it.kind === "null" && it.isUnwanted)) {
+      this.findings.push(errorAt(path, "the writer lacks this field; make it optional, or give it a default"))
+      return () => null
+    }
+    const { length } = this.findings
+    const read = this.resolve(field.type, field.type, path)
+    this.findings.length = length
+    if (field.default === null) {
+      const nothing = read(new Input(bytes, new Budget(bytes)))
+      return () => nothing
+    }
+    return Values.costing(bytes.length, (input) => read(new Input(bytes, input.budget)))
   }
 
-  /** Passes over a value, also over one that JavaScript can't hold. */
+  /** Skips a value, also one that JavaScript can't hold. */
   private skip(type: Type): Read {
     switch (type.kind) {
       case "int":
@@ -210,26 +284,36 @@ class Resolver {
       case "fixed":
         return (input) => input.skip(type.size)
       case "array":
-        return readArray(this.skip(type.items))
+        return Values.readArray(this.skip(type.items), "nothing")
       case "map":
-        return readMap(this.skip(type.values))
+        return Values.readMap(this.skip(type.values), "nothing")
       case "union":
-        return readUnion(type.branches.map((branch) => this.skip(branch)))
+        return Values.readUnion(type.branches.map((branch) => this.skip(branch)))
       case "record":
-        return this.resolveRecord(type, undefined)
+        return this.resolveRecord(type, undefined, "")
       default:
-        return this.resolve(type, type)
+        return this.resolvePlain(type, type, "")
     }
   }
 }
 
+export type MessageReader = (bytes: Uint8Array, budget: Budget) => unknown
+
 /** Reads whole messages, behind `offset` bytes of a foreign header. A wrong schema often shows as bytes left over. */
-export const makeReader = (writer: Type, reader: Type, offset = 0): (bytes: Uint8Array) => unknown => {
-  const read = new Resolver().resolve(writer, reader)
-  return (bytes) => {
-    const input = new Input(bytes)
+export const makeReader = (writer: Type, reader: Type, offset: number, doubts: Doubts): MessageReader => {
+  const read = new Resolver(doubts).resolve(writer, reader, "")
+  return (bytes, budget) => {
+    const input = new Input(bytes, budget)
     input.skip(offset)
     const value = read(input)
     return input.remaining === 0 ? value : mismatch(`${input.remaining} bytes are left behind the value`)
   }
+}
+
+/** The places at which messages of the writer's type would fail. */
+export const findingsOf = (writer: Type, reader: Type, doubts: Doubts): ReadonlyArray<Finding> => {
+  const resolver = new Resolver(doubts)
+  resolver.resolve(writer, reader, "")
+  for (const plan of resolver.plans) plan()
+  return resolver.findings
 }

@@ -1,6 +1,7 @@
 /**
  * Java's rules for pairing the parts of a writer's type with those of a reader's type. No bytes are read here.
  */
+import { pathTo } from "../mismatch.ts"
 import { branchesOf, type Field, type Named, type Type } from "./type.ts"
 
 const promotions: { readonly [kind in Type["kind"]]?: ReadonlyArray<Type["kind"]> } = {
@@ -11,7 +12,8 @@ const promotions: { readonly [kind in Type["kind"]]?: ReadonlyArray<Type["kind"]
   bytes: ["string"]
 }
 
-const hasName = (reader: Named, { name }: Named): boolean => reader.name === name || reader.aliases.includes(name)
+export const hasName = (reader: Named, { name }: Named): boolean =>
+  reader.name === name || reader.aliases.includes(name)
 
 /** Compares two types that are no unions, without their parts. Records match whatever their names are. */
 export const isReadable = (writer: Type, reader: Type): boolean => {
@@ -44,25 +46,47 @@ export const branchFor = (writer: Type, branches: ReadonlyArray<Type>): Type | u
   return byName ?? (named.length === 1 ? named[0] : undefined)
 }
 
-/** A broker's test of compatibility: every branch and field resolves. A new enum symbol passes. */
-export const canRead = (writer: Type, reader: Type): boolean => {
-  const seen = new Set<string>()
-  const resolves = (written: Type, wanted: Type): boolean =>
-    branchesOf(written).every((from) => {
-      const to = branchFor(from, branchesOf(wanted))
-      if (from.kind === "enum" && to?.kind === "enum" && wanted.kind === "union") {
-        // In a union either the namespace or the symbols may differ (seen on 4.0.8).
-        return from.fullName === to.fullName || from.symbols.join() === to.symbols.join()
-      }
-      if (from.kind === "array" && to?.kind === "array") return resolves(from.items, to.items)
-      if (from.kind === "map" && to?.kind === "map") return resolves(from.values, to.values)
-      if (from.kind !== "record" || to?.kind !== "record") return to !== undefined
-      const pair = `${from.fullName} ${to.fullName}`
-      if (seen.has(pair)) return true
-      seen.add(pair)
-      const { targets, unwritten } = pairFields(from.fields, to.fields)
-      return unwritten.every((field) => field.default !== undefined) &&
-        from.fields.every(({ type }, i) => targets[i] === undefined || resolves(type, targets[i].type))
-    })
-  return resolves(writer, reader)
+/** A place that a writer's type and a reader's type have in common. */
+export interface Meeting {
+  readonly path: string
+  /** One branch of the writer's type; undefined for a field that only the reader has. */
+  readonly from: Type | undefined
+  /** The reader's branch; undefined when none reads the writer's. */
+  readonly to: Type | undefined
+  readonly written: Type | undefined
+  readonly wanted: Type
 }
+
+/** All places of two types, as a broker pairs them. A field that only the reader has counts if it has no default. */
+export const meetingsOf = (writer: Type, reader: Type): ReadonlyArray<Meeting> => {
+  const meetings: Array<Meeting> = []
+  const seen = new Map<Type, Set<Type>>()
+  const visit = (written: Type, wanted: Type, path: string): void => {
+    for (const from of branchesOf(written)) {
+      const to = branchFor(from, branchesOf(wanted))
+      meetings.push({ path, from, to, written, wanted })
+      if (from.kind === "array" && to?.kind === "array") visit(from.items, to.items, path)
+      if (from.kind === "map" && to?.kind === "map") visit(from.values, to.values, path)
+      if (from.kind !== "record" || to?.kind !== "record" || seen.get(from)?.has(to)) continue
+      seen.set(from, (seen.get(from) ?? new Set<Type>()).add(to))
+      const { targets, unwritten } = pairFields(from.fields, to.fields)
+      for (const { name, type: wanted } of unwritten.filter((field) => field.default === undefined)) {
+        meetings.push({ path: pathTo(path, name), from: undefined, to: undefined, written: undefined, wanted })
+      }
+      targets.forEach((target, i) => target && visit(from.fields[i].type, target.type, pathTo(path, target.name)))
+    }
+  }
+  visit(writer, reader, "")
+  return meetings
+}
+
+/** The places at which a broker finds two types incompatible. A new enum symbol passes. */
+export const obstaclesOf = (writer: Type, reader: Type): ReadonlyArray<Meeting> =>
+  meetingsOf(writer, reader).filter(({ from, to, wanted }) =>
+    // In a union either the namespace or the symbols of an enum may differ (seen on 4.0.8).
+    from?.kind === "enum" && to?.kind === "enum" && wanted.kind === "union"
+      ? from.fullName !== to.fullName && from.symbols.join() !== to.symbols.join()
+      : to === undefined
+  )
+
+export const canRead = (writer: Type, reader: Type): boolean => obstaclesOf(writer, reader).length === 0

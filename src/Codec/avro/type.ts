@@ -3,19 +3,47 @@
  *
  * The parser refuses what a broker refuses. It doesn't check defaults, because brokers store wrong ones.
  */
+import type { Member } from "../members.ts"
 import { inField, maxDepth, mismatch, tooDeep } from "../mismatch.ts"
 import { isObject, parseJson, type PlainObject, utf8 } from "../plainData.ts"
-import { type Decimal, decimalOf, type TimeUnit, timeUnitOf } from "./logicalTypes.ts"
+import { connectUnitOf, type Decimal, decimalOf, type TimeUnit, timeUnitOf } from "./logicalTypes.ts"
+
+/** The key of a type's or a field's JSON. It is a symbol, so that comments and hints play no part in comparisons. */
+export const source = Symbol("source")
+
+/** Converts between Avro's values and those of a class such as `Option` or `BigDecimal`. */
+export interface Adapter {
+  readonly is: (value: unknown) => boolean
+  readonly fromAvro: (value: any) => unknown
+  readonly toAvro: (value: any) => unknown
+}
+
+interface Common {
+  readonly [source]?: PlainObject
+  readonly adapter?: Adapter | undefined
+  /** The schema that the type is bound to. */
+  readonly member?: Member | undefined
+  /** The type is bound to a schema that has no member for its values. */
+  readonly isUnwanted?: boolean | undefined
+}
 
 export type Type =
-  | { readonly kind: "null" | "boolean" | "float" | "double" | "string" }
+  | Common & { readonly kind: "null" | "boolean" | "float" | "double" | "string" }
   | IntegerType
   | BytesType
   | EnumType
-  | { readonly kind: "array"; readonly items: Type; readonly asSet?: boolean }
-  | { readonly kind: "map"; readonly values: Type; readonly asMap?: boolean }
-  | { readonly kind: "union"; readonly branches: ReadonlyArray<Type> }
+  | Common & { readonly kind: "array"; readonly items: Type; readonly asSet?: boolean }
+  | Common & { readonly kind: "map"; readonly values: Type; readonly asMap?: boolean }
+  | UnionType
   | RecordType
+
+export interface UnionType extends Common {
+  readonly kind: "union"
+  readonly branches: ReadonlyArray<Type>
+  /** Of a bound union whose values don't show their branch: the member of each branch. */
+  readonly members?: ReadonlyArray<Member | undefined> | undefined
+  readonly isBound?: boolean
+}
 
 export interface Named {
   readonly name: string
@@ -24,33 +52,38 @@ export interface Named {
   readonly aliases: ReadonlyArray<string>
 }
 
-export interface IntegerType {
+export interface IntegerType extends Common {
   readonly kind: "int" | "long"
   readonly unit: TimeUnit | undefined
   readonly as: "number" | "bigint" | "Date"
+  /** The unit is the default of a derived definition, so it says nothing about a writer's plain number. */
+  readonly isDefaultUnit?: boolean
 }
 
 /** With `decimal` the value is text. */
 export type BytesType =
-  | { readonly kind: "bytes"; readonly decimal: Decimal | undefined }
-  | Named & { readonly kind: "fixed"; readonly size: number; readonly decimal: Decimal | undefined }
+  | Common & { readonly kind: "bytes"; readonly decimal: Decimal | undefined }
+  | Common & Named & { readonly kind: "fixed"; readonly size: number; readonly decimal: Decimal | undefined }
 
-export interface EnumType extends Named {
+export interface EnumType extends Common, Named {
   readonly kind: "enum"
   readonly symbols: ReadonlyArray<string>
   readonly default: string | undefined
+  /** The symbols that the schema takes, if it doesn't take any text. */
+  readonly wanted?: ReadonlyArray<unknown> | undefined
 }
 
-export interface RecordType extends Named {
+export interface RecordType extends Common, Named {
   readonly kind: "record"
   readonly fields: Array<Field>
   /** Properties that every value has and the bytes lack, such as a `_tag`. */
   readonly constants?: PlainObject | undefined
-  /** Tells this record's values from those of other records in a union. */
-  readonly accepts?: (value: unknown) => boolean
+  /** The name was derived from the record's place, so it doesn't tell one case of a union from another. */
+  readonly isAnonymous?: boolean
 }
 
 export interface Field {
+  readonly [source]?: PlainObject
   readonly name: string
   readonly aliases: ReadonlyArray<string>
   readonly type: Type
@@ -58,12 +91,35 @@ export interface Field {
   readonly default: unknown
   /** The form of a null, where the value can't hold `null`. */
   readonly nullAs?: "absent" | "undefined" | undefined
+  /** The schema tells an absent field from a null, and Avro can't. */
+  readonly hasThreeStates?: boolean
+  /** The schema lacks the field. */
+  readonly isSkipped?: boolean
 }
 
 export const nameOf = (type: Type): string =>
   "name" in type ? type.fullName : type.kind === "union" ? `[${type.branches.map(nameOf).join(", ")}]` : type.kind
 
 export const branchesOf = (type: Type): ReadonlyArray<Type> => type.kind === "union" ? type.branches : [type]
+
+export const takesNull = (type: Type): boolean => branchesOf(type).some(({ kind }) => kind === "null")
+
+/** The unit of a time, by its logical type or by its name in Kafka Connect and Debezium. */
+export const unitOf = (type: Type): TimeUnit | undefined =>
+  "unit" in type ? type.unit ?? connectUnitOf(type[source]?.["connect.name"]) : undefined
+
+/** Whether other clients have a `BigDecimal` for the type. */
+export const isDecimal = (type: Type): boolean =>
+  ("decimal" in type && type.decimal !== undefined) ||
+  (type.kind === "string" && /^java\.math\.Big(Decimal|Integer)$/.test(String(type[source]?.["java-class"])))
+
+/** A type in the words of its definition, for messages. */
+export const describe = (type: Type): string =>
+  type.kind === "union"
+    ? type.branches.map(describe).join(" or ")
+    : "name" in type
+    ? `the ${type.kind} ${type.name}`
+    : unitOf(type)?.name ?? ("decimal" in type && type.decimal ? "decimal" : type.kind)
 
 /** Java takes letters of any script. */
 const checkName = (name: unknown): string =>
@@ -100,20 +156,22 @@ class Parser {
     }
     const node = isObject(json) ? json : { type: json }
     const kind = node.type
+    const common = { [source]: node }
     switch (kind) {
       case "null":
       case "boolean":
       case "float":
       case "double":
       case "string":
-        return { kind }
+        return { ...common, kind }
       case "int":
       case "long": {
         const unit = timeUnitOf(kind, node.logicalType)
-        return { kind, unit, as: kind === "int" ? "number" : unit?.name.startsWith("timestamp") ? "Date" : "bigint" }
+        const as = kind === "int" ? "number" : unit?.name.startsWith("timestamp") ? "Date" : "bigint"
+        return { ...common, kind, unit, as }
       }
       case "bytes":
-        return { kind, decimal: decimalOf(node) }
+        return { ...common, kind, decimal: decimalOf(node) }
       case "array":
         return { kind, items: this.parse(node.items, namespace, depth + 1) }
       case "map":
@@ -144,7 +202,7 @@ class Parser {
     if (typeof node.name !== "string") return mismatch(`the ${node.type} has no name`)
     const fullName = qualify(node.name, typeof node.namespace === "string" ? node.namespace : outer)
     if (this.defined.has(fullName)) mismatch(`the name ${fullName} is defined twice`)
-    const type = { ...body, name: checkName(lastPart(fullName)), fullName, aliases: aliasesOf(node) }
+    const type = { ...body, [source]: node, name: checkName(lastPart(fullName)), fullName, aliases: aliasesOf(node) }
     this.defined.set(fullName, type as unknown as Type)
     return type
   }
@@ -158,7 +216,7 @@ class Parser {
       const name = checkName(field.name)
       try {
         const type = this.parse(field.type, namespace, depth + 1)
-        fields.push({ name, aliases: aliasesOf(field), type, default: field.default })
+        fields.push({ [source]: field, name, aliases: aliasesOf(field), type, default: field.default })
       } catch (thrown) {
         throw inField(name, thrown)
       }
@@ -168,5 +226,14 @@ class Parser {
   }
 }
 
+/** A definition's JSON. Java's parser allows comments in it, so brokers store them. */
+export const parseDefinition = (data: Uint8Array): unknown =>
+  parseJson(
+    utf8.decode(data).replace(
+      /"[^"\\]*(?:\\.[^"\\]*)*"?|\/\*[^]*?(?:\*\/|$)|\/\/[^\r\n]*/g,
+      (part) => part[0] === "/" ? " " : part
+    )
+  )
+
 /** Parses a schema's data: a definition as JSON text. */
-export const parseType = (data: Uint8Array): Type => new Parser().parse(parseJson(utf8.decode(data)), "", 0)
+export const parseType = (data: Uint8Array): Type => new Parser().parse(parseDefinition(data), "", 0)

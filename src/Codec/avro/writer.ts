@@ -1,14 +1,32 @@
 /**
  * Writes values as the Avro bytes of a type. The writer refuses a value that doesn't fit, and converts nothing.
  */
-import { inField, mismatch } from "../mismatch.ts"
-import { isObject, type PlainObject } from "../plainData.ts"
+import type { Doubts } from "../doubts.ts"
+import { literalsOf } from "../members.ts"
+import { inField, mismatch, pathTo } from "../mismatch.ts"
+import { hasFields, ownField } from "../plainData.ts"
+import { markOf, placesOf } from "../unionCases.ts"
 import { Output } from "./binary.ts"
-import { encodeDefault } from "./defaults.ts"
+import { checkDefault, encodeDefault } from "./defaults.ts"
 import { decimalPattern, nanosPerMilli, parseDecimal, rescale } from "./logicalTypes.ts"
-import { type BytesType, type IntegerType, nameOf, type RecordType, type Type } from "./type.ts"
+import {
+  type BytesType,
+  type IntegerType,
+  nameOf,
+  type RecordType,
+  takesNull,
+  type Type,
+  type UnionType,
+  unitOf
+} from "./type.ts"
 
 type Write = (output: Output, value: unknown) => void
+
+interface Scope {
+  readonly records: Map<Type, Write>
+  readonly doubts: Doubts
+  readonly checksDefaults: boolean
+}
 
 const expected = (wanted: string, value: unknown): never => {
   const isShort = value == null || typeof value === "number" || typeof value === "bigint"
@@ -20,15 +38,9 @@ const isInteger = (kind: IntegerType["kind"], value: unknown): value is number |
     ? BigInt.asIntN(kind === "int" ? 32 : 64, value) === value
     : typeof value === "number" && (kind === "int" ? (value | 0) === value : Number.isSafeInteger(value))
 
-const hasFields = (value: unknown): value is PlainObject =>
-  isObject(value) &&
-  !(value instanceof Date || value instanceof Uint8Array || value instanceof Map || value instanceof Set)
-
-/** A field may be called `constructor`, which every object inherits. */
-const ownField = (record: PlainObject, name: string): unknown => Object.hasOwn(record, name) ? record[name] : undefined
-
 /** Whether a value belongs to a branch of a union. Of a record only `levels` levels of fields are compared. */
 const fits = (type: Type, value: unknown, levels: number): boolean => {
+  if (type.adapter !== undefined) return type.adapter.is(value)
   switch (type.kind) {
     case "null":
       return value == null
@@ -37,7 +49,7 @@ const fits = (type: Type, value: unknown, levels: number): boolean => {
       return typeof value === type.kind
     case "int":
     case "long":
-      return value instanceof Date ? type.unit?.since === "1970" : isInteger(type.kind, value)
+      return value instanceof Date ? unitOf(type)?.since === "1970" : isInteger(type.kind, value)
     case "float":
     case "double":
       return typeof value === "number"
@@ -55,28 +67,39 @@ const fits = (type: Type, value: unknown, levels: number): boolean => {
       return type.branches.some((branch) => fits(branch, value, levels))
     case "record": {
       if (!hasFields(value) || levels === 0) return hasFields(value)
-      const { accepts, constants = {}, fields } = type
-      const isKnown = (key: string) => Object.hasOwn(constants, key) || fields.some(({ name }) => name === key)
-      return Object.keys(value).every(isKnown) && (accepts?.(value) ?? fields.every((field) => {
+      const { fields, isUnwanted, member } = type
+      if (isUnwanted) return false
+      // The schema has checked the rest.
+      if (member !== undefined) return literalsOf(member).every(({ literal, name }) => value[name] === literal)
+      return Object.keys(value).every((key) => fields.some(({ name }) => name === key)) && fields.every((field) => {
         const part = ownField(value, field.name)
         return (part === undefined && field.default !== undefined) || fits(field.type, part, levels - 1)
-      }))
+      })
     }
   }
 }
 
 /** Whether a value that fits a branch would be read back as it is. */
-const isExact = (type: Type, value: unknown): boolean =>
-  "as" in type
-    ? type.as === (value instanceof Date ? "Date" : typeof value)
-    : type.kind !== "float" || Object.is(Math.fround(value as number), value)
+const isExact = (type: Type, value: unknown): boolean => {
+  if (type.adapter !== undefined) return true
+  if (!("as" in type)) return type.kind !== "float" || Object.is(Math.fround(value as number), value)
+  if (!(value instanceof Date)) return type.as === typeof value
+  return type.as === "Date" && (unitOf(type)!.name !== "date" || value.getTime() % 86_400_000 === 0)
+}
 
-const writeInteger = ({ kind, unit }: IntegerType): Write => {
+const writeInteger = (type: IntegerType): Write => {
+  const { kind, member } = type
+  const unit = unitOf(type)
+  const fromCount = member?.nanos === undefined || unit === undefined ? undefined : rescale(member.nanos, unit.nanos)
   const fromMillis = unit?.since === "1970" ? rescale(nanosPerMilli, unit.nanos) : undefined
   const wanted = `a whole number of ${kind === "int" ? 32 : 64} bits${fromMillis ? " or a valid Date" : ""}`
   return (output, value) => {
     const isDate = fromMillis !== undefined && value instanceof Date && !Number.isNaN(value.getTime())
-    const count = isDate ? fromMillis(value.getTime()) : value
+    const count = isDate
+      ? fromMillis(value.getTime())
+      : fromCount !== undefined && isInteger("long", value)
+      ? fromCount(value)
+      : value
     output.writeLong(isInteger(kind, count) ? count : expected(wanted, count))
   }
 }
@@ -95,8 +118,35 @@ const writeBytes = (type: BytesType): Write => {
 const writeString: Write = (output, value) =>
   output.writeString(typeof value === "string" ? value : expected("a string", value))
 
-const writeUnion = (type: Type & { readonly kind: "union" }, writes: ReadonlyArray<Write>): Write => {
+const isKeyed = ({ kind }: Type): boolean => kind === "record" || kind === "map"
+
+/** The place of the branch for a value that is not null. */
+const branchOf = (union: UnionType, value: unknown, onGuess: (problem: string) => void): number => {
+  const { branches, isBound, members } = union
+  const mark = markOf(value)
+  if (typeof mark === "string" && !isBound) {
+    const named = branches.findIndex((branch) => nameOf(branch) === mark)
+    if (named >= 0) return named
+    const [only, ...others] = branches.filter((it) => "name" in it && it.name === mark.replace(/^.*\./, ""))
+    return only !== undefined && others.length === 0
+      ? branches.indexOf(only)
+      : mismatch(`the value is marked as ${mark}, and the union is ${nameOf(union)}`)
+  }
+  const [byMark] = placesOf(mark, members ?? [])
+  if (byMark !== undefined) return byMark
+  const fitting = branches.filter((branch) => fits(branch, value, 2))
+  if (fitting.length === 0) expected(`one of ${nameOf(union)}`, value)
+  const best = fitting.find((branch) => branch.adapter !== undefined) ??
+    fitting.find((branch) => isExact(branch, value)) ?? fitting[0]
+  if (!isBound && fitting.length > 1 && isKeyed(best)) {
+    onGuess(`a value fits ${fitting.map(nameOf).join(" and ")}; name its branch with Codec.asBranch`)
+  }
+  return branches.indexOf(best)
+}
+
+const writeUnion = (type: UnionType, scope: Scope, path: string): Write => {
   const { branches } = type
+  const writes = branches.map((branch) => compile(branch, scope, path))
   const nullAt = branches.findIndex(({ kind }) => kind === "null")
   if (nullAt >= 0 && branches.length === 2) {
     const write = writes[1 - nullAt]
@@ -105,24 +155,34 @@ const writeUnion = (type: Type & { readonly kind: "union" }, writes: ReadonlyArr
       if (value != null) write(output, value)
     }
   }
+  const onGuess = (problem: string) => scope.doubts.raise(path, problem)
   return (output, value) => {
-    let index = branches.findIndex((branch) => fits(branch, value, 2) && isExact(branch, value))
-    if (index < 0) index = branches.findIndex((branch) => fits(branch, value, 2))
-    if (index < 0) expected(`one of ${nameOf(type)}`, value)
+    const index = value == null && nullAt >= 0 ? nullAt : branchOf(type, value, onGuess)
     output.writeLong(index)
     writes[index](output, value)
   }
 }
 
-const writeRecord = (type: RecordType, known: Map<Type, Write>): Write => {
+const threeStates = "the field is absent, and readers will get null; make it optional or nullable, and not both"
+
+const writeRecord = (type: RecordType, scope: Scope, path: string): Write => {
+  const { doubts } = scope
+  // An Effect Schema has dropped other keys already.
+  const names = type.member === undefined ? new Set(type.fields.map(({ name }) => name)) : undefined
   const write: Write = (output, record) => {
     if (!hasFields(record)) return expected(`a record ${type.name}`, record)
+    if (names !== undefined) {
+      for (const key in record) {
+        if (!names.has(key) && record[key] !== undefined) doubts.raise(path, `${type.name} has no field ${key}`)
+      }
+    }
     output.enter()
     let i = 0
     try {
       for (; i < fields.length; i++) {
-        const { fallback, isInherited, name, write } = fields[i]
+        const { fallback, isAmbiguous, isInherited, name, write } = fields[i]
         const value = isInherited ? ownField(record, name) : record[name]
+        if (value === undefined && isAmbiguous) doubts.raise(pathTo(path, name), threeStates)
         if (value === undefined && fallback !== undefined) output.writeFixed(fallback)
         else write(output, value)
       }
@@ -131,14 +191,19 @@ const writeRecord = (type: RecordType, known: Map<Type, Write>): Write => {
     }
     output.leave()
   }
-  known.set(type, write)
+  scope.records.set(type, write)
   const fields = type.fields.map((field) => {
     const { name } = field
     try {
-      const bytes = encodeDefault(field)
-      // An absent value that stands for null must not come back as the default.
-      const fallback = field.nullAs === undefined ? bytes : undefined
-      return { name, isInherited: name in Object.prototype, fallback, write: compile(field.type, known) }
+      if (scope.checksDefaults) checkDefault(field)
+      return {
+        name,
+        isInherited: name in Object.prototype,
+        isAmbiguous: field.hasThreeStates === true && field.default == null,
+        // An absent value that stands for null must not come back as the default.
+        fallback: field.nullAs === undefined ? encodeDefault(field) : undefined,
+        write: compile(field.type, scope, pathTo(path, name))
+      }
     } catch (thrown) {
       throw inField(name, thrown)
     }
@@ -146,7 +211,22 @@ const writeRecord = (type: RecordType, known: Map<Type, Write>): Write => {
   return write
 }
 
-const compile = (type: Type, known: Map<Type, Write>): Write => {
+const compile = (type: Type, scope: Scope, path: string): Write => {
+  const write = compilePlain(type, scope, path)
+  const { adapter } = type
+  return adapter === undefined ? write : (output, value) => write(output, value == null ? value : adapter.toAvro(value))
+}
+
+/** A derived definition has no null for an `undefined` in a list or a map. */
+const compileItem = (type: Type, scope: Scope, path: string): Write => {
+  const write = compile(type, scope, path)
+  return takesNull(type) ? write : (output, value) =>
+    value === undefined
+      ? mismatch("an item is undefined, and the definition allows no null; use Schema.NullOr")
+      : write(output, value)
+}
+
+const compilePlain = (type: Type, scope: Scope, path: string): Write => {
   switch (type.kind) {
     case "null":
       return (_, value) => value == null || expected("null", value)
@@ -173,7 +253,7 @@ const compile = (type: Type, known: Map<Type, Write>): Write => {
         output.writeLong(indexes.get(value) ?? mismatch(`${value} is no symbol of ${type.name}`))
     }
     case "array": {
-      const write = compile(type.items, known)
+      const write = compileItem(type.items, scope, path)
       return (output, value) => {
         const items = Array.isArray(value) ? value : value instanceof Set ? [...value] : expected("an array", value)
         output.enter()
@@ -184,7 +264,7 @@ const compile = (type: Type, known: Map<Type, Write>): Write => {
       }
     }
     case "map": {
-      const write = compile(type.values, known)
+      const write = compileItem(type.values, scope, path)
       return (output, map) => {
         const entries = map instanceof Map ? [...map] : hasFields(map) ? Object.entries(map) : expected("a map", map)
         output.enter()
@@ -198,15 +278,15 @@ const compile = (type: Type, known: Map<Type, Write>): Write => {
       }
     }
     case "union":
-      return writeUnion(type, type.branches.map((branch) => compile(branch, known)))
+      return writeUnion(type, scope, path)
     case "record":
-      return known.get(type) ?? writeRecord(type, known)
+      return scope.records.get(type) ?? writeRecord(type, scope, path)
   }
 }
 
-/** Throws for a type with a wrong default. */
-export const makeWriter = (type: Type): (value: unknown) => Uint8Array => {
-  const write = compile(type, new Map())
+/** With `checksDefaults` it throws for a type with a wrong default. */
+export const makeWriter = (type: Type, doubts: Doubts, checksDefaults: boolean): (value: unknown) => Uint8Array => {
+  const write = compile(type, { records: new Map(), doubts, checksDefaults }, "")
   return (value) => {
     const output = new Output()
     write(output, value)

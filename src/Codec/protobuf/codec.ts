@@ -7,15 +7,23 @@
 import type * as Bufbuild from "@bufbuild/protobuf"
 import * as Effect from "effect/Effect"
 import type { Type } from "protobufjs"
+import protobuf from "protobufjs/minimal.js"
 import { asPlain } from "../../internal/bytes.ts"
 import { type DecodeError, type EncodeError, InvalidConfigError } from "../../PulsarError.ts"
+import { Budget } from "../budget.ts"
+import type { Doubts } from "../doubts.ts"
 import { failDecoding, failEncoding, mismatch, tombstone } from "../mismatch.ts"
+import { doubtsOf, type FormatOptions, maxSizeOf } from "../options.ts"
 import { formatJson, isObject } from "../plainData.ts"
-import { javaProperties, type SchemaInfo } from "../schemaInfo.ts"
+import { makeBytesEncode } from "../pooledEncoding.ts"
+import { javaProperties, registerOf, type SchemaInfo } from "../schemaInfo.ts"
 import { avroDefinitionOf } from "./avroDefinition.ts"
 import { declarationsOf, decodeFiles, encodeFiles, fieldTypes, type FileDescriptor, labels } from "./descriptors.ts"
-import { nativeDefinitionOf } from "./nativeSchema.ts"
+import { spendOnMessage } from "./measure.ts"
+import { nativeDefinitionOf, shapeOf } from "./nativeSchema.ts"
 import { filesOfType } from "./protobufjsFiles.ts"
+import { checkedMessage } from "./protobufjsValues.ts"
+import type { Shape } from "./wire.ts"
 
 /**
  * A generated message schema of @bufbuild/protobuf, such as `OrderSchema`, or a `Type` of protobufjs.
@@ -60,12 +68,18 @@ const bufbuildSerializer = (type: Bufbuild.DescMessage): Serializer => ({
   read: (bytes) => bufbuild!.fromBinary(type, bytes)
 })
 
-const protobufjsSerializer = (type: Type): Serializer => ({
+const protobufjsSerializer = (type: Type, doubts: Doubts): Serializer => ({
   write: (value) => {
-    const problem = type.verify(value)
-    return problem === null ? asPlain(type.encode(value).finish()) : mismatch(problem)
+    const message = checkedMessage(type, value, doubts)
+    const problem = type.verify(message)
+    return problem === null ? asPlain(type.encode(message).finish()) : mismatch(problem)
   },
-  read: (bytes) => type.decode(bytes)
+  read: (bytes) => {
+    // A message that is sent on keeps the fields of a newer version.
+    const reader = protobuf.Reader.create(bytes)
+    reader.discardUnknown = false
+    return type.decode(reader)
+  }
 })
 
 /** A file behind all files that it imports. */
@@ -96,26 +110,51 @@ const schemaInfoOf = (
   return { type, name: "", data: new TextEncoder().encode(formatJson(definition)), properties }
 }
 
-const partsOf = <A>(schemaInfo: SchemaInfo, typeName: string, { read, write }: Serializer) => ({
-  contentType: "application/x-protobuf",
-  schemaInfo,
-  encode: (value: A): Effect.Effect<Uint8Array, EncodeError> => {
-    try {
-      return Effect.succeed(write(value as never))
-    } catch (thrown) {
-      return failEncoding("the value doesn't fit its schema", thrown)
-    }
-  },
-  decode: (bytes: Uint8Array | null): Effect.Effect<A, DecodeError> => {
-    try {
-      return bytes === null ? Effect.fail(tombstone) : Effect.succeed(read(bytes) as A)
-    } catch (thrown) {
-      return failDecoding(`the message can't be read as ${typeName}`, thrown)
+const partsOf = <A>(
+  schemaType: "PROTOBUF" | "PROTOBUF_NATIVE",
+  files: ReadonlyArray<FileDescriptor>,
+  typeName: string,
+  options: FormatOptions,
+  serializerOf: (doubts: Doubts) => Serializer
+) => {
+  const doubts = doubtsOf(schemaType === "PROTOBUF" ? "Codec.protobuf" : "Codec.protobufNative", options)
+  const maxSize = maxSizeOf(options)
+  const { read, write } = serializerOf(doubts)
+  let shape: Shape | undefined
+  return {
+    contentType: "application/x-protobuf",
+    schemaInfo: { ...schemaInfoOf(schemaType, files, typeName), ...registerOf(options) },
+    encode: makeBytesEncode((value: A): Effect.Effect<Uint8Array, EncodeError> => {
+      try {
+        return doubts.logBefore(Effect.succeed(write(value as never)))
+      } catch (thrown) {
+        return failEncoding("the value doesn't fit its schema", thrown)
+      }
+    }),
+    decode: (bytes: Uint8Array | null): Effect.Effect<A, DecodeError> => {
+      if (bytes === null) return Effect.fail(tombstone)
+      try {
+        if (Budget.measures(bytes, maxSize)) {
+          spendOnMessage(
+            new Budget(bytes, maxSize),
+            shape ??= shapeOf(decodeFiles(encodeFiles(files)), typeName),
+            bytes,
+            true
+          )
+        }
+        return Effect.succeed(read(bytes) as A)
+      } catch (thrown) {
+        return failDecoding(`the message can't be read as ${typeName}`, thrown)
+      }
     }
   }
-})
+}
 
-export const makeProtobuf = <A>(schemaType: "PROTOBUF" | "PROTOBUF_NATIVE", given: ProtobufType) => {
+export const makeProtobuf = <A>(
+  schemaType: "PROTOBUF" | "PROTOBUF_NATIVE",
+  given: ProtobufType,
+  options: FormatOptions
+) => {
   if (!isObject(given) || !("fieldsArray" in given || given.kind === "message")) {
     mismatch(
       "expected a message schema of @bufbuild/protobuf 2 or a protobufjs Type; static protobufjs classes have no descriptors"
@@ -124,15 +163,11 @@ export const makeProtobuf = <A>(schemaType: "PROTOBUF" | "PROTOBUF_NATIVE", give
   if ("fieldsArray" in given) {
     const type = given as Type
     const typeName = type.fullName.slice(1)
-    return partsOf<A>(schemaInfoOf(schemaType, filesOfType(type), typeName), typeName, protobufjsSerializer(type))
+    return partsOf<A>(schemaType, filesOfType(type), typeName, options, (doubts) => protobufjsSerializer(type, doubts))
   }
   const type = given as Bufbuild.DescMessage
   const { typeName } = type
-  const parts = partsOf<A>(
-    schemaInfoOf(schemaType, [...withImports(type.file)], typeName),
-    typeName,
-    bufbuildSerializer(type)
-  )
+  const parts = partsOf<A>(schemaType, [...withImports(type.file)], typeName, options, () => bufbuildSerializer(type))
   const loaded = Effect.flatten(Effect.promise(importBufbuild))
   const whenLoaded = <I, O, E>(
     run: (input: I) => Effect.Effect<O, E>,

@@ -53,7 +53,11 @@ export const rootShapeOf = (data: Uint8Array): Shape => {
   if (typeof fileDescriptorSet !== "string" || /[^A-Za-z0-9+/=]/.test(fileDescriptorSet)) {
     mismatch("the schema's fileDescriptorSet is not base64")
   }
-  const { enums, messages } = declarationsOf(decodeFiles(Buffer.from(fileDescriptorSet, "base64")))
+  return shapeOf(decodeFiles(Buffer.from(fileDescriptorSet, "base64")), String(rootMessageTypeName))
+}
+
+export const shapeOf = (files: ReadonlyArray<FileDescriptor>, typeName: string): Shape => {
+  const { enums, messages } = declarationsOf(files)
   const shapes = new Map<string, Shape>()
   for (const [fullName, { descriptor }] of messages) {
     shapes.set(fullName, { fullName, isMapEntry: descriptor.options?.mapEntry === true, fields: new Map() })
@@ -78,5 +82,5 @@ export const rootShapeOf = (data: Uint8Array): Shape => {
       })
     }
   }
-  return findType(shapes, String(rootMessageTypeName), "")
+  return findType(shapes, typeName, "")
 }

@@ -16,7 +16,7 @@ import {
   type MessageDescriptor,
   type Options
 } from "./descriptors.ts"
-import type { FieldType } from "./wire.ts"
+import { type FieldType, integerRanges } from "./wire.ts"
 
 const isType = (object: ReflectionObject): object is Type => "fieldsArray" in object
 const isEnum = (object: ReflectionObject): object is Enum => "valuesById" in object
@@ -60,6 +60,14 @@ const describeEntry = (field: Field): MessageDescriptor => ({
   options: { mapEntry: true }
 })
 
+/** The parser rounds a default to a double, so the largest and the smallest of 64 bits leave their range. */
+const defaultOf = ({ options, type }: Field): string | undefined => {
+  const value: unknown = options?.default
+  if (typeof value !== "number" || !type.endsWith("64")) return value?.toString()
+  const [least, most] = integerRanges[type]
+  return String(value >= most ? most : value <= least ? least : value)
+}
+
 /** `used` collects the types of the fields. */
 const describeMessage = (type: Type, used: Set<ReflectionObject>): MessageDescriptor => {
   const fields = type.fieldsArray.filter(({ declaringField }) => declaringField === null)
@@ -74,7 +82,7 @@ const describeMessage = (type: Type, used: Set<ReflectionObject>): MessageDescri
     ...(field.map
       ? { type: numberOf("message"), typeName: `${type.fullName}.${entryNameOf(field)}` }
       : describeType(field)),
-    defaultValue: field.options?.default?.toString(),
+    defaultValue: defaultOf(field),
     oneofIndex: field.partOf === null ? undefined : oneofs.indexOf(field.partOf),
     proto3Optional: field.options?.proto3_optional
   })

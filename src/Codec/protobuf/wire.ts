@@ -19,6 +19,17 @@ export const wireTypes = {
 
 export type FieldType = keyof typeof wireTypes
 
+const rangeOf = (bits: bigint, isSigned: boolean): readonly [least: bigint, most: bigint] =>
+  isSigned ? [-(1n << (bits - 1n)), (1n << (bits - 1n)) - 1n] : [0n, (1n << bits) - 1n]
+
+// dprint-ignore
+export const integerRanges: Readonly<Record<string, readonly [least: bigint, most: bigint]>> = {
+  int32: rangeOf(32n, true), sint32: rangeOf(32n, true), sfixed32: rangeOf(32n, true),
+  uint32: rangeOf(32n, false), fixed32: rangeOf(32n, false),
+  int64: rangeOf(64n, true), sint64: rangeOf(64n, true), sfixed64: rangeOf(64n, true),
+  uint64: rangeOf(64n, false), fixed64: rangeOf(64n, false)
+}
+
 export interface Shape {
   readonly fullName: string
   readonly isMapEntry: boolean
@@ -37,8 +48,8 @@ export interface FieldShape {
   readonly symbols?: ReadonlyMap<number, string> | undefined
 }
 
-const lengthDelimited = 2
-const endGroup = 4
+export const lengthDelimited = 2
+export const endGroup = 4
 
 const zeroOf = ({ symbols, type }: FieldShape): unknown => {
   if (type === "string") return ""

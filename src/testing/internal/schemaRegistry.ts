@@ -73,9 +73,10 @@ const detailsOf = ({ schemaData }: Schema): unknown =>
     return typeof value === "string" && /^(\d+|name|type|items|values)$/.test(key) ? value.split(".").at(-1) : value
   })
 
+/** Brokers compare no properties. */
 const isSameVersion = (a: Schema, b: Schema): boolean =>
   hasDefinition(fromWire(a))
-    ? meansTheSame(a, b) && isDeepStrictEqual(detailsOf(a), detailsOf(b))
+    ? meansTheSame({ ...a, properties: [] }, { ...b, properties: [] }) && isDeepStrictEqual(detailsOf(a), detailsOf(b))
     : a.type === b.type && Buffer.compare(a.schemaData, b.schemaData) === 0
 
 const isReadableBy = (writer: SchemaInfo | undefined, reader: SchemaInfo | undefined): boolean => {

@@ -9,7 +9,7 @@
  */
 import * as Schema from "effect/Schema"
 import * as SchemaAST from "effect/SchemaAST"
-import { copy, mapChildren, oncePerNode } from "./schemaNodes.ts"
+import { copy, mapChildren, oncePerNode } from "../schemaNodes.ts"
 
 const takesUndefined = (node: SchemaAST.AST): boolean =>
   node._tag === "Undefined" || (node._tag === "Union" && node.types.some(takesUndefined))
@@ -28,6 +28,5 @@ const leavingOut = oncePerNode((node): SchemaAST.AST => {
   return new SchemaAST.Union(members, undefined, undefined, undefined, undefined, node.context)
 })
 
-/** The text of a value, and the value of a text. */
-export const textOf = <A, I>(schema: Schema.Codec<A, I>): Schema.Codec<A, string> =>
-  Schema.fromJsonString(Schema.make<Schema.Codec<A, Schema.Json>>(leavingOut(Schema.toCodecJson(schema).ast)))
+/** The schema between a value and its JSON. */
+export const jsonFormOf = (schema: Schema.Top): SchemaAST.AST => leavingOut(Schema.toCodecJson(schema).ast)

@@ -1,0 +1,148 @@
+/**
+ * Readers for the values of single Avro types. `reader.ts` chooses and combines them.
+ */
+import { sizes } from "../budget.ts"
+import { inField, mismatch } from "../mismatch.ts"
+import { type PlainObject, setOwn } from "../plainData.ts"
+import type { Input } from "./binary.ts"
+import { type Decimal, formatDecimal, toDate } from "./logicalTypes.ts"
+import type { EnumType, Field, IntegerType, RecordType } from "./type.ts"
+
+export type Read = (input: Input) => unknown
+export type ReadCount = (input: Input) => number | bigint
+
+/** A reader whose values take memory of their own. */
+export const costing = (size: number, read: Read): Read => (input) => {
+  input.budget.spend(size)
+  return read(input)
+}
+
+const toSafeNumber = (value: number | bigint): number =>
+  Number.isSafeInteger(Number(value))
+    ? Number(value)
+    : mismatch(`${value} is too large for a number; read the field as Schema.BigInt`)
+
+export const readCountAs = (read: ReadCount, as: IntegerType["as"]): Read =>
+  as === "Date"
+    ? costing(sizes.date, (input) => toDate(read(input)))
+    : as === "bigint"
+    ? costing(sizes.number, (input) => BigInt(read(input)))
+    : (input) => toSafeNumber(read(input))
+
+export const readString: Read = (input) => {
+  const text = input.readString()
+  // Shorter strings are shared.
+  if (text.length > 1) input.budget.spend(sizes.text)
+  return text
+}
+
+/** `size` is that of a `fixed`. */
+export const readBytes = (size: number | undefined, decimal: Decimal | undefined): Read => {
+  const read = (input: Input) => input.readFixed(size ?? input.readInt())
+  return decimal === undefined
+    ? costing(sizes.bytes, (input) => new Uint8Array(read(input)))
+    : costing(4 * sizes.text + decimal.scale, (input) => formatDecimal(read(input), decimal))
+}
+
+export const readEnum = (writer: EnumType, reader: EnumType): Read => {
+  const known = new Set(reader.symbols)
+  return (input) => {
+    const index = input.readInt()
+    const symbol = writer.symbols[index] ?? mismatch(`${writer.name} has no symbol number ${index}`)
+    return known.has(symbol)
+      ? symbol
+      : reader.default ?? mismatch(`the reader's ${reader.name} lacks the symbol ${symbol}, and has no default`)
+  }
+}
+
+const checkCount = (count: number, bytes: number): void => {
+  if (count > bytes) mismatch(`${count} items are announced, and ${bytes} bytes are left`)
+}
+
+/** With `"nothing"` the items are only skipped. */
+export const readArray = (readItem: Read, as: "array" | "Set" | "nothing"): Read => (input) => {
+  const items: Array<unknown> | undefined = as === "nothing" ? undefined : []
+  input.enter(0)
+  for (let count = input.readBlockCount(); count > 0; count = input.readBlockCount()) {
+    const before = input.remaining
+    const first = readItem(input)
+    // All values of a type take bytes, or none does.
+    if (input.remaining === before) input.countEmptyItems(count)
+    else checkCount(count, before)
+    if (items === undefined) { while (--count > 0) readItem(input) }
+    else {
+      // An array that grows begins with 17 slots.
+      input.budget.spend((count + (items.length === 0 ? 16 : 0)) * (as === "Set" ? sizes.entry : sizes.slot))
+      items.push(first)
+      while (--count > 0) items.push(readItem(input))
+    }
+  }
+  input.leave()
+  if (items !== undefined) input.budget.spend(as === "Set" ? sizes.bytes : sizes.list)
+  return as === "Set" ? new Set(items) : items
+}
+
+export const readMap = (readValue: Read, as: "object" | "Map" | "nothing"): Read => (input) => {
+  const map: Map<string, unknown> | PlainObject | undefined = as === "Map"
+    ? new Map()
+    : as === "object"
+    ? {}
+    : undefined
+  let reach = 0
+  input.enter(0)
+  for (let count = input.readBlockCount(); count > 0; count = input.readBlockCount()) {
+    checkCount(count, input.remaining)
+    if (map !== undefined) input.budget.spend(sizes.bytes + count * (sizes.entry + sizes.text))
+    for (; count > 0; count--) {
+      const key = input.readString()
+      const value = readValue(input)
+      if (as === "object") reach = input.budget.spendOnKey(key, reach)
+      if (map instanceof Map) map.set(key, value)
+      else if (map !== undefined) setOwn(map, key, value)
+    }
+  }
+  input.leave()
+  if (map !== undefined) input.budget.spend(as === "Map" ? sizes.bytes : sizes.object)
+  return map
+}
+
+export const readUnion = (branches: ReadonlyArray<Read>): Read => (input) => {
+  const index = input.readInt()
+  return (branches[index] ?? mismatch(`the union has no branch number ${index}`))(input)
+}
+
+/** One field of a record. Without a `target` the reader has no such field. */
+export interface Step {
+  readonly name: string
+  readonly read: Read
+  readonly target: Field | undefined
+}
+
+/** The steps are planned at the first value: a record may hold itself. Without a `reader` the record is only skipped. */
+export const readRecord = (plan: () => ReadonlyArray<Step>, writer: RecordType, reader?: RecordType): Read => {
+  const constants = reader?.constants
+  const count = (reader?.fields.length ?? 0) + Object.keys(constants ?? {}).length
+  // V8 keeps an object that grew to many keys as a hash table.
+  const size = reader === undefined ? 0 : sizes.object + count * (count > 16 ? sizes.entry : sizes.slot)
+  let planned: ReadonlyArray<Step> | undefined
+  return (input) => {
+    const steps = planned ??= plan()
+    const record: PlainObject = constants === undefined ? {} : { ...constants }
+    input.enter(writer.fields.length)
+    input.budget.spend(size)
+    let i = 0
+    try {
+      for (; i < steps.length; i++) {
+        const { read, target } = steps[i]
+        const value = read(input)
+        if (target === undefined) continue
+        if (value !== null || target.nullAs === undefined) setOwn(record, target.name, value)
+        else if (target.nullAs === "undefined") setOwn(record, target.name, undefined)
+      }
+    } catch (thrown) {
+      throw inField(steps[i].name, thrown)
+    }
+    input.leave()
+    return record
+  }
+}

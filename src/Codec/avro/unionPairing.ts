@@ -1,0 +1,141 @@
+/**
+ * Which record of a union is which case: between a definition and an Effect Schema, and between a writer and a reader.
+ *
+ * Names and tags decide. The order of a union says nothing, because two programs may list its cases differently.
+ */
+import { toAvroName } from "../avroDefinition.ts"
+import { literalsOf, type Member, propertiesOf } from "../members.ts"
+import { hasName } from "./resolution.ts"
+import type { RecordType } from "./type.ts"
+
+/** `order_placed` is the tag of `OrderPlaced`. */
+export const isSameWord = (a: unknown, b: string): boolean => {
+  const lettersOf = (text: string) => text.replace(/[\s_.-]/g, "").toLowerCase()
+  return typeof a === "string" && lettersOf(a) === lettersOf(b)
+}
+
+type Match = (record: RecordType, member: Member) => boolean
+
+const hasField = ({ fields }: RecordType, name: string): boolean => fields.some((field) => field.name === name)
+const hasTag = (member: Member, is: (tag: unknown) => boolean) => literalsOf(member).some(({ literal }) => is(literal))
+
+/** The closest match first. */
+const byName: ReadonlyArray<Match> = [
+  ({ fullName }, member) => member.identifier === fullName,
+  ({ fullName }, member) => hasTag(member, (tag) => tag === fullName),
+  ({ name }, { identifier }) => identifier !== undefined && (identifier === name || toAvroName(identifier) === name),
+  ({ name }, member) => hasTag(member, (tag) => tag === name),
+  ({ aliases, name }, member) =>
+    [name, ...aliases].some((it) => isSameWord(member.identifier, it) || hasTag(member, (tag) => isSameWord(tag, it)))
+]
+
+const holds: Match = (record, member) =>
+  [...propertiesOf(member).values()].every(({ literal, name }) => literal !== undefined || hasField(record, name))
+
+const byFields: ReadonlyArray<Match> = [
+  (record, member) => holds(record, member) && record.fields.every(({ name }) => propertiesOf(member).has(name)),
+  holds
+]
+
+/** Whether a member's values claim to be of a case that the record's bytes don't confirm. */
+const claimsCase: Match = (record, member) =>
+  !literalsOf(member).some(({ name }) => hasField(record, name)) &&
+  (member.identifier !== undefined || literalsOf(member).length > 0)
+
+export interface Pairing {
+  readonly members: ReadonlyMap<RecordType, Member>
+  /** The records whose members are a guess. Empty unless guesses were allowed. */
+  readonly guessed: ReadonlyArray<RecordType>
+}
+
+export const pairMembers = (
+  records: ReadonlyArray<RecordType>,
+  structs: ReadonlyArray<Member>,
+  mayGuess: boolean
+): Pairing => {
+  const members = new Map<RecordType, Member>()
+  const [freeRecords, freeStructs] = [new Set(records), new Set(structs)]
+  const pair = (record: RecordType, member: Member) => {
+    members.set(record, member)
+    freeRecords.delete(record)
+    freeStructs.delete(member)
+  }
+  const pairUnique = (matches: Match) => {
+    for (const member of freeStructs) {
+      const [record, ...others] = [...freeRecords].filter((it) => matches(it, member))
+      if (record === undefined || others.length > 0) continue
+      if ([...freeStructs].every((it) => it === member || !matches(record, it))) pair(record, member)
+    }
+  }
+  byName.forEach(pairUnique)
+  for (const matches of byFields) pairUnique((record, member) => !claimsCase(record, member) && matches(record, member))
+  if (!mayGuess) return { members, guessed: [] }
+  const certain = new Set(members.keys())
+  byFields.forEach(pairUnique)
+  for (const member of freeStructs) {
+    const [record] = freeRecords
+    if (record !== undefined) pair(record, member)
+  }
+  return { members, guessed: [...members.keys()].filter((record) => !certain.has(record)) }
+}
+
+/** How a reader finds its record for a writer's. */
+export type Case =
+  | { readonly record: RecordType; readonly isGuess?: boolean }
+  /** The value of a field decides. */
+  | { readonly field: string; readonly records: ReadonlyMap<unknown, RecordType> }
+
+const literalsIn = (writer: RecordType, { member }: RecordType) =>
+  member === undefined ? [] : literalsOf(member).filter(({ name }) => hasField(writer, name))
+
+const byLiteral = (writer: RecordType, readers: ReadonlyArray<RecordType>): Case | undefined => {
+  for (const { name: field } of literalsIn(writer, readers[0])) {
+    const literalOf = (reader: RecordType) => literalsIn(writer, reader).find(({ name }) => name === field)?.literal
+    const records = new Map<unknown, RecordType>(readers.map((reader) => [literalOf(reader), reader]))
+    if (records.size < readers.length || records.has(undefined)) continue
+    return records.has(writer.name) ? { record: records.get(writer.name)! } : { field, records }
+  }
+  return undefined
+}
+
+/** Among records that are named by their places, the one that has the writer's fields. */
+const byShape = (writer: RecordType, readers: ReadonlyArray<RecordType>): RecordType | undefined => {
+  const stemOf = ({ name }: RecordType) => name.replace(/\d+$/, "")
+  const scoreOf = ({ fields }: RecordType) => {
+    const shared = fields.filter(({ name }) => hasField(writer, name)).length
+    return shared === fields.length && shared === writer.fields.length ? Infinity : shared
+  }
+  const related = readers.filter((reader) => reader.isAnonymous && stemOf(reader) === stemOf(writer))
+  const best = related.filter((reader) => related.every((other) => scoreOf(other) <= scoreOf(reader)))
+  return best.find(({ name }) => name === writer.name) ??
+    (best.length === 1 && scoreOf(best[0]) === Infinity ? best[0] : undefined)
+}
+
+/** `cases` are all records of the writer's union, and `readers` those of the reader's. */
+export const caseFor = (
+  writer: RecordType,
+  cases: ReadonlyArray<RecordType>,
+  readers: ReadonlyArray<RecordType>
+): Case | undefined => {
+  if (readers.length === 0) return undefined
+  if (readers.length === 1 && cases.length === 1) return { record: readers[0] }
+  const wanted = readers.filter(({ isUnwanted }) => !isUnwanted)
+  const decided = wanted.length > 1 && wanted.length === readers.length ? byLiteral(writer, wanted) : undefined
+  if (decided !== undefined) return decided
+  const answersTo = (reader: RecordType, { name }: RecordType) =>
+    reader.member !== undefined && hasTag(reader.member, (tag) => isSameWord(tag, name))
+  const named = readers.filter((reader) => !reader.isAnonymous)
+  /** A reader with the full name of another case is that case. */
+  const free = readers.filter((reader) => reader.isAnonymous || !cases.some((it) => it.fullName === reader.fullName))
+  const record = named.find(({ fullName }) => fullName === writer.fullName) ??
+    free.find((reader) => !reader.isAnonymous && hasName(reader, writer)) ??
+    free.find((reader) => answersTo(reader, writer)) ??
+    (readers.length > 1 ? byShape(writer, readers) : undefined)
+  if (record !== undefined) return { record }
+  if (readers.length > 1) return undefined
+  const [only] = readers
+  const isOtherCase = cases.some((it) => (!only.isAnonymous && hasName(only, it)) || answersTo(only, it))
+  if (isOtherCase || only.constants !== undefined) return undefined
+  // The schema checks a literal that is in the bytes.
+  return { record: only, isGuess: literalsIn(writer, only).length === 0 }
+}

@@ -1,0 +1,241 @@
+/**
+ * The JSON codec. It writes Effect's JSON, or Java's forms, and reads both.
+ *
+ * `JSON.parse` and the schema take most messages as they are. The others are parsed again with their digits.
+ */
+import * as Effect from "effect/Effect"
+import * as Result from "effect/Result"
+import * as Schema from "effect/Schema"
+import { DecodeError, EncodeError } from "../../PulsarError.ts"
+import type { Type } from "../avro/type.ts"
+import { definitionOf } from "../avroDefinition.ts"
+import { Budget, spendOnDecoding } from "../budget.ts"
+import type { Doubts } from "../doubts.ts"
+import {
+  failDecoding,
+  failEncoding,
+  inField,
+  isStackOverflow,
+  Mismatch,
+  mismatch,
+  problemOf,
+  tombstone
+} from "../mismatch.ts"
+import { doubtsOf, type FormatOptions, maxSizeOf } from "../options.ts"
+import { formatJson, utf8 } from "../plainData.ts"
+import { makeTextEncode } from "../pooledEncoding.ts"
+import { makeSchemaEncoder } from "../schemaEncoder.ts"
+import { type DecodeContext, perSchema, registerOf, type SchemaInfo } from "../schemaInfo.ts"
+import { encodeNeedsTopic, type Finding, withRules } from "../topicRules.ts"
+import { withExactCases } from "../unionCases.ts"
+import { jsonFormOf } from "./effectForm.ts"
+import { findingsOf, hasCounts, plainCount } from "./fit.ts"
+import { ForeignReader, toJavaForms } from "./foreign.ts"
+import { jsonTypeOf } from "./generic.ts"
+import { jsonText, parseExactly, spendOnJson } from "./text.ts"
+
+/**
+ * How a JSON codec describes itself to the broker, and which JSON it writes.
+ *
+ * @category models
+ * @since 0.1.0
+ */
+export interface JsonOptions extends FormatOptions {
+  /** The name of the record in the definition. Default: the schema's identifier (of a class its name), else `Record`. */
+  readonly name?: string | undefined
+  /** The namespace of the records, for a Java class its package. Default none. */
+  readonly namespace?: string | undefined
+  /**
+   * The Avro definition to register. Default: one that is made from the schema, or with `register: false` the topic's.
+   * `false`: use no definition at all.
+   */
+  readonly definition?: Readonly<Record<string, unknown>> | false | undefined
+  /**
+   * Whether a `BigInt`, a `BigDecimal` and a `Date` are defined and written as Java's `long`, `BigDecimal` and times.
+   * Otherwise they are text. Default `false`, and `true` with `register: false`.
+   */
+  readonly javaForms?: boolean | undefined
+}
+
+const raise = (doubts: Doubts, { message, path }: Pick<Finding, "path" | "message">): void => {
+  try {
+    doubts.raise(path, message)
+  } catch (thrown) {
+    throw inField(path, thrown)
+  }
+}
+
+const derivedDefinition = (schema: Schema.Top, options: JsonOptions, doubts: Doubts): unknown => {
+  const ignored: Array<string> = []
+  let definition: unknown
+  try {
+    definition = definitionOf(schema.ast, "JSON", { ...options, onIgnored: (path) => ignored.push(path) })
+  } catch (thrown) {
+    if (!(thrown instanceof Mismatch) && !isStackOverflow(thrown)) throw thrown
+    // Only a struct can have a definition, so nobody expects one of a list or a text.
+    if (thrown instanceof Mismatch && thrown.path === "" && options.javaForms !== true) return undefined
+    raise(doubts, {
+      path: "",
+      message: `no schema is registered: ${problemOf(thrown)}; confirm it with definition: false`
+    })
+  }
+  for (const path of ignored) {
+    raise(doubts, { path, message: "the annotation avro is ignored; put it behind the last check" })
+  }
+  return definition
+}
+
+const schemaInfoOf = (schema: Schema.Top, options: JsonOptions, doubts: Doubts): SchemaInfo | undefined => {
+  if (options.definition === false || (options.definition === undefined && options.register === false)) return undefined
+  const definition = options.definition ?? derivedDefinition(schema, options, doubts)
+  if (definition === undefined) return undefined
+  const { name } = definition as { readonly name?: unknown }
+  return {
+    type: "JSON",
+    name: typeof name === "string" ? name : "JSON",
+    data: new TextEncoder().encode(formatJson(definition)),
+    properties: {},
+    ...registerOf(options)
+  }
+}
+
+const typeOf = perSchema((schema): Type | undefined =>
+  schema.type === "JSON" ? jsonTypeOf(schema.data) : mismatch(`the schema is ${schema.type}, and not JSON`)
+)
+
+/** Numbers that `JSON.parse` would change without an error: a `long` beyond 2^53, and the whole seconds of an `Instant`. */
+const riskyNumber = /(?:[:,[]\s*-?\d{16,}|\.0{9})\s*[,}\]]/
+
+/** Undefined for a text that is no JSON. */
+const parse = (text: string): unknown => {
+  try {
+    return JSON.parse(text)
+  } catch {
+    return undefined
+  }
+}
+
+export const makeJson = <A, I>(schema: Schema.Codec<A, I>, options: JsonOptions) => {
+  const doubts = doubtsOf("Codec.json", options)
+  const maxSize = maxSizeOf(options)
+  const { javaForms = options.register === false } = options
+  const schemaInfo = schemaInfoOf(schema, options, doubts)
+  const own = schemaInfo && typeOf(schemaInfo)
+  const takesDefinition = options.register === false && options.definition === undefined
+  const needsSchema = options.register === false && options.definition !== false
+  // Kafka Connect's decimals can look like a decimal's text.
+  const isAlwaysExact = needsSchema || javaForms ||
+    (schemaInfo !== undefined && utf8.decode(schemaInfo.data).includes("connect.name"))
+
+  const prepare = () => {
+    for (const it of own === undefined ? [] : findingsOf(schema.ast, own, { use: "own", javaForms })) raise(doubts, it)
+    const json = Schema.make<Schema.Codec<A, Schema.Json>>(withExactCases(jsonFormOf(schema), "JSON", doubts))
+    const text = Schema.fromJsonString(json)
+    return {
+      toJson: makeSchemaEncoder(json),
+      toText: makeSchemaEncoder(text),
+      fromJson: Schema.decodeUnknownResult(json),
+      fromText: Schema.decodeUnknownResult(text)
+    }
+  }
+  // A suspended schema may name a constant that is defined after the codec. Only a strict codec has to look at once.
+  let prepared = doubts.isStrict ? prepare() : undefined
+  const steps = () => prepared ??= prepare()
+
+  const encodeBy = (type: Type | undefined) =>
+    makeTextEncode((value: A) => {
+      try {
+        const result = javaForms && type !== undefined
+          ? Result.map(steps().toJson(value), (json) => JSON.stringify(toJavaForms(json, schema.ast, type)))
+          : steps().toText(value)
+        if (Result.isSuccess(result)) return doubts.logBefore(Effect.succeed(result.success))
+        const cause = result.failure
+        return Effect.fail(new EncodeError({ message: `the value doesn't fit its schema: ${cause}`, cause }))
+      } catch (thrown) {
+        if (!(thrown instanceof Mismatch) && !isStackOverflow(thrown)) throw thrown
+        return failEncoding("the value doesn't fit its schema", thrown)
+      }
+    })
+
+  /** Each attempt has a budget of its own, because it leaves only garbage when it fails. */
+  const attempt = (bytes: Uint8Array, toJson: (budget: Budget) => unknown) => {
+    const budget = new Budget(bytes, maxSize)
+    const isMeasured = Budget.measures(bytes, maxSize)
+    if (isMeasured) spendOnJson(budget, bytes)
+    const value = toJson(budget)
+    if (isMeasured) spendOnDecoding(budget, value, schema.ast)
+    return value === undefined ? undefined : steps().fromJson(value)
+  }
+
+  const read = (
+    bytes: Uint8Array,
+    text: string,
+    writer: SchemaInfo | undefined
+  ): Result.Result<A, Schema.SchemaError> => {
+    if (!isAlwaysExact && !riskyNumber.test(text)) {
+      const result = attempt(bytes, () => parse(text)) ?? steps().fromText(text)
+      if (Result.isSuccess(result)) return result
+    }
+    const written = needsSchema && writer !== undefined ? typeOf(writer) : own
+    return attempt(bytes, (budget) => {
+      let exact: unknown
+      try {
+        exact = parseExactly(text, budget)
+      } catch (thrown) {
+        if (budget.isSpent) throw thrown
+        // Effect has the words for broken JSON, and takes deeper nesting.
+        return parse(text)
+      }
+      return new ForeignReader(doubts, budget, javaForms).read(exact, schema.ast, written, own)
+    }) ?? steps().fromText(text)
+  }
+
+  const decode = (bytes: Uint8Array | null, context?: DecodeContext): Effect.Effect<A, DecodeError> => {
+    if (bytes === null) return Effect.fail(tombstone)
+    let text: string
+    try {
+      text = jsonText.decode(bytes)
+    } catch (cause) {
+      return Effect.fail(new DecodeError({ message: "the message is not UTF-8 text", cause }))
+    }
+    try {
+      const result = read(bytes, text, context?.schema)
+      if (Result.isSuccess(result)) return doubts.logBefore(Effect.succeed(result.success))
+      const cause = result.failure
+      return Effect.fail(new DecodeError({ message: `the message doesn't fit its schema: ${cause}`, cause }))
+    } catch (thrown) {
+      if (!(thrown instanceof Mismatch) && !isStackOverflow(thrown)) throw thrown
+      return failDecoding("the message doesn't fit its schema", thrown)
+    }
+  }
+
+  const findingsFor = (use: "read" | "write", stored: SchemaInfo): ReadonlyArray<Finding> => {
+    const type = typeOf(stored)
+    return type === undefined ? [] : findingsOf(schema.ast, type, { use, javaForms, own })
+  }
+
+  const unitConflicts = (stored: SchemaInfo) =>
+    findingsFor("write", stored).flatMap((it) => it.message === plainCount ? [{ ...it, isDefault: false }] : [])
+
+  const parts = {
+    contentType: "application/json",
+    schemaInfo,
+    needsSchema: needsSchema || undefined,
+    encode: takesDefinition ? encodeNeedsTopic<A>() : encodeBy(own),
+    decode
+  }
+  return withRules(parts, {
+    takesDefinition,
+    isStrict: doubts.isStrict,
+    readFindings: (writer) => findingsFor("read", writer),
+    writeBy: (stored) => {
+      const [finding] = findingsFor("write", stored)
+      if (finding !== undefined) throw inField(finding.path, new Mismatch(finding.message))
+      return { encode: encodeBy(typeOf(stored)) }
+    },
+    // A given definition is compared with the schema anyway.
+    unitConflicts: !javaForms && own !== undefined && options.definition === undefined && hasCounts(schema.ast)
+      ? unitConflicts
+      : undefined
+  })
+}

@@ -1,0 +1,219 @@
+/**
+ * Between the JSON of other clients and the JSON that an Effect Schema takes.
+ *
+ * Effect has a `bigint`, a decimal and a time as text, and tells an absent field from a null. Other clients write numbers,
+ * and leave a null out or not. The schema says what a field is for, and the definition gives the unit of a time.
+ */
+import type * as SchemaAST from "effect/SchemaAST"
+import { Buffer } from "node:buffer"
+import { decimalPattern, nanosPerMilli } from "../avro/logicalTypes.ts"
+import { describe, isDecimal, takesNull, type Type } from "../avro/type.ts"
+import { type Budget, sizes } from "../budget.ts"
+import type { Doubts } from "../doubts.ts"
+import { hasForm, isWhole, itemsOf, literalsOf, type Member, membersOf, propertiesOf } from "../members.ts"
+import { inField, mismatch } from "../mismatch.ts"
+import { isObject, isWholeNumber, jsonNumber, ownField, type PlainObject, setOwn } from "../plainData.ts"
+import * as Forms from "./javaForms.ts"
+import { digitsOf, JsonNumber } from "./text.ts"
+
+const isCount = (member: Member): boolean =>
+  Forms.isTextOf(member, "bigint") || (member.form === "number" && isWhole(member.wire))
+
+const isDecimalText = (member: Member, type: Type | undefined): boolean =>
+  Forms.isTextOf(member, "BigDecimal") || (member.form === "string" && type !== undefined && isDecimal(type))
+
+/** The schema of the parts of a value that may be any JSON. */
+const anyOf = (members: ReadonlyArray<Member>): SchemaAST.AST | undefined =>
+  members.find(({ form }) => form === "unknown" || form === "Json")?.node
+
+const listItemsOf = (members: ReadonlyArray<Member>): SchemaAST.AST | undefined => {
+  const lists = members.filter(({ form }) => form === "array" || form === "ReadonlySet")
+  return lists.length === 1 ? itemsOf(lists[0]) : anyOf(members)
+}
+
+/** The struct or the Record that an object belongs to, if that is clear. */
+const memberFor = (json: PlainObject, members: ReadonlyArray<Member>): Member | undefined => {
+  const keyed = members.filter(({ form }) => form === "struct" || form === "Record")
+  if (keyed.length === 1) return keyed[0]
+  const tagged = keyed.filter((member) => literalsOf(member).every(({ literal, name }) => json[name] === literal))
+  if (tagged.length === 1) return tagged[0]
+  const whole = tagged.filter((member) => Object.keys(json).every((key) => propertiesOf(member).has(key)))
+  return whole.length === 1 ? whole[0] : undefined
+}
+
+const schemaAt = (member: Member | undefined, key: string): SchemaAST.AST | undefined =>
+  member && (propertiesOf(member).get(key)?.ast ?? (member.form === "Record" ? itemsOf(member) : undefined))
+
+const itemTypeOf = (type: Type | undefined): Type | undefined => type?.kind === "array" ? type.items : undefined
+
+/** A default as a message would have it: a definition gives bytes as text of their code points. */
+const jsonOfDefault = (json: unknown, declared: Type | undefined): unknown => {
+  const type = Forms.onlyBranchOf(declared)
+  if (typeof json === "bigint") return new JsonNumber(String(json))
+  if (typeof json === "string") return type && "decimal" in type ? Buffer.from(json, "latin1").toString("base64") : json
+  if (Array.isArray(json)) return json.map((item) => jsonOfDefault(item, itemTypeOf(type)))
+  if (!isObject(json)) return json
+  return Object.fromEntries(Object.entries(json).map(([key, it]) => [key, jsonOfDefault(it, Forms.typeAt(type, key))]))
+}
+
+const withoutUnit = "the number has no known unit of time; set register: false to use the topic's definition"
+
+/** Changes the result of `parseExactly` in place. */
+export class ForeignReader {
+  private readonly doubts: Doubts
+  private readonly budget: Budget
+  /** Without Java's forms the codec itself writes a count of the schema's unit, whatever the definition says. */
+  private readonly javaForms: boolean
+
+  constructor(doubts: Doubts, budget: Budget, javaForms: boolean) {
+    this.doubts = doubts
+    this.budget = budget
+    this.javaForms = javaForms
+  }
+
+  /** `written` is the writer's type. `own` is the codec's, which has the defaults. */
+  read(
+    json: unknown,
+    ast: SchemaAST.AST | undefined,
+    written: Type | undefined,
+    own: Type | undefined,
+    key = ""
+  ): unknown {
+    const members = ast === undefined ? [] : membersOf(ast)
+    const type = Forms.onlyBranchOf(written)
+    if (typeof json === "string") {
+      return type !== undefined && members.some((it) => isDecimalText(it, type))
+        ? Forms.decimalOfText(json, type)
+        : json
+    }
+    const digits = digitsOf(json)
+    if (digits !== undefined || Array.isArray(json)) {
+      const value = this.readTime(json, members, type) ?? (digits && this.readNumber(digits, members, type, key))
+      if (typeof value === "string") this.budget.spend(2 * sizes.text)
+      if (value !== undefined) return value
+      const [list, items, ownItems] = [
+        json as Array<unknown>,
+        listItemsOf(members),
+        itemTypeOf(Forms.onlyBranchOf(own))
+      ]
+      for (let i = 0; i < list.length; i++) list[i] = this.read(list[i], items, itemTypeOf(type), ownItems, key)
+    } else if (isObject(json)) {
+      this.readObject(json, members, type, Forms.onlyBranchOf(own))
+    }
+    return json
+  }
+
+  private readTime(json: unknown, members: ReadonlyArray<Member>, type: Type | undefined): unknown {
+    const unit = Forms.jsonUnitOf(type)
+    if (unit === undefined) return undefined
+    if (unit.since === "1970" && members.some(Forms.isTime)) {
+      return Forms.dateOf(Forms.readTime(json, unit)).toISOString()
+    }
+    const member = members.find((it) => it.nanos !== undefined || isCount(it))
+    if (member === undefined || (!this.javaForms && isWholeNumber(digitsOf(json) ?? ""))) return undefined
+    const count = Forms.countOf(Forms.readTime(json, unit), member.nanos ?? unit.nanos)
+    return member.form === "number" ? Number(count) : String(count)
+  }
+
+  private readNumber(digits: string, members: ReadonlyArray<Member>, type: Type | undefined, key: string): unknown {
+    const number = Number(digits)
+    const isInteger = /^-?\d+$/.test(digits)
+    const isRounded = isInteger && !Number.isSafeInteger(number) && String(number) !== digits
+    const takesNumbers = members.some(({ form }) => form === "number") || anyOf(members) !== undefined
+    if (isInteger && (isRounded || !takesNumbers) && members.some((it) => Forms.isTextOf(it, "bigint"))) return digits
+    if (!takesNumbers && members.some((it) => isDecimalText(it, type))) return digits
+    if (!takesNumbers && members.some(Forms.isTime)) mismatch(`${withoutUnit}, or use Schema.DateFromMillis`)
+    // These are the seconds of an Instant.
+    if (/\.0{9}$/.test(digits) && members.some(({ meaning, nanos }) => nanos !== undefined && meaning !== "Duration")) {
+      mismatch(withoutUnit)
+    }
+    if (isRounded && takesNumbers && (!this.javaForms || (type?.kind !== "double" && type?.kind !== "float"))) {
+      this.doubts.raise(key, "a number loses digits beyond 2^53; use Schema.BigInt")
+    }
+    return number
+  }
+
+  private readObject(json: PlainObject, members: ReadonlyArray<Member>, type: Type | undefined, own: Type | undefined) {
+    const member = memberFor(json, members)
+    let key = ""
+    try {
+      for (key of Object.keys(json)) {
+        const ast = schemaAt(member, key) ?? anyOf(members)
+        setOwn(json, key, this.read(json[key], ast, Forms.typeAt(type, key), Forms.typeAt(own, key), key))
+      }
+      for (const { ast, isOptional, literal, name } of member === undefined ? [] : propertiesOf(member).values()) {
+        const value = ownField(json, key = name)
+        const isNullable = hasForm(ast, "null", "undefined", "unknown", "Json")
+        if (value === null && isOptional && !isNullable) delete json[name]
+        if (value !== undefined || isOptional) continue
+        this.budget.spend(sizes.entry)
+        const [written, field] = [Forms.fieldAt(type, name), Forms.fieldAt(own, name)]
+        const isLeftOut = written !== undefined ? takesNull(written.type) : field?.default == null
+        if (literal !== undefined && type?.kind === "record" && written === undefined) setOwn(json, name, literal)
+        else if (isLeftOut && hasForm(ast, "null", "undefined")) setOwn(json, name, null)
+        else if (!isLeftOut && field?.default != null) {
+          setOwn(json, name, this.read(jsonOfDefault(field.default, field.type), ast, field.type, field.type, name))
+        }
+      }
+    } catch (thrown) {
+      throw inField(key, thrown)
+    }
+  }
+}
+
+const writeInteger = (value: bigint, type: Type): unknown =>
+  BigInt.asIntN(type.kind === "int" ? 32 : 64, value) === value
+    ? jsonNumber(String(value))
+    : mismatch(`${value} doesn't fit the definition's ${type.kind}`)
+
+const writeScalar = (json: string | number, members: ReadonlyArray<Member>, type: Type): unknown => {
+  const unit = Forms.jsonUnitOf(type)
+  if (typeof json === "string" && unit !== undefined && members.some(Forms.isTime)) {
+    return Forms.writeTime(BigInt(Date.parse(json)) * nanosPerMilli, type)
+  }
+  const member = members.find((it) => it.nanos !== undefined || isCount(it))
+  const isInteger = typeof json === "number" ? Number.isInteger(json) : member !== undefined && /^-?\d+$/.test(json)
+  if (isInteger && unit !== undefined && member !== undefined) {
+    return Forms.writeTime(BigInt(json) * (member.nanos ?? unit.nanos), type)
+  }
+  if (unit === undefined && (type.kind === "int" || type.kind === "long")) {
+    return isInteger ? writeInteger(BigInt(json), type) : mismatch(`${json} doesn't fit the definition's ${type.kind}`)
+  }
+  if (type.kind === "enum" && !type.symbols.includes(json as string)) mismatch(`${json} is no symbol of ${type.name}`)
+  const isNumber = typeof json === "string" && (isDecimal(type) || type.kind === "double" || type.kind === "float") &&
+    members.some((it) => isDecimalText(it, type) || isCount(it)) && decimalPattern.test(json)
+  return isNumber ? jsonNumber(json.replace(/^(-?)0+(?=\d)/, "$1")) : json
+}
+
+/** A copy of a schema's JSON, in the forms that Java has for the definition. */
+export const toJavaForms = (json: unknown, ast: SchemaAST.AST | undefined, declared: Type | undefined): unknown => {
+  if (ast === undefined || declared === undefined) return json
+  // Java would read a null number as 0.
+  if (json === null) {
+    return takesNull(declared)
+      ? json
+      : mismatch(`the definition has ${describe(declared)}, and no null`)
+  }
+  const [members, type] = [membersOf(ast), Forms.onlyBranchOf(declared)]
+  if (type === undefined) return json
+  if (typeof json === "string" || typeof json === "number") return writeScalar(json, members, type)
+  if (Array.isArray(json)) return json.map((item) => toJavaForms(item, listItemsOf(members), itemTypeOf(type)))
+  if (!isObject(json)) return json
+  const member = memberFor(json, members)
+  const copy: PlainObject = {}
+  let key = ""
+  try {
+    for (key of Object.keys(json)) {
+      setOwn(copy, key, toJavaForms(json[key], schemaAt(member, key), Forms.typeAt(type, key)))
+    }
+    for (const field of type.kind === "record" ? type.fields : []) {
+      if (ownField(json, key = field.name) !== undefined || takesNull(field.type) || field.default !== undefined) {
+        continue
+      }
+      mismatch("the field is absent, and the definition has no default for it")
+    }
+  } catch (thrown) {
+    throw inField(key, thrown)
+  }
+  return copy
+}

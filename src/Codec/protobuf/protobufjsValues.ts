@@ -1,0 +1,110 @@
+/**
+ * Checks a value for a protobufjs type, where the library's `verify` lets wrong values pass: it ignores unknown keys, and
+ * its encoder cuts a number to its field's bits.
+ */
+import type { Field, Type } from "protobufjs"
+import protobuf from "protobufjs/minimal.js"
+import type { Doubts } from "../doubts.ts"
+import { inField, maxDepth, mismatch, tooDeep } from "../mismatch.ts"
+import { hasFields, isObject, type PlainObject, setOwn } from "../plainData.ts"
+import { camelCase } from "./descriptors.ts"
+import { type FieldType, integerRanges, wireTypes } from "./wire.ts"
+
+const checkRange = (type: string, value: number | bigint): void => {
+  const [least, most] = integerRanges[type]
+  if (value < least || value > most) mismatch(`${value} is out of the range of ${type}`)
+}
+
+const checkedItem = (field: Field, value: unknown, doubts: Doubts, depth: number): unknown => {
+  const { resolvedType, type } = field
+  if (resolvedType !== null) {
+    return "fieldsArray" in resolvedType ? checkedMessage(resolvedType, value, doubts, depth + 1) : value
+  }
+  if (!Object.hasOwn(integerRanges, type) || (typeof value !== "number" && typeof value !== "bigint")) return value
+  checkRange(type, value)
+  if (typeof value === "number") return value
+  if (type.endsWith("32")) return Number(value)
+  return { low: Number(BigInt.asIntN(32, value)), high: Number(BigInt.asIntN(32, value >> 32n)) }
+}
+
+const checkedField = (field: Field, value: unknown, doubts: Doubts, depth: number): unknown => {
+  const checked = (item: unknown) => checkedItem(field, item, doubts, depth)
+  if (field.repeated) return Array.isArray(value) ? value.map(checked) : value
+  if (!field.map) return checked(value)
+  if (!hasFields(value)) return mismatch("expected a plain object for the map")
+  const { keyType } = field as unknown as { readonly keyType: string }
+  return Object.fromEntries(
+    Object.entries(value).map(([key, item]) => {
+      // A key of 64 bits that was read has eight characters, which are its bytes.
+      if (Object.hasOwn(integerRanges, keyType) && /^-?\d+$/.test(key)) checkRange(keyType, BigInt(key))
+      return [key, checked(item)]
+    })
+  )
+}
+
+const zeroFields = new WeakMap<Type, ReadonlyArray<readonly [field: Field, bytes: Uint8Array]>>()
+
+/**
+ * The descriptors describe an edition as proto2, where an absent field has no value. So a zero that the edition leaves out
+ * is written all the same.
+ */
+const zerosOf = (type: Type) => {
+  if (!zeroFields.has(type)) {
+    // The library knows the features of its fields only afterwards.
+    type.setup()
+    let outermost = type
+    while (outermost.parent !== null && "fieldsArray" in outermost.parent) outermost = outermost.parent as Type
+    const implicit = (outermost as { _edition?: string })._edition === "proto3" ?
+      [] :
+      type.fieldsArray.filter((field) =>
+        !field.hasPresence && !field.repeated && !field.map &&
+        !(field.resolvedType && "fieldsArray" in field.resolvedType)
+      )
+    zeroFields.set(
+      type,
+      implicit.map((field) => {
+        const wireType = wireTypes[field.resolvedType === null ? field.type as FieldType : "enum"]
+        const zero = new Uint8Array(wireType === wireTypes.double ? 8 : wireType === wireTypes.float ? 4 : 1)
+        return [field, protobuf.Writer.create().uint32(field.id * 8 + wireType).raw(zero).finish()]
+      })
+    )
+  }
+  return zeroFields.get(type)!
+}
+
+const isZero = (value: unknown): boolean =>
+  value == null || Object.is(value, 0) || value === false || (value as ArrayLike<unknown>).length === 0 ||
+  (isObject(value) && value.low === 0 && value.high === 0)
+
+/** A copy of the value that the library encodes without loss. */
+export const checkedMessage = (type: Type, value: unknown, doubts: Doubts, depth = 0): PlainObject => {
+  if (depth > maxDepth) tooDeep()
+  if (!hasFields(value)) return mismatch(`expected an object with the fields of ${type.name}`)
+  const message: PlainObject = {}
+  for (const key of Object.keys(value)) {
+    if (value[key] == null || key === "$unknowns") continue
+    if (Object.hasOwn(type.fields, key)) {
+      try {
+        setOwn(message, key, checkedField(type.fields[key].resolve(), value[key], doubts, depth))
+      } catch (thrown) {
+        throw inField(key, thrown)
+      }
+      continue
+    }
+    const meant = type.fieldsArray.find(({ name }) => camelCase(name) === camelCase(key))?.name
+    if (meant !== undefined && !Object.hasOwn(value, meant)) {
+      mismatch(`${type.name} has no field ${key}; protobufjs calls it ${meant}`)
+    }
+    // `toObject` names the chosen member of a oneof.
+    if (!Object.hasOwn(type.oneofs ?? {}, key)) doubts.raise("", `${type.name} has no field ${key}`)
+  }
+  // The library also takes these from a prototype, such as the getters of a class.
+  for (const field of type.fieldsArray) {
+    if (!(field.repeated || field.required) || Object.hasOwn(value, field.name) || value[field.name] == null) continue
+    setOwn(message, field.name, checkedField(field.resolve(), value[field.name], doubts, depth))
+  }
+  const zeros = zerosOf(type).filter(([{ name }]) => isZero(message[name])).map(([, bytes]) => bytes)
+  const unknowns = value.$unknowns as ReadonlyArray<Uint8Array> | undefined
+  if (zeros.length > 0 || unknowns !== undefined) message.$unknowns = [...zeros, ...unknowns ?? []]
+  return message
+}

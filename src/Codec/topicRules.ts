@@ -1,0 +1,92 @@
+/**
+ * What a codec knows about the schemas of a topic, beyond its own `schemaInfo`: which of them it reads, and how it writes
+ * by one of them.
+ *
+ * The rules belong to the codec's `encode` function. A copy of the codec with another `encode` has none, because writing by
+ * the topic's definition would bypass that function.
+ */
+import * as Effect from "effect/Effect"
+import type { Codec } from "../Codec.ts"
+import { EncodeError } from "../PulsarError.ts"
+import { Mismatch, problemOf } from "./mismatch.ts"
+import type { SchemaInfo } from "./schemaInfo.ts"
+
+/** A reason why a codec can't read or write, or not always. */
+export interface Finding {
+  /** `"warning"`: only some values fail, such as a null that the definition allows and the schema doesn't. */
+  readonly severity: "error" | "warning"
+  /** The path of the field, with dots. Empty for the whole message. */
+  readonly path: string
+  readonly message: string
+}
+
+export const errorAt = (path: string, message: string): Finding => ({ severity: "error", path, message })
+export const warningAt = (path: string, message: string): Finding => ({ severity: "warning", path, message })
+export const findingOf = (thrown: unknown): Finding =>
+  thrown instanceof Mismatch ? errorAt(thrown.path, thrown.problem) : errorAt("", problemOf(thrown))
+/** A finding in the key or the value of a pair. */
+export const inPart = <F extends Finding>(part: string, finding: F): F => ({
+  ...finding,
+  path: finding.path === "" ? part : `${part}.${finding.path}`
+})
+export const textOfFinding = ({ message, path }: Finding): string => path === "" ? message : `${path}: ${message}`
+
+/** A time that the codec writes in another unit than the topic's definition has. */
+export interface UnitConflict extends Finding {
+  /** Nobody chose the codec's unit, and the topic's is known. */
+  readonly isDefault: boolean
+}
+
+/** The parts of a codec that depend on the definition it writes by. */
+export type Writing<A> = Pick<Codec<A>, "encode" | "encodeKey">
+
+/** Each function throws a `Mismatch` for a schema that it can't use at all. */
+export interface TopicRules<A> {
+  /** The codec has no definition, and writes by the topic's. */
+  readonly takesDefinition: boolean
+  readonly isStrict: boolean
+  readonly readFindings: (writer: SchemaInfo) => ReadonlyArray<Finding>
+  readonly writeBy: (stored: SchemaInfo) => Writing<A>
+  /** Undefined for a codec without times. */
+  readonly unitConflicts: ((stored: SchemaInfo) => ReadonlyArray<UnitConflict>) | undefined
+}
+
+const known = new WeakMap<Codec<never>["encode"], unknown>()
+
+export const rulesOf = <A>({ encode }: Writing<A>) => known.get(encode) as TopicRules<A> | undefined
+
+export const withRules = <C extends Writing<any>>(codec: C, rules: TopicRules<any>): C => {
+  known.set(codec.encode, rules)
+  return codec
+}
+
+/** Why a codec can't read the messages of a writer's schema. Undefined stands for plain bytes. */
+export const readFindingsOf = (codec: Codec<any>, writer: SchemaInfo | undefined): ReadonlyArray<Finding> => {
+  const rules = rulesOf(codec)
+  const [own, written] = [codec.schemaInfo?.type, writer?.type ?? "BYTES"]
+  if (rules === undefined || writer === undefined) {
+    const fits = own === undefined ? rules?.takesDefinition !== true : own === written
+    return fits ? [] : [errorAt("", `the writer's schema is ${written}, and the codec's is ${own ?? "another"}`)]
+  }
+  try {
+    return rules.readFindings(writer)
+  } catch (thrown) {
+    return [findingOf(thrown)]
+  }
+}
+
+/** The `encode` of a codec that takes the topic's definition. Each codec needs a function of its own for its rules. */
+export const encodeNeedsTopic = <A>(): Codec<A>["encode"] => () =>
+  Effect.fail(
+    new EncodeError({
+      message: "the codec takes its definition from the topic, so only a producer can encode with it; " +
+        "give it the option definition to call encode yourself, or to wrap it in a codec of your own"
+    })
+  )
+
+/** Wraps a codec, and keeps its rules. */
+export const wrapWithRules = <A, C extends Writing<any>>(inner: Codec<A>, wrap: (inner: Codec<A>) => C): C => {
+  const rules = rulesOf(inner)
+  if (rules === undefined) return wrap(inner)
+  return withRules(wrap(inner), { ...rules, writeBy: (stored) => wrap({ ...inner, ...rules.writeBy(stored) }) })
+}

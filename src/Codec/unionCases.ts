@@ -1,0 +1,181 @@
+/**
+ * Makes an Effect Schema choose the right member of a union of objects.
+ *
+ * Effect takes the first member that fits. That member may lack fields of the value, or be another class with the same
+ * fields. Here the member is the one that the value's mark or class names, or else one that keeps all keys. Avro's reader
+ * and writer exchange their branch with the schema through the mark. Unions with tags need none of this, and stay as they are.
+ */
+import * as BigDecimal from "effect/BigDecimal"
+import * as DateTime from "effect/DateTime"
+import * as Effect from "effect/Effect"
+import * as Result from "effect/Result"
+import * as Schema from "effect/Schema"
+import * as SchemaAST from "effect/SchemaAST"
+import * as SchemaIssue from "effect/SchemaIssue"
+import * as SchemaParser from "effect/SchemaParser"
+import type { Doubts } from "./doubts.ts"
+import { areTagged, isClass, type Member, membersOf, propertiesOf, titleOf } from "./members.ts"
+import { hasFields, type PlainObject } from "./plainData.ts"
+import { copy, mapChildren, oncePerNode } from "./schemaNodes.ts"
+
+/** The full name of a branch of an Avro union, or the schema of a member. */
+export type Mark = string | SchemaAST.AST
+
+// A constructor that returns another object lets a subclass give that object a private field.
+// oxlint-disable-next-line no-extraneous-class
+class Foreign {
+  constructor(target: object) {
+    return target
+  }
+}
+
+/** A private field is invisible to comparisons and copies, and far cheaper than the entry of a WeakMap. */
+class Marked extends Foreign {
+  #mark: Mark | undefined
+
+  static get(value: unknown): Mark | undefined {
+    return typeof value === "object" && value !== null && #mark in value ? value.#mark : undefined
+  }
+
+  static set<A>(value: A, mark: Mark): A {
+    if (typeof value === "object" && value !== null) (#mark in value ? value : new Marked(value)).#mark = mark
+    return value
+  }
+}
+
+export const markOf = Marked.get
+export const marked = Marked.set
+
+/** Schemas such as `encodeKeys` parse a value twice, once by a copy of one side. */
+const isSideOf = (side: SchemaAST.AST, whole: SchemaAST.AST): boolean =>
+  side === SchemaAST.toEncoded(whole) || side === SchemaAST.toType(whole)
+
+/** The places of the members that a mark names. */
+export const placesOf = (mark: Mark | undefined, members: ReadonlyArray<Member | undefined>): Array<number> => {
+  if (typeof mark !== "object") return []
+  const exact = members.findIndex((member) => member?.node === mark)
+  if (exact >= 0) return [exact]
+  return members.flatMap((it, i) => it !== undefined && (isSideOf(it.node, mark) || isSideOf(mark, it.node)) ? [i] : [])
+}
+
+const primitiveForms = new Set(["null", "undefined", "string", "number", "boolean", "bigint"])
+const isObjectLike = ({ form }: Member): boolean => !primitiveForms.has(form)
+
+const isKeyed = ({ form }: Member): boolean => form === "struct" || form === "Record"
+
+/** Effect takes any object for a struct or a Record, also a Date. */
+const isKeyedValue = (value: unknown): value is PlainObject =>
+  hasFields(value) && !BigDecimal.isBigDecimal(value) && !DateTime.isDateTime(value)
+
+/** Whether Effect could take a value of one member for a struct or a Record of another. */
+export const needsMarks = (members: ReadonlyArray<Member>): boolean =>
+  members.filter((it) => isObjectLike(it) && it.form !== "array").length > 1 && !areTagged(members.filter(isKeyed))
+
+/** The keys of a decoded struct or class. */
+const decodedKeysOf = ({ node }: Member): ReadonlyArray<string> | undefined => {
+  const struct = isClass(node) ? node.typeParameters[0] : node
+  return struct._tag === "Objects" && struct.indexSignatures.length === 0
+    ? struct.propertySignatures.map(({ name }) => String(name))
+    : undefined
+}
+
+const encodedKeysOf = (member: Member): ReadonlyArray<string> | undefined =>
+  member.form === "struct" ? [...propertiesOf(member).keys()] : undefined
+
+const makeChoice = (union: SchemaAST.Union, format: "AVRO" | "JSON", doubts: Doubts, isDecoding: boolean) => {
+  const cases = union.types.map((type) => {
+    const members = membersOf(type).filter(isObjectLike)
+    const keys = members.map(isDecoding ? encodedKeysOf : decodedKeysOf)
+    const isStruct = keys.length > 0 && !keys.includes(undefined)
+    return {
+      members,
+      keys: isStruct ? new Set(keys.flat()) : undefined,
+      // In JSON a Record behind a struct is a fallback. In Avro it is another branch.
+      isMap: format === "AVRO" && members.some(({ form }) => form === "Record"),
+      isClass: members.some((member) => member.isClass)
+    }
+  })
+  const members = cases.flatMap((it) => it.members)
+  const owners = cases.flatMap((it, i) => it.members.map(() => i))
+  const all = cases.map((_, i) => i)
+
+  const named = (input: unknown): ReadonlyArray<number> => {
+    const identifier = hasFields(input) ? Object.getPrototypeOf(input)?.constructor?.identifier : undefined
+    const byClass = members.flatMap((it, i) => it.isClass && it.identifier === identifier ? [i] : [])
+    return [...new Set((byClass.length > 0 ? byClass : placesOf(markOf(input), members)).map((i) => owners[i]))]
+  }
+
+  /** Whether a member would drop a part of the input that another one keeps. */
+  const drops = (i: number, input: unknown): boolean => {
+    const { keys, members } = cases[i]
+    if (keys === undefined) return !isKeyedValue(input) && members.some(({ form }) => form === "Record")
+    return !isKeyedValue(input) ||
+      Object.keys(input).some((key) => !keys.has(key) && cases.some((it) => it.isMap || it.keys?.has(key)))
+  }
+
+  /** Whether the choice between two members shows in the result. */
+  const differ = (i: number, j: number): boolean =>
+    [i, j].every((k) => cases[k].keys !== undefined || cases[k].isMap) &&
+    (isDecoding ? cases[i].isClass || cases[j].isClass : format === "AVRO")
+
+  const markLike = (input: unknown, output: unknown, { members }: typeof cases[number]): unknown => {
+    if (format === "JSON" || members.length !== 1 || !isKeyed(members[0])) return output
+    const mark = markOf(input)
+    return marked(output, typeof mark === "object" && isSideOf(members[0].node, mark) ? mark : members[0].node)
+  }
+
+  const run: SchemaAST.Declaration["run"] = (types) => {
+    const parsers = types.map((type) => SchemaParser.decodeUnknownResult(Schema.make<Schema.Codec<unknown>>(type)))
+    return (input, _, options) => {
+      const byName = named(input)
+      const candidates = byName.length > 0 ? byName : all
+      const whole = candidates.filter((i) => !drops(i, input))
+      const issues: Array<SchemaIssue.Issue> = []
+      for (const i of [...whole, ...candidates.filter((i) => !whole.includes(i))]) {
+        const result = parsers[i](input, options)
+        if (Result.isFailure(result)) {
+          issues.push(result.failure)
+          continue
+        }
+        const rival = whole.includes(i)
+          ? whole.find((j) => j > i && differ(i, j) && Result.isSuccess(parsers[j](input, options)))
+          : undefined
+        if (rival !== undefined) {
+          const [first, second] = [i, rival].map((k) => titleOf(cases[k].members[0]))
+          const message = `a value fits both ${first} and ${second}; give each member of the union a _tag`
+          if (doubts.isStrict) return Effect.fail(new SchemaIssue.InvalidValue({ message }))
+          doubts.raise("", message)
+        }
+        return Effect.succeed(markLike(input, result.success, cases[i]))
+      }
+      return Effect.fail(new SchemaIssue.AnyOf(union, issues, input, options))
+    }
+  }
+  return run
+}
+
+export const withExactCases = (root: SchemaAST.AST, format: "AVRO" | "JSON", doubts: Doubts): SchemaAST.AST => {
+  const change = oncePerNode((node): SchemaAST.AST => {
+    const links = node.encoding?.map(({ to, transformation }) => new SchemaAST.Link(change(to), transformation))
+    const encoding = links as unknown as SchemaAST.Encoding | undefined
+    if (node._tag === "Declaration") return copy(node, { typeParameters: node.typeParameters.map(change), encoding })
+    const isChoice = node._tag === "Union" && node.options?.mode !== "oneOf" &&
+      node.types.filter((type) => membersOf(type).some(isObjectLike)).length > 1 &&
+      needsMarks(node.types.flatMap(membersOf))
+    if (!isChoice) {
+      const changed = mapChildren(node, change)
+      return encoding === undefined ? changed : copy(changed, { encoding })
+    }
+    return new SchemaAST.Declaration(
+      node.types.map(change),
+      makeChoice(node, format, doubts, true),
+      node.annotations,
+      node.checks,
+      encoding,
+      node.context,
+      node.encodingChecks,
+      makeChoice(node, format, doubts, false)
+    )
+  })
+  return change(root)
+}

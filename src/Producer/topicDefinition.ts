@@ -1,0 +1,56 @@
+/**
+ * Fits a producer's codec to the topic before the producer is created: a codec may write by the topic's definition.
+ */
+import * as Effect from "effect/Effect"
+import { fetchSchemas } from "../Client/storedSchemas.ts"
+import type { Codec } from "../Codec.ts"
+import { listOf } from "../Codec/compatibility.ts"
+import { fromWire } from "../Codec/schemaInfo.ts"
+import { rulesOf } from "../Codec/topicRules.ts"
+import { decideWriting, dependsOnTopic } from "../Codec/topicWriting.ts"
+import { PulsarClient } from "../PulsarClient.ts"
+import * as PulsarError from "../PulsarError.ts"
+import type { Topic } from "../Topic.ts"
+import * as TopicName from "../TopicName.ts"
+
+const codecFor = Effect.fnUntraced(function*<A>(topic: string, codec: Codec<A>) {
+  const { internals } = yield* PulsarClient
+  const decide = (count: number) =>
+    fetchSchemas(internals, topic, count).pipe(
+      // A codec with a definition of its own needs no permission to read schemas, and may be the one to make the topic.
+      Effect.catchIf(
+        ({ reason }) =>
+          reason._tag === "TopicNotFoundError" ||
+          (!rulesOf(codec)!.takesDefinition &&
+            (reason._tag === "AuthorizationError" || reason._tag === "NotAllowedError")),
+        () => Effect.succeed([])
+      ),
+      Effect.map((stored) => decideWriting(codec, stored.flatMap(({ schema }) => fromWire(schema) ?? [])))
+    )
+  const byLatest = yield* decide(1)
+  const isSettled = byLatest.findings.length === 0 && (byLatest.codec === codec || rulesOf(codec)!.takesDefinition)
+  const { codec: fitted, findings } = isSettled ? byLatest : yield* decide(Infinity)
+  if (findings.some(({ severity }) => severity === "error")) {
+    const message = `the codec can't write to the topic: ${listOf(findings)}`
+    return yield* PulsarError.make("createProducer", new PulsarError.IncompatibleSchemaError({ message }), topic)
+  }
+  if (findings.length > 0) yield* Effect.logWarning(`${topic}: ${listOf(findings)}`)
+  return fitted
+})
+
+/** The same options, with the codec that the producer writes by. */
+export const withTopicDefinition = <O extends { readonly topic: Topic<any> }>(
+  options: O
+): Effect.Effect<O, PulsarError.PulsarError, PulsarClient> => {
+  const { topic } = options
+  // The check of the options has the words for a wrong topic.
+  const name = topic?.codec?.encode !== undefined && dependsOnTopic(topic.codec)
+    ? TopicName.parse(topic.name)
+    : undefined
+  return name?._tag !== "Success"
+    ? Effect.succeed(options)
+    : Effect.map(
+      codecFor(TopicName.format(name.success), topic.codec),
+      (codec) => ({ ...options, topic: { ...topic, codec } })
+    )
+}

@@ -1,0 +1,175 @@
+/**
+ * Avro values whose meaning could get lost: times, decimals, absent fields and unknown keys.
+ */
+import { assert, describe, it } from "@effect/vitest"
+import { BigDecimal, DateTime, Duration, Effect, Option, Schema } from "effect"
+import * as Codec from "../../src/Codec.ts"
+import {
+  decode,
+  encode,
+  fromHex,
+  Int32,
+  recordOf,
+  warningsOf,
+  whyNotDecoded,
+  whyNotEncoded,
+  writerOf
+} from "./golden.ts"
+
+const millis = 1_700_000_000_123
+const long = (value: number | bigint) => encode(Codec.avro(Schema.BigInt), BigInt(value))
+const timestamp = (unit: string) => ({ type: "long", logicalType: `timestamp-${unit}` })
+const x = <S extends Schema.Codec<any, any>>(x: S) => Schema.Struct({ x })
+const writing = (type: unknown) => writerOf(recordOf({ x: type }))
+
+describe("a writer's plain number", () => {
+  it.each([millis, 1_700_000_000, 1_700_000_000_123_456_789n, 0])("is no Date: %s", (count) => {
+    assert.match(whyNotDecoded(Codec.avro(x(Schema.Date)), long(count), writing("long")), /x: .*DateFromMillis/)
+  })
+
+  it("is still read where it can only be microseconds, with a warning", () => {
+    const codec = Codec.avro(x(Schema.Date))
+    assert.lengthOf(warningsOf(() => codec.decode(fromHex(long(1000 * millis)), { schema: writing("long") })), 1)
+    assert.deepStrictEqual(decode(codec, long(1000 * millis), writing("long")), { x: new Date(millis) })
+    assert.include(
+      whyNotDecoded(Codec.avro(x(Schema.Date), { strict: true }), long(1000 * millis), writing("long")),
+      "no unit"
+    )
+  })
+
+  it("is a Date in a unit that the user or Debezium names", () => {
+    const named = [
+      Codec.avro(x(Schema.DateFromMillis)),
+      Codec.avro(x(Schema.Date.annotate({ avro: timestamp("millis") }))),
+      Codec.avro(x(Schema.Date), { definition: recordOf({ x: timestamp("millis") }) })
+    ]
+    for (const codec of named) {
+      assert.deepStrictEqual(decode(codec, long(millis), writing("long")), { x: new Date(millis) })
+    }
+    const debezium = writing({ type: "long", "connect.name": "io.debezium.time.Timestamp" })
+    assert.deepStrictEqual(decode(Codec.avro(x(Schema.Date)), long(millis), debezium), { x: new Date(millis) })
+    assert.deepStrictEqual(decode(Codec.auto, long(millis), debezium).value, { x: BigInt(millis) })
+  })
+})
+
+describe("a schema that counts milliseconds", () => {
+  const definition = recordOf({ x: timestamp("micros") })
+  const withDefault = Schema.DateFromMillis.pipe(Schema.withDecodingDefault(Effect.succeed(0)))
+
+  it.each<[string, Schema.Codec<any, any>, unknown]>([
+    ["DateFromMillis", x(Schema.DateFromMillis), { x: new Date(millis) }],
+    ["DateTimeUtcFromMillis", x(Schema.DateTimeUtcFromMillis), { x: DateTime.makeUnsafe(millis) }],
+    ["a default", x(withDefault), { x: new Date(millis) }],
+    ["another key", Schema.Struct({ at: Schema.DateFromMillis }).pipe(Schema.encodeKeys({ at: "x" })), {
+      at: new Date(millis)
+    }]
+  ])("reads and writes microseconds: %s", (_, schema, value) => {
+    assert.deepStrictEqual(decode(Codec.avro(schema), long(1000 * millis), writerOf(definition)), value)
+    assert.deepStrictEqual(decode(Codec.avro(schema, { definition }), long(1000 * millis)), value)
+    assert.strictEqual(encode(Codec.avro(schema, { definition }), value), long(1000 * millis))
+  })
+
+  it("reads a time of the day as a Duration", () => {
+    const codec = Codec.avro(x(Schema.DurationFromMillis), {
+      definition: recordOf({ x: { type: "long", logicalType: "time-micros" } })
+    })
+    assert.strictEqual(Duration.toMillis(decode(codec, long(5000)).x), 5)
+  })
+})
+
+describe("a decimal", () => {
+  const decimal = (precision: number, scale: number) => ({ type: "bytes", logicalType: "decimal", precision, scale })
+
+  it.each([decimal(4, -2), "bytes"])("without a valid scale is not read as its characters: %j", (type) => {
+    assert.match(
+      whyNotDecoded(Codec.avro(x(Schema.BigDecimalFromString)), "0231", writing(type)),
+      /x: .*no valid scale/
+    )
+  })
+
+  it.each(["1.000000000000000001", "-0.000000000000000001", "100000000000000000", "12.30"])("is sent: %s", (text) => {
+    for (const schema of [Schema.BigDecimalFromString, Schema.BigDecimal]) {
+      const codec = Codec.avro(x(schema), { definition: recordOf({ x: decimal(38, 18) }) })
+      const value = BigDecimal.fromStringUnsafe(text)
+      assert.isTrue(BigDecimal.equals(decode(codec, encode(codec, { x: value })).x, value))
+    }
+  })
+})
+
+describe("Codec.avro", () => {
+  it("takes DateTimeUtc, Option and BigDecimal, in Java's forms", () => {
+    const codec = Codec.avro(Schema.Struct({ at: Schema.DateTimeUtc, n: Schema.Option(Int32), sum: Schema.BigDecimal }))
+    for (const n of [Option.some(1), Option.none()]) {
+      const value = { at: DateTime.makeUnsafe(millis), n, sum: BigDecimal.make(1230n, 2) }
+      assert.deepStrictEqual(decode(codec, encode(codec, value)), value)
+      assert.deepStrictEqual(decode(Codec.auto, encode(codec, value), codec.schemaInfo).value, {
+        at: new Date(millis),
+        n: Option.getOrNull(n),
+        sum: "12.30"
+      })
+    }
+  })
+
+  it("says once that a key is not written, and fails if it is strict", () => {
+    const definition = recordOf({ email: ["null", "string"] })
+    const codec = Codec.avro(definition)
+    const send = () => codec.encode({ emial: "a" })
+    assert.match(warningsOf(send, send).join("\n"), /^.*R has no field emial.*$/)
+    assert.include(whyNotEncoded(Codec.avro(definition, { strict: true }), { emial: "a" }), "R has no field emial")
+  })
+
+  it("says that an absent field will be read as null", () => {
+    const schema = Schema.Struct({ x: Schema.optionalKey(Schema.NullOr(Schema.String)) })
+    const codec = Codec.avro(schema)
+    assert.isEmpty(warningsOf(() => codec.encode({ x: null })))
+    assert.include(warningsOf(() => codec.encode({}))[0], "x: the field is absent, and readers will get null")
+    assert.include(whyNotEncoded(Codec.avro(schema, { strict: true }), {}), "x: the field is absent")
+  })
+
+  it("gives a default to the first branch that it fits", () => {
+    const fields = [{ name: "a", type: ["float", "null"], default: null }, {
+      name: "b",
+      type: ["null", "int"],
+      default: 5
+    }]
+    const codec = Codec.avro({ ...recordOf({}), fields })
+    assert.strictEqual(encode(codec, {}), "02020a")
+    assert.deepStrictEqual(decode(codec, "", writerOf(recordOf({}))), { a: null, b: 5 })
+  })
+
+  it("skips a field that the schema lacks, whatever it holds", () => {
+    const codec = Codec.avro(x(Int32), { definition: recordOf({ until: timestamp("millis"), x: "int" }) })
+    assert.deepStrictEqual(decode(codec, `${long(2n ** 63n - 1n)}02`), { x: 1 })
+  })
+
+  it("reads a definition with comments", () => {
+    const writer = writerOf(`/* a comment */ {"type": "record", "name": "R", "doc": "http://a /* b", // more
+      "fields": [{"name": "x", "type": "int"}]}`)
+    assert.deepStrictEqual(decode(Codec.auto, "02", writer).value, { x: 1 })
+  })
+
+  it("writes an undefined item as null where the definition has one, and says what to use otherwise", () => {
+    const schema = x(Schema.Array(Schema.UndefinedOr(Schema.Int)))
+    const codec = Codec.avro(schema, { definition: recordOf({ x: { type: "array", items: ["null", "long"] } }) })
+    assert.deepStrictEqual(decode(codec, encode(codec, { x: [undefined, 1] })), { x: [undefined, 1] })
+    assert.match(whyNotEncoded(Codec.avro(schema), { x: [undefined] }), /x: an item is undefined.*Schema.NullOr/)
+  })
+
+  it("names the field that holds itself without a struct, and says when a value is too deep", () => {
+    const Nested: Schema.Codec<any> = Schema.Union([Schema.String, Schema.Array(Schema.suspend(() => Nested))])
+    assert.throws(() => Codec.avro(x(Nested)), /x: .*holds itself without a struct/)
+    const Chain: Schema.Codec<any> = Schema.Struct({ x: Schema.NullOr(Schema.suspend(() => Chain)) })
+    const deep = Array.from({ length: 100_000 }).reduce((x) => ({ x }), null)
+    assert.include(whyNotEncoded(Codec.avro(Chain), deep), "the nesting is too deep")
+  })
+
+  it("gives bytes that can be transferred", () => {
+    const avro = Codec.avro(Int32)
+    for (const [codec, value] of [[avro, 1], [Codec.keyValue(avro, avro), { key: 1, value: 1 }]] as const) {
+      const bytes = Effect.runSync((codec as Codec.Codec<unknown>).encode(value))!
+      assert.strictEqual(bytes.buffer.byteLength, bytes.length)
+      structuredClone(bytes, { transfer: [bytes.buffer as ArrayBuffer] })
+      assert.strictEqual(encode(avro, 2), "04")
+    }
+  })
+})

@@ -1,0 +1,37 @@
+/**
+ * One message can't fill the heap. `MEMORY_SHARES=1,0.4,0.15,0.06,0.02` also tries smaller messages, which come near the limit.
+ */
+import { assert, describe, it } from "@effect/vitest"
+import { Schema } from "effect"
+import { spawnSync } from "node:child_process"
+import protobufjs from "protobufjs"
+import * as Codec from "../../src/Codec.ts"
+import { decode, encode, whyNotDecoded } from "./golden.ts"
+
+describe("the memory of a decoded message", () => {
+  it("ends no process with a heap of 256 MB, and usual messages of 5 MB are read", { timeout: 240_000 }, () => {
+    const program = `${import.meta.dirname}/largeValues.ts`
+    const run = spawnSync(process.execPath, ["--max-old-space-size=256", program], { encoding: "utf8" })
+    const lines = run.stdout.trim().split("\n")
+    assert.strictEqual(run.status, 0, `after ${lines.at(-1)}: ${run.stderr.slice(0, 500)}`)
+    assert.isAtLeast(lines.length, 60)
+    assert.isEmpty(lines.filter((line) => !(line.includes("usual") ? /: read$/ : /: (read|refused)$/).test(line)))
+  })
+
+  const Lists = Schema.Struct({ lists: Schema.Array(Schema.Struct({})) })
+  const type = protobufjs.parse(`syntax = "proto3"; message M { repeated M lists = 1; }`).root.lookupType("M")
+
+  it.each<[string, (options: Codec.DecodeLimit) => Codec.Codec<any>]>([
+    ["Avro", (options) => Codec.avro(Lists, options)],
+    ["JSON", (options) => Codec.json(Lists, options)],
+    ["Protobuf", (options) => Codec.protobufNative(type, options)]
+  ])("has a limit that can be set for %s", (_, make) => {
+    const { schemaInfo } = make({})
+    const hex = encode(make({}), { lists: Array.from({ length: 100 }, () => ({})) })
+    for (const limited of [make, Codec.autoWith]) {
+      assert.include(whyNotDecoded(limited({ maxDecodedSize: 2000 }), hex, schemaInfo), "more than 2000 bytes")
+      assert.isObject(decode(limited({ maxDecodedSize: 100_000 }), hex, schemaInfo))
+      assert.throws(() => limited({ maxDecodedSize: NaN }), "maxDecodedSize is NaN")
+    }
+  })
+})
