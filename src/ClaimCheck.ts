@@ -31,6 +31,7 @@ import * as Framing from "./ClaimCheck/framing.ts"
 import * as StoreCalls from "./ClaimCheck/storeCalls.ts"
 import { ClaimCheckStore, type Store } from "./ClaimCheckStore.ts"
 import type { ByteSource, Codec, DecodeContext, Unsent } from "./Codec.ts"
+import { wrapWithRules } from "./Codec/topicRules.ts"
 import { asPlain } from "./internal/bytes.ts"
 import { reportFetched } from "./internal/fetchedBytes.ts"
 import { immediateExit } from "./internal/immediateExit.ts"
@@ -457,7 +458,8 @@ class Wrapped<A> implements ClaimCheck<A> {
  * @category constructors
  * @since 0.1.0
  */
-export const wrap = <A>(codec: Codec<A>, options: Options = {}): ClaimCheck<A> => new Wrapped(codec, options)
+export const wrap = <A>(codec: Codec<A>, options: Options = {}): ClaimCheck<A> =>
+  wrapWithRules(codec, (delegate) => new Wrapped(delegate, options))
 
 /**
  * @category models

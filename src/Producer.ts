@@ -26,6 +26,7 @@ import { makeSender } from "./Producer/prepareMessage.ts"
 import type { Producer } from "./Producer/producer.ts"
 import { openSessions } from "./Producer/sessions.ts"
 import * as SendSink from "./Producer/sink.ts"
+import { withTopicDefinition } from "./Producer/topicDefinition.ts"
 import { traceSends } from "./Producer/tracing.ts"
 import { PulsarClient } from "./PulsarClient.ts"
 import * as PulsarError from "./PulsarError.ts"
@@ -107,8 +108,9 @@ export const make = <A>(
   Supervisor.allOrNothing(makeAll(options))
 
 const makeAll = Effect.fnUntraced(function*<A>(
-  options: Options<A>
+  given: Options<A>
 ): Effect.fn.Return<Producer<A>, PulsarError.PulsarError, PulsarClient | Scope.Scope> {
+  const options = yield* withTopicDefinition(given)
   const { internals } = yield* PulsarClient
   const settings = yield* settingsOf(options, internals.longestGathering)
   const { loaded = Effect.void } = options.topic.codec

@@ -100,12 +100,9 @@ export const withStoredEquivalent = <A>(
   connection: Connection,
   topic: string,
   own: OwnSchema | undefined,
-  given: Judge | Judge["meansTheSame"],
+  judge: Judge,
   request: (schema: Schema | undefined) => Effect.Effect<A, PulsarError>
 ): Effect.Effect<A, PulsarError> => {
-  const judge = typeof given === "function"
-    ? { isProducer: false, meansTheSame: given, explain: () => undefined }
-    : given
   if (own === undefined || own === autoConsume) return request(own)
   const isEquivalent = (stored: Schema) => own.schemaData.length > 0 && judge.meansTheSame(own, stored)
   const requestStored = (list: ReadonlyArray<Stored>, operation: string, refusal: string) => {

@@ -48,6 +48,10 @@ class MessageContext implements DecodeContext, CountsFetched {
   get key() {
     return this.#message.hasNullKey ? null : this.#message.sentKey
   }
+
+  get fetchSchema() {
+    return Effect.catch(this.#message.schema, () => Effect.undefined)
+  }
 }
 
 const decoderWith = <A>(codec: Topic.Readable<A>["codec"], services: Context.Context<never>): Decode<A> => {

@@ -15,7 +15,7 @@ import type { Lookup } from "../../Client/lookup.ts"
 import { autoConsume, withStoredEquivalent } from "../../Client/schemas.ts"
 import * as ServerError from "../../Client/serverError.ts"
 import { SessionState } from "../../Client/sessionState.ts"
-import { meansTheSame } from "../../Codec/registration.ts"
+import { consumerJudge } from "../../Codec/compatibility.ts"
 import { resolve } from "../../internal/callUserCode.ts"
 import { withTimeLimit } from "../../internal/withTimeLimit.ts"
 import * as MessageId from "../../MessageId.ts"
@@ -206,7 +206,7 @@ export class Subscription implements ConsumerHandler {
       connection,
       topic,
       this.isSchemaless ? autoConsume : own,
-      meansTheSame,
+      consumerJudge,
       (schema) =>
         Effect.catchIf(subscribeWith(schema), ServerError.isTopicWithoutSchema, () => {
           // Nothing to compare with: what the codec makes of each message decides.
