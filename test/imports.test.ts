@@ -8,7 +8,7 @@ import { posix } from "node:path"
 /** From the top. A name is a module of `src` with its folder; it may import from the lines below its own. */
 const layers = [
   "index cli",
-  "testing Inspector TableView",
+  "testing Inspector TableView TopicSchema",
   "PulsarAdmin Reader",
   "Consumer",
   "Producer",

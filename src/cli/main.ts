@@ -25,6 +25,7 @@ import { letters } from "./letters.ts"
 import * as Output from "./output.ts"
 import { produce } from "./produce.ts"
 import { read } from "./read.ts"
+import { schema } from "./schema.ts"
 import { stats, subscriptions, topics } from "./stats.ts"
 import { reset, skip, unsubscribe } from "./subscription.ts"
 import { top } from "./top.ts"
@@ -51,6 +52,7 @@ Exit codes:
     consume,
     read,
     topics,
+    schema,
     stats,
     subscriptions,
     top,

@@ -1,0 +1,152 @@
+/**
+ * The schema versions of a topic, and a check of a codec against them.
+ *
+ * Run the check in CI: it tells whether a codec reads every version and may write, and names the fields that are in the way.
+ * Nothing here registers a schema or creates a topic.
+ *
+ * @since 0.1.0
+ */
+import * as Effect from "effect/Effect"
+import { fetchSchemas } from "./Client/storedSchemas.ts"
+import type { AvroDefinition, Codec, SchemaInfo } from "./Codec.ts"
+import { parseType } from "./Codec/avro/type.ts"
+import { checkVersions, type Finding, type Policy, type Report, type Version } from "./Codec/check.ts"
+import { construct } from "./Codec/mismatch.ts"
+import { formatJson, isObject } from "./Codec/plainData.ts"
+import { fromWire } from "./Codec/schemaInfo.ts"
+import { PulsarAdmin } from "./PulsarAdmin.ts"
+import { PulsarClient } from "./PulsarClient.ts"
+import * as PulsarError from "./PulsarError.ts"
+import type { Topic } from "./Topic.ts"
+import * as TopicName from "./TopicName.ts"
+
+export type {
+  /**
+   * @category models
+   * @since 0.1.0
+   */
+  Finding,
+  /**
+   * @category models
+   * @since 0.1.0
+   */
+  Policy,
+  /**
+   * @category models
+   * @since 0.1.0
+   */
+  Report,
+  /**
+   * @category models
+   * @since 0.1.0
+   */
+  Version
+}
+
+const fullNameOf = (operation: string, topic: string): Effect.Effect<string, PulsarError.PulsarError> => {
+  const name = TopicName.parse(topic)
+  return name._tag === "Success"
+    ? Effect.succeed(TopicName.baseOf(TopicName.format(name.success)))
+    : Effect.fail(PulsarError.invalidConfig(operation, `${JSON.stringify(topic)} is no name of a topic`))
+}
+
+/**
+ * Lists the schema versions of a topic, the oldest first. The list is empty for a topic without a schema.
+ *
+ * Fails with a `TopicNotFoundError` when the topic doesn't exist.
+ *
+ * @category versions
+ * @since 0.1.0
+ */
+export const versions: (topic: string) => Effect.Effect<ReadonlyArray<Version>, PulsarError.PulsarError, PulsarClient> =
+  Effect.fnUntraced(function*(topic: string) {
+    const { internals } = yield* PulsarClient
+    const name = yield* fullNameOf("getSchema", topic)
+    const stored = yield* fetchSchemas(internals, name)
+    if (stored.length === 0) yield* internals.lookup.existingPartitions(name)
+    return yield* Effect.forEach(stored.toReversed(), ({ schema: wire, version }) => {
+      const schema = fromWire(wire)
+      if (schema !== undefined) return Effect.succeed({ version: Number(version), schema })
+      const message = `schema version ${version} has type ${wire.type}, which this client doesn't know`
+      return Effect.fail(PulsarError.make("getSchema", new PulsarError.IncompatibleSchemaError({ message }), name))
+    })
+  })
+
+/**
+ * Reads a topic's rules for new schemas from the admin API, for {@link check}.
+ *
+ * @category checks
+ * @since 0.1.0
+ */
+export const policy: (topic: string) => Effect.Effect<Policy, PulsarError.PulsarError, PulsarAdmin> = Effect.fnUntraced(
+  function*(topic: string) {
+    const admin = yield* PulsarAdmin
+    const [, tenant, namespace, local] = /^[^/]+\/\/([^/]+)\/([^/]+)\/(.*)$/s.exec(yield* fullNameOf("policy", topic))!
+      .map(encodeURIComponent)
+    const answer = yield* admin.request("GET", `namespaces/${tenant}/${namespace}`)
+    const shared = isObject(answer) ? answer : {}
+    // Only this answer includes the broker's default. Brokers without topic policies refuse the question.
+    const applied = yield* admin.request(
+      "GET",
+      `persistent/${tenant}/${namespace}/${local}/schemaCompatibilityStrategy?applied=true`
+    ).pipe(Effect.catchIf(({ isRetryable }) => !isRetryable, () => Effect.undefined))
+    const compatibility = [applied, shared.schema_compatibility_strategy]
+      .find((it) => typeof it === "string" && /^(FULL|BACKWARD|FORWARD|ALWAYS)/.test(it))
+    return {
+      compatibility: compatibility as Policy["compatibility"],
+      autoUpdate: shared.is_allow_auto_update_schema !== false
+    }
+  }
+)
+
+/**
+ * Checks whether a topic's codec reads all versions of the topic, and whether it may write. Without `policy` it assumes
+ * Pulsar's defaults.
+ *
+ * Fails with a `TopicNotFoundError` when the topic doesn't exist. A topic without a schema passes neither check.
+ *
+ * **Example** (A check for CI)
+ *
+ * ```ts
+ * import { Effect, Schema } from "effect"
+ * import { Codec, Topic, TopicSchema } from "effect-pulsar"
+ *
+ * const orders = Topic.make("orders", { codec: Codec.avro(Schema.Struct({ id: Schema.BigInt }), { register: false }) })
+ *
+ * const program = Effect.gen(function*() {
+ *   const { canRead, findings } = yield* TopicSchema.check(orders)
+ *   if (!canRead) yield* Effect.logError(findings)
+ * })
+ * ```
+ *
+ * @category checks
+ * @since 0.1.0
+ */
+export const check = <A>(
+  topic: Topic<A>,
+  policy: Policy = {}
+): Effect.Effect<Report, PulsarError.PulsarError, PulsarClient> =>
+  Effect.map(versions(topic.name), (all) => checkVersions(topic.codec, all, policy))
+
+/**
+ * Makes the same check without a broker, against definitions such as the text of `.avsc` files, the oldest first. They
+ * count as versions of the codec's own format.
+ *
+ * Throws a `PulsarError` with an `InvalidConfigError` for a broken definition.
+ *
+ * @category checks
+ * @since 0.1.0
+ */
+export const checkDefinitions = <A>(
+  codec: Codec<A>,
+  definitions: ReadonlyArray<AvroDefinition>,
+  policy: Policy = {}
+): Report => {
+  const type = codec.contentType === "application/json" ? "JSON" : "AVRO"
+  const all = definitions.map((definition, version) => {
+    const data = new TextEncoder().encode(typeof definition === "string" ? definition.trim() : formatJson(definition))
+    construct("TopicSchema.checkDefinitions", () => parseType(data))
+    return { version, schema: { type, name: "", data, properties: {} } satisfies SchemaInfo }
+  })
+  return checkVersions(codec, all, policy)
+}

@@ -1,0 +1,119 @@
+/**
+ * The TypeScript module for a topic's schema: the Effect Schemas, the definitions, the codec and the topic. Pure.
+ */
+import { parseDefinition, parseType } from "../Codec/avro/type.ts"
+import { saysSeparated, splitSchema } from "../Codec/keyValue.ts"
+import { mismatch } from "../Codec/mismatch.ts"
+import { utf8 } from "../Codec/plainData.ts"
+import type { SchemaInfo } from "../Codec/schemaInfo.ts"
+import { commentOf, Identifiers, listOf, literalOf, quoted } from "./schemaNames.ts"
+import { Declarations, type Format, typesIn } from "./schemaTypes.ts"
+
+export interface Origin {
+  /** The first words of the module. */
+  readonly comment: string
+  /** The topic that has the schema. The module of a file has no topic, and its codec may register the definition. */
+  readonly topic?: string | undefined
+}
+
+class Module {
+  readonly blocks: Array<string> = []
+  usesBufbuild = false
+  usesSchema = false
+  usesBigDecimal = false
+  private readonly identifiers = new Identifiers()
+  private readonly isOfTopic: boolean
+
+  constructor(isOfTopic: boolean) {
+    this.isOfTopic = isOfTopic
+  }
+
+  /** The codec's expression. `part` is empty, or names the part of a pair. */
+  codecOf(schema: SchemaInfo | undefined, part = ""): string {
+    const named = (word: string) => part === "" ? word : part + word[0].toUpperCase() + word.slice(1)
+    switch (schema?.type) {
+      case undefined:
+        return "Codec.bytes"
+      case "AVRO":
+      case "JSON":
+        return this.ofDefinition(schema.type, schema.data, named("definition"))
+      case "KEY_VALUE": {
+        if (part !== "") mismatch("a pair can't hold a pair")
+        const { key, value } = splitSchema(schema)
+        const encoding = saysSeparated(schema) ? [`{ encoding: "separated" }`] : []
+        return listOf("Codec.keyValue(", [this.codecOf(key, "key"), this.codecOf(value, "value"), ...encoding], ")", 21)
+      }
+      case "PROTOBUF_NATIVE":
+        return this.ofDescriptors(schema.data, named("descriptors"))
+      case "PROTOBUF":
+        return mismatch("a PROTOBUF schema has no field numbers; ask the topic's owner for the .proto file")
+      default:
+        return `Codec.${schema!.type.toLowerCase().replace(/_(.)/g, (_, letter: string) => letter.toUpperCase())}`
+    }
+  }
+
+  private ofDefinition(format: Format, data: Uint8Array, name: string): string {
+    const type = parseType(data)
+    if (type.kind === "union") mismatch("brokers refuse a union at the top of a definition")
+    const declarations = new Declarations(type, format, this.identifiers)
+    const { schema } = declarations.codeOf(type)
+    const json = parseDefinition(data)
+    const start = `export const ${name} = `
+    this.usesSchema = true
+    this.usesBigDecimal ||= declarations.usesBigDecimal
+    this.blocks.push(
+      ...declarations.blocks,
+      start + literalOf(typeof json === "string" ? { type: json } : json, start.length)
+    )
+    const units = typesIn(type).map((it) => "unit" in it ? it.unit?.name : undefined)
+    const options = [
+      name === "definition" ? name : `definition: ${name}`,
+      ...this.isOfTopic ? ["register: false"] : ["strict: true"],
+      ...!this.isOfTopic && format === "JSON" ? ["javaForms: true"] : [],
+      // Java chooses the conversion of an Instant by this property.
+      ...!this.isOfTopic && format === "AVRO" && units.includes("timestamp-millis") &&
+          !units.includes("timestamp-micros")
+        ? ["jsr310: true"]
+        : []
+    ]
+    return `Codec.${format.toLowerCase()}(${schema}, { ${options.join(", ")} })`
+  }
+
+  private ofDescriptors(data: Uint8Array, name: string): string {
+    const { fileDescriptorSet, rootMessageTypeName } = JSON.parse(utf8.decode(data))
+    this.usesBufbuild = true
+    this.blocks.push(
+      [
+        "/** For typed messages, generate code from the output of effect-pulsar schema --descriptor-set. */",
+        `export const ${name} = createFileRegistry(fromBinary(`,
+        "  FileDescriptorSetSchema,",
+        `  base64Decode(${quoted(String(fileDescriptorSet))})`,
+        "))"
+      ].join("\n")
+    )
+    return `Codec.protobufNative(${name}.getMessage(${quoted(String(rootMessageTypeName))})!, { register: false })`
+  }
+}
+
+/** Throws a `Mismatch` for a schema that has no module. */
+export const moduleOf = (schema: SchemaInfo, { comment, topic }: Origin): string => {
+  const module = new Module(topic !== undefined)
+  const codec = module.codecOf(schema)
+  const imports = [
+    ...module.usesBufbuild
+      ? [
+        `import { createFileRegistry, fromBinary } from "@bufbuild/protobuf"`,
+        `import { base64Decode } from "@bufbuild/protobuf/wire"`,
+        `import { FileDescriptorSetSchema } from "@bufbuild/protobuf/wkt"`
+      ]
+      : [],
+    ...module.usesSchema ? [`import { ${module.usesBigDecimal ? "type BigDecimal, " : ""}Schema } from "effect"`] : [],
+    `import { Codec${topic === undefined ? "" : ", Topic"} } from "effect-pulsar"`
+  ]
+  return [
+    [...commentOf(comment), ...imports].join("\n"),
+    ...module.blocks,
+    `export const codec = ${codec}`,
+    ...topic === undefined ? [] : [`export const topic = Topic.make(${quoted(topic)}, { codec })`]
+  ].join("\n\n")
+}
