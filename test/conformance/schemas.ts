@@ -30,6 +30,7 @@ import {
 } from "../Codec/topics.ts"
 import { makePair, sourceOf } from "../support/keys.ts"
 import type { Broker } from "./broker.ts"
+import { foreignTopics } from "./foreignTopics.ts"
 import { allAcked, isBefore, needs, noise, rawProducer, sha256, testOn, topicName } from "./support.ts"
 
 const fields = { net: Int32, gross: Int32 }
@@ -47,6 +48,8 @@ const isAccepted = (open: Effect.Effect<unknown, PulsarError.PulsarError, Pulsar
 export const schemas = (title: string, getBroker: () => Broker) =>
   describe(title, () => {
     const test = testOn(getBroker)
+
+    foreignTopics("topics of other teams", getBroker)
 
     const enumOf = (...symbols: Array<string>) => ({ type: "enum", name: "E", symbols })
     const base = { a: "int", e: enumOf("A") }

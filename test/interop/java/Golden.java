@@ -1,14 +1,19 @@
 import java.io.BufferedReader;
+import java.io.ByteArrayOutputStream;
 import java.io.InputStreamReader;
 import java.lang.management.ManagementFactory;
+import java.math.BigDecimal;
 import java.time.Instant;
 import java.time.LocalDate;
+import java.time.LocalDateTime;
 import java.time.LocalTime;
 import java.util.ArrayList;
+import java.util.Date;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
@@ -16,6 +21,12 @@ import org.apache.pulsar.client.api.*;
 import org.apache.pulsar.client.api.schema.GenericObject;
 import org.apache.pulsar.client.api.schema.SchemaDefinition;
 import org.apache.pulsar.common.schema.KeyValueEncodingType;
+import org.apache.pulsar.common.schema.SchemaInfo;
+import org.apache.pulsar.common.schema.SchemaType;
+import org.apache.pulsar.shade.org.apache.avro.generic.GenericDatumReader;
+import org.apache.pulsar.shade.org.apache.avro.generic.GenericDatumWriter;
+import org.apache.pulsar.shade.org.apache.avro.io.DecoderFactory;
+import org.apache.pulsar.shade.org.apache.avro.io.EncoderFactory;
 
 /**
  * The Java client with Avro, Protobuf and key/value schemas. Its argument is the service URL. Each line of its input
@@ -28,6 +39,10 @@ import org.apache.pulsar.common.schema.KeyValueEncodingType;
  * roll KIND TOPIC COUNT               sends generated sales of the version v1, v2 or v3
  * sales KIND TOPIC COUNT              reads sales, and gives their fields as text
  * speed KIND VALUE                    encodings and decodings in a second of CPU time
+ * make KIND TOPIC OBJECT...           sends objects, given as "field=text field=text" without their nulls
+ * show KIND TOPIC COUNT               reads objects, and gives them in the same form
+ * put DEFINITION TOPIC JSON...        sends values of an Avro definition, given in Avro's JSON encoding
+ * get DEFINITION TOPIC COUNT          reads values by their writers' definitions, and gives them in that encoding
  * </pre>
  *
  * A value is "null", or its bytes in hex under the kind's own schema; a pair's bytes are the inline ones.
@@ -74,6 +89,24 @@ public final class Golden {
         public List<String> tags;
     }
 
+    public static class Ratio { public float x; }
+    public static class Stamp { public long x; }
+    public static class Local { public LocalDateTime x; }
+    public static class Legacy { public Date x; }
+
+    public static class Payment {
+        public long id;
+        public BigDecimal amount;
+        public Instant at;
+        public LocalDate day;
+        public LocalDateTime local;
+        public LocalTime time;
+        public UUID ref;
+        public Color color;
+        public String note;
+        public Integer tries;
+    }
+
     private static final HexFormat HEX = HexFormat.of();
     private static final Map<String, Class<?>> SALES = Map.of("v1", Sale1.class, "v2", Sale2.class, "v3", Sale3.class);
     private static volatile Object sink;
@@ -91,6 +124,12 @@ public final class Golden {
             case "instants" -> Schema.AVRO(Instants.class);
             case "instants-jsr310" -> Schema.AVRO(
                     SchemaDefinition.builder().withPojo(Instants.class).withJSR310ConversionEnabled(true).build());
+            case "payment-avro" -> Schema.AVRO(Payment.class);
+            case "payment-json" -> Schema.JSON(Payment.class);
+            case "ratio" -> Schema.AVRO(Ratio.class);
+            case "stamp" -> Schema.AVRO(Stamp.class);
+            case "local" -> Schema.AVRO(Local.class);
+            case "legacy-json" -> Schema.JSON(Legacy.class);
             case "protobuf-all" -> Schema.PROTOBUF(shop.All.class);
             case "protobuf-event" -> Schema.PROTOBUF(audit.Events.Event.class);
             case "native-order" -> Schema.PROTOBUF_NATIVE(shop.Order.class);
@@ -119,6 +158,67 @@ public final class Golden {
         return String.join(" ", fields.values());
     }
 
+    private static Object objectOf(String kind, String text) throws Exception {
+        String name = Character.toUpperCase(kind.charAt(0)) + kind.substring(1).split("-")[0];
+        Object object = Class.forName("Golden$" + name).getConstructor().newInstance();
+        for (String pair : text.split(" ")) {
+            var field = object.getClass().getField(pair.split("=")[0]);
+            String value = pair.split("=")[1];
+            field.set(object, switch (field.getType().getSimpleName()) {
+                case "long" -> Long.valueOf(value);
+                case "float" -> Float.valueOf(value);
+                case "Integer" -> Integer.valueOf(value);
+                case "BigDecimal" -> new BigDecimal(value);
+                case "UUID" -> UUID.fromString(value);
+                case "Color" -> Color.valueOf(value);
+                case "Date" -> Date.from(Instant.parse(value));
+                case "String" -> value;
+                default -> field.getType().getMethod("parse", CharSequence.class).invoke(null, value);
+            });
+        }
+        return object;
+    }
+
+    private static String textOf(Object object) throws Exception {
+        List<String> pairs = new ArrayList<>();
+        for (var field : object.getClass().getFields()) {
+            Object value = field.get(object);
+            if (value != null) pairs.add(field.getName() + "=" + (value instanceof Date date ? date.toInstant() : value));
+        }
+        return String.join(" ", pairs);
+    }
+
+    private static List<String> runGeneric(PulsarClient client, String command, String definition, List<String> args)
+            throws Exception {
+        var avro = new org.apache.pulsar.shade.org.apache.avro.Schema.Parser().parse(definition);
+        var writer = new GenericDatumWriter<Object>(avro);
+        List<String> answer = new ArrayList<>();
+        if (command.equals("put")) {
+            var info = SchemaInfo.builder().name("").type(SchemaType.AVRO).schema(definition.getBytes("UTF-8")).build();
+            try (var producer = client.newProducer(Schema.AUTO_PRODUCE_BYTES(Schema.generic(info))).topic(args.get(0)).create()) {
+                for (String json : args.subList(1, args.size())) {
+                    var bytes = new ByteArrayOutputStream();
+                    writer.write(new GenericDatumReader<>(avro).read(null, DecoderFactory.get().jsonDecoder(avro, json)),
+                            EncoderFactory.get().directBinaryEncoder(bytes, null));
+                    producer.sendAsync(bytes.toByteArray());
+                }
+                producer.flush();
+            }
+            return answer;
+        }
+        try (var reader = client.newReader(Schema.AUTO_CONSUME()).topic(args.get(0)).startMessageId(MessageId.earliest).create()) {
+            while (answer.size() < Integer.parseInt(args.get(1))) {
+                var message = Objects.requireNonNull(reader.readNext(60, TimeUnit.SECONDS), "no message");
+                var json = new ByteArrayOutputStream();
+                var encoder = EncoderFactory.get().jsonEncoder(avro, json);
+                writer.write(message.getValue().getNativeObject(), encoder);
+                encoder.flush();
+                answer.add(json.toString("UTF-8"));
+            }
+        }
+        return answer;
+    }
+
     /** The best of several rounds. */
     private static String rateOf(Supplier<Object> step) {
         var threads = ManagementFactory.getThreadMXBean();
@@ -132,6 +232,7 @@ public final class Golden {
     }
 
     private static List<String> run(PulsarClient client, String command, String kind, List<String> args) throws Exception {
+        if (command.equals("put") || command.equals("get")) return runGeneric(client, command, kind, args);
         Schema<Object> schema = schemaOf(kind);
         Schema<Object> inline = schemaOf(kind.replace("separated", "inline"));
         List<String> answer = new ArrayList<>();
@@ -141,6 +242,11 @@ public final class Golden {
                 byte[] bytes = HEX.parseHex(args.get(0));
                 Object value = schema.decode(bytes);
                 answer.addAll(List.of(rateOf(() -> schema.encode(value)), rateOf(() -> schema.decode(bytes))));
+            }
+            case "make" -> {
+                try (var producer = client.newProducer(schema).topic(args.get(0)).create()) {
+                    for (String text : args.subList(1, args.size())) producer.send(objectOf(kind, text));
+                }
             }
             case "send", "roll" -> {
                 List<Object> values = new ArrayList<>();
@@ -160,6 +266,7 @@ public final class Golden {
                     while (answer.size() < Integer.parseInt(args.get(1))) {
                         Object value = Objects.requireNonNull(consumer.receive(60, TimeUnit.SECONDS), "no message").getValue();
                         if (value == null) answer.add("null");
+                        else if (command.equals("show")) answer.add(textOf(value));
                         else if (value instanceof Instants instants) answer.add(instants.at.toString());
                         else if (value instanceof GenericObject generic) answer.add(oneLine(generic.getNativeObject()));
                         else answer.add(command.equals("sales") ? saleText(value) : HEX.formatHex(inline.encode(value)));

@@ -1,0 +1,269 @@
+/**
+ * Topics whose schema somebody else has registered: codecs that register nothing, refusals, and the check of a codec.
+ */
+import { assert, describe } from "@effect/vitest"
+import { BigDecimal, Effect, Schema } from "effect"
+import { ClaimCheck, ClaimCheckStore, Codec, Producer, Topic, TopicSchema } from "../../src/index.ts"
+import { encode, fromHex, Int32, recordOf, writerOf } from "../Codec/golden.ts"
+import { programs, stored } from "../Codec/released.ts"
+import {
+  changePolicy,
+  outcomeOf,
+  produce,
+  read,
+  readDeliveries,
+  subscribe,
+  take,
+  topicUnder,
+  versionOf,
+  write
+} from "../Codec/topics.ts"
+import { logs } from "../support/logs.ts"
+import type { Broker } from "./broker.ts"
+import { testOn, topicName } from "./support.ts"
+
+const x = <S extends Schema.Codec<any, any>>(x: S) => Schema.Struct({ x })
+const under = (schemaInfo: Codec.SchemaInfo | undefined): Codec.Codec<Uint8Array> => ({ ...Codec.bytes, schemaInfo })
+const register = (name: string, definition: unknown, type?: Codec.SchemaType) =>
+  write(name, under(writerOf(definition, type)))
+const refusalOf = <A>(name: string, codec: Codec.Codec<A>) =>
+  Effect.map(Effect.flip(produce(name, codec)), ({ reason }) => {
+    assert.strictEqual(reason._tag, "IncompatibleSchemaError")
+    return reason.message
+  })
+const countVersions = (name: string) => Effect.map(TopicSchema.versions(name), ({ length }) => length)
+
+const color = { type: "enum", name: "Color", symbols: ["RED", "GREEN"] }
+const optional = (name: string, type: unknown) => ({ name, type: ["null", type], default: null })
+const withFields = (...fields: ReadonlyArray<unknown>) => ({ ...recordOf({}), fields })
+
+export const foreignTopics = (title: string, getBroker: () => Broker) =>
+  describe(title, () => {
+    const test = testOn(getBroker)
+
+    for (const [format, type] of [["avro", "AVRO"], ["json", "JSON"]] as const) {
+      const make: (schema: Schema.Codec<any, any>, options: { register: false; definition?: any }) => Codec.Codec<any> =
+        Codec[format]
+
+      test(
+        `a consumer of ${type} that registers nothing leaves a new topic to its owner`,
+        Effect.fnUntraced(function*() {
+          const name = topicName()
+          const own = recordOf({ x: "long" })
+          const codecs = [
+            make(x(Schema.Int), { register: false }),
+            make(x(Schema.Int), { register: false, definition: own })
+          ]
+          const consumers = yield* Effect.forEach(codecs, (codec) => subscribe(name, codec))
+          assert.include(yield* refusalOf(name, codecs[0]), "no schema yet")
+          assert.include(yield* refusalOf(name, codecs[1]), "no version with the codec's definition")
+          assert.strictEqual(yield* countVersions(name), 0)
+          const owner = under(writerOf(recordOf({ x: "int", y: "boolean" }), type))
+          yield* write(name, owner, format === "avro" ? fromHex("0201") : Buffer.from(`{"x":1,"y":true}`))
+          for (const consumer of consumers) {
+            assert.deepStrictEqual((yield* take(consumer, 1)).map(outcomeOf), [{ x: 1 }])
+          }
+          assert.match(yield* refusalOf(name, codecs[0]), /y: the schema lacks this field.*Schema.Boolean/)
+        })
+      )
+
+      test(
+        `a producer of ${type} that registers nothing uses the newest version that it can write`,
+        Effect.fnUntraced(function*() {
+          const name = topicName()
+          const [first, second] = [optional("x", "float"), optional("y", color)]
+          for (const fields of [[first], [first, second], [second]]) yield* register(name, withFields(...fields), type)
+          const codec = make(x(Schema.Finite), { register: false })
+          yield* write(name, Codec.nullable(codec), { x: 2.5 })
+          yield* write(name, make(x(Schema.Finite), { register: false, definition: withFields(first) }), { x: 1.5 })
+          const got = yield* readDeliveries(name, codec, 2)
+          assert.deepStrictEqual(got.map((it) => [versionOf(it), outcomeOf(it)]), [[1, { x: 2.5 }], [0, { x: 1.5 }]])
+          assert.strictEqual(yield* countVersions(name), 3)
+        })
+      )
+    }
+
+    test(
+      "a pair and a claim check take the topic's definition, and a wrapper that can't is told so",
+      Effect.fnUntraced(function*() {
+        const name = topicName()
+        const pairOf = (value: Codec.Codec<any>) => Codec.keyValue(Codec.string, value, { encoding: "separated" })
+        yield* write(name, pairOf(Codec.avro(recordOf({ x: "float" }))))
+        const taking = Codec.avro(x(Schema.Finite), { register: false })
+        const codec = ClaimCheck.wrap(pairOf(taking), { threshold: 0 })
+        yield* write(name, codec, { key: "k", value: { x: 2.5 } })
+        assert.deepStrictEqual(yield* read(name, codec, 1), [{ key: "k", value: { x: 2.5 } }])
+        const own: typeof taking = { ...taking, encode: (value) => taking.encode(value) }
+        assert.include((yield* Effect.flip(write(name, own, { x: 1 }))).message, "give it the option definition")
+      }, Effect.provide(ClaimCheckStore.layerMemory))
+    )
+
+    test(
+      "a change of Debezium is read by the fields that are needed",
+      Effect.fnUntraced(function*() {
+        const name = topicName()
+        const total = { type: "bytes", logicalType: "decimal", precision: 9, scale: 2 }
+        const created = { type: "long", "connect.name": "io.debezium.time.MicroTimestamp" }
+        const row = recordOf({ id: "int", total, created_at: created }, "Value")
+        const envelope = withFields(optional("before", row), optional("after", "Value"), optional("ts_ms", "long"))
+        const separated = { encoding: "separated" } as const
+        yield* write(name, Codec.keyValue(Codec.avro(recordOf({ id: "int" })), Codec.avro(envelope), separated), {
+          key: { id: 1 },
+          value: { after: { id: 1, total: "12.30", created_at: 5000n }, ts_ms: 7n }
+        }, { key: { id: 1 }, value: null })
+        const Row = Schema.Struct({ total: Schema.BigDecimal, created_at: Schema.Date })
+        const Change = Schema.Struct({ after: Schema.NullOr(Row), ts_ms: Schema.NullOr(Schema.DateFromMillis) })
+        const options = { register: false }
+        const codec = Codec.keyValue(
+          Codec.avro(Schema.Struct({ id: Schema.Int }), options),
+          Codec.avro(Change, options),
+          separated
+        )
+        assert.deepStrictEqual(yield* read(name, codec, 2), [
+          {
+            key: { id: 1 },
+            value: { after: { total: BigDecimal.make(1230n, 2), created_at: new Date(5) }, ts_ms: new Date(7) }
+          },
+          { key: { id: 1 }, value: null }
+        ])
+      })
+    )
+
+    test(
+      "a refusal names the fields, and tells no Avro producer to drop its schema",
+      Effect.fnUntraced(function*() {
+        const name = topicName()
+        yield* register(name, withFields(optional("color", color), { name: "x", type: "float" }))
+        const codec = Codec.avro(Schema.Struct({ color: Schema.String, x: Schema.Finite }))
+        const message = yield* refusalOf(name, codec)
+        assert.include(
+          message,
+          "color: the topic has the enum Color, the codec has string; x: the topic has float, the codec has double"
+        )
+        assert.include(message, "definition")
+        assert.isBelow(message.length, 300)
+        assert.include((yield* Effect.flip(subscribe(name, codec))).message, "color: the topic has the enum Color")
+        for (const text of [message, yield* refusalOf(name, Codec.json(x(Schema.Finite)))]) {
+          assert.notInclude(text, "withoutSchema")
+        }
+      })
+    )
+
+    test(
+      "a time is written in the topic's unit, or the producer names the field",
+      Effect.fnUntraced(function*() {
+        const name = topicName()
+        const local = withFields(optional("x", { type: "long", logicalType: "local-timestamp-millis" }))
+        yield* register(name, local)
+        for (const time of [Schema.Date, Schema.NullOr(Schema.DateFromMillis)]) {
+          yield* write(name, Codec.avro(x(time)), { x: new Date(5) })
+        }
+        assert.deepStrictEqual(
+          (yield* read(name, Codec.auto, 2)).map((it) => (it as Codec.Auto).value),
+          [{ x: 5n }, { x: 5n }]
+        )
+        const wider = Schema.Struct({ x: Schema.Date, note: Schema.String })
+        assert.include(
+          yield* refusalOf(name, Codec.avro(wider)),
+          "x: the topic has local-timestamp-millis, the codec has timestamp-micros"
+        )
+        const [log, other] = [logs(), topicName()]
+        yield* register(other, local)
+        yield* log.within(write(other, Codec.avro(wider, { jsr310: false })))
+        assert.match(log.lines.join(), /^Warn: .*x: the topic has local-timestamp-millis/)
+      })
+    )
+
+    test(
+      "a JSON producer is warned that Java takes its milliseconds for seconds",
+      Effect.fnUntraced(function*() {
+        const [name, log] = [topicName(), logs()]
+        yield* register(name, withFields(optional("x", { type: "long", logicalType: "timestamp-micros" })), "JSON")
+        yield* log.within(write(name, Codec.json(x(Schema.NullOr(Schema.DateFromMillis)))))
+        assert.match(log.lines.join(), /^Warn: .*x: the schema has a plain number.*register: false/)
+      })
+    )
+
+    test(
+      "a producer is refused a version whose readers skip a header",
+      Effect.fnUntraced(function*() {
+        const name = topicName()
+        const codec = Codec.avro(x(Schema.Array(Int32)))
+        yield* write(name, under({ ...codec.schemaInfo!, properties: { __AVRO_READ_OFFSET__: "5" } }))
+        assert.include(yield* refusalOf(name, codec), "skip 5 bytes")
+        const copy = { payload: fromHex("00"), schema: codec.schemaInfo }
+        assert.include((yield* Effect.flip(write(name, Codec.encodedAs("message"), copy))).message, "skip 5 bytes")
+      })
+    )
+
+    test(
+      "an inline pair with a key of bytes is read by a separated codec",
+      Effect.fnUntraced(function*() {
+        const topic = Topic.make(topicName(), { codec: Codec.keyValue(Codec.string, Codec.string) })
+        yield* (yield* Producer.make({ topic })).send({ key: "k", value: "v" }, { key: fromHex("6f") })
+        const separated = Codec.keyValue(Codec.string, Codec.string, { encoding: "separated" })
+        assert.deepStrictEqual(yield* read(topic.name, separated, 1), [{ key: "k", value: "v" }])
+      })
+    )
+
+    test(
+      "a program of an earlier release is accepted on its topic without auto-update",
+      Effect.fnUntraced(function*(broker) {
+        const prefix = yield* topicUnder(broker, {})
+        const all = stored().filter(({ schema }) => schema !== undefined).map((it, i) => ({
+          ...it,
+          topic: `${prefix}${i}`
+        }))
+        yield* Effect.forEach(
+          all,
+          ({ messages, schema, topic }) => write(topic, under(schema), ...messages.map(fromHex)),
+          {
+            concurrency: 4
+          }
+        )
+        for (const { topic } of all) yield* changePolicy(broker, topic, { autoUpdate: false })
+        yield* Effect.forEach(
+          all,
+          Effect.fnUntraced(function*({ messages, name, topic }) {
+            const codec = programs[name].make(Codec)
+            yield* write(topic, codec, ...programs[name].values)
+            const got = yield* readDeliveries(topic, codec, 2 * messages.length)
+            assert.deepStrictEqual(
+              got.map((it) => [versionOf(it), encode(codec, outcomeOf(it))]),
+              [...messages, ...messages].map((hex) => [0, hex]),
+              name
+            )
+          }),
+          { concurrency: 4 }
+        )
+      })
+    )
+
+    test(
+      "the check tells readers from writers, names fields and versions, and passes no missing topic",
+      Effect.fnUntraced(function*() {
+        const name = topicName()
+        const check = <A>(codec: Codec.Codec<A>, policy?: TopicSchema.Policy) =>
+          Effect.map(TopicSchema.check(Topic.make(name, { codec }), policy), ({ canRead, canWrite, findings }) => [
+            canRead,
+            canWrite,
+            ...findings.map(({ path, severity, use, versions }) => `${use} ${severity} ${versions} ${path}`)
+          ])
+        assert.strictEqual((yield* Effect.flip(check(Codec.avro(x(Int32))))).reason._tag, "TopicNotFoundError")
+        yield* write(name, Codec.bytes)
+        assert.deepStrictEqual(yield* check(Codec.avro(x(Int32))), [false, false, "read error  ", "write error  "])
+        const first = { name: "x", type: "int" }
+        for (const fields of [[first], [first, optional("note", "string")]]) {
+          yield* register(name, withFields(...fields))
+        }
+        assert.deepStrictEqual(yield* check(Codec.avro(x(Schema.Int))), [true, false, "write error 1 x"])
+        assert.deepStrictEqual(yield* check(Codec.avro(x(Schema.Int), { register: false })), [true, true])
+        const noted = Codec.avro(Schema.Struct({ x: Int32, note: Schema.String }), { name: "Noted" })
+        const reading = ["read warning 1 note", "read error 0 note"]
+        assert.deepStrictEqual(yield* check(noted), [false, true, ...reading, "write warning  "])
+        assert.deepStrictEqual(yield* check(noted, { autoUpdate: false }), [false, false, ...reading, "write error 1 "])
+        assert.deepStrictEqual((yield* check(Codec.json(x(Int32)))).slice(0, 2), [false, false])
+        assert.strictEqual(yield* countVersions(name), 2)
+      })
+    )
+  })
