@@ -92,7 +92,9 @@ export class Declarations {
   private readonly format: Format
   private readonly identifiers: Identifiers
   private readonly names = new Map<Type, string>()
-  private readonly tags = new Map<Type, string>()
+  private readonly tags = new Map<RecordType, string>()
+  /** One key for all tags, so that it tells the cases of each union apart. */
+  private readonly tagKey: string
   /** The records whose fields are being declared, and the records that one of those holds again. */
   private readonly open = new Set<Type>()
   private readonly recursive = new Set<Type>()
@@ -110,6 +112,10 @@ export class Declarations {
         this.tags.set(record, isUnique ? record.name : record.fullName)
       }
     }
+    const taken = new Set([...this.tags.keys()].flatMap(({ fields }) => fields.map(({ name }) => name)))
+    let key = "_tag"
+    while (taken.has(key)) key = key === "_tag" ? "_record" : `_${key}`
+    this.tagKey = key
   }
 
   codeOf(type: Type): Code {
@@ -181,8 +187,7 @@ export class Declarations {
     }))
     this.open.delete(record)
     const tag = this.tags.get(record)
-    let tagKey = "_tag"
-    while (record.fields.some((field) => field.name === tagKey)) tagKey = tagKey === "_tag" ? "_record" : `_${tagKey}`
+    const { tagKey } = this
     if (tag !== undefined && tagKey !== "_tag") {
       fields.unshift({ key: tagKey, comment: [], schema: `Schema.tag(${quoted(tag)})`, type: quoted(tag) })
     }

@@ -52,6 +52,13 @@ describe("a writer's plain number", () => {
   })
 })
 
+it("a writer's date is the Date of a union, and not its number", () => {
+  const codec = Codec.avro(x(Schema.Union([Schema.Number, Schema.Date])))
+  assert.deepStrictEqual(decode(codec, "02", writing({ type: "int", logicalType: "date" })), {
+    x: new Date("1970-01-02")
+  })
+})
+
 describe("a schema that counts milliseconds", () => {
   const definition = recordOf({ x: timestamp("micros") })
   const withDefault = Schema.DateFromMillis.pipe(Schema.withDecodingDefault(Effect.succeed(0)))

@@ -46,6 +46,15 @@ describe("tagged structs", () => {
     assert.deepStrictEqual(decode(codec, deposit, writer), { op: { _tag: "Deposit", amount: 5 } })
   })
 
+  it("tell two records of one name apart by their full names", () => {
+    const twins = writerOf(recordOf({ op: ["a.Paid", "b.Paid"].map((name) => recordOf({ amount: "int" }, name)) }))
+    assert.strictEqual(
+      decode(Codec.avro(eventOf(tagged("b.Paid"), tagged("a.Paid"))), deposit, twins).op._tag,
+      "a.Paid"
+    )
+    assert.include(whyNotDecoded(Codec.avro(eventOf(tagged("Paid"), Schema.String)), deposit, twins), "can't be read")
+  })
+
   it("with tags that name no record cost one warning, and are refused by a strict codec", () => {
     const schema = eventOf(tagged("in"), tagged("out"))
     const codec = Codec.avro(schema, { definition })

@@ -4,6 +4,7 @@
  * A value is in Avro's JSON encoding, which names the branch of each union.
  */
 import { BigDecimal } from "effect"
+import { inspect } from "node:util"
 
 export type Random = (below: number) => number
 
@@ -235,8 +236,13 @@ export const toAvroJson = (model: Model, value: any): unknown => {
   if (value === null) return null
   if (type === "union") {
     const branches = parts!.filter((it) => it.type !== "null")
-    const tagOf = (it: Model) =>
-      value[["_tag", "_record", "__record"].find((key) => !it.fields?.some(({ name }) => name === key))!]
+    // The tag is the one key beside a record's fields, or beside `value`.
+    const tagOf = (
+      { fields = [{ name: "value" }] }: { readonly fields?: ReadonlyArray<{ readonly name: string }> }
+    ) => {
+      const others = Object.keys(value).filter((key) => !fields.some(({ name }) => name === key))
+      return others.length === 1 && Object.keys(value).length === fields.length + 1 ? value[others[0]] : undefined
+    }
     const tagged = branches.filter((it) =>
       [keyOf(it), it.fields && it.name!.split(".").at(-1)].some((name) => name && name === tagOf(it))
     )
@@ -247,7 +253,9 @@ export const toAvroJson = (model: Model, value: any): unknown => {
       : tagged.length > 0
       ? tagged
       : branches.filter((it) => classOf(it) === own)
-    if (fitting.length !== 1) throw new Error(`${fitting.length} branches fit`)
+    if (fitting.length !== 1) {
+      throw new Error(`the value fits [${fitting.map(keyOf)}] of [${branches.map(keyOf)}]: ${inspect(value)}`)
+    }
     return { [keyOf(fitting[0])]: toAvroJson(fitting[0], isBox ? value.value : value) }
   }
   if (type === "record") return Object.fromEntries(fields!.map((it) => [it.name, toAvroJson(it.model, value[it.name])]))

@@ -10,7 +10,16 @@ import { Codec, PulsarAdmin, type Topic, TopicSchema } from "../../src/index.ts"
 import { runOk } from "../cli/runCli.ts"
 import { compileAndLoad } from "../Codec/generatedModules.ts"
 import * as Random from "../Codec/randomDefinitions.ts"
-import { changePolicy, outcomeOf, produce, read, readDeliveries, topicUnder, write } from "../Codec/topics.ts"
+import {
+  changePolicy,
+  outcomeOf,
+  produce,
+  read,
+  readDeliveries,
+  subscribe,
+  topicUnder,
+  write
+} from "../Codec/topics.ts"
 import { ofPulsar } from "../conformance/broker.ts"
 import { testOn, topicName } from "../conformance/support.ts"
 import { adminUrl, missing, serviceUrl } from "./interop.ts"
@@ -41,7 +50,7 @@ describe.skipIf(missing)("a topic of a Java service", () => {
 
   test(
     "with a random definition gets a module that compiles, and both sides read what the other wrote",
-    Effect.fnUntraced(function*() {
+    Effect.fnUntraced(function*(broker) {
       const cases = yield* Effect.forEach(
         Array.from({ length: count }, (_, i) => firstSeed + i),
         Effect.fnUntraced(function*(seed) {
@@ -49,6 +58,9 @@ describe.skipIf(missing)("a topic of a Java service", () => {
           const model = Random.randomModel(random)
           const values = Array.from({ length: 12 }, () => Random.randomValue(random, model))
           const [definition, topic] = [JSON.stringify(Random.definitionOf(model)), topicName()]
+          // In a long run the broker would delete a topic without a subscription.
+          yield* Effect.scoped(subscribe(topic, Codec.auto))
+          yield* Effect.addFinalizer(() => Effect.promise(() => broker.deleteTopic(topic)))
           yield* java("put", definition, topic, ...values.map(formatJson))
           const [{ schema }] = yield* TopicSchema.versions(topic)
           return {
@@ -69,7 +81,7 @@ describe.skipIf(missing)("a topic of a Java service", () => {
         cases,
         Effect.fnUntraced(function*({ definition, model, random, schema, seed, text, topic, values }, i) {
           const { codec }: Topic.Topic<unknown> = modules[i].topic
-          const messages = yield* readDeliveries<unknown>(topic, codec, values.length)
+          const messages = yield* Effect.scoped(readDeliveries(topic, codec, values.length))
           assert.isEmpty(messages.filter(({ _tag }) => _tag !== "Message").map(outcomeOf), `seed ${seed}`)
           const got = messages.map(outcomeOf)
           assert.deepStrictEqual(got.map((value) => Random.toAvroJson(model, value)), values, `seed ${seed}`)
@@ -85,17 +97,11 @@ describe.skipIf(missing)("a topic of a Java service", () => {
             for (const reader of [given, Codec.avro(root, { register: false })]) {
               assert.deepStrictEqual(yield* reader.decode(payload, { schema }), got[k], `seed ${seed}`)
             }
-            for (const other of [given, ...Exit.isSuccess(derived) ? [derived.value] : []]) {
-              const back = Effect.flatMap(
-                other.encode(got[k]),
-                (bytes) => codec.decode(bytes, { schema: other.schemaInfo })
-              )
-              for (const exit of [yield* Effect.exit(other.decode(payload, { schema })), yield* Effect.exit(back)]) {
-                if (other === given || Exit.isSuccess(exit)) {
-                  assert.deepStrictEqual(exit, Exit.succeed(got[k]), `seed ${seed}`)
-                }
-              }
-            }
+            const back = yield* codec.decode(yield* given.encode(got[k]), { schema: given.schemaInfo })
+            assert.deepStrictEqual(back, got[k], `seed ${seed}`)
+            // A derived definition has other types, so it may fail.
+            const exit = yield* Effect.exit(Effect.flatMap(derived, (reader) => reader.decode(payload, { schema })))
+            if (Exit.isSuccess(exit)) assert.deepStrictEqual(exit.value, got[k], `seed ${seed}`)
           }
         }),
         { concurrency: 4 }

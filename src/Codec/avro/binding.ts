@@ -99,7 +99,7 @@ export const schemaFor = (type: Type): string => {
 }
 
 /** The member `{ _tag, value }` whose tag names a branch that is no record. */
-const boxFor = (branch: Type, members: ReadonlyArray<Member>): Member | undefined =>
+export const boxFor = (branch: Type, members: ReadonlyArray<Member>): Member | undefined =>
   branch.kind === "record" ? undefined : members.find((member) => {
     const properties = propertiesOf(member)
     return properties.size === 2 && properties.has("value") && properties.get("_tag")?.literal === nameOf(branch)

@@ -11,6 +11,7 @@ import { mismatch, pathTo } from "../mismatch.ts"
 import { errorAt, type Finding, warningAt } from "../topicRules.ts"
 import { type Mark, marked } from "../unionCases.ts"
 import { Input } from "./binary.ts"
+import { boxFor } from "./binding.ts"
 import { encodeDefault } from "./defaults.ts"
 import { nanosPerMilli, rescale } from "./logicalTypes.ts"
 import * as Values from "./readValues.ts"
@@ -23,6 +24,7 @@ import {
   type EnumType,
   type Field,
   type IntegerType,
+  isDecimal,
   nameOf,
   type RecordType,
   source,
@@ -39,6 +41,20 @@ const mayBeMicros = (count: number | bigint): boolean =>
   Math.abs(Number(count)) >= 1e14 && Math.abs(Number(count)) < 4e16
 
 const recordsOf = (type: Type): ReadonlyArray<RecordType> => branchesOf(type).filter((it) => it.kind === "record")
+
+/** A time goes to the schema's time and a decimal to its decimal, where Avro's rules would choose a plain type. */
+const branchByMeaning = (writer: Type, wanted: Type): Type | undefined => {
+  // A derived definition makes a record of `{ _tag: "bytes", value }`. No other member may take that member's values.
+  const isBoxed = ({ member }: Type) => member !== undefined && boxFor(writer, [member]) !== undefined
+  if (recordsOf(wanted).some(isBoxed) && !branchesOf(wanted).some((it) => nameOf(it) === nameOf(writer))) {
+    return undefined
+  }
+  const meaningOf = (type: Type) => isDecimal(type) ? "decimal" : unitOf(type)?.since
+  const alike = wanted.kind === "union" && wanted.isBound && meaningOf(writer) !== undefined
+    ? wanted.branches.filter((branch) => !branch.isUnwanted && meaningOf(branch) === meaningOf(writer))
+    : []
+  return branchFor(writer, alike) ?? branchFor(writer, branchesOf(wanted))
+}
 
 const adapted = (read: Read, { adapter }: Type): Read =>
   adapter === undefined ? read : Values.costing(sizes.object, (input) => adapter.fromAvro(read(input)))
@@ -100,7 +116,7 @@ class Resolver {
       return mark === undefined ? read : Values.costing(sizes.list, (input) => marked(read(input), mark))
     }
     if (written === wanted) return readAs(writer)
-    if (writer.kind !== "record") return readAs(branchFor(writer, branchesOf(wanted)))
+    if (writer.kind !== "record") return readAs(branchByMeaning(writer, wanted))
     const found = caseFor(writer, recordsOf(written), recordsOf(wanted))
     if (found === undefined) return unreadable()
     if ("field" in found) {
@@ -251,7 +267,8 @@ class Resolver {
   /** The name of the writer's record stands for a tag that the writer lacks. */
   private readTag(writer: RecordType, reader: RecordType, { name }: Field): Read | undefined {
     const tag = reader.member && literalsOf(reader.member).find((it) => it.name === name)?.literal
-    const isNamed = isSameWord(tag, writer.name) || (name === "_tag" && tag !== undefined && hasName(reader, writer))
+    const isNamed = tag === writer.fullName || isSameWord(tag, writer.name) ||
+      (name === "_tag" && tag !== undefined && hasName(reader, writer))
     return isNamed ? () => tag : undefined
   }
 

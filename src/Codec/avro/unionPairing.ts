@@ -122,20 +122,28 @@ export const caseFor = (
   const wanted = readers.filter(({ isUnwanted }) => !isUnwanted)
   const decided = wanted.length > 1 && wanted.length === readers.length ? byLiteral(writer, wanted) : undefined
   if (decided !== undefined) return decided
-  const answersTo = (reader: RecordType, { name }: RecordType) =>
-    reader.member !== undefined && hasTag(reader.member, (tag) => isSameWord(tag, name))
-  const named = readers.filter((reader) => !reader.isAnonymous)
-  /** A reader with the full name of another case is that case. */
-  const free = readers.filter((reader) => reader.isAnonymous || !cases.some((it) => it.fullName === reader.fullName))
-  const record = named.find(({ fullName }) => fullName === writer.fullName) ??
-    free.find((reader) => !reader.isAnonymous && hasName(reader, writer)) ??
-    free.find((reader) => answersTo(reader, writer)) ??
+  const tagsOf = (reader: RecordType) =>
+    reader.member === undefined ? [] : literalsOf(reader.member).map((it) => it.literal)
+  /** The closest match first. */
+  const matches: ReadonlyArray<(reader: RecordType, written: RecordType) => boolean> = [
+    (reader, { fullName, name }) => fullName !== name && tagsOf(reader).includes(fullName),
+    (reader, { fullName }) => !reader.isAnonymous && reader.fullName === fullName,
+    (reader, written) => !reader.isAnonymous && hasName(reader, written),
+    (reader, { name }) => tagsOf(reader).some((tag) => isSameWord(tag, name))
+  ]
+  /** The writer's cases that a reader's record has the name of. */
+  const namesakesOf = (reader: RecordType) =>
+    matches.map((match) => cases.filter((it) => match(reader, it))).find((found) => found.length > 0) ?? []
+  const named = readers.filter((reader) => {
+    const namesakes = namesakesOf(reader)
+    return namesakes.length === 1 && namesakes[0] === writer
+  })
+  const record = matches.flatMap((match) => named.filter((reader) => match(reader, writer)))[0] ??
+    readers.find((reader) => !reader.isAnonymous && reader.aliases.includes(writer.name)) ??
     (readers.length > 1 ? byShape(writer, readers) : undefined)
   if (record !== undefined) return { record }
-  if (readers.length > 1) return undefined
   const [only] = readers
-  const isOtherCase = cases.some((it) => (!only.isAnonymous && hasName(only, it)) || answersTo(only, it))
-  if (isOtherCase || only.constants !== undefined) return undefined
+  if (readers.length > 1 || namesakesOf(only).length > 0 || only.constants !== undefined) return undefined
   // The schema checks a literal that is in the bytes.
   return { record: only, isGuess: literalsIn(writer, only).length === 0 }
 }
