@@ -195,6 +195,15 @@ describe("other unions", () => {
     assert.deepStrictEqual(decode(codec, "0002"), { op: { _tag: "int", value: 1 } })
   })
 
+  it("keep a struct whose tag is the name of a type", () => {
+    const codec = Codec.avro(eventOf(Schema.String, Schema.TaggedStruct("string", { value: Int32 })), {
+      namespace: "n"
+    })
+    for (const op of ["a", { _tag: "string", value: 1 }]) {
+      assert.deepStrictEqual(decode(codec, encode(codec, { op })), { op })
+    }
+  })
+
   it("of events at the top go into an envelope", () => {
     class Opened extends Schema.TaggedClass<Opened>()("Opened", {}) {}
     class Closed extends Schema.TaggedClass<Closed>()("Closed", amount) {}

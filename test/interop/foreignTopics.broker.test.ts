@@ -41,6 +41,9 @@ const shuffledSchema = (random: Random.Random, schema: Schema.Top): Schema.Codec
   return Schema.make(shuffle(schema.ast))
 }
 
+/** A derived definition has one `long` for `Int` and `BigInt`, so 5 may come as 5n. */
+const asData = (value: unknown): unknown => parseJson(formatJson(value))
+
 describe.skipIf(missing)("a topic of a Java service", () => {
   let peer: Awaited<ReturnType<typeof startJavaGolden>>
   beforeAll(async () => void (peer = await startJavaGolden(serviceUrl)), 300_000)
@@ -101,7 +104,7 @@ describe.skipIf(missing)("a topic of a Java service", () => {
             assert.deepStrictEqual(back, got[k], `seed ${seed}`)
             // A derived definition has other types, so it may fail.
             const exit = yield* Effect.exit(Effect.flatMap(derived, (reader) => reader.decode(payload, { schema })))
-            if (Exit.isSuccess(exit)) assert.deepStrictEqual(exit.value, got[k], `seed ${seed}`)
+            if (Exit.isSuccess(exit)) assert.deepStrictEqual(asData(exit.value), asData(got[k]), `seed ${seed}`)
           }
         }),
         { concurrency: 4 }

@@ -136,7 +136,10 @@ class Binder {
       if (all.some((it) => it !== option && it.form !== "undefined")) mismatch("an Option can't be a member of a union")
       return Adapters.adapted(this.bind(type, itemsOf(option), place, true), Adapters.option)
     }
-    const boxes = branchesOf(type).map((branch) => type.kind === "union" ? boxFor(branch, all) : undefined)
+    // A tag that names a record is that record's.
+    const mayBox = (branch: Type) =>
+      type.kind === "union" && !type.branches.some((it) => it.kind === "record" && it.name === nameOf(branch))
+    const boxes = branchesOf(type).map((branch) => mayBox(branch) ? boxFor(branch, all) : undefined)
     const members = all.filter((member) => !boxes.includes(member))
     // A null that a topic's definition doesn't allow fails when it is sent.
     const forms = new Set([

@@ -46,9 +46,8 @@ const recordsOf = (type: Type): ReadonlyArray<RecordType> => branchesOf(type).fi
 const branchByMeaning = (writer: Type, wanted: Type): Type | undefined => {
   // A derived definition makes a record of `{ _tag: "bytes", value }`. No other member may take that member's values.
   const isBoxed = ({ member }: Type) => member !== undefined && boxFor(writer, [member]) !== undefined
-  if (recordsOf(wanted).some(isBoxed) && !branchesOf(wanted).some((it) => nameOf(it) === nameOf(writer))) {
-    return undefined
-  }
+  const hasOwnBranch = branchesOf(wanted).some(({ kind }) => kind === writer.kind)
+  if (!hasOwnBranch && recordsOf(wanted).some(isBoxed)) return undefined
   const meaningOf = (type: Type) => isDecimal(type) ? "decimal" : unitOf(type)?.since
   const alike = wanted.kind === "union" && wanted.isBound && meaningOf(writer) !== undefined
     ? wanted.branches.filter((branch) => !branch.isUnwanted && meaningOf(branch) === meaningOf(writer))
