@@ -22,7 +22,8 @@ import { type AvroDefinition, type AvroOptions, makeAvro } from "./Codec/avro/co
 import { type JsonOptions, makeJson } from "./Codec/json/codec.ts"
 import { isPairKey, type KeyValue, type KeyValueOptions, makeKeyValue, saysSeparated } from "./Codec/keyValue.ts"
 import { construct, tombstone } from "./Codec/mismatch.ts"
-import { type DecodeLimit, type FormatOptions, maxSizeOf } from "./Codec/options.ts"
+import * as Rules from "./Codec/optionRules.ts"
+import { type DecodeLimit, type FormatOptions } from "./Codec/options.ts"
 import { makeTextEncode } from "./Codec/pooledEncoding.ts"
 import * as Primitives from "./Codec/primitives.ts"
 import { makeProtobuf, type ProtobufType, type ProtobufValue } from "./Codec/protobuf/codec.ts"
@@ -135,8 +136,11 @@ export interface Codec<A> {
   readonly loaded?: Effect.Effect<void, InvalidConfigError> | undefined
   /** @internal */
   readonly autoProduce?: AutoProduce | undefined
-  /** Whether bytes that are said to be of this media type are for this codec. Case and parameters don't matter. */
-  readonly canDecode: (contentType: string) => boolean
+  /**
+   * Whether bytes of this media type are for this codec. Case and parameters don't matter. Without a type the answer is true,
+   * because only decoding can tell.
+   */
+  canDecode(contentType: string | null | undefined): boolean
   /**
    * Told by the producer that bytes which `encode` gave were not sent, or perhaps not. For codecs that keep something
    * beside the message.
@@ -203,7 +207,8 @@ export interface MakeOptions<A> {
   readonly loaded?: Codec<A>["loaded"]
   /** @internal */
   readonly autoProduce?: Codec<A>["autoProduce"]
-  readonly canDecode?: Codec<A>["canDecode"] | undefined
+  /** Is asked only when there is a content type. */
+  readonly canDecode?: ((contentType: string) => boolean) | undefined
   readonly onUnsent?: Codec<A>["onUnsent"]
   readonly encodeStream?: Codec<A>["encodeStream"]
 }
@@ -237,7 +242,9 @@ export const make = <A>(options: MakeOptions<A>): Codec<A> => {
     schemaInfo: options.schemaInfo,
     encode: options.encode,
     decode: options.decode,
-    canDecode: options.canDecode ?? ((contentType) => essence(contentType) === own),
+    canDecode: (contentType) =>
+      contentType === undefined || contentType === null ||
+      (options.canDecode?.(contentType) ?? essence(contentType) === own),
     ...(options.hasOwnTimeout === undefined ? undefined : { hasOwnTimeout: options.hasOwnTimeout }),
     ...(options.needsSchema === undefined ? undefined : { needsSchema: options.needsSchema }),
     ...(options.encodeKey === undefined ? undefined : { encodeKey: options.encodeKey }),
@@ -464,7 +471,7 @@ export const localDateTime: Codec<string> = primitive("LOCAL_DATE_TIME", Primiti
  */
 export const json = <A, I>(schema: Schema.Codec<A, I>, options: JsonOptions = {}): Codec<A> =>
   make<A>({
-    ...construct("Codec.json", () => makeJson(schema, options)),
+    ...construct("Codec.json", () => makeJson(schema, Rules.checkJson(options))),
     canDecode: (contentType) => /^application\/(.*\+)?json$/.test(essence(contentType))
   })
 
@@ -496,7 +503,7 @@ export const avro: {
     options?: Pick<AvroOptions, "assumeOwnSchema" | "jsr310" | keyof FormatOptions>
   ): Codec<A>
 } = (source: Schema.Codec<unknown, unknown> | AvroDefinition, options: AvroOptions = {}): Codec<any> =>
-  construct("Codec.avro", () => make(makeAvro(source, options)))
+  construct("Codec.avro", () => make(makeAvro(source, Rules.checkAvro(options))))
 
 /**
  * Protobuf with its descriptors as the schema, the Java client's `Schema.PROTOBUF_NATIVE`. Choose it for a new topic.
@@ -509,7 +516,8 @@ export const avro: {
 export const protobufNative = <T extends ProtobufType, A = ProtobufValue<T>>(
   type: T,
   options: FormatOptions = {}
-): Codec<NoInfer<A>> => construct("Codec.protobufNative", () => make(makeProtobuf<A>("PROTOBUF_NATIVE", type, options)))
+): Codec<NoInfer<A>> =>
+  construct("Codec.protobufNative", () => make(makeProtobuf<A>("PROTOBUF_NATIVE", type, Rules.checkProtobuf(options))))
 
 /**
  * Protobuf with an Avro definition as the schema, the Java client's `Schema.PROTOBUF`. The messages are those of
@@ -521,7 +529,8 @@ export const protobufNative = <T extends ProtobufType, A = ProtobufValue<T>>(
 export const protobuf = <T extends ProtobufType, A = ProtobufValue<T>>(
   type: T,
   options: FormatOptions = {}
-): Codec<NoInfer<A>> => construct("Codec.protobuf", () => make(makeProtobuf<A>("PROTOBUF", type, options)))
+): Codec<NoInfer<A>> =>
+  construct("Codec.protobuf", () => make(makeProtobuf<A>("PROTOBUF", type, Rules.checkProtobuf(options))))
 
 /**
  * Pairs of a key and a value, the Java client's `Schema.KeyValue`. Either part may be `null`.
@@ -530,7 +539,7 @@ export const protobuf = <T extends ProtobufType, A = ProtobufValue<T>>(
  * @since 0.1.0
  */
 export const keyValue = <K, V>(key: Codec<K>, value: Codec<V>, options: KeyValueOptions = {}): Codec<KeyValue<K, V>> =>
-  construct("Codec.keyValue", () => make<KeyValue<K, V>>(makeKeyValue(key, value, options)))
+  construct("Codec.keyValue", () => make<KeyValue<K, V>>(makeKeyValue(key, value, Rules.checkKeyValue(options))))
 
 /**
  * Gives the full name of the union's branch that a plain Avro record was read from. Undefined where the union has no other
@@ -576,7 +585,7 @@ export const autoWith = (options: DecodeLimit): Codec<Auto> =>
     decode: autoDecoder([
       ...[boolean, int8, int16, int32, int64, float, double],
       ...[date, time, timestamp, instant, localDate, localTime, localDateTime]
-    ], construct("Codec.autoWith", () => maxSizeOf(options))),
+    ], construct("Codec.autoWith", () => Rules.checkAuto(options).maxDecodedSize)),
     canDecode: () => true
   })
 

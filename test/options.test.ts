@@ -1,8 +1,9 @@
 /**
  * Every public option, with wrong values. A table has a row for each key of its options type, or this file doesn't compile.
  */
+import { TimestampSchema } from "@bufbuild/protobuf/wkt"
 import { assert, describe, it } from "@effect/vitest"
-import { Cause, Duration, Effect, FileSystem, Layer, Redacted, Stream } from "effect"
+import { Cause, Duration, Effect, FileSystem, Layer, Redacted, Schema, Stream } from "effect"
 import { FetchHttpClient, HttpRouter } from "effect/http"
 import {
   Auth,
@@ -95,6 +96,9 @@ const sealing = {
   timeout: positiveTime
 }
 const issuer = { audience: text, scope: text, wellKnownPath: text, tokenEndpoint: text, allowInsecure: flag }
+const format = { maxDecodedSize: positiveSize.filter((value) => value !== Infinity), register: flag, strict: flag }
+const naming = { name: text, namespace: text, definition: [5, true] }
+const Order = Schema.Struct({ id: Schema.String })
 const transactionTime = [...positiveTime, Infinity]
 
 const tables = [
@@ -304,6 +308,32 @@ const tables = [
     "ClaimCheck.getStream",
     (options) => Effect.sync(() => ClaimCheck.getStream(Uint8Array.of(0xac, 1, 1, 97), options)),
     { timeout: positiveTime }
+  ),
+  table<Codec.JsonOptions>("Codec.json", (options) => Effect.sync(() => Codec.json(Order, options)), {
+    ...format,
+    ...naming,
+    javaForms: flag
+  }),
+  table<Codec.AvroOptions>("Codec.avro", (options) => Effect.sync(() => Codec.avro(Order, options)), {
+    ...format,
+    ...naming,
+    jsr310: flag,
+    alwaysAllowNull: flag,
+    assumeOwnSchema: flag,
+    envelope: text
+  }),
+  table<Codec.FormatOptions>(
+    "Codec.protobuf",
+    (options) => Effect.sync(() => Codec.protobufNative(TimestampSchema, options)),
+    format
+  ),
+  table<Codec.DecodeLimit>("Codec.autoWith", (options) => Effect.sync(() => Codec.autoWith(options)), {
+    maxDecodedSize: format.maxDecodedSize
+  }),
+  table<Codec.KeyValueOptions>(
+    "Codec.keyValue",
+    (options) => Effect.sync(() => Codec.keyValue(Codec.string, Codec.string, options)),
+    { encoding: choice }
   ),
   table<Telemetry.Options>("Telemetry", (options) => Layer.build(Telemetry.layer(idle, options)), {
     bufferSize: positiveCount,

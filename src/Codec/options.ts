@@ -2,7 +2,6 @@
  * The options that the Avro, JSON and Protobuf codecs have in common.
  */
 import { Doubts } from "./doubts.ts"
-import { mismatch } from "./mismatch.ts"
 
 /**
  * @category models
@@ -35,8 +34,3 @@ export interface FormatOptions extends DecodeLimit {
 
 export const doubtsOf = (codec: string, { register, strict = register === false }: FormatOptions): Doubts =>
   new Doubts(codec, strict)
-
-export const maxSizeOf = ({ maxDecodedSize }: DecodeLimit): number | undefined =>
-  maxDecodedSize === undefined || (typeof maxDecodedSize === "number" && maxDecodedSize > 0)
-    ? maxDecodedSize
-    : mismatch(`maxDecodedSize is ${maxDecodedSize}; it must be a number of bytes above 0`)

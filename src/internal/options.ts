@@ -301,9 +301,13 @@ export const check = <A>(table: Rule<A | undefined>, given: unknown, call: Call)
     )
   })
 
-/** The same for a constructor that is no effect. It throws a `TypeError`, and its warnings go to the default logger. */
-export const checkSync = <A>(table: Rule<A | undefined>, given: unknown, operation: string): A => {
-  const checked = Effect.runSync(Effect.result(check(table, given, { operation })))
-  if (checked._tag === "Failure") throw new TypeError(`${operation}: ${checked.failure.reason.message}`)
-  return checked.success
-}
+/** The same for a constructor that is no effect. `refuse` throws, and the warnings go to the default logger. */
+export const checkSync = <A>(
+  table: Rule<A | undefined>,
+  given: unknown,
+  operation: string,
+  refuse = (problem: string): never => {
+    throw new TypeError(`${operation}: ${problem}`)
+  }
+): A =>
+  Result.getOrElse(read(table, given || {}, "", (warning) => Effect.runSync(warnOnce({ operation }, warning))), refuse)!

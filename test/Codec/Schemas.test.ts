@@ -233,6 +233,16 @@ describe("definitions of JSON", () => {
 })
 
 describe("codecs and the client", () => {
+  it("canDecode is true without a content type", () => {
+    const own = Codec.make({ ...Codec.bytes, canDecode: (type) => type.startsWith("image/") })
+    for (const codec of [Codec.string, orders, Codec.int8, Codec.auto, own]) {
+      assert.deepStrictEqual([codec.canDecode(null), codec.canDecode(undefined)], [true, true])
+    }
+    // A codec that was written by hand, with the narrower parameter, still compiles.
+    const byHand: Codec.Codec<Uint8Array> = { ...Codec.bytes, canDecode: (type: string) => type === "a" }
+    assert.isTrue(byHand.canDecode("a"))
+  })
+
   it("canDecode goes by the media type", () => {
     assert.isTrue(Codec.string.canDecode("TEXT/plain"))
     assert.isTrue(orders.canDecode("application/json;charset=utf-8"))

@@ -12,7 +12,7 @@ import { definitionOf } from "../avroDefinition.ts"
 import { Budget, spendOnDecoding } from "../budget.ts"
 import { Doubts } from "../doubts.ts"
 import { failDecoding, failEncoding, mismatch, tombstone } from "../mismatch.ts"
-import { doubtsOf, type FormatOptions, maxSizeOf } from "../options.ts"
+import { doubtsOf, type FormatOptions } from "../options.ts"
 import { formatJson, type PlainObject } from "../plainData.ts"
 import { makeBytesEncode } from "../pooledEncoding.ts"
 import { makeSchemaEncoder } from "../schemaEncoder.ts"
@@ -111,7 +111,7 @@ export const makeAvro = (source: AnySchema | AvroDefinition, options: AvroOption
   const schema = inner && envelope !== undefined ? Schema.Struct({ [envelope]: inner }) as AnySchema : inner
   const given = schema === undefined ? source as AvroDefinition : options.definition
   const doubts = doubtsOf("Codec.avro", options)
-  const maxSize = maxSizeOf(options)
+  const maxSize = options.maxDecodedSize
   const bind = (type: Type, origin: BindOptions["origin"]): Type =>
     schema === undefined ? type : bindType(type, schema.ast, { origin, doubts, hasUnit: options.jsr310 !== undefined })
   const own = ownDefinition(given, schema, options)

@@ -21,7 +21,7 @@ import {
   problemOf,
   tombstone
 } from "../mismatch.ts"
-import { doubtsOf, type FormatOptions, maxSizeOf } from "../options.ts"
+import { doubtsOf, type FormatOptions } from "../options.ts"
 import { formatJson, utf8 } from "../plainData.ts"
 import { makeTextEncode } from "../pooledEncoding.ts"
 import { makeSchemaEncoder } from "../schemaEncoder.ts"
@@ -117,7 +117,7 @@ const parse = (text: string): unknown => {
 
 export const makeJson = <A, I>(schema: Schema.Codec<A, I>, options: JsonOptions) => {
   const doubts = doubtsOf("Codec.json", options)
-  const maxSize = maxSizeOf(options)
+  const maxSize = options.maxDecodedSize
   const { javaForms = options.register === false } = options
   const schemaInfo = schemaInfoOf(schema, options, doubts)
   const own = schemaInfo && typeOf(schemaInfo)

@@ -13,7 +13,7 @@ import { type DecodeError, type EncodeError, InvalidConfigError } from "../../Pu
 import { Budget } from "../budget.ts"
 import type { Doubts } from "../doubts.ts"
 import { failDecoding, failEncoding, mismatch, tombstone } from "../mismatch.ts"
-import { doubtsOf, type FormatOptions, maxSizeOf } from "../options.ts"
+import { doubtsOf, type FormatOptions } from "../options.ts"
 import { formatJson, isObject } from "../plainData.ts"
 import { makeBytesEncode } from "../pooledEncoding.ts"
 import { javaProperties, registerOf, type SchemaInfo } from "../schemaInfo.ts"
@@ -118,7 +118,7 @@ const partsOf = <A>(
   serializerOf: (doubts: Doubts) => Serializer
 ) => {
   const doubts = doubtsOf(schemaType === "PROTOBUF" ? "Codec.protobuf" : "Codec.protobufNative", options)
-  const maxSize = maxSizeOf(options)
+  const maxSize = options.maxDecodedSize
   const { read, write } = serializerOf(doubts)
   let shape: Shape | undefined
   return {

@@ -1,0 +1,54 @@
+/**
+ * The rules of the codecs' options. A wrong value is a `Mismatch`, as a wrong schema is.
+ */
+import * as O from "../internal/options.ts"
+import type { AvroOptions } from "./avro/codec.ts"
+import type { JsonOptions } from "./json/codec.ts"
+import type { KeyValueOptions } from "./keyValue.ts"
+import { mismatch } from "./mismatch.ts"
+import type { DecodeLimit, FormatOptions } from "./options.ts"
+
+const checker = <A>(codec: string, table: O.Rule<A | undefined>) => (given: unknown): A =>
+  O.checkSync(table, given, codec, mismatch)
+
+const limit = { maxDecodedSize: O.or(O.byteSize(1), "Infinity", (value): value is number => value === Infinity) }
+const format = { ...limit, register: O.flag, strict: O.flag }
+const naming = { name: O.text, namespace: O.text }
+
+const definition = <Options extends { readonly definition?: unknown }>() =>
+  O.shaped<Options["definition"]>(
+    "an Avro definition",
+    (value) => typeof value === "object" || typeof value === "string"
+  )
+
+export const checkAuto = checker("Codec.autoWith", O.struct<DecodeLimit>()(limit))
+
+export const checkProtobuf = checker("Codec.protobuf", O.struct<FormatOptions>()(format))
+
+export const checkJson = checker(
+  "Codec.json",
+  O.struct<JsonOptions>()({
+    ...format,
+    ...naming,
+    definition: O.orFalse(definition<JsonOptions>()),
+    javaForms: O.flag
+  })
+)
+
+export const checkAvro = checker(
+  "Codec.avro",
+  O.struct<AvroOptions>()({
+    ...format,
+    ...naming,
+    definition: definition<AvroOptions>(),
+    jsr310: O.flag,
+    alwaysAllowNull: O.flag,
+    assumeOwnSchema: O.flag,
+    envelope: O.text
+  })
+)
+
+export const checkKeyValue = checker(
+  "Codec.keyValue",
+  O.struct<KeyValueOptions>()({ encoding: O.oneOf(["inline", "separated"]) })
+)
