@@ -32,6 +32,12 @@ export type {
   ChunkInfo
 }
 
+/** Caches a value in a message, unless the application has frozen it. `#` fields would break a Proxy or a copy of the message. */
+const remember = <A>(message: Envelope, field: "source" | "id", value: A): A => {
+  Reflect.set(message, field, value)
+  return value
+}
+
 /**
  * Everything about a message but its value. The three kinds of {@link Delivery} have it in common.
  *
@@ -51,10 +57,10 @@ export class Envelope {
    * pass it to a worker thread.
    */
   payload: Uint8Array | null
-  /** The message's own metadata in a batch, or the batch until somebody looks. `#` fields stay writable in a frozen message. */
-  #source: SingleMessageMetadata | BatchView | undefined
+  /** The message's own metadata in a batch, or the batch until somebody looks. */
+  private readonly source: SingleMessageMetadata | BatchView | undefined
   private readonly ownSequenceId: number
-  #id: MessageId | undefined
+  private readonly id: MessageId | undefined
   /** @internal The broker's permits that are given back when the message is handed over. */
   permits: number
   /** @internal What it counts for in the bytes that wait for the application; 0 once it is handed over. */
@@ -74,7 +80,7 @@ export class Envelope {
     this.received = received
     this.batchIndex = batchIndex
     this.payload = payload
-    this.#source = source
+    this.source = source
     this.ownSequenceId = ownSequenceId
     this.permits = permits
   }
@@ -82,14 +88,14 @@ export class Envelope {
   /** @internal The same message, without a value. */
   undecodable(error: DecodeError): UndecodableMessage {
     const { batchIndex, isReady, ownSequenceId, payload, received } = this
-    const message = new UndecodableMessage(received, batchIndex, payload, this.#source, ownSequenceId, 0)
+    const message = new UndecodableMessage(received, batchIndex, payload, this.source, ownSequenceId, 0)
     return Object.assign(message, { error, isReady })
   }
 
   /** @internal The same message as it waited in the queue: it keeps no value in memory. */
   undecoded(): Message<never> {
     const { batchIndex, ownSequenceId, payload, received } = this
-    const message = new Message<never>(received, batchIndex, payload, this.#source, ownSequenceId, 0)
+    const message = new Message<never>(received, batchIndex, payload, this.source, ownSequenceId, 0)
     message.isReady = this.isReady
     return message
   }
@@ -105,12 +111,12 @@ export class Envelope {
 
   /** @internal The bytes that it keeps in memory: all of a buffer that it shares. */
   get buffer(): ArrayBufferLike | undefined {
-    return this.#source instanceof BatchView ? this.#source.buffer : this.payload?.buffer
+    return this.source instanceof BatchView ? this.source.buffer : this.payload?.buffer
   }
 
   private get single(): SingleMessageMetadata | undefined {
-    if (this.#source instanceof BatchView) this.#source = this.#source.metadataAt(this.batchIndex)
-    return this.#source
+    const { source } = this
+    return source instanceof BatchView ? remember(this, "source", source.metadataAt(this.batchIndex)) : source
   }
 
   private get metadata(): MessageMetadata {
@@ -123,20 +129,12 @@ export class Envelope {
    */
   get messageId(): MessageId {
     // One that is read as it comes grows until it is whole.
-    if (this.#id === undefined || this.received.flow?.isComplete === false) {
-      const { batchSize, entries, partition } = this.received
-      const last = entries[entries.length - 1]
-      this.#id = new MessageId(
-        last.ledgerId,
-        last.entryId,
-        partition,
-        this.batchIndex,
-        batchSize,
-        this.received.chunk === undefined ? undefined : entries
-      )
-      this.received.named(this.#id)
-    }
-    return this.#id
+    if (this.id !== undefined && this.received.flow?.isComplete !== false) return this.id
+    const { batchSize, chunk, entries, partition } = this.received
+    const { entryId, ledgerId } = entries[entries.length - 1]
+    const id = new MessageId(ledgerId, entryId, partition, this.batchIndex, batchSize, chunk && entries)
+    this.received.named(id)
+    return remember(this, "id", id)
   }
 
   /** The topic, with its partition on a partitioned one. */

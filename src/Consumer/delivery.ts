@@ -61,6 +61,12 @@ export class ReceiveQueue<A> implements MessageHolder {
   readonly receive: Taking<Message<A>>
   /** The unsettled messages of each Stream that runs. */
   readonly streams = new Set<UnsettledMessages>()
+  /**
+   * Streams keep ending with so many messages, and any of them may be the cause. The next Streams emit that many one at a time,
+   * so that only the bad one times out.
+   */
+  suspects = 0
+  private takenEntries = 0
   /** The messages at the front of the queue that were put back. */
   private readonly returned = new MessageIndex()
   /** The messages that ended Streams could not keep, so that only the broker has them. */
@@ -163,6 +169,7 @@ export class ReceiveQueue<A> implements MessageHolder {
     const { received } = message
     // The first message that was not put back shows that no such message is left.
     if (!this.returned.isEmpty && !this.returned.delete(message)) this.returned.clear()
+    received.takenAs ||= ++this.takenEntries
     received.session.onTaken(message)
     if (raise(message, Event.take) !== "handOut") return this.unseen.has(message)
     if (received.flow?.isLost === true || this.deps.letters?.joins(message) === true) return false
@@ -250,7 +257,7 @@ export class ReceiveQueue<A> implements MessageHolder {
     return isSpent
   }
 
-  /** Puts the unsettled ones of these messages at the front of the queue, in their order. */
+  /** Puts the unsettled ones of these messages at the front of the queue, in the order in which they were first taken. */
   putBack(messages: ReadonlyArray<Delivery<unknown>>): void {
     this.requeue(
       messages
@@ -285,10 +292,10 @@ export class ReceiveQueue<A> implements MessageHolder {
   onStreamEnded(unsettled: UnsettledMessages): void {
     this.streams.delete(unsettled)
     const messages = unsettled.all.filter((message) => !this.redeliverIfSpent(message))
-    const oldest = messages.find((message) => stateOf(message) === State.delivered)
+    const [oldest, ...others] = messages.filter((message) => stateOf(message) === State.delivered)
     this.putBack(messages.filter((message) => message !== oldest))
     if (oldest !== undefined) {
-      oldest.received.session.onStreamEnded(oldest)
+      if (oldest.received.session.onStreamEnded(oldest, others.length === 0)) this.suspects = 1 + others.length
       this.putBack([oldest])
     }
     if (unsettled.overflows.size === 0) return

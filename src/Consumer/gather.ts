@@ -8,6 +8,7 @@ import * as Cause from "effect/Cause"
 import * as Clock from "effect/Clock"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
+import type * as Semaphore from "effect/Semaphore"
 import { monotonicMillis } from "../internal/monotonicMillis.ts"
 import { undoOnFailure } from "../internal/undoOnFailure.ts"
 import type { Envelope, Message } from "../Message.ts"
@@ -26,6 +27,8 @@ export interface Rules extends Limits {
   readonly waitsForFirst: boolean
   /** Whether the messages of a batch stay together, also beyond the limits. */
   readonly keepsBatches?: boolean | undefined
+  /** Held while the group is gathered. */
+  readonly lock?: Semaphore.Semaphore | undefined
   /** Whether two messages must not share a group. With `next` undefined: whether any further message must not. */
   readonly isApart?: ((first: Envelope, next: Envelope | undefined) => boolean) | undefined
 }
@@ -119,7 +122,7 @@ export const gather = <A, B>(
     }
 
     return undoOnFailure(
-      Effect.suspend(more).pipe(
+      (rules.lock?.withPermit(Effect.suspend(more)) ?? Effect.suspend(more)).pipe(
         Effect.catch((error) => messages.length > 0 && Cause.isDone(error) ? Effect.void : Effect.fail(error)),
         Effect.map(() => finish(messages))
       ),

@@ -11,8 +11,10 @@ import * as Stream from "effect/Stream"
 import type { Delivery, Envelope } from "../Message.ts"
 import type { PulsarError } from "../PulsarError.ts"
 import type { Letters } from "./deadLetter/writer.ts"
-import type { ReceiveQueue } from "./delivery.ts"
+import type { ReceiveQueue, Taking } from "./delivery.ts"
+import { stateOf } from "./session/deliveredEntry.ts"
 import type { MessageQueue } from "./session/messageQueue.ts"
+import { State } from "./session/messageState.ts"
 import type { Sessions } from "./sessions.ts"
 import type { Checked } from "./settings.ts"
 import { UnsettledMessages } from "./unsettledMessages.ts"
@@ -27,6 +29,8 @@ interface Deps {
 /** The pause between two looks for the end doubles from the first to the longest. */
 const firstPauseMillis = 1000
 const longestPauseMillis = 60_000
+/** How often a Stream looks whether the suspect that it has emitted is settled. Its ack timeout ends the wait. */
+const lookAtSuspectMillis = 10
 
 export const messageStreams =
   <A>(receiveQueue: ReceiveQueue<A>, deps: Deps) =>
@@ -52,13 +56,24 @@ export const messageStreams =
       if (sessions.canEnd) yield* Effect.forkScoped(Effect.andThen(untilBacklogIsEmitted(unsettled, deps), end))
       const options = { isApart, isOver: () => isOver }
       let emitted = 0
-      const pull = Effect.suspend(() => {
+      let suspect: Envelope | undefined
+      const pull: Taking<Arr.NonEmptyArray<B>> = Effect.suspend(() => {
+        if (suspect !== undefined) {
+          if (stateOf(suspect) === State.delivered) return Effect.delay(pull, lookAtSuspectMillis)
+          // A Stream that settles whole groups would make each suspect time out.
+          if (stateOf(suspect) === State.redelivering) receiveQueue.suspects = 0
+          suspect = undefined
+        }
         unsettled.shrink()
         // The pulls double in size, so a Stream that ends early has decoded at most twice what it used.
         return Effect.flatMap(receiveQueue.take(Math.min(most, emitted + 1), keep, options), (delivered) => {
           if (receiveQueue.streams.has(unsettled)) {
             unsettled.add(delivered)
             emitted += delivered.length
+            if (receiveQueue.suspects > 0) {
+              receiveQueue.suspects--
+              suspect = delivered[0]
+            }
             return Effect.succeed(delivered)
           }
           // An operator's fiber has outlived the Stream.

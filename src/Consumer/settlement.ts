@@ -256,8 +256,14 @@ export class Settlement {
     const isAlone = MessageId.isMessageId(named)
     const id = isAlone ? named : named?.messageId
     if (!MessageId.isMessageId(id)) return "neither a message nor a message id"
+    // An id means the main topic, unless it names a retry message that a handler or a Stream has.
+    const { all, ofTopics } = this.deps.sessions
+    const retry = isAlone && all.length > ofTopics.length
+      ? all.find((session) => this.settings.isOfRetry(session.settings) && this.messagesOf(session, id).length > 0)
+      : undefined
+    if (retry !== undefined) return retry
     if (isAlone && this.settings.hasSeveral) return Topics.withoutTopic(id)
-    const found = this.deps.sessions.ofTopics.find(({ settings }) =>
+    const found = ofTopics.find(({ settings }) =>
       settings.partition === id.partition && (isAlone || settings.topic === named.topic)
     )
     return found ?? `${id} is not of a ${isAlone ? "partition" : "topic"} that this consumer reads`

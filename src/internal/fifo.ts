@@ -15,17 +15,6 @@ export class Fifo<A> {
     this.items[this.tail++] = item
   }
 
-  /** Puts items in front of all others, in their order. */
-  unshiftAll(items: ReadonlyArray<A>): void {
-    if (items.length <= this.head) {
-      for (let i = items.length - 1; i >= 0; i--) this.items[--this.head] = items[i]
-    } else {
-      this.items = (items as ReadonlyArray<A | undefined>).concat(this.items.slice(this.head, this.tail))
-      this.tail = this.items.length
-      this.head = 0
-    }
-  }
-
   peek(): A | undefined {
     return this.items[this.head]
   }

@@ -27,6 +27,8 @@ describe("a message", () => {
       assert.deepStrictEqual([first.key, first.messageId.batchIndex], ["k0", 0])
       const again = yield* receive(consumer, 2)
       for (const message of again) Object.freeze(message)
+      const copies: Array<typeof first> = [new Proxy(again[1], {}), Object.create(again[1])]
+      for (const { key, messageId } of copies) assert.deepStrictEqual([key, messageId.batchIndex], ["k1", 1])
       assert.deepStrictEqual(again.map(({ key }) => key), ["k0", "k1"])
       yield* consumer.ackAll(again)
       assert.strictEqual(broker.backlog("t", "s"), 0)

@@ -448,3 +448,24 @@ describe("runTransactions", () => {
     }
   })
 })
+
+describe("a transaction that the cluster breaks off under the handler", () => {
+  for (const how of ["abort", "lost connection"]) {
+    test(`is tried again in order, also when the handler wraps the error: ${how}`, function*(broker) {
+      const { consumer, feed, input, output, producer } = yield* pipeline({ deadLetter: { maxRedeliverCount: 1 } })
+      yield* feed(...numbered(3))
+      let faults = 2
+      const fault = Effect.sync(() => {
+        if (faults-- <= 0) return
+        if (how === "abort") broker.abortTransactions()
+        else broker.on("SEND", 1, TestBroker.closeSocket)
+      })
+      const copy = (values: ReadonlyArray<string>) => Effect.mapError(producer.sendAll(values), () => "no invoice")
+      yield* Effect.forkScoped(
+        consumer.runTransactions((messages) => Effect.andThen(fault, copy(valuesOf(messages))), { maxMessages: 1 })
+      )
+      yield* inTime(until(() => broker.backlog(input.name, "s") === 0))
+      assert.deepStrictEqual(yield* inTime(contentOf(output)), numbered(3))
+    })
+  }
+})

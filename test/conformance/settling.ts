@@ -2,7 +2,7 @@
  * Programs in which a message could be lost or changed without an error, on the TestBroker and on a real Pulsar.
  */
 import { assert, describe } from "@effect/vitest"
-import { Clock, Effect, Fiber, Result, Schedule, Stream } from "effect"
+import { Clock, Deferred, Effect, Fiber, Result, Schedule, Stream } from "effect"
 import {
   ClaimCheck,
   ClaimCheckStore,
@@ -15,7 +15,7 @@ import {
 } from "../../src/index.ts"
 import { contentOf, numbered, valuesOf } from "../Transaction/support.ts"
 import type { Broker } from "./broker.ts"
-import { allAcked, bytesTopic, noise, receiveN, testOn, textTopic, topicName } from "./support.ts"
+import { allAcked, bytesTopic, eventually, noise, receiveN, testOn, textTopic, topicName } from "./support.ts"
 
 export const settling = (name: string, getBroker: () => Broker) =>
   describe(name, () => {
@@ -70,26 +70,101 @@ export const settling = (name: string, getBroker: () => Broker) =>
       yield* (yield* Producer.make({ topic, batching: false })).sendAll(values)
     })
 
-    test("a poison message in a retried Stream reaches the dead letter topic, and only it does", (broker) =>
+    for (const [poison, batching] of [["m0", false], ["m3", false], ["m3", {}]] as const) {
+      test(`a poison ${poison} in a retried Stream becomes the only dead letter${batching ? ", in a batch" : ""}`, (broker) =>
+        Effect.gen(function*() {
+          const topic = textTopic()
+          const deadLetter = { maxRedeliverCount: 1, initialSubscription: "support" }
+          const consumer = yield* Consumer.make({
+            topic,
+            subscription: "s",
+            type: "shared",
+            ackTimeout: 1000,
+            deadLetter
+          })
+          yield* (yield* Producer.make({ topic, batching })).sendAll(numbered(6))
+          const handle = (message: Message.Message<string>): Effect.Effect<void, unknown> =>
+            message.value === poison ? Effect.delay(Effect.fail("bad"), 5) : Effect.delay(consumer.ack(message), 50)
+          yield* Stream.runDrain(Stream.mapEffect(consumer.messages, handle, { concurrency: 4 })).pipe(
+            Effect.retry(Schedule.spaced(100)),
+            Effect.forkScoped
+          )
+          yield* allAcked(broker, topic.name)
+          assert.deepStrictEqual(yield* contentOf(lettersOf(topic)), [poison])
+        }))
+    }
+
+    test("a letter in flight holds back no other message of a non-persistent topic", () =>
+      Effect.gen(function*() {
+        const topic = Topic.make(`non-${topicName()}`, { codec: Codec.string })
+        const consumer = yield* Consumer.make({ topic, subscription: "s", deadLetter: { topic: topicName() } })
+        const seen: Array<string> = []
+        yield* Effect.forkScoped(consumer.run(
+          ({ value }) => seen.push(value) === 1 ? Effect.fail("no") : Effect.void,
+          { onFailure: () => "deadLetter" }
+        ))
+        const producer = yield* Producer.make({ topic, batching: false })
+        yield* Effect.forEach(numbered(5), (value) => producer.send(value))
+        yield* eventually("all are handled", async () => seen, ({ length }) => length === 5)
+      }))
+
+    test("run redelivers a retry message that its handler nacks by id", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
-        const deadLetter = { maxRedeliverCount: 1, initialSubscription: "support" }
-        const consumer = yield* Consumer.make({
-          topic,
-          subscription: "s",
-          type: "shared",
-          ackTimeout: 1000,
-          deadLetter
-        })
-        yield* feed(topic, numbered(10))
-        const handle = (message: Message.Message<string>): Effect.Effect<void, unknown> =>
-          message.value === "m0" ? Effect.delay(Effect.fail("bad"), 5) : Effect.delay(consumer.ack(message), 50)
-        yield* Stream.runDrain(Stream.mapEffect(consumer.messages, handle, { concurrency: 4 })).pipe(
-          Effect.retry(Schedule.spaced(100)),
-          Effect.forkScoped
-        )
+        const deadLetter = { maxRedeliverCount: 5, retryTopic: true } as const
+        const consumer = yield* Consumer.make({ topic, subscription: "s", type: "shared", nackDelay: 50, deadLetter })
+        yield* feed(topic, ["a"])
+        let calls = 0
+        yield* Effect.forkScoped(consumer.run((message) =>
+          ++calls === 1
+            ? consumer.reconsumeLater(message, 0)
+            : calls === 2
+            ? consumer.nack(message.messageId)
+            : Effect.void
+        ))
+        yield* eventually("a third call", async () => calls, (calls) => calls === 3)
         yield* allAcked(broker, topic.name)
-        assert.deepStrictEqual(yield* contentOf(lettersOf(topic)), ["m0"])
+      }))
+
+    test("messages that are put back keep their order, also when one of them is being decoded", () =>
+      Effect.gen(function*() {
+        const isDecoding = yield* Deferred.make<void>()
+        const decode = (bytes: Uint8Array | null) =>
+          Effect.tap(Codec.string.decode(bytes), (value) =>
+            value === "m3" && !Deferred.isDoneUnsafe(isDecoding)
+              ? Effect.andThen(Deferred.succeed(isDecoding, undefined), Effect.never)
+              : Effect.yieldNow)
+        const topic = Topic.make(topicName(), { codec: Codec.make({ ...Codec.string, decode }) })
+        const consumer = yield* Consumer.make({ topic, subscription: "s" })
+        yield* feed(topic, numbered(5))
+        yield* consumer.messages.pipe(
+          Stream.buffer({ capacity: 8 }),
+          Stream.runForEach(() => Effect.andThen(Deferred.await(isDecoding), Effect.fail("no"))),
+          Effect.flip
+        )
+        assert.deepStrictEqual(valuesOf(yield* receiveN(consumer, 5)), numbered(5))
+      }))
+
+    test("runBatches keeps the order over a reconnect while it gathers", (broker) =>
+      Effect.gen(function*() {
+        const topic = textTopic()
+        const consumer = yield* Consumer.make({ topic, subscription: "s" })
+        const producer = yield* Producer.make({ topic, batching: false })
+        const seen: Array<string> = []
+        yield* producer.sendAll(["m0", "m1"])
+        yield* eventually("queued", () => Effect.runPromise(consumer.permits), ([{ queued }]) => queued === 2)
+        yield* Effect.forkScoped(
+          consumer.runBatches((group) => Effect.sync(() => seen.push(...valuesOf(group))), {
+            maxMessages: 6,
+            maxWait: 5000
+          }),
+          { startImmediately: true }
+        )
+        yield* eventually("taken", () => Effect.runPromise(consumer.permits), ([{ queued }]) => queued === 0)
+        yield* Effect.promise(() => broker.unload(topic.name))
+        yield* producer.sendAll(["m2", "m3"])
+        yield* allAcked(broker, topic.name)
+        assert.deepStrictEqual(seen, numbered(4))
       }))
 
     test("messages that a Stream has put back don't come again after an ack by id", () =>

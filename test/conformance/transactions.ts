@@ -362,6 +362,40 @@ export const transactions = (name: string, getBroker: () => Broker) =>
       })
     }
 
+    test("a message whose handler has failed only beside a nacked one gets no dead letter", function*(broker) {
+      const { consumer, input, output, producer, source } = yield* pipeline({ deadLetter })
+      yield* source.sendAll(["good", "bad"])
+      yield* Effect.forkScoped(consumer.runTransactions((messages) =>
+        Effect.forEach(messages, (message): Effect.Effect<unknown, unknown> =>
+          message.value === "bad"
+            ? Effect.andThen(consumer.nack(message), Effect.fail("bad"))
+            : producer.send(message.value))
+      ))
+      yield* allAcked(broker, input.name)
+      assert.deepStrictEqual([yield* contentOf(output), yield* lettersOf(input)], [["good"], ["bad"]])
+    })
+
+    test("two loops don't split a batch between them, when its values have to be waited for", function*(broker) {
+      const { input, output, producer, source } = yield* pipeline()
+      const codec = Codec.make({
+        ...Codec.string,
+        decode: (bytes) =>
+          Effect.delay(Codec.string.decode(bytes), 1)
+      })
+      const consumer = yield* Consumer.make({
+        topic: Topic.make(input.name, { codec }),
+        subscription: "slow",
+        type: "shared"
+      })
+      const loop = Effect.forkScoped(consumer.runTransactions((messages) =>
+        producer.sendAll(valuesOf(messages))
+      ))
+      yield* Effect.all([loop, loop])
+      yield* source.sendAll(numbered(6))
+      yield* allAcked(broker, input.name, "slow")
+      assert.deepStrictEqual(yield* contentOf(output), numbered(6))
+    })
+
     test("the search for a bad message may take longer than the ack timeout", function*(broker) {
       const { consumer, input, output, producer, source } = yield* pipeline({ ackTimeout: 1000, deadLetter })
       yield* source.sendAll([...numbered(15), "bad"])
@@ -384,8 +418,7 @@ export const transactions = (name: string, getBroker: () => Broker) =>
         const copies = yield* Consumer.make({ topic: output, subscription: "s" })
         yield* source.sendAll(["a", "bad", "b"])
         yield* Effect.forkScoped(consumer.runTransactions(
-          (messages) =>
-            copyUnlessBad(producer, valuesOf(messages)),
+          (messages) => copyUnlessBad(producer, valuesOf(messages)),
           { maxMessages }
         ))
         assert.deepStrictEqual(valuesOf(yield* receiveN(copies, 2)), ["a", "b"])

@@ -39,7 +39,7 @@ export const recordingSession = () => {
     isVoid: ({ epoch }) => epoch < session.movedAt,
     onTaken: () => {},
     onPutBack: () => {},
-    onStreamEnded: () => {},
+    onStreamEnded: () => false,
     onWhole: () => {},
     onUnread: () => {}
   }

@@ -663,5 +663,10 @@ export const openLetters = Effect.fnUntraced(function*(
 })
 
 /** The key that all copies of one message share. */
-const copiesKeyOf = ({ batchIndex, received: { entries, switchesBefore, topic } }: Envelope): string =>
-  `${switchesBefore} ${keyOf(topic, lastOf(entries), batchIndex)}`
+const copiesKeyOf = ({ batchIndex, received }: Envelope): string => {
+  const { entries, switchesBefore, topic } = received
+  // On a non-persistent topic all ids are equal, and no message has a copy.
+  return topic.startsWith("non-persistent:")
+    ? `${received.takenAs} ${batchIndex}`
+    : `${switchesBefore} ${keyOf(topic, lastOf(entries), batchIndex)}`
+}

@@ -6,6 +6,7 @@ import type * as Clock from "effect/Clock"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Scheduler from "effect/Scheduler"
+import * as Semaphore from "effect/Semaphore"
 import { monotonicMillis } from "../../internal/monotonicMillis.ts"
 import * as O from "../../internal/options.ts"
 import type { Internals } from "../../PulsarClient.ts"
@@ -47,6 +48,7 @@ export class Runs<A> {
   private readonly topic: string
   private readonly deps: Deps<A>
   private readonly loops = new Set<Loop>()
+  private readonly gathering = Semaphore.makeUnsafe(1)
   private isClosing = false
 
   constructor(options: CheckedOptions, topic: string, deps: Deps<A>) {
@@ -77,7 +79,6 @@ export class Runs<A> {
 
   readonly runBatches: Consumer<A>["runBatches"] = (handler, given) =>
     Effect.flatMap(this.check("runBatches", runBatchesRules, given), (options) => {
-      if (this.isStreaming) return this.invalid("runBatches", "it needs whole messages; leave out the option assembly")
       const limits = this.limitsOf(options)
       return this.start("runBatches", poolOf(options), (deps) => batchJobs(deps, handler, limits, given?.onFailure))
     })
@@ -85,8 +86,8 @@ export class Runs<A> {
   readonly runTransactions = (settlement: Settlement): Consumer<A>["runTransactions"] => (handler, given) =>
     Effect.flatMap(this.check("runTransactions", runTransactionsRules, given), (options) => {
       const { deps: { internals }, options: { batchIndexAck, durable }, topic } = this
-      if (!durable || topic.includes("non-persistent://") || this.isStreaming) {
-        return this.invalid("runTransactions", "it needs whole messages of a durable subscription on persistent topics")
+      if (!durable || topic.includes("non-persistent://")) {
+        return this.invalid("runTransactions", "it needs a durable subscription on persistent topics")
       }
       const limits = this.limitsOf(options)
       const timeoutMillis = Duration.toMillis(options.timeout)
@@ -98,11 +99,6 @@ export class Runs<A> {
           transactionJobs({ ...deps, batchIndexAck, internals, settlement, timeoutMillis, topic }, handler, limits)
       )
     })
-
-  /** A streamed message that waits for others would hold up their chunks. */
-  private get isStreaming(): boolean {
-    return this.options.assembly === "stream"
-  }
 
   private check<B>(operation: string, rules: O.Rule<B | undefined>, given: unknown) {
     return O.check(rules, given, { operation, topic: this.topic, warned: this.deps.internals.warned })
@@ -131,6 +127,7 @@ export class Runs<A> {
         tracing: options.tracing ?? internals.tracing,
         now: () => monotonicMillis(clock),
         running,
+        gathering: this.gathering,
         turn
       })
       const loop = new WorkerPool(jobs, { ...shutdown, maxWaiting: receiveQueue.most, ending: internals.ending, turn })

@@ -2,6 +2,7 @@
  * What `runBatches` and `runTransactions` have in common: their jobs are groups of messages, and they find a bad message by halving.
  */
 import * as Effect from "effect/Effect"
+import type * as Semaphore from "effect/Semaphore"
 import type { Message } from "../../Message.ts"
 import { gather, type Rules } from "../gather.ts"
 import { raise, stateOf } from "../session/deliveredEntry.ts"
@@ -14,6 +15,8 @@ export type Group<A> = ReadonlyArray<Message<A>>
 
 export interface GroupDeps<A> extends LoopDeps<A> {
   readonly queue: MessageQueue
+  /** Lets one loop of the consumer gather at a time, so that two don't split a batch between them. */
+  readonly gathering: Semaphore.Semaphore
 }
 
 /** A gathered group, and those of its messages that did not have to wait for a running copy. */
@@ -33,14 +36,15 @@ export const groupJobs = <A, R>(
     next: gather(
       receiveQueue,
       queue,
-      { ...rules, waitsForFirst: true },
+      { ...rules, waitsForFirst: true, lock: rules.keepsBatches === true ? deps.gathering : undefined },
       (gathered) => ({ gathered, started: undefined })
     ),
     poll: () => undefined,
     laneOf: () => undefined,
     firstOf: ({ gathered }) => gathered[0],
     handler: (goOn) => (job) => {
-      job.started = job.gathered.filter((message) => running.start(message))
+      // A message from before a reconnect must not make its copy wait: the later messages would overtake that copy.
+      job.started = hold(deps, job.gathered).filter((message) => running.start(message))
       return Effect.flatMap(handle(job.started), goOn)
     },
     end: ({ started = [] }) => receiveQueue.putBack(started.flatMap((message) => running.end(message) ?? [])),

@@ -80,7 +80,9 @@ class TransactionLoop<A, R> {
     const isLast = messages.every((message) => letters?.isLast(message))
     const commitsHalves = batchIndexAck && messages.length > 1 && this.hasFailedBefore(messages[0])
     if (!isLast && !commitsHalves) return yield* this.redeliver(messages, cause)
-    const bad = yield* this.findFailing(messages, (half) => commitsHalves ? this.commit(half, []) : this.trial(half))
+    const bad = group.length === 1
+      ? messages
+      : yield* this.findFailing(messages, (half) => commitsHalves ? this.commit(half, []) : this.trial(half))
     if (!isLast) return yield* bad.length === 0 ? Effect.void : this.redeliver(bad, cause)
     if (bad.length > 0) yield* this.reportFailure(bad, cause, "they go to the dead letter topic")
     const again = yield* this.commit(messages, bad)
@@ -96,7 +98,6 @@ class TransactionLoop<A, R> {
     messages: Group<A>,
     attempt: (half: Group<A>) => Effect.Effect<Cause.Cause<unknown> | undefined, PulsarError, R>
   ): Effect.Effect<Group<A>, PulsarError, R> {
-    if (messages.length === 1) return Effect.succeed(messages)
     const bad: Array<Message<A>> = []
     const tryHalf = (half: Group<A>) =>
       Effect.map(attempt(half), (cause) => {
@@ -171,7 +172,8 @@ class TransactionLoop<A, R> {
     let step: Setback["step"] = "begin"
     const work = Effect.gen(function*() {
       step = "handler"
-      if (good.length > 0) yield* calls.call(handler, good)
+      yield* calls.pause
+      if (good.length > 0) yield* Effect.catchCause(calls.call(handler, good), blameClusterFirst)
       step = "letters"
       for (const message of bad) yield* letters!.deadLetter(message, undefined, "redelivered")
       step = "commit"
@@ -262,13 +264,21 @@ const kindOf = (error: unknown) =>
 const isRefusal = (error: unknown): boolean =>
   kindOf(error) === "conflict" || (isPulsarError(error) && error.reason._tag === "NotAllowedError")
 
+const isBrokenOff = (error: unknown): boolean => kindOf(error) === "disconnected" || kindOf(error) === "broker"
+
+/** A handler may wrap the error of a send, so the transaction is asked whether the cluster has broken it off. */
+const blameClusterFirst = (cause: Cause.Cause<unknown>): Effect.Effect<never, unknown> =>
+  Effect.flatMap(
+    CurrentTransaction,
+    (transaction) => isBrokenOff(transaction?.doomed) ? Effect.fail(transaction!.doomed) : Effect.failCause(cause)
+  )
+
 /** Whether the handler's work has failed. That may show only at the commit, after a nested transaction or a refused send. */
 const isHandlersFault = ({ cause, step }: Setback): boolean => {
   const error = Cause.squash(cause)
-  const kind = kindOf(error)
-  if (step === "handler") return kind !== "disconnected"
+  if (step === "handler") return !isBrokenOff(error)
   if (step !== "commit") return false
-  return kind === "nested" || (isPulsarError(error) && !error.isRetryable && isOfSend(error))
+  return kindOf(error) === "nested" || (isPulsarError(error) && !error.isRetryable && isOfSend(error))
 }
 
 const isOfSend = ({ operation }: PulsarError): boolean => operation === "send"

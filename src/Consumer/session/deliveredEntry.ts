@@ -73,8 +73,8 @@ export interface Session {
   onTaken(message: EntryMessage): void
   /** A message is back in the receiver queue. */
   onPutBack(message: EntryMessage): void
-  /** The message was the oldest unsettled one of a Stream that has ended. */
-  onStreamEnded(message: EntryMessage): void
+  /** The message was the oldest unsettled one of a Stream that has ended. True when it is overdue, and yet didn't time out. */
+  onStreamEnded(message: EntryMessage, wasAlone: boolean): boolean
   /** A chunked message is assembled and decompressed. */
   onWhole(received: DeliveredEntry, size: number): void
   /** The entry's bytes can't be decompressed. */
@@ -119,6 +119,8 @@ export class DeliveredEntry {
   readonly ackGuard: CumulativeAckGuard | undefined
   /** Frees a pooled buffer at the acknowledgement. Unset as soon as somebody besides the first taker may read the bytes. */
   reuseBuffer: (() => void) | undefined
+  /** Its place, from 1, among the consumer's entries that have left the receiver queue. 0 until then. */
+  takenAs = 0
   /** Called when the last of its messages is settled. */
   onSettled: (() => void) | undefined
   /**

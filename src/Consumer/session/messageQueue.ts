@@ -23,11 +23,17 @@ export type Queued = Undecoded | QueuedBatch
 export const unpack = (queued: ReadonlyArray<Queued>): Array<Undecoded> =>
   queued.flatMap<Undecoded>((it) => it._tag === "Batch" ? it.shiftAll() : it)
 
+const laterFirst = (a: Undecoded, b: Undecoded): number =>
+  b.received.takenAs - a.received.takenAs || b.batchIndex - a.batchIndex
+
 export class MessageQueue {
   /** The answer to a taker that finds the queue empty, once nothing comes any more. */
   ending: Effect.Effect<never, PulsarError.PulsarError | Cause.Done> | undefined
   private readonly dispatcher: Scheduler.SchedulerDispatcher
   private readonly messages = new Fifo<Queued>()
+  /** The messages that were put back, which come first. The next one is at the end, once they are sorted. */
+  private returned: Array<Undecoded> = []
+  private isSorted = true
   private readonly takers = new Set<() => void>()
   private isWakeScheduled = false
   private isShut = false
@@ -37,7 +43,7 @@ export class MessageQueue {
   }
 
   get isEmpty(): boolean {
-    return this.messages.length === 0
+    return this.messages.length === 0 && this.returned.length === 0
   }
 
   offer(messages: ReadonlyArray<Queued>): void {
@@ -48,16 +54,28 @@ export class MessageQueue {
 
   putBack(messages: ReadonlyArray<Undecoded>): void {
     if (this.isShut) return
-    this.messages.unshiftAll(messages)
+    for (const message of messages.toReversed()) {
+      const next = this.returned.at(-1)
+      if (next !== undefined && laterFirst(next, message) > 0) this.isSorted = false
+      this.returned.push(message)
+    }
     this.scheduleWake()
   }
 
+  private get sortedReturned(): Array<Undecoded> {
+    if (!this.isSorted) this.returned.sort(laterFirst)
+    this.isSorted = true
+    return this.returned
+  }
+
   peek(): Undecoded | undefined {
+    if (this.returned.length > 0) return this.sortedReturned.at(-1)
     const first = this.messages.peek()
     return first?._tag === "Batch" ? first.peek() : first
   }
 
   shift(): Undecoded | undefined {
+    if (this.returned.length > 0) return this.sortedReturned.pop()
     const first = this.messages.peek()
     if (first?._tag !== "Batch" || first.length === 1) this.messages.shift()
     return first?._tag === "Batch" ? first.shift() : first
@@ -108,11 +126,15 @@ export class MessageQueue {
   shut(error: PulsarError.PulsarError): void {
     this.isShut = true
     this.messages.clear()
+    this.returned = []
     this.fail(error)
   }
 
   /** Takes all of one session's messages out, and leaves the others in their order. */
   clear(session: Session): ReadonlyArray<Queued> {
-    return this.messages.filter(({ received }) => received.session !== session)
+    const isOthers = ({ received }: Queued) => received.session !== session
+    const returned = this.sortedReturned.filter((message) => !isOthers(message)).reverse()
+    if (returned.length > 0) this.returned = this.returned.filter(isOthers)
+    return [...returned, ...this.messages.filter(isOthers)]
   }
 }

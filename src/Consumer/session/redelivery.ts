@@ -214,26 +214,25 @@ export class Redelivery {
 
   /**
    * A Stream has ended, and this was its oldest unsettled message. Each new delivery restarts the ack timeout, so a poison message
-   * would block a retried Stream for ever. It times out here instead. Returns the entries to redeliver for it.
+   * would block a retried Stream for ever. True when Streams have ended with it for longer than the ack timeout.
    */
-  onStreamEnded({ batchIndex, messageId, received }: EntryMessage): ReadonlyArray<EntryId> {
+  onStreamEnded({ batchIndex, messageId, received }: EntryMessage): boolean {
     const { runFork, timers: { now }, topic } = this.deps
     const known = this.returned.get(received)
     const record = known?.batchIndex === batchIndex ? known : { batchIndex, since: now, times: 0 }
     this.returned.set(received, record)
-    if (this.ackTimeoutOf !== undefined) {
-      return now - record.since < this.ackTimeoutOf(received.redeliveryCount) ? [] : this.timeOut([received])
-    }
+    if (this.ackTimeoutOf !== undefined) return now - record.since >= this.ackTimeoutOf(received.redeliveryCount)
     if (++record.times === returnsToWarn) {
       runFork(Effect.logWarning(
         `${topic}: ${returnsToWarn} Streams have ended without settling message ${messageId}, which holds up the messages ` +
           "after it; nack a message that fails, or set ackTimeout"
       ))
     }
-    return []
+    return false
   }
 
-  private timeOut(entries: ReadonlyArray<DeliveredEntry>): ReadonlyArray<EntryId> {
+  /** Returns the entries to redeliver. */
+  timeOut(entries: ReadonlyArray<DeliveredEntry>): ReadonlyArray<EntryId> {
     const { letters, runFork, stats, topic } = this.deps
     const late = entries.filter((received) => {
       letters?.deadLetterDelivered(received, {

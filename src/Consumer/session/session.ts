@@ -193,8 +193,10 @@ export class ConsumerSession implements Receiver, ReadingSession {
     if (!this.settings.durable) this.cursor.onPutBack(message.messageId)
   }
 
-  onStreamEnded(message: EntryMessage): void {
-    if (this.settings.isPersistent) this.redeliver(this.redelivery.onStreamEnded(message))
+  onStreamEnded(message: EntryMessage, wasAlone: boolean): boolean {
+    if (!this.settings.isPersistent || !this.redelivery.onStreamEnded(message)) return false
+    if (wasAlone) this.redeliver(this.redelivery.timeOut([message.received]))
+    return !wasAlone
   }
 
   startAckTimeout(received: DeliveredEntry): void {
