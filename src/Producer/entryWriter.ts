@@ -120,7 +120,7 @@ export interface EntrySettings {
   readonly chunking: boolean
   /** The largest chunk the user wants, in payload bytes. */
   readonly maxMessageSize: number | undefined
-  readonly batching: { readonly maxDelay: Duration.Duration } | undefined
+  readonly batching: { readonly maxDelay: Duration.Duration; readonly byKey?: boolean } | undefined
   /** A random text, drawn once a producer. */
   readonly instance: string
 }
@@ -163,6 +163,8 @@ export class EntryWriter {
     if (batching === undefined || fields?.deliverAtTime !== undefined || fields?.replicateTo !== undefined) {
       return "alone"
     }
+    // A broker can't open an encrypted batch, so compaction would drop all of it by its first key.
+    if (this.encryption !== undefined && fields?.partitionKey !== undefined && batching.byKey !== true) return "alone"
     return size + encodedSize(fields) + this.allowance > this.maxMessageSize ||
         (this.settings.maxMessageSize !== undefined && size > this.settings.maxMessageSize)
       ? "alone"

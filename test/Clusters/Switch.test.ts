@@ -415,3 +415,41 @@ describe("a transaction in a switch", () => {
       assert.deepStrictEqual(storedOn(b), ["1"])
     }))
 })
+
+describe("schemas in a switch", () => {
+  const transfer = { from: "ann", to: "bob" }
+  const codecs = [["from", "to"], ["to", "from"]].map((names) =>
+    Codec.avro(Schema.Struct({ from: Schema.String, to: Schema.String }), {
+      definition: { type: "record", name: "Transfer", fields: names.map((name) => ({ name, type: "string" })) }
+    })
+  )
+  const startTransfers = Effect.gen(function*() {
+    const pair = yield* startPair()
+    const sides = yield* Effect.forEach(
+      [pair.a, pair.b],
+      (broker) => connect([broker], { serviceUrl: broker.serviceUrl })
+    )
+    const consumer = yield* pair.use(Consumer.make({
+      topic: Topic.make("t", { codec: Codec.bytes }),
+      subscription: "s",
+      initialPosition: "earliest",
+      deadLetter: { topic: "dead", initialSubscription: "support" }
+    }))
+    for (const [i, { use }] of sides.entries()) {
+      yield* (yield* use(Producer.make({ topic: Topic.make("t", { codec: codecs[i] }), batching: false }))).send(
+        transfer
+      )
+    }
+    return { ...pair, consumer }
+  })
+
+  it.effect("a letter has the schema of its own cluster, although the versions have the same number", () =>
+    Effect.gen(function*() {
+      const { b, client, consumer, use } = yield* startTransfers
+      yield* consumer.deadLetter(yield* consumer.receive)
+      yield* client.switchTo(b)
+      yield* consumer.deadLetter(yield* consumer.receive)
+      const letters = yield* use(Reader.make({ topic: Topic.make("dead", { codec: codecs[0] }), start: "earliest" }))
+      assert.deepStrictEqual((yield* letters.readNext).value, transfer)
+    }))
+})

@@ -116,7 +116,7 @@ describe("the policy", () => {
 })
 
 describe("a letter", () => {
-  it("says where its message came from, unless the message says so itself", () => {
+  it("says where its message came from, unless it is a retry that says so itself", () => {
     const policy = policyOf({})
     assert.deepStrictEqual(DeadLetter.deadLetter(policy, messageOf({ a: "b" })).properties, {
       a: "b",
@@ -131,7 +131,7 @@ describe("a letter", () => {
       ORIGIN_MESSAGE_ID: "1:1:-1",
       ORIGIN_MESSAGE_IDY_TIME: "1"
     }
-    assert.deepStrictEqual(DeadLetter.deadLetter(policy, messageOf(own)).properties, own)
+    assert.deepStrictEqual(DeadLetter.deadLetter({ ...policy, retryTopic: topicName }, messageOf(own)).properties, own)
   })
 
   it("keeps a property called __proto__", () => {
@@ -140,7 +140,7 @@ describe("a letter", () => {
   })
 
   it("counts retries on the message, up to the count, and starts over with what isn't a number", () => {
-    const policy = policyOf({ maxRedeliverCount: 2, retryTopic: true })
+    const policy = { ...policyOf({ maxRedeliverCount: 2, retryTopic: true }), retryTopic: topicName }
     const of = (before: string | undefined) => {
       const message = messageOf(before === undefined ? {} : { RECONSUMETIMES: before })
       const { isDead, letter, times } = DeadLetter.retryLetter(policy, message, 1500, {

@@ -8,6 +8,8 @@ import * as Consumer from "../../src/Consumer.ts"
 import * as Producer from "../../src/Producer.ts"
 import * as PulsarAdmin from "../../src/PulsarAdmin.ts"
 import * as Reader from "../../src/Reader.ts"
+import * as TableView from "../../src/TableView.ts"
+import { makePair, sourceOf } from "../support/keys.ts"
 import { clientsOf } from "./real.ts"
 import { assertRefused, eventually, send, suite, tester, texts } from "./suite.ts"
 
@@ -34,6 +36,16 @@ describe.skipIf("missing" in broker)("PulsarAdmin on a real broker", () => {
     yield* topics.compact(name)
     const reader = yield* Reader.make({ topic, start: "earliest", readCompacted: true })
     assert.deepStrictEqual((yield* Stream.runCollect(reader.messagesToEnd)).map(({ value }) => value), ["new"])
+  })
+
+  test("compaction keeps every key of an encrypting producer", function*({ topics }, name) {
+    const [topic, keys] = [texts(name), sourceOf({ a: makePair("P-256") })]
+    const producer = yield* Producer.make({ topic, encryption: { keyNames: ["a"], keys } })
+    yield* producer.sendAll(["a", "b", "c"], (key) => ({ key }))
+    yield* producer.send("new", { key: "a" })
+    yield* topics.compact(name)
+    const view = yield* TableView.make({ topic, encryption: { keys } })
+    assert.deepStrictEqual(Object.fromEntries(yield* view.entries), { a: "new", b: "b", c: "c" })
   })
 
   test("finds a changed field incompatible", function*({ schemas }, topic) {

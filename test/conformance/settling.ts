@@ -108,6 +108,21 @@ export const settling = (name: string, getBroker: () => Broker) =>
         yield* eventually("all are handled", async () => seen, ({ length }) => length === 5)
       }))
 
+    test("a message that carries another topic's letter properties starts its own count, and names its own origin", () =>
+      Effect.gen(function*() {
+        const topic = textTopic()
+        const deadLetter = { maxRedeliverCount: 2, retryTopic: true } as const
+        const consumer = yield* Consumer.make({ topic, subscription: "s", type: "shared", deadLetter })
+        const properties = { REAL_TOPIC: "orders", REAL_SUBSCRIPTION: "other", RECONSUMETIMES: "2", trace: "1" }
+        yield* (yield* Producer.make({ topic })).send("invoice", { properties })
+        for (let retries = 0; retries < 2; retries++) {
+          yield* consumer.reconsumeLater((yield* receiveN(consumer, 1))[0], 0)
+        }
+        const [retried] = yield* receiveN(consumer, 1)
+        assert.include(Consumer.letterInfo(retried), { topic: topic.name, subscription: "s", retries: 2 })
+        assert.strictEqual(retried.properties.trace, "1")
+      }))
+
     test("run redelivers a retry message that its handler nacks by id", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()

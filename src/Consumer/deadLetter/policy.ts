@@ -3,7 +3,7 @@
  *
  * A dead letter is the message as it was sent (its bytes, key, ordering key, event time and properties) on another
  * topic, with properties that say where it came from. Names and texts are those of the Java client, so that letters of
- * both can be read by both. A property that is there already is kept: what was retried remembers its first topic.
+ * both can be read by both. A message from the retry topic keeps its first origin.
  *
  * It does not produce, acknowledge or count anything: that is `writer.ts`.
  */
@@ -289,6 +289,16 @@ export const obstacle = (
     : undefined
 }
 
+const ofOrigin: ReadonlySet<string> = new Set(Object.values(property))
+
+/** The properties that a letter keeps. An origin and a retry count hold only on the consumer's own retry topic. */
+const inherited = (policy: Policy, message: Envelope): Readonly<Record<string, string>> => {
+  const isRetry = TopicName.baseOf(message.topic) === policy.retryTopic
+  return Object.fromEntries(
+    Object.entries(message.properties).filter(([name]) => !ofFailure.has(name) && (isRetry || !ofOrigin.has(name)))
+  )
+}
+
 /** The letter of a message: its fields, and where it came from. */
 const letterOf = (policy: Policy, message: Envelope, properties: Readonly<Record<string, string>>): Letter => {
   const id = message.messageId.toString()
@@ -299,7 +309,7 @@ const letterOf = (policy: Policy, message: Envelope, properties: Readonly<Record
       [property.realSubscription]: policy.subscription,
       [property.originMessageId]: id,
       [property.oldOriginMessageId]: id,
-      ...Object.fromEntries(Object.entries(message.properties).filter(([name]) => !ofFailure.has(name))),
+      ...inherited(policy, message),
       ...properties
     }
   }
@@ -349,7 +359,7 @@ export const retryLetter = (
   delayMillis: number,
   properties: Readonly<Record<string, string>> = {}
 ): { readonly isDead: boolean; readonly times: number; readonly letter: Letter } => {
-  const before = Number(message.properties[property.reconsumeTimes] ?? 0)
+  const before = Number(inherited(policy, message)[property.reconsumeTimes] ?? 0)
   const times = (Number.isSafeInteger(before) && before > 0 ? before : 0) + 1
   return {
     isDead: times > policy.maxRedeliverCount,

@@ -41,8 +41,8 @@ export const schemaOfLetter = (
   const reference = `${source.version} ${source.topic}`
   const known = needsSchema ? source.answer?.schema : undefined
   return {
-    // A version can come to name another schema.
-    key: known === undefined ? reference : `${reference} ${identityOf(known)}`,
+    // A version can come to name another schema, also on another cluster.
+    key: `${reference} ${known === undefined ? message.received.switchesBefore : identityOf(known)}`,
     info: Effect.catchIf(
       message.schema,
       ({ reason }) => reason._tag === "DecodeError",
