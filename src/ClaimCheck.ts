@@ -35,9 +35,9 @@ import { wrapWithRules } from "./Codec/topicRules.ts"
 import { asPlain } from "./internal/bytes.ts"
 import { reportFetched } from "./internal/fetchedBytes.ts"
 import { immediateExit } from "./internal/immediateExit.ts"
+import type { Lenient } from "./internal/lenient.ts"
 import * as O from "./internal/options.ts"
 import { runDetached } from "./internal/runDetached.ts"
-import type { Size } from "./internal/size.ts"
 import { DecodeError, EncodeError } from "./PulsarError.ts"
 
 export {
@@ -101,7 +101,7 @@ export type Options =
      * Encoded values of at least this many bytes are stored, smaller ones travel in the message. Default 65536; 0 stores
      * everything. It may change at any time, and differ between senders: readers don't need it.
      */
-    readonly threshold?: Size | undefined
+    readonly threshold?: number | undefined
     /** The store. Default: the `ClaimCheckStore` service of whoever sends or receives, or of the producer or consumer. */
     readonly store?: Store | undefined
     /**
@@ -284,7 +284,7 @@ class Wrapped<A> implements ClaimCheck<A> {
   private readonly options: NonNullable<O.Checked<typeof rules>>
   private readonly timeout: Duration.Duration
 
-  constructor(delegate: Codec<A>, given: Options) {
+  constructor(delegate: Codec<A>, given: Lenient<Options>) {
     const options = O.checkSync(rules, given, "ClaimCheck")
     const { threshold } = options
     this.delegate = delegate
@@ -293,7 +293,8 @@ class Wrapped<A> implements ClaimCheck<A> {
     this.timeout = options.timeout
     this.contentType = delegate.contentType
     this.schemaInfo = delegate.schemaInfo
-    this.canDecode = delegate.canDecode
+    this.canDecode = (contentType) =>
+      contentType === undefined || contentType === null || delegate.canDecode(contentType)
     this.needsSchema = delegate.needsSchema
     this.encodeKey = delegate.encodeKey
     this.loaded = delegate.loaded
@@ -458,7 +459,7 @@ class Wrapped<A> implements ClaimCheck<A> {
  * @category constructors
  * @since 0.1.0
  */
-export const wrap = <A>(codec: Codec<A>, options: Options = {}): ClaimCheck<A> =>
+export const wrap = <A>(codec: Codec<A>, options: Lenient<Options> = {}): ClaimCheck<A> =>
   wrapWithRules(codec, (delegate) => new Wrapped(delegate, options))
 
 /**

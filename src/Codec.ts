@@ -31,6 +31,7 @@ import { faultOf } from "./Codec/registration.ts"
 import type { DecodeContext, SchemaInfo, SchemaType } from "./Codec/schemaInfo.ts"
 import { wrapWithRules } from "./Codec/topicRules.ts"
 import { marked, markOf } from "./Codec/unionCases.ts"
+import type { Lenient } from "./internal/lenient.ts"
 import { DecodeError, EncodeError, invalidConfig, type InvalidConfigError, type PulsarError } from "./PulsarError.ts"
 
 export type {
@@ -138,9 +139,10 @@ export interface Codec<A> {
   readonly autoProduce?: AutoProduce | undefined
   /**
    * Whether bytes of this media type are for this codec. Case and parameters don't matter. Without a type the answer is true,
-   * because only decoding can tell.
+   * because only decoding can tell. The parameter is a string, null or undefined. It is `any` so that a codec of your own may
+   * take strings only.
    */
-  canDecode(contentType: string | null | undefined): boolean
+  readonly canDecode: (contentType: any) => boolean
   /**
    * Told by the producer that bytes which `encode` gave were not sent, or perhaps not. For codecs that keep something
    * beside the message.
@@ -469,7 +471,7 @@ export const localDateTime: Codec<string> = primitive("LOCAL_DATE_TIME", Primiti
  * @category constructors
  * @since 0.1.0
  */
-export const json = <A, I>(schema: Schema.Codec<A, I>, options: JsonOptions = {}): Codec<A> =>
+export const json = <A, I>(schema: Schema.Codec<A, I>, options: Lenient<JsonOptions> = {}): Codec<A> =>
   make<A>({
     ...construct("Codec.json", () => makeJson(schema, Rules.checkJson(options))),
     canDecode: (contentType) => /^application\/(.*\+)?json$/.test(essence(contentType))
@@ -497,12 +499,12 @@ export const json = <A, I>(schema: Schema.Codec<A, I>, options: JsonOptions = {}
  * @since 0.1.0
  */
 export const avro: {
-  <A, I>(schema: Schema.Codec<A, I>, options?: AvroOptions): Codec<A>
+  <A, I>(schema: Schema.Codec<A, I>, options?: Lenient<AvroOptions>): Codec<A>
   <A = unknown>(
     definition: AvroDefinition,
-    options?: Pick<AvroOptions, "assumeOwnSchema" | "jsr310" | keyof FormatOptions>
+    options?: Lenient<Pick<AvroOptions, "assumeOwnSchema" | "jsr310" | keyof FormatOptions>>
   ): Codec<A>
-} = (source: Schema.Codec<unknown, unknown> | AvroDefinition, options: AvroOptions = {}): Codec<any> =>
+} = (source: Schema.Codec<unknown, unknown> | AvroDefinition, options: Lenient<AvroOptions> = {}): Codec<any> =>
   construct("Codec.avro", () => make(makeAvro(source, Rules.checkAvro(options))))
 
 /**
@@ -515,7 +517,7 @@ export const avro: {
  */
 export const protobufNative = <T extends ProtobufType, A = ProtobufValue<T>>(
   type: T,
-  options: FormatOptions = {}
+  options: Lenient<FormatOptions> = {}
 ): Codec<NoInfer<A>> =>
   construct("Codec.protobufNative", () => make(makeProtobuf<A>("PROTOBUF_NATIVE", type, Rules.checkProtobuf(options))))
 
@@ -528,7 +530,7 @@ export const protobufNative = <T extends ProtobufType, A = ProtobufValue<T>>(
  */
 export const protobuf = <T extends ProtobufType, A = ProtobufValue<T>>(
   type: T,
-  options: FormatOptions = {}
+  options: Lenient<FormatOptions> = {}
 ): Codec<NoInfer<A>> =>
   construct("Codec.protobuf", () => make(makeProtobuf<A>("PROTOBUF", type, Rules.checkProtobuf(options))))
 
@@ -576,7 +578,7 @@ export const asBranch = <A extends object>(name: string, record: A): A => marked
  * @category constructors
  * @since 0.1.0
  */
-export const autoWith = (options: DecodeLimit): Codec<Auto> =>
+export const autoWith = (options: Lenient<DecodeLimit>): Codec<Auto> =>
   make({
     contentType: "application/octet-stream",
     needsSchema: true,

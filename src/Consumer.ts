@@ -12,6 +12,7 @@ import type * as Scope from "effect/Scope"
 import type { Consumer } from "./Consumer/consumer.ts"
 import { open } from "./Consumer/open.ts"
 import type { ByteStream, Options, StreamOptions } from "./Consumer/options.ts"
+import type { Lenient } from "./internal/lenient.ts"
 import type { PulsarClient } from "./PulsarClient.ts"
 import type * as PulsarError from "./PulsarError.ts"
 
@@ -131,7 +132,7 @@ export type {
  * The options of either kind; `S` is what they say of `assembly`. One signature for both instead of overloads, of which the
  * compiler would tell one's complaint about the other's options.
  */
-type AnyOptions<A, S> = (Options<A> | StreamOptions) & { readonly assembly?: S | undefined }
+type AnyOptions<A, S> = Lenient<Options<A> | StreamOptions> & { readonly assembly?: S | undefined }
 type Made<A, S> = S extends "stream" ? Consumer<ByteStream> : Consumer<A>
 
 /**

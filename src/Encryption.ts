@@ -14,6 +14,7 @@ import * as FileSystem from "effect/FileSystem"
 import * as Redacted from "effect/Redacted"
 import { readCredentialFile } from "./internal/credentialFile.ts"
 import { decodePemFile } from "./internal/credentialText.ts"
+import * as O from "./internal/options.ts"
 import * as PulsarError from "./PulsarError.ts"
 
 /**
@@ -187,7 +188,7 @@ export const fromPem = (options: {
   readonly publicKeys?: Readonly<Record<string, string>> | undefined
   readonly privateKeys?: Readonly<Record<string, Redacted.Redacted>> | undefined
 }): KeySource => {
-  const { privateKeys = {}, publicKeys = {} } = options
+  const { privateKeys = {}, publicKeys = {} } = O.checkSync(pemRules, options, "Encryption.fromPem")
   return {
     publicKey: (name) =>
       Object.hasOwn(publicKeys, name) ? Effect.succeed({ pem: publicKeys[name] }) : unknown("public", name),
@@ -208,7 +209,7 @@ export const fromFiles = (options: {
   readonly privateKeys?: Readonly<Record<string, string>> | undefined
 }): Effect.Effect<KeySource, never, FileSystem.FileSystem> =>
   Effect.map(FileSystem.FileSystem, (files) => {
-    const { privateKeys = {}, publicKeys = {} } = options
+    const { privateKeys = {}, publicKeys = {} } = O.checkSync(fileRules, options, "Encryption.fromFiles")
     const read = (name: string, path: string) =>
       Effect.map(
         readCredentialFile(
@@ -235,3 +236,18 @@ export const fromFiles = (options: {
           : unknown("private", name)
     }
   })
+
+const byName = <A>(allowed: string, is: (value: unknown) => boolean) =>
+  O.shaped<Readonly<Record<string, A>>>(
+    `an object with ${allowed} for each name`,
+    (keys) =>
+      typeof keys === "object" && !Array.isArray(keys) &&
+      Object.values(keys).every((key) => key === undefined || is(key))
+  )
+const anything = byName<string>("a value", () => true)
+
+const pemRules = O.struct<Parameters<typeof fromPem>[0]>()({
+  publicKeys: anything,
+  privateKeys: byName<Redacted.Redacted>("Redacted.make(pem)", Redacted.isRedacted)
+})
+const fileRules = O.struct<Parameters<typeof fromFiles>[0]>()({ publicKeys: anything, privateKeys: anything })

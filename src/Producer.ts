@@ -12,6 +12,7 @@ import * as Layer from "effect/Layer"
 import * as Scope from "effect/Scope"
 import * as Sink from "effect/Sink"
 import * as Supervisor from "./Client/supervisor.ts"
+import type { Lenient } from "./internal/lenient.ts"
 import { withInspection } from "./internal/withInspection.ts"
 import {
   type BatchOptions,
@@ -103,12 +104,12 @@ const waitingSends = Effect.flatMap(CurrentTransaction, (transaction) => transac
  * @since 0.1.0
  */
 export const make = <A>(
-  options: Options<A>
+  options: Lenient<Options<A>>
 ): Effect.Effect<Producer<A>, PulsarError.PulsarError, PulsarClient | Scope.Scope> =>
   Supervisor.allOrNothing(makeAll(options))
 
 const makeAll = Effect.fnUntraced(function*<A>(
-  given: Options<A>
+  given: Lenient<Options<A>>
 ): Effect.fn.Return<Producer<A>, PulsarError.PulsarError, PulsarClient | Scope.Scope> {
   const options = yield* withTopicDefinition(given)
   const { internals } = yield* PulsarClient
@@ -158,7 +159,7 @@ const makeAll = Effect.fnUntraced(function*<A>(
  */
 export const layer = <I, A>(
   service: Context.Key<I, Producer<A>>,
-  options: Options<A>
+  options: Lenient<Options<A>>
 ): Layer.Layer<I, PulsarError.PulsarError, PulsarClient> => Layer.effect(service, make(options))
 
 /**
@@ -183,7 +184,7 @@ export const layer = <I, A>(
  */
 export const layerConfig = <I, A>(
   service: Context.Key<I, Producer<A>>,
-  options: Config.Config<Options<A>>
+  options: Config.Config<Lenient<Options<A>>>
 ): Layer.Layer<I, PulsarError.PulsarError | Config.ConfigError, PulsarClient> =>
   Layer.effect(
     service,

@@ -28,9 +28,9 @@ import * as Outages from "./Client/outages.ts"
 import * as Supervisor from "./Client/supervisor.ts"
 import type * as Clusters from "./Clusters.ts"
 import * as ConnectionState from "./ConnectionState.ts"
+import type { Lenient } from "./internal/lenient.ts"
 import { metered } from "./internal/meter.ts"
 import * as O from "./internal/options.ts"
-import type { Size } from "./internal/size.ts"
 import { withInspection } from "./internal/withInspection.ts"
 import * as Compression from "./Protocol/compression.ts"
 import * as PulsarError from "./PulsarError.ts"
@@ -38,7 +38,7 @@ import { emitter } from "./Telemetry.ts"
 import * as TopicName from "./TopicName.ts"
 import { type TlsOptions, Transport } from "./Transport.ts"
 
-export type { Size }
+export type { Lenient, Size } from "./internal/lenient.ts"
 
 /**
  * How to reach Pulsar, and how patient to be with it.
@@ -70,17 +70,12 @@ export interface Options {
   /** A connection that nobody uses is closed after this; `Duration.infinity` keeps it. Default 60 seconds. */
   readonly connectionMaxIdle?: Duration.Input | undefined
   /** The waits between two attempts: doubling from `initial` to `max`, with jitter. Default 100 ms to 10 s. */
-  readonly backoff?: {
-    readonly initial?: Duration.Input | undefined
-    /** Another name for `initial`. */
-    readonly min?: Duration.Input | undefined
-    readonly max?: Duration.Input | undefined
-  } | undefined
+  readonly backoff?: { readonly initial: Duration.Input; readonly max: Duration.Input } | undefined
   /**
    * Payload bytes of all producers that may wait for receipts, in bytes; 0 is no limit. A message larger than that is
    * sent when nothing else waits. Default 64 MiB.
    */
-  readonly memoryLimit?: Size | undefined
+  readonly memoryLimit?: number | undefined
   /** How often a lookup follows a redirect. Default 20. */
   readonly maxLookupRedirects?: number | undefined
   /** Lookups that a connection may turn down or leave unanswered before it is closed for another. Default 50. */
@@ -229,7 +224,7 @@ const clientVersion = "effect-pulsar-0.1.0"
  * @since 0.1.0
  */
 export const make = Effect.fnUntraced(function*(
-  options: Options | ClustersOptions
+  options: Lenient<Options | ClustersOptions>
 ): Effect.fn.Return<PulsarClient, PulsarError.PulsarError, Scope.Scope | Transport> {
   // An installer only warns of an old Node.js. Messages that it can't decompress would be taken for damaged, and discarded.
   const unfit = Compression.missing("zstd")
@@ -332,7 +327,7 @@ export const partitions = Effect.fnUntraced(function*(
  * @since 0.1.0
  */
 export const layer = (
-  options: Options | ClustersOptions
+  options: Lenient<Options | ClustersOptions>
 ): Layer.Layer<PulsarClient, PulsarError.PulsarError, Transport> => Layer.effect(PulsarClient, make(options))
 
 /**
@@ -351,6 +346,9 @@ export const layer = (
  * @since 0.1.0
  */
 export const layerConfig = (
-  options: Config.Wrap<Options> | Config.Config<Options | ClustersOptions>
+  options: Config.Wrap<Lenient<Options>> | Config.Config<Lenient<Options | ClustersOptions>>
 ): Layer.Layer<PulsarClient, PulsarError.PulsarError | Config.ConfigError, Transport> =>
-  Layer.effect(PulsarClient, Effect.flatMap(Config.isConfig(options) ? options : Config.unwrap<Options>(options), make))
+  Layer.effect(
+    PulsarClient,
+    Effect.flatMap(Config.isConfig(options) ? options : Config.unwrap<Lenient<Options>>(options), make)
+  )

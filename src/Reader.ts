@@ -33,8 +33,8 @@ import type { ConsumerSession } from "./Consumer/session/session.ts"
 import * as TopicEnds from "./Consumer/topicEnds.ts"
 import type * as Encryption from "./Encryption.ts"
 import { resolve } from "./internal/callUserCode.ts"
+import type { Lenient } from "./internal/lenient.ts"
 import * as O from "./internal/options.ts"
-import type { Size } from "./internal/size.ts"
 import { undoOnFailure } from "./internal/undoOnFailure.ts"
 import { withInspection } from "./internal/withInspection.ts"
 import type { Delivery, Message } from "./Message.ts"
@@ -78,9 +78,9 @@ export interface Options<A> {
   /** Messages that the broker may send ahead of a partition, over all partitions at most 50,000. Default 1000. */
   readonly receiverQueueSize?: number | undefined
   /** Bytes that may wait here, not yet read, over all partitions. 0: any number. Default 64 MiB. */
-  readonly maxReceiveBytes?: Size | undefined
+  readonly maxReceiveBytes?: number | undefined
   /** The largest size that a message or batch is decompressed to, in bytes. A larger one is undecodable. Default 2 GiB. */
-  readonly maxUncompressedSize?: Size | undefined
+  readonly maxUncompressedSize?: number | undefined
   /**
    * How encrypted messages are decrypted, see the consumer's option. With `onFailure: "fail"`, the default, a message that
    * can't be is asked for again, for as long as the reader is there, and `messagesToEnd` waits for it.
@@ -159,7 +159,7 @@ export interface Reader<out A> {
  * @since 0.1.0
  */
 export const make = <A>(
-  options: Options<A>
+  options: Lenient<Options<A>>
 ): Effect.Effect<Reader<A>, PulsarError.PulsarError, PulsarClient | Scope.Scope> =>
   // A reader that can't be moved to its start is not to be left open.
   Effect.flatMap(PulsarClient, (client) =>
@@ -176,7 +176,7 @@ const rules = O.struct<Options<unknown>>()({
 })
 
 const open = Effect.fnUntraced(function*<A>(
-  given: Options<A>
+  given: Lenient<Options<A>>
 ): Effect.fn.Return<Reader<A>, PulsarError.PulsarError, PulsarClient | Scope.Scope> {
   const { internals } = yield* PulsarClient
   const clock = yield* Clock.Clock
@@ -464,7 +464,7 @@ const startsOf = (
  */
 export const layer = <I, A>(
   service: Context.Key<I, Reader<A>>,
-  options: Options<A>
+  options: Lenient<Options<A>>
 ): Layer.Layer<I, PulsarError.PulsarError, PulsarClient> => Layer.effect(service, make(options))
 
 /**
@@ -491,7 +491,7 @@ export const layer = <I, A>(
  */
 export const layerConfig = <I, A>(
   service: Context.Key<I, Reader<A>>,
-  options: Config.Config<Options<A>>
+  options: Config.Config<Lenient<Options<A>>>
 ): Layer.Layer<I, PulsarError.PulsarError | Config.ConfigError, PulsarClient> =>
   Layer.effect(
     service,

@@ -15,6 +15,7 @@ import * as Stream from "effect/Stream"
 import type { DecodeContext } from "./Codec.ts"
 import type * as ConnectionState from "./ConnectionState.ts"
 import { standalone } from "./internal/bytes.ts"
+import type { Lenient } from "./internal/lenient.ts"
 import * as O from "./internal/options.ts"
 import { withInspection } from "./internal/withInspection.ts"
 import type { Message } from "./Message.ts"
@@ -67,7 +68,7 @@ export interface TableView<out A> {
  * @since 0.1.0
  */
 export const make = Effect.fnUntraced(function*<A>(
-  options: Options<A>
+  options: Lenient<Options<A>>
 ): Effect.fn.Return<TableView<A>, PulsarError.PulsarError, PulsarClient | Scope.Scope> {
   const topicCheck = O.read(O.topic, options?.topic, "topic")
   if (topicCheck._tag === "Failure") return yield* PulsarError.invalidConfig("createReader", topicCheck.failure)
@@ -151,7 +152,7 @@ export const make = Effect.fnUntraced(function*<A>(
  */
 export const layer = <I, A>(
   service: Context.Key<I, TableView<A>>,
-  options: Options<A>
+  options: Lenient<Options<A>>
 ): Layer.Layer<I, PulsarError.PulsarError, PulsarClient> => Layer.effect(service, make(options))
 
 /**
@@ -162,6 +163,6 @@ export const layer = <I, A>(
  */
 export const layerConfig = <I, A>(
   service: Context.Key<I, TableView<A>>,
-  options: Config.Config<Options<A>>
+  options: Config.Config<Lenient<Options<A>>>
 ): Layer.Layer<I, PulsarError.PulsarError | Config.ConfigError, PulsarClient> =>
   Layer.effect(service, Effect.flatMap(options, (options) => make(options)))

@@ -17,7 +17,7 @@ import * as Context from "effect/Context"
 import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Layer from "effect/Layer"
-import type * as Scope from "effect/Scope"
+import * as Scope from "effect/Scope"
 import type * as Stream from "effect/Stream"
 import type { ChunkEvent } from "./Chunking/chunkTelemetry.ts"
 import type { ConnectionEvent } from "./ConnectionState.ts"
@@ -139,7 +139,7 @@ export type Event = TelemetryEvent | ConsumerPermitsGranted
 
 /**
  * A plain listener. The client calls it in the middle of its work, so it should be quick. If it throws, only the event is lost.
- * An Effect that it returns is run as by {@link layer}, in the order of each producer or consumer.
+ * An Effect that it returns is run as by {@link layer}.
  *
  * @category services
  * @since 0.1.0
@@ -201,16 +201,44 @@ export const layer = <X, E, R>(
   options?: Options
 ): Layer.Layer<never, PulsarError, Exclude<R, Scope.Scope>> => layerStream(EventBuffer.oneByOne(handler), options)
 
-const emitToListener = Effect.fnUntraced(function*(listener: (event: TelemetryEvent) => unknown) {
-  const run = yield* EventBuffer.make(
-    EventBuffer.oneByOne((effect: Effect.Effect<unknown, unknown>) => effect),
-    O.defaultsOf(rules)
+type Work = Effect.Effect<unknown, unknown>
+
+/** One buffer for each listener, while anybody uses it. That gives its effects one order, and its end one time limit. */
+const listenerBuffers = new WeakMap<
+  object,
+  { readonly run: (work: Work) => void; readonly scope: Scope.Closeable; users: number }
+>()
+
+const bufferOf = (listener: object) =>
+  Effect.acquireRelease(
+    Effect.gen(function*() {
+      let buffer = listenerBuffers.get(listener)
+      if (buffer === undefined) {
+        const scope = Scope.makeUnsafe()
+        const run = yield* Scope.provide(
+          EventBuffer.make(EventBuffer.oneByOne((work: Work) => work), O.defaultsOf(rules)),
+          scope
+        )
+        listenerBuffers.set(listener, buffer = { run, scope, users: 0 })
+      }
+      buffer.users++
+      return buffer
+    }),
+    (buffer, exit) => {
+      if (--buffer.users > 0) return Effect.void
+      listenerBuffers.delete(listener)
+      return Scope.close(buffer.scope, exit)
+    }
   )
+
+const emitToListener = Effect.fnUntraced(function*(listener: (event: TelemetryEvent) => unknown) {
+  const context = yield* Effect.context<never>()
+  const { run } = yield* bufferOf(listener)
   return (event: Event): void => {
     if (event._tag === "ConsumerPermitsGranted") return
     try {
       const result = listener(event)
-      if (Effect.isEffect(result)) run(result as Effect.Effect<unknown, unknown>)
+      if (Effect.isEffect(result)) run(Effect.setContext(result as Work, context))
     } catch {
       // The listener's fault is not the message's.
     }

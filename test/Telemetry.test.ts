@@ -98,6 +98,7 @@ describe("Telemetry.layer", () => {
       ["fails", () => Effect.fail("no")],
       ["dies", () => Effect.die("no")],
       ["interrupts itself", () => Effect.interrupt],
+      ["returns no Effect", (() => {}) as () => never],
       ["throws", () => assert.fail("no")]
     ] as const
   )("a handler that %s gets every event, with one warning", ([, handler]) =>
@@ -124,6 +125,18 @@ describe("Telemetry.layer", () => {
       assert.deepStrictEqual(ofListener, ofStream.filter((tag) => tag !== "ConsumerPermitsGranted"))
     }))
 
+  it.effect("a reader's own resources outlive its last events", () =>
+    Effect.gen(function*() {
+      const seen: Array<string> = []
+      yield* observe(Telemetry.layerStream(Effect.fnUntraced(function*(events) {
+        yield* Effect.yieldNow
+        yield* Effect.addFinalizer(() => Effect.sync(() => seen.push("closed")))
+        yield* Stream.runDrain(events)
+        seen.push("drained")
+      })))
+      assert.deepStrictEqual(seen, ["drained", "closed"])
+    }))
+
   it.effect("a reader that fails is an error in the log, and the rest is counted", () =>
     Effect.gen(function*() {
       const { dropped, lines } = yield* observe(Telemetry.layerStream(Stream.runForEach(() => Effect.fail("no"))))
@@ -141,6 +154,12 @@ describe("a plain listener", () => {
           event._tag === "ProducerChunkSent" && sent.push(event.measurements.chunk_id))))
       assert.deepStrictEqual(sent, [0, 1, 2, 3, 4, 5, 6, 7, 8, 9])
     }))
+
+  it.effect("slow effects delay the end once, however many producers and consumers there are", () =>
+    Effect.map(
+      observe(Layer.succeed(Telemetry.Telemetry, () => Effect.never)),
+      ({ lines }) => assert.lengthOf(lines, 1)
+    ))
 
   it.effect("without any listener there is no emitter, so no event is made", () =>
     Effect.map(Telemetry.emitter, (emit) => assert.isUndefined(emit)))

@@ -119,11 +119,16 @@ const tables = [
     tracing: flag,
     listenerName: text
   }),
-  table<NonNullable<PulsarClient.Options["backoff"]>>("client", (backoff) => client({ backoff }), {
-    initial: positiveTime,
-    min: positiveTime,
-    max: positiveTime
-  }, "backoff."),
+  table<NonNullable<PulsarClient.Lenient<PulsarClient.Options>["backoff"]>>(
+    "client",
+    (backoff) => client({ backoff }),
+    {
+      initial: positiveTime,
+      min: positiveTime,
+      max: positiveTime
+    },
+    "backoff."
+  ),
   table<Omit<Transport.TlsOptions, "ca" | "cert" | "key">>(
     "client",
     (tls) => client({ serviceUrl: "pulsar+ssl://127.0.0.1:1", tls }),
@@ -335,6 +340,14 @@ const tables = [
     (options) => Effect.sync(() => Codec.keyValue(Codec.string, Codec.string, options)),
     { encoding: choice }
   ),
+  table<Parameters<typeof Encryption.fromPem>[0]>(
+    "Encryption.fromPem",
+    (options) => Effect.sync(() => Encryption.fromPem(options)),
+    {
+      publicKeys: object,
+      privateKeys: [...object, { a: "plain text" }]
+    }
+  ),
   table<Telemetry.Options>("Telemetry", (options) => Layer.build(Telemetry.layer(idle, options)), {
     bufferSize: positiveCount,
     drainTimeout: time
@@ -419,7 +432,7 @@ const refusalOf = (use: Use, options: object) =>
     const error = Cause.squash(exit.cause) as { reason?: { _tag: string; message: string }; message: string }
     return error.reason?._tag === "InvalidConfigError"
       ? error.reason.message
-      : error.message.startsWith("ClaimCheck: ")
+      : /^(ClaimCheck|Encryption.fromPem): /.test(error.message)
       ? error.message
       : "crashed"
   })
@@ -515,6 +528,35 @@ describe("an unknown key", () => {
 })
 
 describe("other spellings", () => {
+  it("compile as arguments, and leave the types that programs read as they were", () => {
+    const made = [
+      PulsarClient.make({ serviceUrl, memoryLimit: "64 MiB", backoff: { min: 5, max: 50 } }),
+      Producer.make({ topic, sending: "auto", maxMessageSize: "1 MiB", batching: { maxBytes: "64 KiB" } }),
+      Consumer.make({ topic, subscription: "s", chunks: { onIncomplete: "nack", maxPendingChunkBytes: "1 GB" } }),
+      Reader.make({ topic, start: "latest", maxReceiveBytes: "1 MiB" })
+    ]
+    const read = ({ backoff, memoryLimit = 0 }: PulsarClient.Options) =>
+      memoryLimit + (backoff ? Duration.toMillis(backoff.initial) : 0)
+    assert.deepStrictEqual([made.length, read({ serviceUrl, memoryLimit: 1, backoff: { initial: 2, max: 3 } })], [4, 3])
+  })
+
+  it.effect("a flag as text is a flag, also where a name or an object may stand", () =>
+    inWorld(Effect.gen(function*() {
+      const broker = yield* TestBroker.TestBroker
+      const { permits } = yield* consumer({
+        deadLetter: { maxRedeliverCount: 1, retryTopic: "true" },
+        chunks: { cleanupInterval: "FALSE" }
+      })
+      assert.deepStrictEqual((yield* permits).map(({ topic }) => topic.split("/").at(-1)).sort(), ["t", "t-s-RETRY"])
+      for (const batching of [0, "false"]) {
+        yield* (yield* producer({ batching })).sendAll(
+          ["a", "b"],
+          { key: null, eventTime: null, sequenceId: null } as never
+        )
+      }
+      assert.lengthOf(broker.entries("t"), 4)
+    })))
+
   it.effect("reach the broker as what they mean", () =>
     inWorld(Effect.gen(function*() {
       const broker = yield* TestBroker.TestBroker

@@ -14,7 +14,6 @@ import * as Ref from "effect/Ref"
 import * as Result from "effect/Result"
 import type * as Scope from "effect/Scope"
 import * as O from "../internal/options.ts"
-import type { Size } from "../internal/size.ts"
 import type { PulsarError } from "../PulsarError.ts"
 import { invalidConfig } from "../PulsarError.ts"
 import type { Config, Event, FlowLost, Output, State } from "./reducer.ts"
@@ -37,7 +36,7 @@ export interface ChunkOptions {
    * up, reason `memory_limit`, the one that has waited longest first. One message of each partition is let through in any
    * case, however large. Default 64 MiB; 0: any number.
    */
-  readonly maxPendingChunkBytes?: Size | undefined
+  readonly maxPendingChunkBytes?: number | undefined
   /**
    * How long a message may wait for its next chunk, counted from the last one that arrived; then it is given up, reason
    * `expired`. Default 60 seconds; 0: for ever.
@@ -54,11 +53,11 @@ export interface ChunkOptions {
   /** How often is looked for overdue messages. Default 30 seconds; `false` or `Duration.infinity`: never, so that none expires. */
   readonly cleanupInterval?: Duration.Input | false | undefined
   /**
-   * What happens to a message that was given up. `redeliver` (default, also spelled `nack`): its chunks are asked for again, after `nackDelay`
+   * What happens to a message that was given up. `redeliver` (default): its chunks are asked for again, after `nackDelay`
    * and then with growing pauses. `ack`: they are acknowledged, the message is lost. `deadLetter`: what arrived is sent to
    * the dead letter topic, then acknowledged.
    */
-  readonly onIncomplete?: "redeliver" | "nack" | "ack" | "deadLetter" | undefined
+  readonly onIncomplete?: "redeliver" | "ack" | "deadLetter" | undefined
   /** The most chunks that a message is believed to have; one that claims more is invalid. Default 65,536. */
   readonly maxChunks?: number | undefined
   /**
@@ -66,7 +65,7 @@ export interface ChunkOptions {
    * its first chunk, reason `memory_limit`. Default 1 GiB; with `assembly: "stream"` 2 GiB - 1, the most that the protocol
    * can name.
    */
-  readonly maxChunkedMessageSize?: Size | undefined
+  readonly maxChunkedMessageSize?: number | undefined
   /** How many messages that are over are remembered, so that late copies of their chunks are recognised. Default 1000. */
   readonly rememberedMessages?: number | undefined
 }

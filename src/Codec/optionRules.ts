@@ -11,7 +11,7 @@ import type { DecodeLimit, FormatOptions } from "./options.ts"
 const checker = <A>(codec: string, table: O.Rule<A | undefined>) => (given: unknown): A =>
   O.checkSync(table, given, codec, mismatch)
 
-const limit = { maxDecodedSize: O.or(O.byteSize(1), "Infinity", (value): value is number => value === Infinity) }
+const limit = { maxDecodedSize: O.or(O.byteSize(1), "Infinity", (value) => value === Infinity ? value : undefined) }
 const format = { ...limit, register: O.flag, strict: O.flag }
 const naming = { name: O.text, namespace: O.text }
 

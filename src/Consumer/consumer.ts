@@ -5,6 +5,7 @@ import type * as Duration from "effect/Duration"
 import type * as Effect from "effect/Effect"
 import type * as Stream from "effect/Stream"
 import type * as ConnectionState from "../ConnectionState.ts"
+import type { Lenient } from "../internal/lenient.ts"
 import type { Delivery, Envelope, Message } from "../Message.ts"
 import type * as MessageId from "../MessageId.ts"
 import type * as PulsarError from "../PulsarError.ts"
@@ -40,7 +41,7 @@ export interface Consumer<out A> {
    * Messages until there are enough of them, or of bytes, or of time; none when none came in that time. The messages of
    * an interrupted wait stay.
    */
-  readonly receiveBatch: (options?: ReceiveBatchOptions) => Effect.Effect<
+  readonly receiveBatch: (options?: Lenient<ReceiveBatchOptions>) => Effect.Effect<
     ReadonlyArray<Message<A>>,
     PulsarError.PulsarError
   >
@@ -65,7 +66,7 @@ export interface Consumer<out A> {
    */
   readonly runBatches: <E, R>(
     handler: (messages: ReadonlyArray<Message<A>>) => Effect.Effect<unknown, E, R>,
-    options?: RunBatchesOptions<A, E>
+    options?: Lenient<RunBatchesOptions<A, E>>
   ) => Effect.Effect<void, PulsarError.PulsarError, R>
   /**
    * Handles every message exactly once, as far as Pulsar topics are concerned. The handler gets several messages in a
@@ -77,7 +78,7 @@ export interface Consumer<out A> {
    */
   readonly runTransactions: <E, R>(
     handler: (messages: ReadonlyArray<Message<A>>) => Effect.Effect<unknown, E, R>,
-    options?: RunTransactionsOptions
+    options?: Lenient<RunTransactionsOptions>
   ) => Effect.Effect<void, PulsarError.PulsarError, R>
   /**
    * The message is done: the broker will not deliver it again to this subscription, unless it crashes before it has

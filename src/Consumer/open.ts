@@ -12,6 +12,7 @@ import * as Scope from "effect/Scope"
 import * as ChunkAssembler from "../Chunking/chunkAssembler.ts"
 import * as Supervisor from "../Client/supervisor.ts"
 import * as ConnectionState from "../ConnectionState.ts"
+import type { Lenient } from "../internal/lenient.ts"
 import * as O from "../internal/options.ts"
 import { withInspection } from "../internal/withInspection.ts"
 import type { MessageMetadata } from "../Protocol/PulsarApiGenerated.js"
@@ -50,7 +51,7 @@ export interface Opened<A> {
 }
 
 export const open = Effect.fnUntraced(function*<A>(
-  given: Options<A> | StreamOptions,
+  given: Lenient<Options<A> | StreamOptions>,
   reading?: Reading
 ): Effect.fn.Return<Opened<A>, PulsarError.PulsarError, PulsarClient | Scope.Scope> {
   const { internals } = yield* PulsarClient

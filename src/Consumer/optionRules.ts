@@ -44,7 +44,7 @@ const keySharedRules = O.struct<KeySharedOptions>()({
 const deadLetterRules = O.struct<DeadLetterOptions>()({
   maxRedeliverCount: O.integer(1),
   topic: O.text,
-  retryTopic: O.or(O.text, "true", (value): value is true => value === true),
+  retryTopic: O.orTrue(O.text),
   initialSubscription: O.orFalse(O.nonEmptyText),
   encryption: encryptionRules,
   errorMessage: O.orFalse(O.callback<(error: unknown) => string>())

@@ -6,7 +6,6 @@ import type * as Duration from "effect/Duration"
 import type * as Stream from "effect/Stream"
 import type * as ChunkAssembler from "../Chunking/chunkAssembler.ts"
 import type * as Encryption from "../Encryption.ts"
-import type { Size } from "../internal/size.ts"
 import type { Message } from "../Message.ts"
 import type * as MessageId from "../MessageId.ts"
 import type * as PulsarError from "../PulsarError.ts"
@@ -140,12 +139,12 @@ export interface Options<A> {
    * Bytes of messages, metadata included, that may wait here, not yet taken by the application, over all partitions; the
    * broker is asked for no more than what is likely to fit, but for one entry a partition. 0: any number. Default 64 MiB.
    */
-  readonly maxReceiveBytes?: Size | undefined
+  readonly maxReceiveBytes?: number | undefined
   /**
    * The largest size that a message or a batch is decompressed to, in bytes. A few kilobytes on the wire can stand for gigabytes.
    * A larger message is undecodable, and no memory is allocated for it. Default 2 GiB, the most that the protocol allows.
    */
-  readonly maxUncompressedSize?: Size | undefined
+  readonly maxUncompressedSize?: number | undefined
   /** Begin as if `pause` had been called. Default false. */
   readonly startPaused?: boolean | undefined
   /** How acknowledgements are gathered into one command. Default up to 1000 of them or for 100 milliseconds. */
@@ -230,7 +229,7 @@ export interface ReceiveBatchOptions {
   /** Default 100. */
   readonly maxMessages?: number | undefined
   /** The bytes of their payloads; one message may be larger. Default 10 MiB. */
-  readonly maxBytes?: Size | undefined
+  readonly maxBytes?: number | undefined
   /** From the call on. Default 100 milliseconds. */
   readonly maxWait?: Duration.Input | undefined
 }
@@ -282,7 +281,7 @@ export interface RunBatchesOptions<in A, in E> extends Pick<RunOptions<A, E>, "d
   /** The most messages in one call of the handler. Default 100. */
   readonly maxMessages?: number | undefined
   /** The most bytes of payload in one call. A single message may be larger. Default 10 MiB. */
-  readonly maxBytes?: Size | undefined
+  readonly maxBytes?: number | undefined
   /** How long the first message waits for others. Default 100 milliseconds. */
   readonly maxWait?: Duration.Input | undefined
   /** The number of calls at the same time. Above 1 there is no order. Default 1. */
@@ -304,7 +303,7 @@ export interface RunTransactionsOptions {
   /** A transaction takes no further entry once it has so many messages. Only `batchIndexAck` lets it cut a batch. Default 500. */
   readonly maxMessages?: number | undefined
   /** The same limit for the bytes of the payloads. Default 10 MiB. */
-  readonly maxBytes?: Size | undefined
+  readonly maxBytes?: number | undefined
   /** How long the first message waits for others. Default 100 milliseconds. */
   readonly maxWait?: Duration.Input | undefined
   /** The number of transactions at the same time. Above 1 the output has no order. Default 1. */

@@ -12,9 +12,9 @@ import { faultOf } from "../Codec/registration.ts"
 import * as SchemaInfo from "../Codec/schemaInfo.ts"
 import type * as Encryption from "../Encryption.ts"
 import { encryptionRules } from "../Encryption/optionRules.ts"
+import type { Lenient } from "../internal/lenient.ts"
 import * as O from "../internal/options.ts"
 import { pairsOf } from "../internal/properties.ts"
-import type { Size } from "../internal/size.ts"
 import * as Compression from "../Protocol/compression.ts"
 import { pulsar, type Schema } from "../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../PulsarError.ts"
@@ -79,7 +79,7 @@ export interface BatchOptions {
   /** Messages in a batch at most. Default 1000. */
   readonly maxMessages?: number | undefined
   /** Payload bytes in a batch at most, before compression. Default 131072 (128 KiB). */
-  readonly maxBytes?: Size | undefined
+  readonly maxBytes?: number | undefined
   /** How long the first message of a batch waits for others. Default 1 millisecond. */
   readonly maxDelay?: Duration.Input | undefined
   /**
@@ -104,12 +104,12 @@ export type SendingOptions = {
   readonly sending: "chunk"
   readonly batching?: undefined
   /** The largest chunk, in payload bytes. Default, and at most: what the broker accepts. */
-  readonly maxMessageSize?: Size | undefined
+  readonly maxMessageSize?: number | undefined
 } | {
   readonly sending: "auto"
   readonly batching?: BatchOptions | undefined
   /** The largest message that isn't cut, and the largest chunk, in payload bytes. Default, and at most: what the broker accepts. */
-  readonly maxMessageSize?: Size | undefined
+  readonly maxMessageSize?: number | undefined
 } | {
   // The last one, since that is whose complaints the compiler tells.
   readonly sending?: "batch" | undefined
@@ -240,8 +240,16 @@ export const sendOptionNames = Object.keys(
 
 /** The wire form of a message's options, or a sentence for the user. Plain code and no table, because it runs for each send. */
 export const fieldsOf = (options: SendOptions | undefined, clock: Clock.Clock): Fields | undefined | string => {
-  if (options === undefined) return undefined
-  const { deliverAfter, deliverAt, eventTime, key, nullKey, orderingKey, properties, replicateTo, sequenceId } = options
+  if (options === undefined || options === null) return undefined
+  const deliverAfter = options.deliverAfter ?? undefined
+  const deliverAt = options.deliverAt ?? undefined
+  const eventTime = options.eventTime ?? undefined
+  const key = options.key ?? undefined
+  const nullKey = options.nullKey ?? undefined
+  const orderingKey = options.orderingKey ?? undefined
+  const properties = options.properties ?? undefined
+  const replicateTo = options.replicateTo ?? undefined
+  const sequenceId = options.sequenceId ?? undefined
   const id = sequenceId === undefined ? undefined : O.read(wholeNumber, sequenceId, "sequenceId")
   if (id?._tag === "Failure") return id.failure
   // From plain JavaScript anything can come, and would be written as something else.
@@ -329,7 +337,7 @@ const rules = O.struct<Options<unknown>>()({
   topic: O.topic,
   name: O.nonEmptyText,
   sending: O.withDefault(O.oneOf(["batch", "chunk", "auto"]), "batch"),
-  batching: O.or(batchRules, "false", (value): value is boolean => typeof value === "boolean"),
+  batching: O.orFlag(batchRules),
   maxMessageSize: O.byteSize(1),
   accessMode: O.withDefault(O.oneOf(["shared", "exclusive", "waitForExclusive", "exclusiveWithFencing"]), "shared"),
   compression: O.withDefault(O.oneOf(["none", "lz4", "zlib", "zstd", "snappy"]), "none"),
@@ -340,7 +348,7 @@ const rules = O.struct<Options<unknown>>()({
   sendTimeout: O.withDefault(O.duration, "30 seconds"),
   initialSequenceId: O.integer(-1),
   routing: O.withDefault(
-    O.or(routingRule, "a function", (value): value is Exclude<Router.Routing, string> => typeof value === "function"),
+    O.or(routingRule, "a function", (value) => typeof value === "function" ? value as Router.Routing : undefined),
     "roundRobin"
   ),
   hashingScheme: O.withDefault(O.oneOf(["javaStringHash", "murmur3"], { Murmur3_32Hash: "murmur3" }), "javaStringHash"),
@@ -352,7 +360,7 @@ const rules = O.struct<Options<unknown>>()({
 
 /** Fills in the defaults, or says which option can't be right. */
 export const settingsOf = Effect.fnUntraced(function*<A>(
-  given: Options<A>,
+  given: Lenient<Options<A>>,
   longestGathering: Duration.Duration
 ): Effect.fn.Return<Checked, PulsarError.PulsarError> {
   const call = { operation: "createProducer", topic: given?.topic?.name }

@@ -28,6 +28,9 @@ const droppedEvents = Metric.counter("pulsar_telemetry_dropped_events", {
 const counterOf = (context: Context.Context<never>, reason: "buffer_full" | "closed") =>
   Metric.withAttributes(byConvention(droppedEvents, context), { reason })
 
+const effectOf = <R>(result: Effect.Effect<unknown, unknown, R>) =>
+  Effect.isEffect(result) ? result : Effect.die(new TypeError("the handler returned no Effect"))
+
 /** A reader that runs the handler for one item after the other. A failure costs only its item. */
 export const oneByOne = <A, R>(handler: (item: A) => Effect.Effect<unknown, unknown, R>) =>
   Effect.fnUntraced(function*(items: Stream.Stream<A>) {
@@ -41,7 +44,10 @@ export const oneByOne = <A, R>(handler: (item: A) => Effect.Effect<unknown, unkn
         Effect.logWarning("a telemetry handler failed; later failures are only counted", cause)
       )
     }
-    yield* Stream.runForEach(items, (item) => Effect.catchCause(Effect.suspend(() => handler(item)), onFailure))
+    yield* Stream.runForEach(
+      items,
+      (item) => Effect.catchCause(Effect.suspend(() => effectOf(handler(item))), onFailure)
+    )
   })
 
 /** Also passes under a TestClock that nobody moves, where a slow handler would otherwise hang the end of a test. */
@@ -55,7 +61,7 @@ const sleepOnEitherClock = (time: Duration.Duration) =>
 export const make = Effect.fnUntraced(function*<A, R>(
   read: (items: Stream.Stream<A>) => Effect.Effect<unknown, unknown, R>,
   { bufferSize, drainTimeout }: Limits
-): Effect.fn.Return<(item: A) => void, never, R | Scope.Scope> {
+): Effect.fn.Return<(item: A) => void, never, Exclude<R, Scope.Scope> | Scope.Scope> {
   const context = yield* Effect.context<never>()
   const queue = yield* Queue.dropping<A, Cause.Done>(bufferSize)
   const full = counterOf(context, "buffer_full")
@@ -66,6 +72,8 @@ export const make = Effect.fnUntraced(function*<A, R>(
   // One item for each pull, so that the buffer's size and the count of dropped items are exact.
   const items = Stream.fromPull(Effect.succeed(Effect.map(Queue.take(queue), (item) => [item] as const)))
   const reader = yield* Effect.suspend(() => read(items)).pipe(
+    // Its own scope, so that what it has opened is still there for the last events.
+    Effect.scoped,
     Effect.catchCause((cause) =>
       Effect.logError("the reader of the telemetry Stream failed, and gets no more events", cause)
     ),

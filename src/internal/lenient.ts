@@ -1,8 +1,30 @@
-import type { ByteSize } from "effect/ByteSize"
-
 /**
- * A number of bytes, or a size like `"64 MiB"`.
+ * The further spellings that a function takes for its options.
  *
- * `ByteSize.Input` lists every unit. Spreading an object with several such fields is too complex for the compiler.
+ * The options types themselves stay narrow, because programs also read from them, and expect a size to be a number.
  */
+import type { ByteSize } from "effect/ByteSize"
+import type * as Duration from "effect/Duration"
+
+/** A number of bytes, or a size like `"64 MiB"`. `ByteSize.Input` lists every unit, which is too complex to spread. */
 export type Size = number | `${number} ${string}B` | ByteSize
+
+type SizeOption =
+  | "memoryLimit"
+  | "maxBytes"
+  | "maxMessageSize"
+  | "maxReceiveBytes"
+  | "maxUncompressedSize"
+  | "maxPendingChunkBytes"
+  | "maxChunkedMessageSize"
+  | "maxDecodedSize"
+  | "threshold"
+
+/** These options, or the same with sizes as text, `"nack"` in `onIncomplete`, and `min` in the client's `backoff`. */
+export type Lenient<Options> = {
+  readonly [K in keyof Options]: K extends SizeOption ? (number extends Options[K] ? Size | undefined : Options[K])
+    : K extends "chunks" | "batching" ? Lenient<Options[K]>
+    : K extends "onIncomplete" ? Options[K] | "nack"
+    : K extends "backoff" ? Options[K] | { readonly min: Duration.Input; readonly max: Duration.Input }
+    : Options[K]
+}

@@ -93,12 +93,12 @@ export const topic = required(
 
 export const callback = <F>() => shaped<F>("a function", (value) => typeof value === "function")
 
-/** A value that `is` accepts stays as it is, and any other goes to the rule. */
-export const or = <A, B>(other: Rule<A | undefined>, allowed: string, is: (value: unknown) => value is B) => ({
+/** A value that `special` reads comes first, and any other goes to the rule. */
+export const or = <A, B>(other: Rule<A | undefined>, allowed: string, special: (value: unknown) => B | undefined) => ({
   allowed: `${other.allowed}, or ${allowed}`,
   read(value: unknown, name: string, warn: Warn): A | B | undefined {
     try {
-      return is(value) ? value : other.read(value, name, warn)
+      return special(value) ?? other.read(value, name, warn)
     } catch (error) {
       const isOwn = error instanceof Refusal && error.message.startsWith(`${name} is `)
       throw isOwn ? new Refusal(`${error.message}, or ${allowed}`) : error
@@ -106,14 +106,23 @@ export const or = <A, B>(other: Rule<A | undefined>, allowed: string, is: (value
   }
 })
 
-export const orFalse = <A>(other: Rule<A | undefined>) => or(other, "false", (value): value is false => value === false)
+const flagOf = (value: unknown): boolean | undefined => {
+  const word = typeof value === "object" ? "" : String(value).toLowerCase()
+  return word === "true" || word === "1" ? true : word === "false" || word === "0" ? false : undefined
+}
 
-const flags = new Map<unknown, boolean>([[true, true], ["true", true], [1, true], [false, false], ["false", false], [
-  0,
-  false
-]])
+export const flag = rule("true or false", flagOf)
 
-export const flag = rule("true or false", (value) => flags.get(value))
+/** Only the word is a flag here, because the other rule may have a meaning for 0 and 1. */
+const isWord = (word: string, value: unknown) => typeof value !== "object" && String(value).toLowerCase() === word
+
+export const orTrue = <A>(other: Rule<A | undefined>) =>
+  or(other, "true", (value) => isWord("true", value) || undefined)
+
+export const orFalse = <A>(other: Rule<A | undefined>) =>
+  or(other, "false", (value) => isWord("false", value) ? false as const : undefined)
+
+export const orFlag = <A>(table: Rule<A | undefined>) => or(table, "false", flagOf)
 
 const textOf = (value: unknown) =>
   typeof value === "string" ? value : Number.isFinite(value) ? String(value) : undefined

@@ -21,6 +21,7 @@ import * as Redacted from "effect/Redacted"
 import type * as Scope from "effect/Scope"
 import type * as Socket from "effect/socket/Socket"
 import type { TestClock } from "effect/testing"
+import type { Lenient } from "../internal/lenient.ts"
 import { withInspection } from "../internal/withInspection.ts"
 import type { EntryId } from "../MessageId.ts"
 import * as Frame from "../Protocol/frame.ts"
@@ -568,7 +569,7 @@ const letTimePass = <A>(wait: Effect.Effect<A>): Effect.Effect<A> =>
 export const layer = (
   options: Omit<Options, "transport" | "tls"> & {
     /** Options of the client. */
-    readonly client?: Omit<PulsarClient.Options, "serviceUrl"> | undefined
+    readonly client?: Lenient<Omit<PulsarClient.Options, "serviceUrl">> | undefined
   } = {}
 ): Layer.Layer<TestBroker | PulsarClient.PulsarClient | PulsarAdmin, PulsarError> =>
   Layer.effectContext(Effect.gen(function*() {

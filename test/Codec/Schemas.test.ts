@@ -239,7 +239,7 @@ describe("codecs and the client", () => {
       assert.deepStrictEqual([codec.canDecode(null), codec.canDecode(undefined)], [true, true])
     }
     // A codec that was written by hand, with the narrower parameter, still compiles.
-    const byHand: Codec.Codec<Uint8Array> = { ...Codec.bytes, canDecode: (type: string) => type === "a" }
+    const byHand: Codec.Codec<Uint8Array> = { ...Codec.bytes, canDecode: (type) => type.startsWith("a") }
     assert.isTrue(byHand.canDecode("a"))
   })
 
