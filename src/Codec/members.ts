@@ -78,7 +78,12 @@ const formOf = (ast: SchemaAST.AST): string => {
 }
 
 const nanosOf = (node: SchemaAST.AST): bigint | undefined => {
-  const isLike = ({ ast }: Schema.Top) => linksOf(ast).at(-1)!.transformation === linksOf(node).at(-1)?.transformation
+  // `annotateEncoded` copies a transformation, and keeps its two directions.
+  const own = linksOf(node).at(-1)?.transformation
+  const isLike = ({ ast }: Schema.Top) => {
+    const { decode, encode } = linksOf(ast).at(-1)!.transformation
+    return decode === own?.decode && encode === own.encode
+  }
   if ([Schema.DateFromMillis, Schema.DateTimeUtcFromMillis, Schema.DurationFromMillis].some(isLike)) return 1_000_000n
   return isLike(Schema.DurationFromNanos) ? 1n : undefined
 }

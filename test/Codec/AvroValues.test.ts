@@ -4,6 +4,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { BigDecimal, DateTime, Duration, Effect, Option, Schema } from "effect"
 import * as Codec from "../../src/Codec.ts"
+import * as TopicSchema from "../../src/TopicSchema.ts"
 import {
   decode,
   encode,
@@ -66,19 +67,39 @@ describe("a schema that counts milliseconds", () => {
   it.each<[string, Schema.Codec<any, any>, unknown]>([
     ["DateFromMillis", x(Schema.DateFromMillis), { x: new Date(millis) }],
     ["DateTimeUtcFromMillis", x(Schema.DateTimeUtcFromMillis), { x: DateTime.makeUnsafe(millis) }],
+    ["an annotation", x(Schema.DateFromMillis.pipe(Schema.annotateEncoded({ title: "t" }))), { x: new Date(millis) }],
     ["a default", x(withDefault), { x: new Date(millis) }],
     ["another key", Schema.Struct({ at: Schema.DateFromMillis }).pipe(Schema.encodeKeys({ at: "x" })), {
       at: new Date(millis)
     }]
   ])("reads and writes microseconds: %s", (_, schema, value) => {
     assert.deepStrictEqual(decode(Codec.avro(schema), long(1000 * millis), writerOf(definition)), value)
-    assert.deepStrictEqual(decode(Codec.avro(schema, { definition }), long(1000 * millis)), value)
-    assert.strictEqual(encode(Codec.avro(schema, { definition }), value), long(1000 * millis))
+    for (const options of [{ strict: true }, { register: false }, { register: false, strict: false }]) {
+      const codec = Codec.avro(schema, { definition, ...options })
+      assert.deepStrictEqual(decode(codec, long(1000 * millis)), value)
+      assert.strictEqual(encode(codec, value), long(1000 * millis))
+    }
+  })
+
+  it.each([
+    Codec.avro(x(Schema.DateFromMillis), { definition }),
+    Codec.avro(x(Schema.DateFromMillis.annotate({ avro: timestamp("micros") }))),
+    Codec.avro(x(Schema.DateFromMillis.pipe(Schema.annotateEncoded({ avro: timestamp("micros") }))))
+  ])("keeps its milliseconds without strict, warns, and refuses real microseconds: %#", (codec) => {
+    const value = { x: new Date(millis) }
+    assert.match(warningsOf(() => codec.encode(value)).join(), /x: .*timestamp-micros.*strict/)
+    assert.deepStrictEqual(decode(codec, encode(codec, value)), value)
+    for (const type of [timestamp("micros"), timestamp("millis"), "long"]) {
+      assert.deepStrictEqual(decode(codec, long(millis), writing(type)), value)
+    }
+    assert.match(whyNotDecoded(codec, long(1000 * millis), writerOf(definition)), /x: .*strict/)
+    assert.isFalse(TopicSchema.checkDefinitions(codec, [definition]).canWrite)
   })
 
   it("reads a time of the day as a Duration", () => {
     const codec = Codec.avro(x(Schema.DurationFromMillis), {
-      definition: recordOf({ x: { type: "long", logicalType: "time-micros" } })
+      definition: recordOf({ x: { type: "long", logicalType: "time-micros" } }),
+      strict: true
     })
     assert.strictEqual(Duration.toMillis(decode(codec, long(5000)).x), 5)
   })

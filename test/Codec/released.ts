@@ -2,7 +2,7 @@
  * Programs as they were written for the released commits. `fixtures/schemas/released.json` has the definitions and the bytes
  * that those commits made of them.
  */
-import { BigDecimal, Effect, Option, Schema } from "effect"
+import { BigDecimal, Duration, Effect, Option, Schema } from "effect"
 import { readFileSync } from "node:fs"
 import protobufjs from "protobufjs"
 import type * as CodecModule from "../../src/Codec.ts"
@@ -74,6 +74,21 @@ const InOrder = Schema.Struct({
   amount: Schema.Union([Schema.TaggedStruct("in", { amount: Int32 }), Schema.TaggedStruct("out", { amount: Int32 })])
 })
 
+const Counts = Schema.Struct({
+  at: Schema.DateFromMillis,
+  changed: Schema.DateFromMillis,
+  took: Schema.DurationFromMillis
+})
+const countsDefinition = {
+  type: "record",
+  name: "Counts",
+  fields: [
+    { name: "at", type: { type: "long", logicalType: "timestamp-micros" } },
+    { name: "changed", type: { type: "long", "connect.name": "io.debezium.time.NanoTimestamp" } },
+    { name: "took", type: { type: "long", logicalType: "time-micros" } }
+  ]
+}
+
 const messageOf = (text: string) => protobufjs.parse(text).root.lookupType("M")
 
 export const programs: Readonly<Record<string, Program>> = {
@@ -92,6 +107,11 @@ export const programs: Readonly<Record<string, Program>> = {
     values: [{ amount: { _tag: "in", amount: 1 } }, { amount: { _tag: "out", amount: 2 } }]
   },
   "Avro of a definition": { make: (Codec) => Codec.avro(definition), values: [{ amount: { amount: 1 } }] },
+  "Avro with counts under a definition of other units": {
+    make: (Codec) => Codec.avro(Counts, { definition: countsDefinition }),
+    values: [at, new Date("1965-03-01"), new Date("9999-12-31"), new Date(8.64e15)]
+      .map((at) => ({ at, changed: at, took: Duration.millis(5) }))
+  },
   "a pair": { make: (Codec) => Codec.keyValue(Codec.string, Codec.avro(Order)), values: [{ key: "k", value: order }] },
   "Protobuf 3": {
     make: (Codec) =>

@@ -25,6 +25,7 @@ import {
   branchesOf,
   describe,
   type Field,
+  type IntegerType,
   isDecimal,
   nameOf,
   type RecordType,
@@ -42,6 +43,11 @@ export interface BindOptions {
   readonly origin: "derived" | "given" | "read" | "write"
   /** Whether the user has chosen the unit of a derived definition's times. */
   readonly hasUnit?: boolean | undefined
+  /**
+   * Whether `DateFromMillis` and its like keep their own unit under a definition of another. Stored messages and running
+   * readers have such counts, and no byte tells them from counts of the definition's unit.
+   */
+  readonly keepsCounts?: boolean | undefined
   readonly doubts: Doubts
 }
 
@@ -209,7 +215,7 @@ class Binder {
     switch (type.kind) {
       case "int":
       case "long":
-        if (form === "number" || form === "bigint") return { ...type, member, as: form }
+        if (form === "number" || form === "bigint") return this.bindCount({ ...type, member, as: form }, place)
         return { ...type, ...common, as: "Date", isDefaultUnit: place.isDerived && this.options.hasUnit !== true }
       case "string":
         return { ...type, ...common }
@@ -227,6 +233,18 @@ class Binder {
       default:
         return type
     }
+  }
+
+  private bindCount(type: IntegerType, place: Place): IntegerType {
+    const [counted, unit] = [type.member!.nanos, unitOf(type)]
+    // The 32 bits of a date can't hold a time in milliseconds.
+    const differs = counted !== undefined && unit !== undefined && unit.nanos !== counted && unit.name !== "date"
+    if (!differs || this.options.keepsCounts !== true) return type
+    this.options.doubts.warn(
+      `${place.path}: the definition has ${unit.name}, and the schema's number is not converted, so other clients ` +
+        "get wrong times; set strict: true to convert it, unless the topic still has unconverted messages"
+    )
+    return { ...type, keepsCount: true }
   }
 
   private bindRecord(type: RecordType, member: Member, place: Place): RecordType {

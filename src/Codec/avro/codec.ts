@@ -112,10 +112,12 @@ export const makeAvro = (source: AnySchema | AvroDefinition, options: AvroOption
   const given = schema === undefined ? source as AvroDefinition : options.definition
   const doubts = doubtsOf("Codec.avro", options)
   const maxSize = options.maxDecodedSize
-  const bind = (type: Type, origin: BindOptions["origin"]): Type =>
-    schema === undefined ? type : bindType(type, schema.ast, { origin, doubts, hasUnit: options.jsr310 !== undefined })
+  const hasUnit = options.jsr310 !== undefined
+  const bind = (type: Type, origin: BindOptions["origin"], keepsCounts = false): Type =>
+    schema === undefined ? type : bindType(type, schema.ast, { origin, doubts, hasUnit, keepsCounts })
   const own = ownDefinition(given, schema, options)
-  const type = own && bind(own.parsed, given === undefined ? "derived" : "given")
+  const origin = given === undefined ? "derived" : "given"
+  const type = own && bind(own.parsed, origin, !doubts.isStrict && options.register !== false)
   const { fromEncoded, toEncoded } = conversionsOf(schema, doubts)
 
   const encodeBy = (type: Type, checksDefaults: boolean) => {

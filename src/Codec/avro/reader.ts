@@ -40,6 +40,10 @@ const withoutUnit = "the writer's number has no unit of time; " +
 const mayBeMicros = (count: number | bigint): boolean =>
   Math.abs(Number(count)) >= 1e14 && Math.abs(Number(count)) < 4e16
 
+/** Whether milliseconds lie before the year 10000, or are the last that a `Date` holds. */
+const mayBeMillis = (count: number | bigint): boolean =>
+  Math.abs(Number(count)) < 2.54e14 || Math.abs(Number(count)) === 8.64e15
+
 const recordsOf = (type: Type): ReadonlyArray<RecordType> => branchesOf(type).filter((it) => it.kind === "record")
 
 /** A time goes to the schema's time and a decimal to its decimal, where Avro's rules would choose a plain type. */
@@ -212,6 +216,14 @@ class Resolver {
         const count = readPlain(input)
         return mayBeMicros(count) ? (this.doubts.raise(path, withoutUnit), count) : refuse()
       }
+    }
+    if (reader.keepsCount && (written ?? wanted)!.nanos === wanted!.nanos) {
+      const problem = `the writer's number counts ${wanted!.name}; set strict: true to convert it`
+      this.findings.push(warningAt(path, `the schema's number is not converted from ${wanted!.name}; set strict: true`))
+      return Values.readCountAs((input) => {
+        const count = read(input)
+        return wanted!.since !== "1970" || mayBeMillis(count) ? count : mismatch(problem)
+      }, reader.as)
     }
     const from = (written ?? wanted)?.nanos
     const to = reader.as === "Date" ? nanosPerMilli : reader.member?.nanos ?? wanted?.nanos

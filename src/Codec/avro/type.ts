@@ -58,6 +58,8 @@ export interface IntegerType extends Common {
   readonly as: "number" | "bigint" | "Date"
   /** The unit is the default of a derived definition, so it says nothing about a writer's plain number. */
   readonly isDefaultUnit?: boolean
+  /** The bytes count the schema's unit, though the definition names another. */
+  readonly keepsCount?: boolean
 }
 
 /** With `decimal` the value is text. */

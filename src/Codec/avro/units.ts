@@ -9,7 +9,8 @@ import { meetingsOf } from "./resolution.ts"
 import { describe, type Type, unitOf } from "./type.ts"
 
 /** The unit of the numbers that a bound type writes. */
-const nanosOf = (type: Type | undefined): bigint | undefined => type && (unitOf(type)?.nanos ?? type.member?.nanos)
+const nanosOf = (type: Type | undefined): bigint | undefined =>
+  type && (("keepsCount" in type ? undefined : unitOf(type)?.nanos) ?? type.member?.nanos)
 
 export const hasTimes = (type: Type): boolean => meetingsOf(type, type).some(({ from }) => nanosOf(from) !== undefined)
 
@@ -19,9 +20,11 @@ export const unitConflictsOf = (own: Type, topic: Type): ReadonlyArray<UnitConfl
     const unit = unitOf(to)
     const isDefault = from.isDefaultUnit === true
     if (unit === undefined ? !isDefault : unit.nanos === nanosOf(from)) return []
-    const written = unitOf(from)?.name ?? "a plain number"
+    const written = unitOf(from) === undefined || from.keepsCount ? "a plain number" : unitOf(from)!.name
     const advice = unit === undefined
       ? "use Schema.DateFromMillis if the topic counts milliseconds"
+      : from.keepsCount
+      ? "set strict: true to convert it, unless the topic still has unconverted messages"
       : `set register: false, or annotate the field with { avro: { type: "${unit.kind}", logicalType: "${unit.name}" } }`
     return [{
       severity: "error",

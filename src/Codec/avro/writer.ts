@@ -90,7 +90,9 @@ const isExact = (type: Type, value: unknown): boolean => {
 const writeInteger = (type: IntegerType): Write => {
   const { kind, member } = type
   const unit = unitOf(type)
-  const fromCount = member?.nanos === undefined || unit === undefined ? undefined : rescale(member.nanos, unit.nanos)
+  const fromCount = member?.nanos === undefined || unit === undefined || type.keepsCount
+    ? undefined
+    : rescale(member.nanos, unit.nanos)
   const fromMillis = unit?.since === "1970" ? rescale(nanosPerMilli, unit.nanos) : undefined
   const wanted = `a whole number of ${kind === "int" ? 32 : 64} bits${fromMillis ? " or a valid Date" : ""}`
   return (output, value) => {
