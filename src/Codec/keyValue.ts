@@ -38,7 +38,7 @@ type Decode<A> = (bytes: Uint8Array, context?: DecodeContext) => Effect.Effect<A
 const noData = new Uint8Array(0)
 const nothing = Effect.succeed(null)
 
-const joforParts = (key: Uint8Array | null, value: Uint8Array | null): Uint8Array => {
+const joinParts = (key: Uint8Array | null, value: Uint8Array | null): Uint8Array => {
   const bytes = Buffer.allocUnsafeSlow(8 + (key?.length ?? 0) + (value?.length ?? 0))
   bytes.set(key ?? noData, bytes.writeInt32BE(key?.length ?? -1))
   bytes.set(value ?? noData, bytes.writeInt32BE(value?.length ?? -1, 4 + (key?.length ?? 0)))
@@ -166,7 +166,19 @@ const pairRules = <K, V>(key: Codec<K>, value: Codec<V>, options: KeyValueOption
         ? codec
         : mismatch(`the topic's schema is ${schema?.type ?? "BYTES"}`)
     })
+  const inUnitsOf = (part: keyof Parts, stored: SchemaInfo): Codec<any> => {
+    const [codec, schema] = [codecs[part], splitSchema(stored)[part]]
+    return { ...codec, ...schema && rulesOf(codec)?.inUnitsOf?.(schema) }
+  }
   return {
+    inUnitsOf: (stored) => {
+      const { encode, encodeKey, schemaInfo } = makeKeyValue(
+        inUnitsOf("key", stored),
+        inUnitsOf("value", stored),
+        options
+      )
+      return { encode, encodeKey, schemaInfo }
+    },
     takesDefinition: rules.some((it) => it?.takesDefinition),
     isStrict: rules.some((it) => it?.isStrict),
     readFindings: (writer) => ofParts(writer, readFindingsOf),
@@ -206,7 +218,7 @@ export const makeKeyValue = <K, V>(
   const encodeKey = encodePart("key", key)
   const encodeValue = encodePart("value", value)
   const encodeInline = (pair: KeyValue<K, V>) =>
-    Effect.flatMapEager(encodeKey(pair), (key) => Effect.mapEager(encodeValue(pair), (value) => joforParts(key, value)))
+    Effect.flatMapEager(encodeKey(pair), (key) => Effect.mapEager(encodeValue(pair), (value) => joinParts(key, value)))
   const onUnsent = (bytes: Uint8Array, unsent: Unsent) => {
     const parts = isSeparated ? { key: null, value: bytes } : splitParts(bytes)!
     return Effect.andThen(
@@ -217,7 +229,7 @@ export const makeKeyValue = <K, V>(
   const schemaInfo: SchemaInfo = {
     type: "KEY_VALUE",
     name: "KeyValue",
-    data: joforParts(key.schemaInfo?.data ?? noData, value.schemaInfo?.data ?? noData),
+    data: joinParts(key.schemaInfo?.data ?? noData, value.schemaInfo?.data ?? noData),
     properties: {
       ...propertiesOf("key", key.schemaInfo),
       ...propertiesOf("value", value.schemaInfo),

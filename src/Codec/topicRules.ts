@@ -33,12 +33,15 @@ export const textOfFinding = ({ message, path }: Finding): string => path === ""
 
 /** A time that the codec writes in another unit than the topic's definition has. */
 export interface UnitConflict extends Finding {
-  /** Nobody chose the codec's unit, and the topic's is known. */
+  /** Nobody chose the codec's unit, and the topic's holds the same values. */
   readonly isDefault: boolean
 }
 
 /** The parts of a codec that depend on the definition it writes by. */
 export type Writing<A> = Pick<Codec<A>, "encode" | "encodeKey">
+
+/** A definition, and the parts that write by it. */
+export type Defined<A> = Writing<A> & Pick<Codec<A>, "schemaInfo">
 
 /** Each function throws a `Mismatch` for a schema that it can't use at all. */
 export interface TopicRules<A> {
@@ -49,6 +52,8 @@ export interface TopicRules<A> {
   readonly writeBy: (stored: SchemaInfo) => Writing<A>
   /** Undefined for a codec without times. */
   readonly unitConflicts: ((stored: SchemaInfo) => ReadonlyArray<UnitConflict>) | undefined
+  /** The codec's own definition, with a stored one's units in the place of default units. */
+  readonly inUnitsOf?: ((stored: SchemaInfo) => Defined<A>) | undefined
 }
 
 const known = new WeakMap<Codec<never>["encode"], unknown>()
@@ -85,8 +90,12 @@ export const encodeNeedsTopic = <A>(): Codec<A>["encode"] => () =>
   )
 
 /** Wraps a codec, and keeps its rules. */
-export const wrapWithRules = <A, C extends Writing<any>>(inner: Codec<A>, wrap: (inner: Codec<A>) => C): C => {
+export const wrapWithRules = <A, C extends Defined<any>>(inner: Codec<A>, wrap: (inner: Codec<A>) => C): C => {
   const rules = rulesOf(inner)
   if (rules === undefined) return wrap(inner)
-  return withRules(wrap(inner), { ...rules, writeBy: (stored) => wrap({ ...inner, ...rules.writeBy(stored) }) })
+  return withRules(wrap(inner), {
+    ...rules,
+    writeBy: (stored) => wrap({ ...inner, ...rules.writeBy(stored) }),
+    inUnitsOf: (stored) => wrap({ ...inner, ...rules.inUnitsOf?.(stored) })
+  })
 }

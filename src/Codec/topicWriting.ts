@@ -52,10 +52,14 @@ export const decideWriting = <A>(codec: Codec<A>, versions: ReadonlyArray<Schema
   const model = versions.find((stored) => conflictsWith(stored).some(({ isDefault }) => isDefault)) ?? latest
   const conflicts = conflictsWith(model)
   // A topic that has the codec's own version too has readers of both units.
-  const mayAdapt = conflicts.some(({ isDefault }) => isDefault) &&
+  const adapts = conflicts.some(({ isDefault }) => isDefault) && codec.schemaInfo!.register !== false &&
     !versions.some((stored) => meanTheSame(codec.schemaInfo!, stored))
-  const adapted = mayAdapt && codec.schemaInfo!.register !== false ? writingBy(model) : undefined
-  if (adapted?.findings.length === 0) return adapted
-  const severity = mayAdapt || rules.isStrict ? "error" : "warning"
-  return { codec, findings: conflicts.map(({ message, path }) => ({ severity, path, message })) }
+  const { encode, encodeKey, schemaInfo } = adapts ? rules.inUnitsOf!(model) : codec
+  const severity = rules.isStrict ? "error" : "warning"
+  return {
+    codec: adapts ? { ...codec, encode, encodeKey, schemaInfo } : codec,
+    findings: conflicts.flatMap(({ isDefault, message, path }) =>
+      adapts && isDefault ? [] : { severity, path, message }
+    )
+  }
 }

@@ -150,7 +150,7 @@ export const foreignTopics = (title: string, getBroker: () => Broker) =>
     )
 
     test(
-      "a time is written in the topic's unit, or the producer names the field",
+      "a time is written in the topic's unit, unless the codec has chosen its own",
       Effect.fnUntraced(function*() {
         const name = topicName()
         const local = withFields(optional("x", { type: "long", logicalType: "local-timestamp-millis" }))
@@ -163,15 +163,35 @@ export const foreignTopics = (title: string, getBroker: () => Broker) =>
           [{ x: 5n }, { x: 5n }]
         )
         const wider = Schema.Struct({ x: Schema.Date, note: Schema.String })
-        assert.include(
-          yield* refusalOf(name, Codec.avro(wider)),
-          "x: the topic has local-timestamp-millis, the codec has timestamp-micros"
-        )
+        const value = { x: new Date(5), note: "n" }
+        // The second producer finds the version of the first.
+        const before = yield* countVersions(name)
+        for (const _ of [1, 2]) yield* write(name, Codec.avro(wider), value)
+        assert.strictEqual(yield* countVersions(name), before + 1)
+        assert.deepStrictEqual(((yield* read(name, Codec.auto, 4))[3] as Codec.Auto).value, { x: 5n, note: "n" })
+        assert.deepStrictEqual((yield* read(name, Codec.avro(wider), 4)).slice(2), [value, value])
         const [log, other] = [logs(), topicName()]
         yield* register(other, local)
         yield* log.within(write(other, Codec.avro(wider, { jsr310: false })))
         assert.match(log.lines.join(), /^Warn: .*x: the topic has local-timestamp-millis/)
       })
+    )
+
+    test(
+      "a producer takes only the units from the topic, also in a pair, a list and a claim check",
+      Effect.fnUntraced(function*(broker) {
+        const name = yield* topicUnder(broker, { compatibility: "FORWARD" })
+        const items = { type: "long", logicalType: "timestamp-millis" }
+        const theirs = withFields(optional("n", "float"), optional("x", { type: "array", items: ["null", items] }))
+        yield* write(name, Codec.keyValue(Codec.string, Codec.avro(theirs)))
+        const own = Codec.avro(Schema.Struct({ n: Schema.Int, x: Schema.Array(Schema.Date) }))
+        const codec = ClaimCheck.wrap(Codec.keyValue(Codec.string, own))
+        const pair = { key: "k", value: { n: 2 ** 24 + 1, x: [new Date(5)] } }
+        yield* write(name, codec, pair)
+        assert.deepStrictEqual(yield* read(name, codec, 1), [pair])
+        const [, { schema }] = yield* TopicSchema.versions(name)
+        assert.include(Buffer.from(schema.data).toString(), "timestamp-millis")
+      }, Effect.provide(ClaimCheckStore.layerMemory))
     )
 
     test(

@@ -22,8 +22,8 @@ import { withExactCases } from "../unionCases.ts"
 import { type BindOptions, bindType } from "./binding.ts"
 import { findingsOf, makeReader, type MessageReader } from "./reader.ts"
 import { canRead } from "./resolution.ts"
-import { parseType, type Type } from "./type.ts"
-import { hasTimes, unitConflictsOf } from "./units.ts"
+import { parseDefinition, parseType, type Type } from "./type.ts"
+import { definitionInUnitsOf, hasTimes, keepsCounts, unitConflictsOf } from "./units.ts"
 import { makeWriter } from "./writer.ts"
 
 /**
@@ -175,6 +175,16 @@ export const makeAvro = (source: AnySchema | AvroDefinition, options: AvroOption
     },
     unitConflicts: type !== undefined && hasTimes(type)
       ? (stored) => stored.type === "AVRO" ? unitConflictsOf(type, parseType(stored.data)) : []
-      : undefined
+      : undefined,
+    inUnitsOf: own && ((stored) => {
+      const json = parseDefinition(own.info.data)
+      const data = stored.type === "AVRO"
+        ? new TextEncoder().encode(formatJson(definitionInUnitsOf(json, own.parsed, type!, parseType(stored.data))))
+        : own.info.data
+      return {
+        schemaInfo: { ...own.info, data },
+        encode: encodeBy(bind(parseType(data), origin, keepsCounts(type!)), true)
+      }
+    })
   })
 }

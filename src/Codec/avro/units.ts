@@ -4,9 +4,11 @@
  * Brokers don't compare logical types, and a Java reader takes each number in its own unit. So a time that is written in
  * another unit than the topic's is read as 1970 or as the year 55840, without an error.
  */
+import { isObject, type PlainObject } from "../plainData.ts"
 import type { UnitConflict } from "../topicRules.ts"
+import { nanosPerMilli, type TimeUnit } from "./logicalTypes.ts"
 import { meetingsOf } from "./resolution.ts"
-import { describe, type Type, unitOf } from "./type.ts"
+import { describe, type IntegerType, source, type Type, unitOf } from "./type.ts"
 
 /** The unit of the numbers that a bound type writes. */
 const nanosOf = (type: Type | undefined): bigint | undefined =>
@@ -14,12 +16,57 @@ const nanosOf = (type: Type | undefined): bigint | undefined =>
 
 export const hasTimes = (type: Type): boolean => meetingsOf(type, type).some(({ from }) => nanosOf(from) !== undefined)
 
-export const unitConflictsOf = (own: Type, topic: Type): ReadonlyArray<UnitConflict> =>
-  meetingsOf(own, topic).flatMap(({ from, path, to }) => {
-    if (from === undefined || to === undefined || !("unit" in from) || nanosOf(from) === undefined) return []
+export const keepsCounts = (type: Type): boolean =>
+  meetingsOf(type, type).some(({ from }) => from && "keepsCount" in from)
+
+const timesOf = (own: Type, topic: Type) =>
+  meetingsOf(own, topic).flatMap(({ from, path, to }) =>
+    from !== undefined && to !== undefined && "unit" in from && nanosOf(from) !== undefined ? { from, path, to } : []
+  )
+
+/** Whether nobody chose a time's unit, and another holds all its values. */
+const mayTake = (time: IntegerType, unit: TimeUnit): boolean =>
+  (time.isDefaultUnit === true || unitOf(time) === undefined) && unit.kind === time.kind &&
+  unit.since === (time.member?.meaning === "Duration" ? "midnight" : "1970") &&
+  unit.nanos <= (time.member?.nanos ?? nanosPerMilli)
+
+/** The units to take from the topic, by the JSON of the codec's types. */
+const unitsToTake = (own: Type, topic: Type): ReadonlyMap<unknown, TimeUnit | undefined> => {
+  const units = new Map<unknown, TimeUnit | undefined>()
+  // A count that took a unit would not be converted either.
+  for (const { from, to } of keepsCounts(own) ? [] : timesOf(own, topic)) {
     const unit = unitOf(to)
-    const isDefault = from.isDefaultUnit === true
-    if (unit === undefined ? !isDefault : unit.nanos === nanosOf(from)) return []
+    // A record that is used in several places may meet several units.
+    const isAgreed = !units.has(from[source]) || units.get(from[source]) === unit
+    const takes = unit !== undefined && isAgreed && unit.nanos !== nanosOf(from) && mayTake(from, unit)
+    units.set(from[source], takes ? unit : undefined)
+  }
+  return units
+}
+
+/** A definition's JSON with the topic's units. `parsed` is its type, and `own` the same type bound to the schema. */
+export const definitionInUnitsOf = (definition: unknown, parsed: Type, own: Type, topic: Type): unknown => {
+  const units = unitsToTake(own, topic)
+  const change = (json: unknown, type: Type): unknown => {
+    const unit = units.get(type[source])
+    if (unit !== undefined) return { ...type[source], logicalType: unit.name }
+    if (type.kind === "union") return type.branches.map((branch, i) => change((json as Array<unknown>)[i], branch))
+    if (!isObject(json)) return json
+    if (type.kind === "array") return { ...json, items: change(json.items, type.items) }
+    if (type.kind === "map") return { ...json, values: change(json.values, type.values) }
+    // Without fields the JSON only names a record.
+    if (type.kind !== "record" || !Array.isArray(json.fields)) return json
+    const fields = json.fields.map((it: PlainObject, i) => ({ ...it, type: change(it.type, type.fields[i].type) }))
+    return { ...json, fields }
+  }
+  return change(definition, parsed)
+}
+
+export const unitConflictsOf = (own: Type, topic: Type): ReadonlyArray<UnitConflict> => {
+  const taken = unitsToTake(own, topic)
+  return timesOf(own, topic).flatMap(({ from, path, to }) => {
+    const unit = unitOf(to)
+    if (unit === undefined ? from.isDefaultUnit !== true : unit.nanos === nanosOf(from)) return []
     const written = unitOf(from) === undefined || from.keepsCount ? "a plain number" : unitOf(from)!.name
     const advice = unit === undefined
       ? "use Schema.DateFromMillis if the topic counts milliseconds"
@@ -30,6 +77,7 @@ export const unitConflictsOf = (own: Type, topic: Type): ReadonlyArray<UnitConfl
       severity: "error",
       path,
       message: `the topic has ${describe(to)}, the codec has ${written}, and Java doesn't convert; ${advice}`,
-      isDefault: unit !== undefined && (isDefault || unitOf(from) === undefined)
+      isDefault: taken.get(from[source]) !== undefined
     }]
   })
+}
