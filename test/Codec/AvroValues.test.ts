@@ -146,6 +146,16 @@ describe("Codec.avro", () => {
     assert.include(whyNotEncoded(Codec.avro(definition, { strict: true }), { emial: "a" }), "R has no field emial")
   })
 
+  it("says that a float loses digits of a whole number, and fails if it is strict", () => {
+    const definition = recordOf({ x: ["null", "float"] })
+    const value = { x: 2 ** 24 + 1 }
+    assert.match(warningsOf(() => Codec.avro(x(Schema.Int), { definition }).encode(value)).join(), /x: .*digits/)
+    const strict = Codec.avro(x(Schema.Int), { definition, strict: true })
+    assert.match(whyNotEncoded(strict, value), /x: .*digits/)
+    assert.deepStrictEqual(decode(strict, encode(strict, { x: 2 ** 24 })), { x: 2 ** 24 })
+    assert.isString(encode(Codec.avro(x(Schema.Finite), { definition, strict: true }), { x: 0.1 }))
+  })
+
   it("says that an absent field will be read as null", () => {
     const schema = Schema.Struct({ x: Schema.optionalKey(Schema.NullOr(Schema.String)) })
     const codec = Codec.avro(schema)

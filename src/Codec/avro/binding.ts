@@ -217,6 +217,7 @@ class Binder {
       case "long":
         if (form === "number" || form === "bigint") return this.bindCount({ ...type, member, as: form }, place)
         return { ...type, ...common, as: "Date", isDefaultUnit: place.isDerived && this.options.hasUnit !== true }
+      case "float":
       case "string":
         return { ...type, ...common }
       case "enum":

@@ -2,7 +2,7 @@
  * Writes values as the Avro bytes of a type. The writer refuses a value that doesn't fit, and converts nothing.
  */
 import type { Doubts } from "../doubts.ts"
-import { literalsOf } from "../members.ts"
+import { isWhole, literalsOf } from "../members.ts"
 import { inField, mismatch, pathTo } from "../mismatch.ts"
 import { hasFields, ownField } from "../plainData.ts"
 import { markOf, placesOf } from "../unionCases.ts"
@@ -103,6 +103,17 @@ const writeInteger = (type: IntegerType): Write => {
       ? fromCount(value)
       : value
     output.writeLong(isInteger(kind, count) ? count : expected(wanted, count))
+  }
+}
+
+const writeFloat = ({ member }: Type, { doubts }: Scope, path: string): Write => {
+  const isCount = member !== undefined && isWhole(member.wire)
+  return (output, value) => {
+    if (typeof value !== "number" || Number.isFinite(Math.fround(value)) !== Number.isFinite(value)) {
+      return expected("a number in the range of a float", value)
+    }
+    if (isCount && Math.fround(value) !== value) doubts.raise(path, "a whole number loses digits in a float")
+    output.writeFloat(value, 4)
   }
 }
 
@@ -238,10 +249,7 @@ const compilePlain = (type: Type, scope: Scope, path: string): Write => {
     case "long":
       return writeInteger(type)
     case "float":
-      return (output, value) =>
-        typeof value === "number" && Number.isFinite(Math.fround(value)) === Number.isFinite(value)
-          ? output.writeFloat(value, 4)
-          : expected("a number in the range of a float", value)
+      return writeFloat(type, scope, path)
     case "double":
       return (output, value) => output.writeFloat(typeof value === "number" ? value : expected("a number", value), 8)
     case "string":
