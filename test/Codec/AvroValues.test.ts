@@ -96,6 +96,14 @@ describe("a schema that counts milliseconds", () => {
     assert.isFalse(TopicSchema.checkDefinitions(codec, [definition]).canWrite)
   })
 
+  it("doesn't take another codec's unconverted milliseconds for a time of 1970, unless it is strict", () => {
+    const writer = writerOf(definition)
+    assert.match(whyNotDecoded(Codec.avro(x(Schema.DateFromMillis)), long(millis), writer), /x: .*definition.*strict/)
+    assert.deepStrictEqual(decode(Codec.avro(x(Schema.DateFromMillis), { strict: true }), long(millis), writer), {
+      x: new Date(1_700_000_000)
+    })
+  })
+
   it("reads a time of the day as a Duration", () => {
     const codec = Codec.avro(x(Schema.DurationFromMillis), {
       definition: recordOf({ x: { type: "long", logicalType: "time-micros" } }),

@@ -44,6 +44,9 @@ const mayBeMicros = (count: number | bigint): boolean =>
 const mayBeMillis = (count: number | bigint): boolean =>
   Math.abs(Number(count)) < 2.54e14 || Math.abs(Number(count)) === 8.64e15
 
+/** Milliseconds from 2001 to 2286. In a finer unit such a count lies before May 1970. */
+const looksLikeMillis = (count: number | bigint): boolean => count >= 1e12 && count < 1e13
+
 const recordsOf = (type: Type): ReadonlyArray<RecordType> => branchesOf(type).filter((it) => it.kind === "record")
 
 /** A time goes to the schema's time and a decimal to its decimal, where Avro's rules would choose a plain type. */
@@ -224,6 +227,16 @@ class Resolver {
         const count = read(input)
         return wanted!.since !== "1970" || mayBeMillis(count) ? count : mismatch(problem)
       }, reader.as)
+    }
+    const isFiner = written?.since === "1970" && written.nanos < nanosPerMilli
+    if (isFiner && wanted === undefined && reader.member?.nanos === nanosPerMilli && !this.doubts.isStrict) {
+      const readCount = read
+      const problem = `the writer's ${written.name} may be unconverted milliseconds; ` +
+        "give the codec the writer's definition to read them so, or set strict: true to trust the unit"
+      read = (input) => {
+        const count = readCount(input)
+        return looksLikeMillis(count) ? mismatch(problem) : count
+      }
     }
     const from = (written ?? wanted)?.nanos
     const to = reader.as === "Date" ? nanosPerMilli : reader.member?.nanos ?? wanted?.nanos
