@@ -72,4 +72,24 @@ describe("Producer: metrics", () => {
       assert.deepInclude(one(yield* states("pulsar_producer_deduplicated")), { count: 1 })
       assert.deepInclude(one(yield* states("pulsar_producer_receipts")), { count: 3 })
     }).pipe(ownRegistry))
+
+  it.effect.each([false, { maxDelay: 0 }] as const)(
+    "times a send from its call, and counts a duplicate: batching %o",
+    (batching) =>
+      Effect.gen(function*() {
+        const { broker, producer } = yield* start({ broker: { deduplication: true } })
+        const it = yield* producer({ topic: bytesTopic, name: "p", batching })
+        yield* TestClock.adjust("10 seconds")
+        broker.withholdReceipts()
+        const sending = yield* Effect.forkChild(it.send(filled(1), { sequenceId: 1 }))
+        yield* broker.received("SEND")
+        yield* TestClock.adjust("2 seconds")
+        broker.releaseReceipts()
+        yield* Fiber.join(sending)
+        assert.deepInclude(one(yield* states("pulsar_producer_send_millis")), { sum: 2000 })
+        assert.deepInclude(one(yield* states("pulsar_producer_deduplicated")), { count: 0 })
+        yield* it.send(filled(1), { sequenceId: 1 })
+        assert.deepInclude(one(yield* states("pulsar_producer_deduplicated")), { count: 1 })
+      }).pipe(ownRegistry)
+  )
 })

@@ -129,15 +129,50 @@ describe("Producer: errors and receipts by id", () => {
     }
   })
 
-  it("damaged under way, and stored when it is sent again: a receipt", () => {
+  const batchesOf = (maxMessages: number) => ({
+    maxMessages,
+    maxBytes: 131_072,
+    maxDelay: Duration.millis(1),
+    byKey: false
+  })
+
+  it.each([undefined, batchesOf(1)])(
+    "damaged under way, and stored when it is sent again: a receipt (%#)",
+    (batching) => {
+      const { connect, heard, send } = outcomes(batching)
+      const connection = connect(5000)
+      for (const size of [10, 20]) send({ ...item(size), alone: batching === undefined ? size : undefined })
+      connection.refuse(codes.ChecksumError, 0)
+      const next = connect(5000)
+      next.receipt()
+      next.receipt()
+      assert.deepStrictEqual(heard, ["MessageId", "MessageId"])
+    }
+  )
+
+  it("a duplicate after a persistence error is stored, and no damage", () => {
     const { connect, heard, send } = outcomes()
     const connection = connect(5000)
-    for (const size of [10, 20]) send(item(size))
-    connection.refuse(codes.ChecksumError, 0)
-    const next = connect(5000)
-    next.receipt()
-    next.receipt()
-    assert.deepStrictEqual(heard, ["MessageId", "MessageId"])
+    send(item(1))
+    connection.refuse(codes.PersistenceError, 0)
+    connect(5000).duplicate(0)
+    assert.deepStrictEqual(heard, ["Deduplicated"])
+  })
+
+  it("a batch's buffer is used again, unless a second copy of its frame may still wait in a socket", () => {
+    const { connect, send } = outcomes(batchesOf(2))
+    const sendBatch = () => send(...[0, 1].map(() => ({ ...item(40_000), alone: undefined })))
+    const first = connect(200_000)
+    sendBatch()
+    first.refuse(codes.PersistenceError, 0)
+    const next = connect(200_000)
+    for (let i = 0; i < 4; i++) {
+      next.receipt()
+      sendBatch()
+    }
+    const [resent, ...later] = next.frames.map(({ payload }) => payload.buffer)
+    assert.notInclude(later, resent)
+    assert.include(later.slice(1), later[0])
   })
 
   it("own ids that fall: errors and duplicates still find their message", () => {

@@ -139,6 +139,7 @@ const decodeEntry = (frame: Frame.EntryFrame): Written => {
 /** A connection that writes into an array and answers PRODUCER at once. */
 export class FakeConnection {
   readonly written: Array<Written> = []
+  readonly frames: Array<Frame.EntryFrame> = []
   /** How many of `written` the broker has answered. */
   answered = 0
   lost: unknown = undefined
@@ -171,6 +172,7 @@ export class FakeConnection {
     }
     this.room--
     this.written.push(decodeEntry(frame))
+    this.frames.push(frame)
     return true
   }
   /** Takes so many entries more. */
