@@ -161,6 +161,22 @@ export interface Reader<out A> {
 export const make = <A>(
   options: Lenient<Options<A>>
 ): Effect.Effect<Reader<A>, PulsarError.PulsarError, PulsarClient | Scope.Scope> =>
+  Effect.map(makeWithInternals(options), ({ reader }) => reader)
+
+/** @internal A reader, and what a table view needs of it. */
+export interface Internals<out A> {
+  readonly reader: Reader<A>
+  readonly sessions: ReadonlyArray<ConsumerSession>
+  /** Called whenever something has arrived. */
+  readonly listeners: Set<() => void>
+  /** Calls `use` in the step that takes the message, so an interruption loses none. */
+  readonly forEach: (use: (message: Message<A>) => void, toEnd: boolean) => Effect.Effect<void, PulsarError.PulsarError>
+}
+
+/** @internal */
+export const makeWithInternals = <A>(
+  options: Lenient<Options<A>>
+): Effect.Effect<Internals<A>, PulsarError.PulsarError, PulsarClient | Scope.Scope> =>
   // A reader that can't be moved to its start is not to be left open.
   Effect.flatMap(PulsarClient, (client) =>
     Supervisor.allOrNothing(Effect.provideService(open(options), PulsarClient, client)))
@@ -177,7 +193,7 @@ const rules = O.struct<Options<unknown>>()({
 
 const open = Effect.fnUntraced(function*<A>(
   given: Lenient<Options<A>>
-): Effect.fn.Return<Reader<A>, PulsarError.PulsarError, PulsarClient | Scope.Scope> {
+): Effect.fn.Return<Internals<A>, PulsarError.PulsarError, PulsarClient | Scope.Scope> {
   const { internals } = yield* PulsarClient
   const clock = yield* Clock.Clock
   const runFork = Effect.runForkWith(yield* Effect.context<never>())
@@ -396,7 +412,14 @@ const open = Effect.fnUntraced(function*<A>(
       return Stream.fromPull(Effect.succeed(pull))
     }))
 
-  return withInspection<Reader<A>>({
+  const forEach: Internals<A>["forEach"] = (use, toEnd) =>
+    Stream.runDrain(stream((delivery) => {
+      const admitted = whole(delivery)
+      if (admitted !== undefined && !PulsarError.isPulsarError(admitted)) use(admitted)
+      return admitted
+    }, toEnd))
+
+  const reader = withInspection<Reader<A>>({
     topic,
     subscription,
     connection,
@@ -415,6 +438,7 @@ const open = Effect.fnUntraced(function*<A>(
     lastMessageIds: consumer.lastMessageIds,
     queuedBytes: consumer.queuedBytes
   }, () => ({ _id: "Reader", topic, subscription, connection }))
+  return { reader, sessions, listeners: waiting, forEach }
 })
 
 const isLatest = (to: Destination): boolean =>

@@ -2,24 +2,32 @@
  * Table views: the last value of each key of a topic, in memory and up to date. For what every instance of a service has to
  * know and somebody decides by sending a message: prices, settings, who is blocked.
  *
- * A view holds the values of all keys. It tells what they are now, not what has changed: for that a `Reader` reads the topic.
+ * A view holds the values of all keys. `changes` tells how they change; for every message of the topic use a `Reader`.
  *
  * @since 0.1.0
  */
+import * as Cause from "effect/Cause"
 import type * as Config from "effect/Config"
 import type * as Context from "effect/Context"
+import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
+import * as Exit from "effect/Exit"
+import * as Latch from "effect/Latch"
 import * as Layer from "effect/Layer"
+import * as Queue from "effect/Queue"
 import type * as Scope from "effect/Scope"
 import * as Stream from "effect/Stream"
 import type { DecodeContext } from "./Codec.ts"
 import type * as ConnectionState from "./ConnectionState.ts"
+import type { ConsumerSession } from "./Consumer/session/session.ts"
 import { standalone } from "./internal/bytes.ts"
+import { resolve } from "./internal/callUserCode.ts"
 import type { Lenient } from "./internal/lenient.ts"
 import * as O from "./internal/options.ts"
 import { withInspection } from "./internal/withInspection.ts"
 import type { Message } from "./Message.ts"
-import { PulsarClient } from "./PulsarClient.ts"
+import { comparePositions } from "./MessageId.ts"
+import type { PulsarClient } from "./PulsarClient.ts"
 import * as PulsarError from "./PulsarError.ts"
 import * as Reader from "./Reader.ts"
 import type { Readable } from "./Topic.ts"
@@ -43,6 +51,17 @@ export interface Options<A>
 }
 
 /**
+ * A key's new value; undefined when the key was deleted.
+ *
+ * @category models
+ * @since 0.1.0
+ */
+export interface Change<out A> {
+  readonly key: string
+  readonly value: A | undefined
+}
+
+/**
  * Once the view has failed, or its scope is closed, all of it fails: what it knew may be wrong by then. Between connections it
  * gives what it knows; `connection` tells since when.
  *
@@ -58,6 +77,13 @@ export interface TableView<out A> {
   /** A copy of all of it, as it is now. */
   readonly entries: Effect.Effect<ReadonlyMap<string, A>, PulsarError.PulsarError>
   readonly size: Effect.Effect<number, PulsarError.PulsarError>
+  /** The present entries, and then each change. A value may come twice. Changes wait in memory for a slow Stream. */
+  readonly changes: Stream.Stream<Change<A>, PulsarError.PulsarError>
+  /**
+   * Succeeds when the view has every message that was stored before the call. Fails if the broker can't be asked within the
+   * operation timeout; the view goes on then.
+   */
+  readonly refresh: Effect.Effect<void, PulsarError.PulsarError>
 }
 
 /**
@@ -73,7 +99,7 @@ export const make = Effect.fnUntraced(function*<A>(
   const topicCheck = O.read(O.topic, options?.topic, "topic")
   if (topicCheck._tag === "Failure") return yield* PulsarError.invalidConfig("createReader", topicCheck.failure)
   const { codec, name } = options.topic
-  const reader = yield* Reader.make<A | null>({
+  const source = yield* Reader.makeWithInternals<A | null>({
     ...options,
     subscriptionPrefix: options.subscriptionPrefix ?? "table-view",
     topic: {
@@ -90,46 +116,226 @@ export const make = Effect.fnUntraced(function*<A>(
     readCompacted: true,
     onUndecodable: options.onUndecodable ?? "skip"
   })
-  const { connection, topic } = reader
-  const values = new Map<string, A>()
-  const apply = ({ key, value }: Message<A | null>) =>
-    Effect.sync(() => {
-      if (key === undefined) return
-      if (value === null) values.delete(key)
-      else values.set(key, value)
-    })
-  const { clusters } = (yield* PulsarClient).internals
-  while (true) {
-    const { link } = clusters
-    yield* Stream.runForEach(reader.messagesToEnd, apply)
-    if (link === clusters.link) break
-    // After a switch of clusters the reader went on by time, and a broker doesn't search compacted messages for a time.
-    values.clear()
-    yield* reader.seek("earliest")
-  }
-
-  let failure: PulsarError.PulsarError | undefined
-  const end = (error: PulsarError.PulsarError) =>
-    Effect.sync(() => {
-      failure ??= error
-    })
-  yield* Effect.addFinalizer(() =>
-    end(PulsarError.make("read", new PulsarError.AlreadyClosedError({ message: "the table view is closed" }), topic))
-  )
-  yield* Stream.runForEach(reader.messages, apply).pipe(
-    Effect.catch((error) => Effect.andThen(end(error), Effect.logError(`${topic}: the table view has failed`, error))),
-    Effect.forkScoped
-  )
-  const now = <B>(value: () => B): Effect.Effect<B, PulsarError.PulsarError> =>
-    Effect.suspend(() => failure === undefined ? Effect.succeed(value()) : Effect.fail(failure))
+  const { connection, topic } = source.reader
+  const table = new Table<A>()
+  const follower = new Follower(source, table)
+  yield* follower.load
+  yield* Effect.forkScoped(follower.follow)
+  // Runs before the follower is interrupted, so that a waiting refresh fails.
+  const closed = new PulsarError.AlreadyClosedError({ message: "the table view is closed" })
+  yield* Effect.addFinalizer(() => Effect.sync(() => table.fail(PulsarError.make("read", closed, topic))))
   return withInspection<TableView<A>>({
     topic,
     connection,
-    get: (key) => now(() => values.get(key)),
-    entries: now(() => new Map(values)),
-    size: now(() => values.size)
-  }, () => ({ _id: "TableView", topic, size: values.size, connection }))
+    get: (key) => table.read((values) => values.get(key)),
+    entries: table.read((values) => new Map(values)),
+    size: table.read((values) => values.size),
+    changes: table.changes,
+    refresh: follower.refresh
+  }, () => ({ _id: "TableView", topic, size: table.size, connection }))
 })
+
+/** The values of a view, and the Streams that hear of their changes. */
+class Table<A> {
+  private readonly values = new Map<string, A>()
+  private readonly queues = new Set<Queue.Queue<Change<A>, PulsarError.PulsarError | Cause.Done>>()
+  private failure: PulsarError.PulsarError | undefined
+
+  get size(): number {
+    return this.values.size
+  }
+
+  read<B>(look: (values: ReadonlyMap<string, A>) => B): Effect.Effect<B, PulsarError.PulsarError> {
+    return Effect.suspend(() =>
+      this.failure === undefined ? Effect.succeed(look(this.values)) : Effect.fail(this.failure)
+    )
+  }
+
+  readonly changes: Stream.Stream<Change<A>, PulsarError.PulsarError> = Stream.callback((queue) =>
+    Effect.acquireRelease(
+      Effect.sync(() => {
+        if (this.failure !== undefined) return void Queue.failCauseUnsafe(queue, Cause.fail(this.failure))
+        for (const [key, value] of this.values) Queue.offerUnsafe(queue, { key, value })
+        this.queues.add(queue)
+      }),
+      () => Effect.sync(() => this.queues.delete(queue))
+    )
+  )
+
+  /** `null` deletes the key. */
+  set(key: string, value: A | null): void {
+    if (value !== null) this.values.set(key, value)
+    else if (!this.values.delete(key)) return
+    for (const queue of this.queues) Queue.offerUnsafe(queue, { key, value: value ?? undefined })
+  }
+
+  /** Takes over what a new read of the topic has found. If that `isComplete`, all other keys are deleted. */
+  merge(found: ReadonlyMap<string, A | null>, isComplete: boolean): void {
+    for (const key of isComplete ? this.values.keys() : []) if (!found.has(key)) this.set(key, null)
+    for (const [key, value] of found) this.set(key, value)
+  }
+
+  fail(error: PulsarError.PulsarError): void {
+    this.failure ??= error
+    for (const queue of [...this.queues]) Queue.failCauseUnsafe(queue, Cause.fail(this.failure))
+  }
+}
+
+/**
+ * Keeps a table equal to its topic. Compaction removes tombstones, so only the first read uses the compacted topic, and the
+ * view then follows the stored messages. When the broker no longer has those, or the cluster is another one, it reads anew.
+ */
+class Follower<A> {
+  private readonly source: Reader.Internals<A | null>
+  private readonly table: Table<A>
+  private readonly wakeUp = Latch.makeUnsafe()
+  private readonly refreshes = new Set<Deferred.Deferred<void, PulsarError.PulsarError>>()
+  /** The sessions' counts when the table was last read anew. */
+  private known = { trims: 0, switches: 0 }
+  /** A read has begun anew and has not ended, so the reader is not at the table's position. */
+  private isReloading = false
+  /** The broker has sent a message that only the compacted topic has. So a missing key was deleted, not merely trimmed. */
+  private isCompacted = false
+  private isOver = false
+  private watched = 0
+
+  constructor(source: Reader.Internals<A | null>, table: Table<A>) {
+    this.source = source
+    this.table = table
+    source.listeners.add(() => this.watchNewSessions())
+    this.watchNewSessions()
+  }
+
+  private watchNewSessions(): void {
+    const { sessions } = this.source
+    if (sessions.length === this.watched) return
+    for (const session of sessions) {
+      if (session.afterSubscribe !== undefined) continue
+      session.afterSubscribe = () => void this.wakeUp.openUnsafe()
+      // An added partition has nothing compacted yet.
+      if (this.watched > 0) session.subscription.readsCompacted = false
+    }
+    this.watched = sessions.length
+  }
+
+  private get stored(): ReadonlyArray<ConsumerSession> {
+    return this.source.sessions.filter(({ settings }) => settings.isPersistent)
+  }
+
+  private get counts(): Follower<A>["known"] {
+    const sum = (count: (session: ConsumerSession) => number) => this.stored.reduce((sum, it) => sum + count(it), 0)
+    return { trims: sum(({ trims }) => trims), switches: sum(({ history }) => history.switches) }
+  }
+
+  private get isOutdated(): boolean {
+    const { switches, trims } = this.counts
+    return this.isReloading || switches !== this.known.switches || trims !== this.known.trims
+  }
+
+  private readonly apply = ({ key, value }: Message<A | null>): void => {
+    if (key !== undefined) this.table.set(key, value)
+  }
+
+  /** Reads the topic to its end, and anew as long as the cluster changes meanwhile. The table changes in one step. */
+  readonly load: Effect.Effect<void, PulsarError.PulsarError> = Effect.gen({ self: this }, function*() {
+    while (true) {
+      if (this.isReloading) yield* this.rewind
+      this.isReloading = true
+      const { switches } = this.counts
+      const found = new Map<string, A | null>()
+      const note = ({ key, messageId, received, value }: Message<A | null>) => {
+        const { markAtStart, readsCompacted } = (received.session as ConsumerSession).subscription
+        this.isCompacted ||= readsCompacted && markAtStart !== undefined &&
+          comparePositions(messageId, markAtStart) <= 0
+        if (key === undefined) return
+        if (value === null && this.table.size === 0) found.delete(key)
+        else found.set(key, value)
+      }
+      yield* this.source.forEach(note, true)
+      const { trims } = this.counts
+      for (const session of this.stored) session.stopReadingCompacted()
+      // Deleted keys may have their last messages after the last compacted one.
+      yield* this.source.forEach(note, true)
+      if (switches !== this.counts.switches) continue
+      // The stored topic lacks the message that was read last.
+      this.isCompacted ||= trims !== this.counts.trims
+      this.table.merge(found, this.isCompacted || switches !== this.known.switches)
+      this.known = this.counts
+      this.isReloading = false
+      return
+    }
+  })
+
+  private readonly rewind = Effect.gen({ self: this }, function*() {
+    // After a switch a session seeks by time, and that must not come after the seek here.
+    while (this.stored.some((session) => session.isResuming && !session.subscription.life.isClosed)) {
+      yield* Effect.sleep("50 millis")
+    }
+    for (const { subscription } of this.stored) subscription.readsCompacted = true
+    yield* this.source.reader.seek("earliest")
+  })
+
+  /** Applies messages until the view fails or the topic ends. */
+  readonly follow: Effect.Effect<void> = Effect.gen({ self: this }, function*() {
+    while (!this.isOver) {
+      if (this.isOutdated || this.refreshes.size > 0) yield* this.catchUp
+      else {
+        const toTheEnd = Effect.map(this.source.forEach(this.apply, false), () => this.isOver = true)
+        yield* Effect.raceFirst(toTheEnd, this.untilDue)
+      }
+    }
+  }).pipe(
+    Effect.catch((error) => {
+      this.table.fail(error)
+      return Effect.logError(`${this.source.reader.topic}: the table view has failed`, error)
+    }),
+    Effect.ensuring(Effect.sync(() => {
+      this.isOver = true
+      this.answer([...this.refreshes], Exit.void)
+    }))
+  )
+
+  private readonly untilDue = Effect.gen({ self: this }, function*() {
+    while (true) {
+      this.wakeUp.closeUnsafe()
+      if (this.isOutdated || this.refreshes.size > 0) return
+      yield* this.wakeUp.await
+    }
+  })
+
+  /** A broker that is away fails the waiting refreshes, and not the view. */
+  private readonly catchUp = Effect.gen({ self: this }, function*() {
+    const waiting = [...this.refreshes]
+    this.isReloading = this.isOutdated
+    const result = yield* Effect.result(this.isReloading ? this.load : this.source.forEach(this.apply, true))
+    if (result._tag === "Success") return this.isOutdated ? undefined : this.answer(waiting, Exit.void)
+    const error = result.failure
+    const isFinal = error.reason._tag === "DecodeError" || error.reason._tag === "TopicTerminatedError" ||
+      this.source.sessions.some(({ subscription }) => subscription.life.isClosed)
+    if (isFinal) return yield* error
+    this.answer(waiting, Exit.fail(error))
+    if (!this.isOutdated) return
+    yield* Effect.logWarning(`${error.topic}: the table view could not be read anew, trying again`, error)
+    yield* Effect.sleep("1 second")
+  })
+
+  private answer(
+    waiting: ReadonlyArray<Deferred.Deferred<void, PulsarError.PulsarError>>,
+    exit: Exit.Exit<void, PulsarError.PulsarError>
+  ): void {
+    for (const refresh of waiting) if (this.refreshes.delete(refresh)) resolve(refresh, exit)
+  }
+
+  readonly refresh: Effect.Effect<void, PulsarError.PulsarError> = Effect.gen({ self: this }, function*() {
+    if (!this.isOver) {
+      const done = Deferred.makeUnsafe<void, PulsarError.PulsarError>()
+      this.refreshes.add(done)
+      this.wakeUp.openUnsafe()
+      yield* Deferred.await(done)
+    }
+    yield* this.table.read(() => {})
+  })
+}
 
 /**
  * A table view as a layer for a service of yours.

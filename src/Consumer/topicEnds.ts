@@ -12,13 +12,15 @@ import * as MessageId from "../MessageId.ts"
 import type { PulsarError } from "../PulsarError.ts"
 import * as TopicPosition from "./position.ts"
 import * as Seek from "./seek.ts"
+import type { Last } from "./session/continuity.ts"
 import type { ConsumerSession } from "./session/session.ts"
-import type { Last } from "./session/subscription.ts"
 
 export interface TopicEnd extends Last {
   readonly session: ConsumerSession
   /** The session's switches of clusters before the answer. */
   readonly switches: number
+  /** The session's epoch for which the mark holds. Undefined when the session doubts the mark. */
+  readonly epoch: number | undefined
 }
 
 /** Whether the end is an id of a cluster that the client has left. */
@@ -34,15 +36,20 @@ export const askForEnds = (
 ): Effect.Effect<ReadonlyArray<TopicEnd>, PulsarError> =>
   Effect.forEach(sessions, (session) => {
     if (mayEndInMarker(session)) session.advanceMark()
-    return Effect.map(Seek.last(session, limit), (end) => ({ ...end, session, switches: session.history.switches }))
+    return Effect.map(Seek.last(session, limit), (end) => ({
+      ...end,
+      session,
+      switches: session.history.switches,
+      epoch: session.trustsMark ? session.epoch : undefined
+    }))
   }, { concurrency: "unbounded" }).pipe(Effect.map((ends) => ends.filter(({ last }) => MessageId.isEntry(last))))
 
 /** Whether the subscription has not acknowledged everything up to this end. */
-const isAhead = ({ last, mark, session }: TopicEnd): boolean =>
-  mark === undefined || TopicPosition.isEnd(mark) ||
+const isAhead = ({ epoch, last, mark, session }: TopicEnd): boolean =>
+  epoch !== session.epoch || mark === undefined || TopicPosition.isEnd(mark) ||
   MessageId.compareEntries({ ...mark, entryId: BigInt.asIntN(64, mark.entryId) }, last) < 0 ||
   // Compacted messages may lie in front of the topic's first ledger.
-  (!MessageId.isEntry(mark) && session.settings.subscribe.readCompacted === true)
+  (!MessageId.isEntry(mark) && session.subscription.readsCompacted)
 
 /** Whether nothing is left to read up to this end. After a reconnect the mark may be past messages that wait here. */
 export const isReached = (end: TopicEnd, isQueueEmpty: boolean): boolean => {

@@ -41,13 +41,6 @@ export interface Look {
 
 type Start = Reader.Position | ((partition: { readonly topic: string; readonly partition: number }) => Reader.Position)
 
-/** Compacted messages may be older than the first ledger that is left, so their reader begins before all ledgers. */
-const compactedStart = (start: Start): Start =>
-  start !== "earliest" && typeof start !== "function" ? start : (at) => {
-    const position = typeof start === "function" ? start(at) : start
-    return position === "earliest" ? new MessageId.MessageId(0n, -1n, at.partition) : position
-  }
-
 export const openReader = (look: Look, start: Start, inclusive = false) =>
   Reader.make({
     ...patientOptions(look.timeout),
@@ -57,7 +50,7 @@ export const openReader = (look: Look, start: Start, inclusive = false) =>
     subscriptionPrefix: look.subscriptionPrefix ?? "effect-pulsar",
     receiverQueueSize: look.receiverQueueSize,
     readCompacted: look.compacted,
-    start: look.compacted ? compactedStart(start) : start,
+    start,
     inclusive
   })
 

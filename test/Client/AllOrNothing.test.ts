@@ -3,6 +3,7 @@
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
+import { TestClock } from "effect/testing"
 import * as Consumer from "../../src/Consumer.ts"
 import * as Producer from "../../src/Producer.ts"
 import * as PulsarClient from "../../src/PulsarClient.ts"
@@ -23,6 +24,8 @@ describe("a partitioned topic of which one partition refuses", () => {
         > = kind === "PRODUCER" ? Producer.make({ topic }) : Consumer.make({ topic, subscription: "s" })
         const error = yield* Effect.flip(Effect.provideService(make, PulsarClient.PulsarClient, client))
         assert.strictEqual(error.reason._tag, "AuthorizationError")
+        // A session that was still being made tells the broker, and waits for no answer.
+        yield* TestClock.adjust(1)
         for (const connection of broker.connections) {
           assert.deepStrictEqual([connection.producers, connection.consumers], [[], []])
         }

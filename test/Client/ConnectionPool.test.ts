@@ -40,7 +40,14 @@ describe("sharing", () => {
         "PARTITIONED_METADATA",
         "PARTITIONED_METADATA"
       ])
-      assert.sameMembers(namesOf(broker).slice(3), ["LOOKUP", "LOOKUP", "PRODUCER", "SUBSCRIBE", "FLOW"])
+      assert.sameMembers(namesOf(broker).slice(3), [
+        "LOOKUP",
+        "LOOKUP",
+        "PRODUCER",
+        "SUBSCRIBE",
+        "GET_LAST_MESSAGE_ID",
+        "FLOW"
+      ])
       assert.strictEqual(broker.connectionCount, 1)
     }))
 

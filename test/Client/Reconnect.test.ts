@@ -89,7 +89,14 @@ describe("what is said anew", () => {
       const [before, after] = of(broker, "SUBSCRIBE").map(({ command }) => command.subscribe!)
       assert.strictEqual(toNumber(after.consumerId), toNumber(before.consumerId))
       assert.strictEqual(after.consumerName, "c")
-      assert.deepStrictEqual(namesOf(broker, 2), ["CONNECT", "LOOKUP", "PARTITIONED_METADATA", "SUBSCRIBE", "FLOW"])
+      assert.deepStrictEqual(namesOf(broker, 2), [
+        "CONNECT",
+        "LOOKUP",
+        "PARTITIONED_METADATA",
+        "SUBSCRIBE",
+        "GET_LAST_MESSAGE_ID",
+        "FLOW"
+      ])
       assert.deepStrictEqual(of(broker, "FLOW").map(({ command }) => command.flow!.messagePermits), [10, 10])
       broker.publishRaw("t", {}, "hello")
       assert.strictEqual(valueOf(yield* Fiber.join(waiting)), "hello")
@@ -375,7 +382,7 @@ describe("a broker that hands over", () => {
       a.closeConsumer({}, { assignedUrl: b.serviceUrl })
       yield* TestClock.adjust("50 millis")
       assert.deepStrictEqual(namesOf(a), [])
-      assert.deepStrictEqual(namesOf(b), ["CONNECT", "SUBSCRIBE", "FLOW"])
+      assert.deepStrictEqual(namesOf(b), ["CONNECT", "SUBSCRIBE", "GET_LAST_MESSAGE_ID", "FLOW"])
       b.publishRaw("t", {}, "x")
       assert.strictEqual(valueOf(yield* consumer.receive), "x")
     }))

@@ -133,6 +133,7 @@ describe("a silent broker", () => {
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       yield* Effect.forkScoped((yield* consume()).run(() => Effect.void))
+      broker.clearLog()
       for (let i = 0; i < 20; i++) {
         plain("a")
         yield* Effect.andThen(settle, pass(1))

@@ -437,7 +437,7 @@ export const positions = (name: string, getBroker: () => Broker) =>
         assert.deepStrictEqual(yield* readAll(reader), ["c", "d"])
       }))
 
-    test("to the plain id of a chunk in the middle, by a consumer and a reader: the rest goes on", () =>
+    test("to the plain id of a chunk in the middle: a consumer goes on after its message, and a reader gets it whole", () =>
       Effect.gen(function*() {
         const topic = textTopic()
         const chunks = yield* Producer.make({ topic, sending: "chunk", maxMessageSize: 10 })
@@ -450,7 +450,7 @@ export const positions = (name: string, getBroker: () => Broker) =>
         yield* consumer.seek(middle, { inclusive: true })
         assert.deepStrictEqual(values(yield* receiveN(consumer, 1)), ["good"])
         const reader = yield* Reader.make({ topic, start: middle, receiverQueueSize: 3 })
-        assert.deepStrictEqual(yield* readN(reader, 1), ["good"])
+        assert.deepStrictEqual(yield* readN(reader, 2), ["x".repeat(35), "good"])
         yield* reader.seek(big, { inclusive: true })
         assert.deepStrictEqual(yield* readAll(reader), ["x".repeat(35), "good"])
       }))

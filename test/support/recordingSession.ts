@@ -37,6 +37,7 @@ export const recordingSession = () => {
     mayRepeat: () => session.epoch > 0,
     comesAgain: ({ epoch }) => epoch !== session.epoch,
     isVoid: ({ epoch }) => epoch < session.movedAt,
+    isBeforeReset: () => false,
     onTaken: () => {},
     onPutBack: () => {},
     onStreamEnded: () => false,

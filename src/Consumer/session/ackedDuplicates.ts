@@ -140,6 +140,15 @@ export class AckedDuplicates {
     this.asked = EntrySet.empty
   }
 
+  /** Somebody else may have moved the subscription back. The copies of a batch that the application has start from nothing too. */
+  onReset(): void {
+    this.subscribe()
+    for (const { acked } of this.batches.values()) {
+      acked.left = acked.done.fill(0).length
+      delete acked.skipped
+    }
+  }
+
   /** The subscription was moved: everything is to be read again. */
   void(): void {
     this.subscribe()

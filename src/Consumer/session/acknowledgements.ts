@@ -19,6 +19,7 @@ import { type MessageIdDataInput, pulsar } from "../../Protocol/PulsarApiGenerat
 import * as PulsarError from "../../PulsarError.ts"
 import type { Settings } from "../settings.ts"
 import { AckedDuplicates, mark } from "./ackedDuplicates.ts"
+import type { Continuity } from "./continuity.ts"
 import { CumulativeAckGuard } from "./cumulativeAck.ts"
 import type { Cursor } from "./cursor.ts"
 import { ackSetOf, entriesOf, type Receipt } from "./deliveredEntry.ts"
@@ -34,6 +35,7 @@ interface Deps {
   readonly subscription: Subscription
   readonly redelivery: Redelivery
   readonly cursor: Cursor
+  readonly continuity: Continuity
 }
 
 const ackType = pulsar.proto.CommandAck.AckType
@@ -80,6 +82,11 @@ export class Acknowledgements {
   requeue(): void {
     this.unconfirmed.requeue()
     this.forgetAnswers()
+  }
+
+  /** See `UnconfirmedAcks.onReset`. */
+  onReset(isCertain: boolean): void {
+    this.unconfirmed.onReset(isCertain)
   }
 
   /** The subscription was moved: what waits to be told says nothing any more, and nobody waits for it. */
@@ -232,7 +239,9 @@ export class Acknowledgements {
     const onAnswer = (answer: Exit.Exit<unknown, PulsarError.PulsarError>) => {
       if (Exit.isFailure(answer)) exit = answer
       // What a lost connection leaves goes again with the next one.
-      if (--unanswered === 0 && connection.lost === undefined) this.onAnswered(acks, exit)
+      if (--unanswered > 0 || connection.lost !== undefined) return
+      if (Exit.isSuccess(exit)) this.deps.continuity.onConfirmed(acks.upTo, acks.entries)
+      this.onAnswered(acks, exit)
     }
     const ids = commands.map((command) => connection.ask("ack", this.settings.topic, command, onAnswer))
     this.asked.set(acks, () => ids.forEach((id) => connection.forget(id)))

@@ -8,7 +8,18 @@
  * Where a subscription is shared, others' messages may come from anywhere on the topic. There it is known entry by entry
  * what was handed over, not by a place.
  */
-import { compareEntries, type EntryId, firstOf, further, isEntry, keyOf, lastOf, MessageId } from "../../MessageId.ts"
+import {
+  compareEntries,
+  comparePositions,
+  earliest,
+  type EntryId,
+  firstOf,
+  further,
+  isEntry,
+  keyOf,
+  lastOf,
+  MessageId
+} from "../../MessageId.ts"
 import * as EntrySet from "../../MessageId/entrySet.ts"
 import * as TopicPosition from "../position.ts"
 
@@ -18,10 +29,21 @@ export interface Forgotten {
   readonly received: { readonly entries: ReadonlyArray<EntryId> }
 }
 
+/** Entries are missing between two that came. */
+export interface Gap {
+  /** Undefined when none had come yet. */
+  readonly before: EntryId | undefined
+  readonly first: EntryId
+}
+
 /** So many runs of neighbouring entries are known of those that were handed over where others get messages, too. */
 const maxRuns = 4000
 
 export class Cursor {
+  /** A gap that may be the broker's fault. Nothing after it is handed over, and a new subscription begins before it. */
+  gap: Gap | undefined
+  /** Whether the session began with the first message of the topic. */
+  isFromEarliest = false
   /** Everything up to here was handed over, or lies before the start. */
   private taken: MessageId | undefined
   /** Where the session at the broker begins, this entry included. */
@@ -58,10 +80,17 @@ export class Cursor {
     this.start = place?.after
     this.dropped = place?.after
     this.from = place?.from
-    this.arrived = undefined
+    this.isFromEarliest = place !== undefined && compareEntries(place.from, earliest) === 0
+    this.arrived = this.gap = undefined
     this.handed = this.handedBefore = EntrySet.empty
     this.wanted.clear()
     this.behindWanted.clear()
+  }
+
+  /** The session is at a time, whose position only the broker knows. Should it forget that, the session begins with too much. */
+  moveToTime(): void {
+    this.moveTo(TopicPosition.everything)
+    this.isFromEarliest = false
   }
 
   /** Whether it is known where the session stands. An end of the topic is another place tomorrow. */
@@ -77,6 +106,8 @@ export class Cursor {
   /** Everything behind this entry is wanted again, handed over or not; but nothing from before the start. */
   goBack(mark: EntryId): void {
     const { start } = this
+    // The mark says nothing of compacted messages, which may lie before the first stored ledger.
+    if (this.isFromEarliest && !isEntry(mark)) return this.moveTo(TopicPosition.everything)
     // A mark that is no place on the topic.
     if (TopicPosition.isEnd(mark)) return
     this.pin(mark)
@@ -152,6 +183,11 @@ export class Cursor {
     return this.arrived
   }
 
+  /** Whether messages up to this entry were handed over, or lie before the start. */
+  hasTaken(entry: EntryId): boolean {
+    return this.taken !== undefined && comparePositions(entry, this.taken) <= 0
+  }
+
   onTaken(id: MessageId): void {
     if (this.isReader && this.wanted.size > 0) {
       for (const entry of id.chunks ?? []) {
@@ -177,7 +213,7 @@ export class Cursor {
   isPast(last: MessageId, isIdle: boolean): boolean {
     if (this.wantsUpTo(last)) return false
     if (!isEntry(last) || isUpTo(last, last.batchIndex, this.taken)) return true
-    return isIdle && this.arrived !== undefined && compareEntries(last, this.arrived) <= 0
+    return isIdle && this.gap === undefined && this.arrived !== undefined && compareEntries(last, this.arrived) <= 0
   }
 
   /**
@@ -187,7 +223,11 @@ export class Cursor {
    */
   again(forgotten: ReadonlyArray<Forgotten>, held: EntryId | undefined): EntryId | undefined {
     const first = forgotten.find(({ received }) => !this.isWanted(received.entries))
-    if (first !== undefined) this.taken = TopicPosition.ofMessage(first.messageId, true).after
+    const { gap } = this
+    if (gap !== undefined) this.arrived = gap.before
+    if (first !== undefined && (gap === undefined || compareEntries(first.messageId, gap.first) < 0)) {
+      this.taken = TopicPosition.ofMessage(first.messageId, true).after
+    }
     const { taken } = this
     if (this.isShared) this.handedBefore = this.handed
     else this.dropped = taken
@@ -197,8 +237,8 @@ export class Cursor {
     // Not behind what was taken: what had come in front of it may have been forgotten, and not come since.
     if (this.arrived !== undefined) candidates.push(TopicPosition.next(this.arrived))
     else if (this.from !== undefined) candidates.push(this.from)
-    this.from = candidates.length === 0 ? undefined : firstOf(candidates)
-    this.arrived = undefined
+    this.from = candidates.sort(comparePositions)[0]
+    this.arrived = this.gap = undefined
     return this.from
   }
 }

@@ -69,6 +69,8 @@ export interface Session {
   comesAgain(received: DeliveredEntry): boolean
   /** Whether a seek has moved the subscription since the entry was received. */
   isVoid(received: DeliveredEntry): boolean
+  /** Whether somebody else may have moved the subscription back since the entry was received. */
+  isBeforeReset(received: DeliveredEntry): boolean
   /** A message has left the receiver queue. */
   onTaken(message: EntryMessage): void
   /** A message is back in the receiver queue. */
@@ -220,6 +222,7 @@ export class DeliveredEntry {
 
   /** Acknowledges this message and all before it on its topic or partition. */
   ackCumulative(batchIndex: number): Receipt | undefined {
+    if (this.session.isBeforeReset(this)) return void this.transition(batchIndex, Event.seek)
     this.session.stats.acknowledged++
     this.session.stats.unsettled = NaN
     if (this.states === undefined) this.cover(batchIndex)

@@ -28,17 +28,20 @@ import { type CommandMessage, type MessageMetadata, pulsar } from "../../Protoco
 import * as SingleMessage from "../../Protocol/singleMessage.ts"
 import * as PulsarError from "../../PulsarError.ts"
 import type { Letters } from "../deadLetter/writer.ts"
+import type { PublishTime, TopicPosition } from "../position.ts"
 import type { Settings } from "../settings.ts"
 import type { Acknowledgements } from "./acknowledgements.ts"
 import type { CumulativeAckGuard } from "./cumulativeAck.ts"
 import type { Cursor } from "./cursor.ts"
 import { type Arrived, Decryption, failureMillis } from "./decryption.ts"
 import { allOf, DeliveredEntry, type Session } from "./deliveredEntry.ts"
+import { LookBack } from "./lookBack.ts"
 import { Event, State } from "./messageState.ts"
 import { QueuedBatch, weightOf } from "./queuedBatch.ts"
 import type { Redelivery } from "./redelivery.ts"
 import type { SessionBuffer } from "./sessionBuffer.ts"
 import type { SilenceWatch } from "./silence.ts"
+import type { SkipWatch } from "./skipWatch.ts"
 import { StallWatch } from "./stalls.ts"
 import { StreamedMessages } from "./streamingAssembly.ts"
 import type { Subscription } from "./subscription.ts"
@@ -93,6 +96,8 @@ const wantedIndexesOf = (
 export interface ReadingSession extends Session {
   /** Asks for these entries again, at once. */
   redeliver(entries: ReadonlyArray<MessageId.EntryId>): void
+  /** Subscribes again from an entry before the session's start. */
+  readFrom(entry: MessageId.EntryId): void
   /** The session can't go on with what comes. */
   fail(error: PulsarError.PulsarError): void
 }
@@ -105,6 +110,7 @@ interface Deps {
   readonly redelivery: Redelivery
   readonly buffer: SessionBuffer
   readonly silence: SilenceWatch
+  readonly skips: SkipWatch | undefined
   readonly assembler: ChunkAssembler.ChunkAssembler<MessageMetadata>
   readonly timers: Timers
   readonly runFork: RunFork
@@ -138,6 +144,7 @@ export class EntryReader {
   private isWaitingForChunks = false
   private readonly spare: SpareBuffers | undefined
   private hasSeenChunk = false
+  private lookBack: LookBack | undefined
 
   constructor(settings: Settings, deps: Deps) {
     this.settings = settings
@@ -152,6 +159,7 @@ export class EntryReader {
       subscriptionName: settings.subscribe.subscription,
       consumerId: settings.consumerId
     }
+    this.startAt(settings.start)
     if (settings.poolMessages) this.spare = new SpareBuffers()
     if (settings.subscribe.subType === shared) this.stalls = new StallWatch(deps.assembler.options.stallTimeout)
   }
@@ -173,6 +181,7 @@ export class EntryReader {
     const { acks, buffer, cursor, subscription } = this.deps
     if (subscription.isOutdated(command)) return this.passOver(command, body)
     const entry = MessageId.entryFromProto(command.messageId)
+    this.deps.skips?.onArrived(entry)
     cursor.onArrived(entry)
     if (acks.duplicates.mayRepeat(entry) && acks.duplicates.isDone(entry)) {
       // For the broker it is under way again, and counts as not acknowledged.
@@ -220,7 +229,7 @@ export class EntryReader {
     const { cursor, buffer, session } = this.deps
     const { brokerEntryMetadata, command, cost, entry, metadata, payload, weight } = arrived
     if (cursor.isHanded(entry)) return this.drop([entry], cost)
-    if (ChunkAssembly.isChunk(metadata)) return this.onChunk(arrived)
+    if (ChunkAssembly.isChunk(metadata)) return this.admitChunk(arrived)
     // A batch that is still encrypted, or too large, is opaque: it is delivered as one undecodable message.
     const isBatch = this.isUnpacked(metadata) && metadata.encryptionKeys.length === 0
     const batchSize = isBatch ? metadata.numMessagesInBatch : 0
@@ -349,6 +358,29 @@ export class EntryReader {
       `${this.settings.topic}: the broker (${version}) spreads the chunks of a message over the consumers of a Shared ` +
         "subscription; use one consumer, the type failover, or Pulsar 3.0"
     ))
+  }
+
+  /** The session begins at another position. */
+  startAt(start: TopicPosition | PublishTime | undefined): void {
+    this.lookBack = this.settings.isReader ? LookBack.of(start) : undefined
+  }
+
+  private admitChunk(arrived: Arrived): void {
+    const { cost, entry, metadata } = arrived
+    const { buffer, runFork, session, subscription } = this.deps
+    const step = this.lookBack?.onChunk(entry, metadata, subscription.markAtStart) ?? "read"
+    if (step === "drop") return this.drop([entry], cost)
+    if (typeof step === "object") {
+      buffer.permits.giveBack(cost)
+      return session.readFrom(step)
+    }
+    if (step === "lost") {
+      runFork(Effect.logWarning(
+        `${this.settings.topic}: the first chunk of message ${metadata.uuid} was not found before the reader's start, ` +
+          "so the message stays incomplete"
+      ))
+    }
+    this.onChunk(arrived)
   }
 
   private onChunk({ checksum, command, entry, metadata, payload, weight }: Arrived): void {

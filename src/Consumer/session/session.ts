@@ -30,6 +30,7 @@ import type { Settings } from "../settings.ts"
 import { type Acked, covers, type Marks, newBatch } from "./ackedDuplicates.ts"
 import { Acknowledgements, halfKnown, isHalfKnown } from "./acknowledgements.ts"
 import { ClusterHistory, ofAnotherCluster } from "./clusterHistory.ts"
+import { Continuity, type Last, type Verdict } from "./continuity.ts"
 import { Cursor } from "./cursor.ts"
 import { allOf, type DeliveredEntry, entriesOf, type EntryMessage, type Receipt, stateOf } from "./deliveredEntry.ts"
 import { EntryReader, type ReadingSession } from "./entryReader.ts"
@@ -39,6 +40,7 @@ import { Redelivery } from "./redelivery.ts"
 import { ResumeTime } from "./resumeTime.ts"
 import { SessionBuffer } from "./sessionBuffer.ts"
 import { SilenceWatch } from "./silence.ts"
+import { SkipWatch } from "./skipWatch.ts"
 import { ReceiveStats } from "./stats.ts"
 import { type Receiver, Subscription } from "./subscription.ts"
 import { isTerminated } from "./termination.ts"
@@ -77,9 +79,13 @@ export class ConsumerSession implements Receiver, ReadingSession {
   epoch = 0
   readonly stats = new ReceiveStats()
   readonly history = new ClusterHistory()
+  /** How often the broker no longer stored the entries at which a non-durable session wanted to go on. */
+  trims = 0
+  /** Called when the session has subscribed and is at its position. */
+  afterSubscribe: (() => void) | undefined
   private readonly resumeTime = new ResumeTime()
-  /** After a switch of clusters: the time to seek to before anything is asked for. */
-  private resumeAt: TopicPosition.PublishTime | undefined
+  /** After a switch of clusters: the position to seek to before anything is asked for. */
+  private resumeAt: TopicPosition.TopicPosition | TopicPosition.PublishTime | undefined
   private wasSubscribed = false
   private readonly deps: Deps
   private readonly timers: Timers
@@ -87,8 +93,12 @@ export class ConsumerSession implements Receiver, ReadingSession {
   private readonly acks: Acknowledgements
   private readonly redelivery: Redelivery
   private readonly silence: SilenceWatch
+  private readonly continuity: Continuity
+  private readonly skips: SkipWatch | undefined
   /** Messages of an epoch before this one can't be acknowledged any more: the subscription was moved. */
   private movedAt = 0
+  /** Somebody else may have moved the subscription back before this epoch, when entries up to `furthest` had come. */
+  private reset: { readonly epoch: number; readonly furthest: MessageId.EntryId } | undefined
   /** The last cumulative acknowledgement of an earlier subscribe. It holds only for what was received until then. */
   private earlierMarks: (Marks & { readonly beforeEpoch: number }) | undefined
   /** While a SEEK had no answer everything was to be asked for again. */
@@ -99,26 +109,33 @@ export class ConsumerSession implements Receiver, ReadingSession {
     this.deps = deps
     const { assembler, clock, lookup, runFork } = deps
     this.timers = new Timers(clock, runFork, this)
-    this.cursor = new Cursor(settings.start, settings.isReader, !settings.singleActive)
     const isFromLatest = settings.subscribe.initialPosition !== pulsar.proto.CommandSubscribe.InitialPosition.Earliest
     const start = settings.start ?? TopicPosition.ofMessage(isFromLatest ? MessageId.latest : MessageId.earliest, false)
+    // A broker sends the compacted messages before its first stored ledger only if the subscribe names the earliest id.
+    const namesStart = !settings.durable && settings.subscribe.readCompacted === true && !isFromLatest
+    this.cursor = new Cursor(namesStart ? start : settings.start, settings.isReader, !settings.singleActive)
+    this.continuity = new Continuity(settings)
     this.resumeTime.moveTo(start, clock.currentTimeMillisUnsafe())
     this.subscription = new Subscription(settings, {
       lookup,
       cursor: this.cursor,
+      continuity: this.continuity,
       receiver: this,
       onActive: deps.onActive
     })
     this.schemas = new WriterSchemas(settings.topic, deps.schemas, this.subscription.life, runFork)
     // Each part knows those that are made before it, and the session by an interface.
-    const { cursor, stats, subscription, timers } = this
-    const parts = { ...deps, session: this, cursor, stats, subscription, timers }
+    const { continuity, cursor, stats, subscription, timers } = this
+    const parts = { ...deps, session: this, continuity, cursor, stats, subscription, timers }
     const holdMillis = assembler.options.config.expireIncompleteAfter
     const buffer = this.buffer = new SessionBuffer(settings, parts)
     const redelivery = this.redelivery = new Redelivery(settings, { ...parts, topic: settings.topic, holdMillis })
     const acks = this.acks = new Acknowledgements(settings, { ...parts, redelivery })
     const silence = this.silence = new SilenceWatch(settings, { ...parts, buffer })
-    this.reader = new EntryReader(settings, { ...parts, acks, buffer, redelivery, silence })
+    const skips = this.skips = settings.isReader && settings.isPersistent
+      ? new SkipWatch({ ...parts, topic: settings.topic, buffer, goBack: () => this.askAnew(undefined) })
+      : undefined
+    this.reader = new EntryReader(settings, { ...parts, acks, buffer, redelivery, silence, skips })
   }
 
   private get connection(): Connection | undefined {
@@ -250,6 +267,8 @@ export class ConsumerSession implements Receiver, ReadingSession {
   }
 
   acknowledgeUpToId(id: MessageId.MessageId): Receipt | undefined {
+    // Until the message is handed over again, its id is one from before the reset.
+    if (covers(this.reset?.furthest, id) && !this.acks.ackGuard.reaches(id)) return undefined
     this.stats.countById("acknowledged")
     const receipt = this.acks.acknowledgeUpToId(id)
     if (this.acks.duplicates.mayRepeat(id)) this.reader.dropCopies()
@@ -384,7 +403,7 @@ export class ConsumerSession implements Receiver, ReadingSession {
    * lies behind before what was asked for, or leaves it out (seen on 4.0.8; docs/redelivery.md). What it reads for a
    * consumer that has left it throws away.
    */
-  private askAnew(mark: MessageId.EntryId | undefined): void {
+  private askAnew(mark: MessageId.EntryId | undefined, earlier?: MessageId.EntryId): void {
     const { connection } = this
     if (connection === undefined) return
     // If it moves the subscription all comes anew by itself, and if it doesn't it can be asked for then.
@@ -396,12 +415,25 @@ export class ConsumerSession implements Receiver, ReadingSession {
     // Another consumer has it all: it isn't for this one to ask.
     if (!this.subscription.isActive) return void this.beginEpoch()
     this.subscription.leave()
-    this.startOver()
+    this.startOver(earlier)
+    // The chunks that were dropped on the way are wanted now.
+    if (earlier !== undefined) this.acks.void()
     if (mark !== undefined) {
       this.cursor.goBack(mark)
       this.redelivery.forgetEpoch(true)
     }
     this.subscription.comeBack(connection)
+  }
+
+  readFrom(entry: MessageId.EntryId): void {
+    this.askAnew(undefined, entry)
+  }
+
+  /** Goes on at the same position, and with every stored message instead of the compacted ones. */
+  stopReadingCompacted(): void {
+    if (!this.subscription.readsCompacted) return
+    this.subscription.readsCompacted = false
+    this.askAnew(undefined)
   }
 
   // ---- fresh starts --------------------------------------------------------------------------------------------
@@ -419,8 +451,10 @@ export class ConsumerSession implements Receiver, ReadingSession {
   }
 
   /** The same for a new consumer at the broker. Returns where that has to begin, if the broker doesn't know. */
-  private startOver(): MessageId.EntryId | undefined {
-    const held = this.reader.firstHeld
+  private startOver(earlier?: MessageId.EntryId): MessageId.EntryId | undefined {
+    const { firstHeld } = this.reader
+    const held = earlier === undefined ? firstHeld : MessageId.firstOf([earlier, firstHeld ?? earlier])
+    this.continuity.onReached(this.cursor.furthest)
     // A Stream may have put back messages that were acknowledged afterwards.
     const forgotten = this.beginEpoch().filter((message) => stateOf(message) !== State.acknowledged)
     return this.settings.durable ? undefined : this.cursor.again(forgotten, held)
@@ -435,6 +469,41 @@ export class ConsumerSession implements Receiver, ReadingSession {
     return from
   }
 
+  onLocated(verdict: Verdict): boolean {
+    if (verdict === "reset" || verdict === "maybeReset") this.onReset(verdict === "reset")
+    if (verdict === "trimmed") this.trims++
+    if (verdict !== "otherTopic") {
+      return this.skips?.onSubscribed(this.subscription.markAtStart) ?? true
+    }
+    this.onOtherTopic()
+    return this.settings.durable
+  }
+
+  onAnswer(answer: Last): void {
+    this.continuity.onAnswer(answer)
+    this.skips?.onAnswer(answer)
+  }
+
+  /** Whether the broker's last answer about the mark shows how far the session has got. */
+  get trustsMark(): boolean {
+    return this.connection !== undefined && this.cursor.gap === undefined
+  }
+
+  /** Nothing that the session remembers may keep a message from coming again. */
+  private onReset(isCertain: boolean): void {
+    const { furthest } = this.cursor
+    if (furthest !== undefined) {
+      this.reset = { epoch: this.epoch, furthest: MessageId.further(this.reset?.furthest, furthest) }
+    }
+    this.earlierMarks = undefined
+    if (furthest !== undefined || isCertain) this.acks.onReset(isCertain)
+    if (isCertain) this.cursor.moveTo(undefined)
+  }
+
+  isBeforeReset({ epoch }: DeliveredEntry): boolean {
+    return this.reset !== undefined && epoch < this.reset.epoch
+  }
+
   onSubscribed(connection: Connection): void {
     const { maxMessageSize } = connection
     this.wasSubscribed = true
@@ -445,6 +514,7 @@ export class ConsumerSession implements Receiver, ReadingSession {
     this.schemas.forgetVersions()
     this.buffer.open(this.settings.isPersistent ? maxMessageSize : 1)
     this.silence.onSubscribed()
+    this.afterSubscribe?.()
   }
 
   /** Whether it comes again without having been asked for. Nobody keeps what a seek made void. */
@@ -469,7 +539,7 @@ export class ConsumerSession implements Receiver, ReadingSession {
   advanceMark(): void {
     this.flushAcks()
     const { furthest } = this.cursor
-    if (furthest === undefined || this.settings.subscribe.readCompacted !== true || this.subscription.isSeeking) return
+    if (furthest === undefined || !this.subscription.readsCompacted || this.subscription.isSeeking) return
     if (this.reader.isIdle && !this.cursor.wantsUpTo(MessageId.latest)) this.subscription.moveMark(furthest)
   }
 
@@ -505,20 +575,47 @@ export class ConsumerSession implements Receiver, ReadingSession {
     this.movedAt = this.epoch + 1
     this.ended = false
     this.buffer.move()
-    // Where a time is, the broker knows. Should it have forgotten when we come back, begin with too much.
-    this.cursor.moveTo(to._tag === "Place" ? to : this.settings.durable ? undefined : TopicPosition.everything)
+    this.forgetPosition(to)
+    if (to._tag === "Time" && !this.settings.durable) this.cursor.moveToTime()
+    else this.cursor.moveTo(to._tag === "Place" ? to : undefined)
+  }
+
+  private forgetPosition(start: TopicPosition.TopicPosition | TopicPosition.PublishTime | undefined): void {
+    this.reset = undefined
+    this.continuity.forget()
+    this.reader.startAt(start)
   }
 
   // ---- another cluster -----------------------------------------------------------------------------------------
 
-  /** Forgets everything that names an entry of the old cluster. The session has no connection now. */
+  /** The client has gone to another cluster. The session has no connection now. */
   onSwitch({ from, to }: ClusterSwitch): void {
-    const { durable, start, topic } = this.settings
+    const { start } = this.settings
     // A session that is still being made begins as its options say, unless they name a message of the old cluster.
-    if (!this.wasSubscribed && (start === undefined || TopicPosition.isEnd(start.after))) return
+    if (this.wasSubscribed || (start !== undefined && !TopicPosition.isEnd(start.after))) {
+      this.forgetIds(from.key, to.key)
+    }
+  }
+
+  /** The same address has led to another topic of this name. */
+  private onOtherTopic(): void {
+    const { durable, topic } = this.settings
+    const { switches } = this.history
+    this.forgetIds(`before change ${switches}`, `after change ${switches}`)
+    if (!durable) this.resumeAt ??= TopicPosition.everything
+    this.deps.runFork(Effect.logWarning(
+      `${topic}: the broker lacks messages that this topic had, so the address may lead to another cluster now; ` +
+        "going on as after a switch of clusters"
+    ))
+  }
+
+  /** Forgets everything that names an entry of the old cluster. */
+  private forgetIds(from: string, to: string): void {
+    const { durable, topic } = this.settings
     this.resumeAt = durable ? undefined : this.resumeTime.onSwitch()
     this.movedAt = this.epoch + 1
-    this.history.onSwitch(from.key, to.key, this.movedAt)
+    this.history.onSwitch(from, to, this.movedAt)
+    this.forgetPosition(undefined)
     this.ended = false
     this.subscription.onSwitch()
     this.cursor.moveTo(durable ? undefined : TopicPosition.everything)
@@ -529,8 +626,13 @@ export class ConsumerSession implements Receiver, ReadingSession {
     )
   }
 
+  /** Whether the session has yet to find its position on a new cluster. */
+  get isResuming(): boolean {
+    return this.resumeAt !== undefined
+  }
+
   /** Seeks to the session's place on the new cluster. After a failure the supervisor subscribes again. */
-  private resume(connection: Connection, at: TopicPosition.PublishTime): void {
+  private resume(connection: Connection, at: TopicPosition.TopicPosition | TopicPosition.PublishTime): void {
     this.timers.runUntilStopped(Effect.catch(this.seek(connection, at), (error) =>
       Effect.sync(() => {
         if (this.connection !== connection) return

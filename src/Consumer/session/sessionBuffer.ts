@@ -7,9 +7,11 @@
  */
 import type * as Clock from "effect/Clock"
 import { monotonicMillis } from "../../internal/monotonicMillis.ts"
+import { compareEntries } from "../../MessageId.ts"
 import * as Uint64 from "../../Protocol/uint64.ts"
 import type { Emit } from "../../Telemetry.ts"
 import type { Settings } from "../settings.ts"
+import type { Cursor } from "./cursor.ts"
 import type { Session } from "./deliveredEntry.ts"
 import { DeliveryClock } from "./deliveryClock.ts"
 import { FlowControl } from "./flowControl.ts"
@@ -22,6 +24,7 @@ interface Deps {
   readonly clock: Clock.Clock
   readonly session: Session
   readonly subscription: Subscription
+  readonly cursor: Cursor
   readonly queue: MessageQueue
   readonly timers: Timers
   readonly runFork: RunFork
@@ -44,7 +47,7 @@ export class SessionBuffer {
   readonly permits: FlowControl
   private readonly deps: Deps
   private readonly onSchema = () => this.onReadEnd()
-  /** The messages of the current read, behind those that wait for a writer's schema. */
+  /** The messages of the current read, behind those that wait for a writer's schema or after a gap. */
   private gathered: Array<Queued> = []
   /** Delayed messages whose time has not come. Only subscriptions that consumers share know delays. */
   private early: Array<{ readonly message: Queued; readonly due: number }> = []
@@ -105,12 +108,20 @@ export class SessionBuffer {
     if (this.permits.isExhausted) this.time.stop()
     this.deps.onRead?.()
     if (this.gathered.length === 0) return
-    const ready = this.deps.session.schemas.countReady(this.gathered, this.onSchema)
+    const ready = Math.min(this.deps.session.schemas.countReady(this.gathered, this.onSchema), this.countBeforeGap())
     if (ready === 0) return
     const messages = this.gathered
     this.gathered = messages.splice(ready)
     if (this.aside === undefined) this.deps.queue.offer(messages)
     else for (const message of messages) this.aside.push(message)
+  }
+
+  private countBeforeGap(): number {
+    const { gap } = this.deps.cursor
+    const count = gap === undefined
+      ? -1
+      : this.gathered.findIndex(({ received }) => compareEntries(received.entries.at(-1)!, gap.first) >= 0)
+    return count < 0 ? this.gathered.length : count
   }
 
   /** Whether nothing is here that the consumer's queue doesn't have. */

@@ -13,8 +13,9 @@ import * as ServerError from "../../Client/serverError.ts"
 import type { SilenceCause } from "../../ConnectionState.ts"
 import { comparePositions, type EntryId, further, isEntry } from "../../MessageId.ts"
 import type { Settings } from "../settings.ts"
+import type { Last } from "./continuity.ts"
 import type { SessionBuffer } from "./sessionBuffer.ts"
-import type { BrokerView, Last, Subscription } from "./subscription.ts"
+import type { BrokerView, Subscription } from "./subscription.ts"
 import type { RunFork, Timers } from "./timers.ts"
 
 const firstWaitMillis = 1000

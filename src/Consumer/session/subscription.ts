@@ -33,6 +33,7 @@ import * as Uint64 from "../../Protocol/uint64.ts"
 import * as PulsarError from "../../PulsarError.ts"
 import * as TopicPosition from "../position.ts"
 import type { Settings } from "../settings.ts"
+import type { Continuity, Last, Verdict } from "./continuity.ts"
 import type { Cursor } from "./cursor.ts"
 
 /** The most bytes that an id takes in a command, that a word of its ack set takes, and that all else takes. */
@@ -61,12 +62,6 @@ export const slices = (
   return all
 }
 
-/** The last message of a topic, and the last entry up to which the subscription has acknowledged everything. */
-export interface Last {
-  readonly last: MessageId.MessageId
-  readonly mark: MessageId.EntryId | undefined
-}
-
 /** A consumer in the eyes of its broker. */
 export interface BrokerView {
   readonly permits: number
@@ -81,6 +76,10 @@ export interface BrokerView {
 export interface Receiver extends Pick<ConsumerHandler, "reader" | "buffer" | "onEndOfTopic"> {
   /** The consumer subscribes anew. Returns the entry to begin with; undefined: what the broker or the options say. */
   begin(): MessageId.EntryId | undefined
+  /** The broker has said where the new subscription stands. False: the consumer has to subscribe again. */
+  onLocated(verdict: Verdict): boolean
+  /** The broker has said where the running subscription stands. */
+  onAnswer(answer: Last): void
   /** It is subscribed. Nothing comes before it is asked for. */
   onSubscribed(connection: Connection): void
 }
@@ -89,12 +88,15 @@ interface Deps {
   readonly lookup: Lookup
   /** Where a subscription stands that the broker keeps no cursor of. */
   readonly cursor: Cursor
+  readonly continuity: Continuity
   readonly receiver: Receiver
   readonly onActive: ((isActive: boolean) => void) | undefined
 }
 
 /** The number of the error with which a broker says that it is too old. */
 const unsupported = 10
+/** A broker reads the last entry to answer. If its storage is slow, the session goes on in doubt. */
+const locateLimit = "5 seconds"
 const earliestPosition = pulsar.proto.CommandSubscribe.InitialPosition.Earliest
 const latestPosition = pulsar.proto.CommandSubscribe.InitialPosition.Latest
 
@@ -105,8 +107,10 @@ export class Subscription implements ConsumerHandler {
   isActive = true
   /** The same, but only once the broker has said so to the present subscription. */
   private isChosen = false
-  /** The entry behind which the broker had the subscription after the last seek. */
+  /** The entry after which the present subscription began. */
   markAtStart: MessageId.EntryId | undefined
+  /** Whether the next subscribe reads the compacted topic. */
+  readsCompacted: boolean
   /** A SEEK has succeeded, and the broker has not said yet where the subscription stands. */
   private isMoved = false
   private readonly settings: Settings
@@ -122,6 +126,7 @@ export class Subscription implements ConsumerHandler {
   constructor(settings: Settings, deps: Deps) {
     this.settings = settings
     this.deps = deps
+    this.readsCompacted = settings.subscribe.readCompacted === true
     const { consumerId } = settings
     this.life = new SessionState({
       add: (connection) => connection.handlers.addConsumer(consumerId, this),
@@ -179,6 +184,9 @@ export class Subscription implements ConsumerHandler {
 
   onClosed({ assignedBrokerServiceUrl, assignedBrokerServiceUrlTls }: CommandCloseConsumer): void {
     const assigned = this.deps.lookup.assigned(assignedBrokerServiceUrl, assignedBrokerServiceUrlTls)
+    if (assigned === undefined && this.connection !== undefined) {
+      this.deps.continuity.onClosed(this.connection)
+    }
     // A seek closes the consumer, and the topic stays where it is.
     const onPurpose = this.isSeeking
     const here = onPurpose && this.connection !== undefined ? targetOf(this.connection) : undefined
@@ -225,8 +233,8 @@ export class Subscription implements ConsumerHandler {
     connection: Connection,
     schema: Schema | undefined
   ): Effect.Effect<boolean, PulsarError.PulsarError> {
-    const { cursor, receiver } = this.deps
-    const { consumerId, durable, subscribe, topic } = this.settings
+    const { receiver } = this.deps
+    const { consumerId, subscribe, topic } = this.settings
     const from = receiver.begin()
     const startMessageId = from && TopicPosition.toStart(from)
     const subscribed = connection.request("subscribe", topic, (requestId) => ({
@@ -238,39 +246,55 @@ export class Subscription implements ConsumerHandler {
         consumerId,
         requestId,
         consumerEpoch: this.epoch,
+        ...(subscribe.readCompacted === true ? { readCompacted: this.readsCompacted } : undefined),
         // Producers may have reached the new cluster first. A subscription that is made there must not skip their messages.
         ...(this.hasSwitched ? { initialPosition: earliestPosition } : undefined),
         // The position behind the end of the topic is its end, not what the option says about a subscription without one.
         ...(startMessageId === undefined ? undefined : { startMessageId, initialPosition: latestPosition })
       }
     }))
-    const pinned = Effect.suspend(() =>
-      (durable || cursor.isPinned) && !this.isMoved ? Effect.void : this.pin(connection)
-    )
-    return this.life.open(connection, Effect.andThen(subscribed, pinned), () => {
+    const located = Effect.andThen(subscribed, () => this.locate(connection, from))
+    return this.life.open(connection, located, () => {
       receiver.onSubscribed(connection)
       this.reportActive()
     })
   }
 
-  /** Asks where the broker has put a subscription that was moved, or that it keeps no cursor of, before anything is delivered. */
-  private pin(connection: Connection): Effect.Effect<void, PulsarError.PulsarError> {
-    return this.last(connection).pipe(
-      Effect.map(({ mark }) => {
-        const { cursor } = this.deps
-        this.isMoved = false
-        this.markAtStart = mark
-        if (mark !== undefined && !this.settings.durable && !cursor.isPinned) cursor.pin(mark)
-      }),
-      // A broker that can't say: then it is known with the first message that is handed over.
-      Effect.catchIf(
-        ({ reason }) =>
-          reason._tag === "NotAllowedError" || (reason._tag === "ServerError" && reason.code === unsupported),
-        () => Effect.void
-      ),
-      // It has subscribed, and the next attempt would find the place taken.
-      Effect.onError(() => Effect.sync(() => this.life.leave()))
-    )
+  /** Asks where the broker has put the subscription, before anything is acknowledged or delivered. */
+  private locate(
+    connection: Connection,
+    from: MessageId.EntryId | undefined
+  ): Effect.Effect<void, PulsarError.PulsarError> {
+    const { continuity, cursor, receiver } = this.deps
+    const { durable, isPersistent } = this.settings
+    if (!isPersistent) return Effect.void
+    const { readsCompacted } = this
+    // Compacted messages may be older than the first stored ledger, which is where the broker puts the mark.
+    const needsPin = !durable && !cursor.isPinned && !(readsCompacted && cursor.isFromEarliest)
+    const needsAnswer = needsPin || this.isMoved
+    const asked = this.askForLast(connection)
+    return (needsAnswer
+      ? asked
+      : Effect.timeoutOrElse(asked, { duration: locateLimit, orElse: () => Effect.undefined })).pipe(
+        Effect.catchIf(
+          ({ reason }) =>
+            reason._tag === "NotAllowedError" ||
+            (reason._tag === "ServerError" && (reason.code === unsupported || !needsAnswer)),
+          () => Effect.undefined
+        ),
+        Effect.map((answer) => {
+          this.isMoved = false
+          this.markAtStart = answer?.mark
+          // Without an answer the position is known with the first message that is handed over.
+          if (needsPin && answer?.mark !== undefined) cursor.pin(answer.mark)
+          const verdict = continuity.onSubscribed({ answer, from, readsCompacted, connection })
+          if (receiver.onLocated(verdict)) return
+          this.leave()
+          this.comeBack(connection)
+        }),
+        // It has subscribed, and the next attempt would find the place taken.
+        Effect.onError(() => Effect.sync(() => this.life.leave()))
+      )
   }
 
   onSwitch(): void {
@@ -415,6 +439,13 @@ export class Subscription implements ConsumerHandler {
 
   /** The topic's last message, and up to where everything is acknowledged. */
   last(connection: Connection): Effect.Effect<Last, PulsarError.PulsarError> {
+    return Effect.map(this.askForLast(connection), (answer) => {
+      if (this.connection === connection && !this.isSeeking) this.deps.receiver.onAnswer(answer)
+      return answer
+    })
+  }
+
+  private askForLast(connection: Connection): Effect.Effect<Last, PulsarError.PulsarError> {
     const { consumerId, partition, topic } = this.settings
     // A non-persistent topic is always empty. Brokers refuse the question, and 2.10 closes the connection.
     if (!this.settings.isPersistent) return Effect.succeed({ last: MessageId.earliest, mark: undefined })

@@ -195,6 +195,18 @@ export class UnconfirmedAcks<Receipt> {
     return acks.receipts.map(({ receipt }) => receipt)
   }
 
+  /**
+   * Somebody else may have moved the subscription back, and nothing is on its way. An acknowledgement that takes other messages
+   * along would undo that. If the move `isCertain`, the others go too.
+   */
+  onReset(isCertain: boolean): void {
+    this.upTo = this.earlier = undefined
+    this.parts.clear()
+    if (isCertain) this.entries = []
+    this.duplicates.onReset()
+    this.duplicates.onDone(this.entries)
+  }
+
   /** The broker delivers anew what it wasn't told, of all that had come up to `furthest`. What waits to be told stays. */
   forgetEpoch(furthest: EntryId | undefined): void {
     this.duplicates.forgetEpoch(furthest)

@@ -1,0 +1,59 @@
+/**
+ * Finds the first chunks of the messages that begin before a reader's start and end after it. Mutable, one for each start at a
+ * message id, without an Effect runtime.
+ *
+ * An id doesn't tell which messages were unfinished at its position. A chunk whose first chunk has not come shows one. The reader
+ * then subscribes further and further back, and takes from there only the chunks of such messages.
+ */
+import { compareEntries, type EntryId, isEntry } from "../../MessageId.ts"
+import type { MessageMetadata } from "../../Protocol/PulsarApiGenerated.js"
+import { isEnd, type PublishTime, type TopicPosition } from "../position.ts"
+
+/** Each attempt goes eight times as far as the last one, or to the start of a ledger. */
+const maxAttempts = 8
+/** So many messages whose first chunk has come are remembered. */
+const maxBegun = 1000
+
+/** What to do with a chunk. `lost`: its first chunk was not found. An entry: subscribe again from there. */
+export type Step = "read" | "drop" | "lost" | EntryId
+
+export class LookBack {
+  private readonly start: TopicPosition
+  private readonly begun = new Set<string>()
+  /** The messages that the reader went back for, and how often. */
+  private readonly attempts = new Map<string, number>()
+
+  private constructor(start: TopicPosition) {
+    this.start = start
+  }
+
+  static of(start: TopicPosition | PublishTime | undefined): LookBack | undefined {
+    return start?._tag === "Place" && !isEnd(start.after) ? new LookBack(start) : undefined
+  }
+
+  /** `mark`: the entry after which the present subscription began. */
+  onChunk(entry: EntryId, { chunkId, producerName, uuid }: MessageMetadata, mark: EntryId | undefined): Step {
+    const key = `${producerName} ${uuid}`
+    const attempts = this.attempts.get(key) ?? 0
+    if (attempts === 0 && compareEntries(entry, this.start.from) < 0) return "drop"
+    if (chunkId === 0 || this.begun.has(key)) return this.begin(key, "read")
+    if (attempts === 0 && compareEntries(entry, this.start.after) <= 0) return "drop"
+    // The reader may have gone further back for another message, and has dropped this one's chunks there.
+    const from = attempts === 0 ? this.start.from : mark
+    if (from === undefined || !isEntry(from) || attempts === maxAttempts) return this.begin(key, "lost")
+    this.attempts.set(key, attempts + 1)
+    const distance = BigInt((2 * Math.max(0, chunkId) + 8) * 8 ** attempts)
+    return { ledgerId: from.ledgerId, entryId: from.entryId > distance ? from.entryId - distance : 0n }
+  }
+
+  private begin(key: string, step: Step): Step {
+    this.begun.delete(key)
+    this.begun.add(key)
+    if (this.begun.size > maxBegun) {
+      const [oldest] = this.begun
+      this.begun.delete(oldest)
+      this.attempts.delete(oldest)
+    }
+    return step
+  }
+}

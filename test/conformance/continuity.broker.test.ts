@@ -1,0 +1,139 @@
+/**
+ * The suite of `continuity.ts` on a real broker, and what only a real broker does: compaction, trimming and expiry.
+ */
+import { assert, describe } from "@effect/vitest"
+import { Effect } from "effect"
+import { inject } from "vitest"
+import { Codec, Consumer, Producer, Reader, TableView, Topic } from "../../src/index.ts"
+import { admin } from "../pulsar/admin.ts"
+import { ofPulsar } from "./broker.ts"
+import { across, behindAddress, continuity, numbers, readAll, readN, values, viewBecomes } from "./continuity.ts"
+import { eventually, receiveN, testOn, topicName } from "./support.ts"
+
+const given = inject("broker")
+
+describe.skipIf("missing" in given)("a real Pulsar", () => {
+  if ("missing" in given) return
+  const broker = ofPulsar(given.serviceUrl, given.adminUrl)
+  const api = admin(given.adminUrl)
+  const test = testOn(() => broker)
+  continuity("continuity on Pulsar", () => broker, () => api)
+
+  /** A topic with these keys. A key is its own value. */
+  const table = Effect.fnUntraced(function*(keys: ReadonlyArray<string>) {
+    const topic = Topic.make(topicName(), { codec: Codec.nullable(Codec.string) })
+    const producer = yield* Producer.make({ topic, batching: false })
+    const put = (keys: ReadonlyArray<string>) => producer.sendAll(keys, (_, i) => ({ key: keys[i] }))
+    yield* put(keys)
+    return {
+      topic,
+      put,
+      remove: (key: string) => producer.send(null, { key }),
+      compact: Effect.promise(() => api.run((api) => api.topics.compact(topic.name))),
+      trim: Effect.gen(function*() {
+        yield* Effect.promise(() => api.unload(topic.name))
+        const trimmed = () =>
+          api.request("POST", `${topic.name.replace("://", "/")}/trim`).catch(() => {})
+            .then(() => api.internalStats(topic.name))
+        yield* eventually("trimmed", trimmed, ({ ledgers }) => ledgers.length === 1)
+      })
+    }
+  })
+  const asEntries = (keys: ReadonlyArray<string>) => Object.fromEntries(keys.map((key) => [key, key]))
+
+  describe("a compacted topic whose ledgers are trimmed", () => {
+    for (const newer of [0, 1]) {
+      test(`is read whole from the earliest message, with ${newer} newer`, () =>
+        Effect.gen(function*() {
+          const { compact, put, topic, trim } = yield* table(numbers(5))
+          yield* Effect.andThen(compact, trim)
+          yield* put(numbers(newer, 5))
+          const all = numbers(5 + newer)
+          const view = yield* TableView.make({ topic })
+          assert.deepStrictEqual(Object.fromEntries(yield* view.entries), asEntries(all))
+          const options = { topic, readCompacted: true }
+          const reader = yield* Reader.make({ ...options, start: "earliest" })
+          assert.isTrue(yield* reader.hasNext)
+          assert.deepStrictEqual(yield* readAll(reader), all)
+          yield* reader.seek("earliest")
+          assert.deepStrictEqual(yield* readAll(reader), all)
+
+          const consumer = yield* Consumer.make({
+            ...options,
+            subscription: "s",
+            type: "exclusive",
+            durable: false,
+            initialPosition: "earliest"
+          })
+          const messages = yield* receiveN(consumer, all.length)
+          assert.deepStrictEqual(values(messages), all)
+          yield* consumer.redeliverUnacknowledged
+          assert.deepStrictEqual(values(yield* receiveN(consumer, all.length)), all)
+
+          yield* reader.seek(messages[1].messageId)
+          assert.deepStrictEqual(yield* readAll(reader), all.slice(2))
+          const last = yield* Reader.make({ ...options, start: "latest", inclusive: true })
+          assert.deepStrictEqual(yield* readAll(last), all.slice(-1))
+          const latest = yield* Reader.make({ ...options, start: "latest" })
+          assert.deepStrictEqual(yield* readAll(latest), [])
+          yield* put(["new"])
+          assert.deepStrictEqual(yield* readAll(latest), ["new"])
+          yield* latest.seek("earliest")
+          assert.deepStrictEqual(yield* readAll(latest), [...all, "new"])
+        }))
+    }
+
+    test("is read whole over reconnects", () =>
+      Effect.gen(function*() {
+        const { compact, put, topic, trim } = yield* table(numbers(40))
+        yield* Effect.andThen(compact, trim)
+        yield* put(["40"])
+        const { pointTo, use } = yield* behindAddress(broker.serviceUrl)
+        const reader = yield* use(Reader.make({ topic, start: "earliest", readCompacted: true, receiverQueueSize: 4 }))
+        yield* across(reader, pointTo(broker.serviceUrl))
+        assert.deepStrictEqual(yield* readN(reader, 10), numbers(10))
+        yield* across(reader, pointTo(broker.serviceUrl))
+        assert.deepStrictEqual(yield* readN(reader, 10), numbers(10, 10))
+        yield* across(reader, Effect.promise(() => api.unload(topic.name)))
+        assert.deepStrictEqual(yield* readAll(reader), numbers(21, 20))
+      }))
+  })
+
+  for (const isTrimmed of [false, true]) {
+    test(`a table view loses a key whose tombstone was ${isTrimmed ? "trimmed" : "compacted"} during an outage`, () =>
+      Effect.gen(function*() {
+        const { compact, remove, topic, trim } = yield* table(["a", "b"])
+        const { pointTo, use } = yield* behindAddress(broker.serviceUrl)
+        const view = yield* use(TableView.make({ topic }))
+        yield* pointTo(undefined)
+        yield* Effect.andThen(remove("a"), compact)
+        if (isTrimmed) yield* trim
+        yield* pointTo(broker.serviceUrl)
+        yield* viewBecomes(view, { b: "b" })
+      }))
+  }
+
+  test("a table view keeps the keys that the broker has only trimmed", () =>
+    Effect.gen(function*() {
+      const { put, topic, trim } = yield* table(["a", "b"])
+      const { pointTo, use } = yield* behindAddress(broker.serviceUrl)
+      const view = yield* use(TableView.make({ topic }))
+      yield* Effect.andThen(pointTo(undefined), trim)
+      yield* put(["c"])
+      yield* pointTo(broker.serviceUrl)
+      yield* viewBecomes(view, asEntries(["a", "b", "c"]))
+    }))
+
+  test("a reader gets the stored messages that expire on its subscription", () =>
+    Effect.gen(function*() {
+      const { topic } = yield* table(numbers(3000))
+      yield* Effect.promise(() => api.createSubscription(topic.name, "keeper", "earliest"))
+      const reader = yield* Reader.make({ topic, start: "earliest" })
+      const first = yield* readN(reader, 10)
+      const expire = () =>
+        api.run((api) => api.subscriptions.expire(topic.name, reader.subscription, "1 second"))
+          .then(() => api.backlog(topic.name, reader.subscription))
+      yield* eventually("expired", expire, (backlog) => backlog === 0)
+      assert.deepStrictEqual([...first, ...yield* readAll(reader)], numbers(3000))
+    }))
+})

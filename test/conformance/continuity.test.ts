@@ -1,0 +1,16 @@
+import { Effect, Exit, Scope } from "effect"
+import { afterAll, beforeAll } from "vitest"
+import * as TestBroker from "../../src/testing/TestBroker.ts"
+import { admin } from "../pulsar/admin.ts"
+import { ofTestBroker } from "./broker.ts"
+import { continuity } from "./continuity.ts"
+
+const scope = Scope.makeUnsafe()
+let broker: TestBroker.TestBroker
+
+beforeAll(async () => {
+  broker = await Effect.runPromise(Scope.provide(TestBroker.make({ adminPort: 0 }), scope))
+})
+afterAll(() => Effect.runPromise(Scope.close(scope, Exit.void)))
+
+continuity("continuity on the TestBroker", () => ofTestBroker(broker), () => admin(broker.adminUrl!))

@@ -1,0 +1,346 @@
+/**
+ * Sessions on topics that change behind their back: a subscription is reset, a reader's cursor is moved, another cluster
+ * answers at the same address. Also readers that resume among interleaved chunks.
+ */
+import { assert, describe } from "@effect/vitest"
+import { Effect, Exit, Layer, Result, Scope, Stream } from "effect"
+import * as Net from "node:net"
+import {
+  Codec,
+  Consumer,
+  MessageId,
+  NodeTransport,
+  Producer,
+  PulsarClient,
+  Reader,
+  TableView,
+  Topic,
+  Transport
+} from "../../src/index.ts"
+import * as TestBroker from "../../src/testing/TestBroker.ts"
+import type { Admin } from "../pulsar/admin.ts"
+import { logs } from "../support/logs.ts"
+import type { Broker } from "./broker.ts"
+import { allAcked, eventually, idOf, rawProducer, receiveN, testOn, textTopic, topicName } from "./support.ts"
+
+export const numbers = (count: number, from = 0) => Array.from({ length: count }, (_, i) => String(from + i))
+export const values = <A>(messages: ReadonlyArray<{ readonly value: A }>) => messages.map(({ value }) => value)
+
+export const readAll = <A>(reader: Reader.Reader<A>) =>
+  Stream.runCollect(reader.messagesToEnd).pipe(Effect.map(values), Effect.timeout("20 seconds"))
+
+export const readN = <A>(reader: Reader.Reader<A>, count: number) =>
+  Effect.forEach(numbers(count), () => reader.readNext).pipe(Effect.map(values), Effect.timeout("20 seconds"))
+
+export const viewBecomes = <A>(view: TableView.TableView<A>, expected: Record<string, A>) =>
+  eventually(
+    "the view",
+    () => Effect.runPromise(Effect.map(view.entries, (entries) => [...entries].sort())),
+    (entries) => JSON.stringify(entries) === JSON.stringify(Object.entries(expected).sort())
+  )
+
+const clientOf = (serviceUrl: string, transport = NodeTransport.layer) =>
+  Layer.build(Layer.fresh(Layer.provide(PulsarClient.layer({ serviceUrl }), transport)))
+
+/** A client whose connections all pass one address, as behind a DNS name. `pointTo` cuts them; undefined refuses new ones. */
+export const behindAddress = Effect.fnUntraced(function*(serviceUrl: string) {
+  let target: URL | undefined = new URL(serviceUrl)
+  const sockets = new Set<Net.Socket>()
+  const pointTo = (url: string | undefined) =>
+    Effect.sync(() => {
+      target = url === undefined ? undefined : new URL(url)
+      for (const socket of sockets) socket.destroy()
+      sockets.clear()
+    })
+  const server = Net.createServer({ noDelay: true }, (near) => {
+    if (target === undefined) return void near.destroy()
+    const far = Net.connect({ host: target.hostname, port: Number(target.port), noDelay: true })
+    for (const [from, to] of [[near, far], [far, near]]) {
+      sockets.add(from)
+      from.on("error", () => to.destroy()).pipe(to)
+    }
+  })
+  yield* Effect.acquireRelease(
+    Effect.callback<void>((resume) => void server.listen(0, "127.0.0.1", () => resume(Effect.void))),
+    () => Effect.map(pointTo(undefined), () => server.close())
+  )
+  const { port } = server.address() as Net.AddressInfo
+  const transport = Layer.effect(
+    Transport.Transport,
+    Effect.map(Transport.Transport, ({ connect }) => ({
+      connect: () => connect({ host: "127.0.0.1", port, tls: undefined })
+    }))
+  )
+  const client = yield* clientOf(serviceUrl, Layer.provide(transport, NodeTransport.layer))
+  return { pointTo, use: Effect.provideContext(client) }
+})
+
+/** Runs an action that takes the session off its broker, and waits until it is back. */
+export const across = <E>(
+  { connection }: Pick<Reader.Reader<unknown>, "connection">,
+  action: Effect.Effect<unknown, E>
+) =>
+  Effect.gen(function*() {
+    const before = yield* connection.state
+    yield* action
+    yield* eventually(
+      "connected again",
+      () => Effect.runPromise(connection.state),
+      (state) => state._tag === "Connected" && state !== before
+    )
+  })
+
+/** The values that come until a new last message does. */
+const receiveRest = Effect.fnUntraced(function*(consumer: Consumer.Consumer<string>, topic: Topic.Topic<string>) {
+  yield* (yield* Producer.make({ topic })).send("end")
+  const rest: Array<string> = []
+  while (true) {
+    const [{ value }] = yield* receiveN(consumer, 1)
+    if (value === "end") return rest
+    rest.push(value)
+  }
+})
+
+export const continuity = (name: string, getBroker: () => Broker, getAdmin: () => Admin) =>
+  describe(name, () => {
+    const test = testOn(getBroker)
+    const reset = (topic: string, to: "earliest" | MessageId.MessageId = "earliest") =>
+      Effect.promise(() => getAdmin().run((api) => api.subscriptions.reset(topic, "s", to)))
+
+    // ---- a reset -------------------------------------------------------------------------------------------------
+
+    /** A consumer that has acknowledged 89 of 100 batched messages. */
+    const insideBatch = Effect.fnUntraced(function*(batches: number) {
+      const topic = textTopic()
+      const address = yield* behindAddress(getBroker().serviceUrl)
+      const consumer = yield* address.use(Consumer.make({ topic, subscription: "s", ackReceipt: true }))
+      const producer = yield* Producer.make({ topic })
+      for (let i = 0; i < batches; i++) yield* producer.sendAll(numbers(100 / batches, i * 100 / batches))
+      yield* consumer.ackAll(yield* receiveN(consumer, 89))
+      return { address, consumer, topic }
+    })
+
+    for (const batches of [1, 2]) {
+      test(`a reset inside the last of ${batches} batches brings all messages again`, () =>
+        Effect.gen(function*() {
+          const { consumer, topic } = yield* insideBatch(batches)
+          yield* across(consumer, reset(topic.name))
+          assert.deepStrictEqual(yield* receiveRest(consumer, topic), numbers(100))
+        }))
+    }
+
+    test("a reset during an outage brings all messages again", (broker) =>
+      Effect.gen(function*() {
+        const { address, consumer, topic } = yield* insideBatch(2)
+        yield* address.pointTo(undefined)
+        yield* eventually("clients", () => broker.clients(topic.name), ({ consumers }) => consumers === 0)
+        yield* across(consumer, Effect.andThen(reset(topic.name), address.pointTo(broker.serviceUrl)))
+        assert.deepStrictEqual(yield* receiveRest(consumer, topic), numbers(100))
+      }))
+
+    test("a lost connection inside a batch brings only the unacknowledged messages again", (broker) =>
+      Effect.gen(function*() {
+        const { address, consumer, topic } = yield* insideBatch(2)
+        yield* across(consumer, address.pointTo(broker.serviceUrl))
+        assert.deepStrictEqual(yield* receiveRest(consumer, topic), numbers(11, 89))
+      }))
+
+    for (const how of ["at once", "after the reconnect", "by its id"] as const) {
+      for (const acknowledged of [0, 89]) {
+        test(`a message from before a reset acknowledges no others: ${how}, ${acknowledged} acknowledged`, () =>
+          Effect.gen(function*() {
+            const topic = textTopic()
+            const consumer = yield* Consumer.make({ topic, subscription: "s", ackReceipt: true })
+            yield* (yield* Producer.make({ topic, batching: false })).sendAll(numbers(100))
+            const messages = yield* receiveN(consumer, 90)
+            if (acknowledged > 0) yield* consumer.ackCumulative(messages[acknowledged - 1])
+            const ack = consumer.ackCumulative(how === "by its id" ? messages[89].messageId : messages[89])
+            yield* across(consumer, Effect.andThen(reset(topic.name), how === "at once" ? ack : Effect.void))
+            if (how !== "at once") yield* ack
+            assert.deepStrictEqual(yield* receiveRest(consumer, topic), numbers(100))
+          }))
+      }
+    }
+
+    test("cumulative acknowledgements count again for the messages that a reset has brought", (broker) =>
+      Effect.gen(function*() {
+        const { consumer, topic } = yield* insideBatch(2)
+        yield* across(consumer, reset(topic.name))
+        yield* consumer.ackCumulative((yield* receiveN(consumer, 100))[99].messageId)
+        yield* allAcked(broker, topic.name)
+      }))
+
+    test("a reset brings the messages before the consumer's own earlier seek", () =>
+      Effect.gen(function*() {
+        const topic = textTopic()
+        const consumer = yield* Consumer.make({ topic, subscription: "s" })
+        const receipts = yield* (yield* Producer.make({ topic, batching: false })).sendAll(numbers(10))
+        yield* consumer.seek(idOf(receipts[6]))
+        assert.deepStrictEqual(values(yield* receiveN(consumer, 3)), numbers(3, 7))
+        yield* across(consumer, reset(topic.name))
+        assert.deepStrictEqual(yield* receiveRest(consumer, topic), numbers(10))
+      }))
+
+    // ---- another cluster -----------------------------------------------------------------------------------------
+
+    /** The broker under test has five messages. The address leads to a cluster with higher ledger ids and one message. */
+    const twoClusters = Effect.fnUntraced(function*() {
+      const topic = textTopic()
+      const producer = yield* Producer.make({ topic, batching: false })
+      const send = (values: ReadonlyArray<string>) => producer.sendAll(values, (key) => ({ key }))
+      yield* Effect.promise(() => getAdmin().createSubscription(topic.name, "s", "earliest"))
+      const { ledgerId } = idOf((yield* send(numbers(5)))[0])
+      const first = yield* TestBroker.make()
+      first.createTopic(topic.name)
+      for (let i = 0n; i < ledgerId + 1000n; i++) first.unload(topic.name)
+      first.publishRaw(topic.name, { partitionKey: "old" }, "old")
+      const { pointTo, use } = yield* behindAddress(first.serviceUrl)
+      return { topic, send, use, moveAddress: pointTo(getBroker().serviceUrl) }
+    })
+
+    test("behind a changed address a consumer acknowledges nothing of the new cluster unseen", () =>
+      Effect.gen(function*() {
+        const { moveAddress, send, topic, use } = yield* twoClusters()
+        const consumer = yield* use(Consumer.make({ topic, subscription: "s", initialPosition: "earliest" }))
+        const old = yield* consumer.receive
+        yield* across(consumer, moveAddress)
+        const refused = yield* Effect.flip(consumer.ackCumulative(old))
+        assert.strictEqual(refused.reason._tag, "NotAllowedError")
+        yield* send(numbers(3, 5))
+        assert.deepStrictEqual(yield* receiveRest(consumer, topic), numbers(8))
+      }))
+
+    test("behind a changed address a reader goes on, and a table view equals a new one", () =>
+      Effect.gen(function*() {
+        const { moveAddress, send, topic, use } = yield* twoClusters()
+        const reader = yield* use(Reader.make({ topic, start: "earliest" }))
+        const view = yield* use(TableView.make({ topic }))
+        assert.deepStrictEqual(yield* readAll(reader), ["old"])
+        yield* across(reader, moveAddress)
+        yield* send(numbers(3, 5))
+        assert.deepStrictEqual(yield* readAll(reader), numbers(8))
+        yield* viewBecomes(view, Object.fromEntries(numbers(8).map((key) => [key, key])))
+      }))
+
+    // ---- a reader's cursor is moved ------------------------------------------------------------------------------
+
+    for (const skipped of ["all", "some"] as const) {
+      test(`a reader goes back when the broker skips ${skipped} of its backlog`, () =>
+        Effect.gen(function*() {
+          const topic = textTopic()
+          const producer = yield* Producer.make({ topic, batching: false })
+          yield* Effect.promise(() => getAdmin().createSubscription(topic.name, "keeper", "earliest"))
+          yield* producer.sendAll(numbers(300))
+          const reader = yield* Reader.make({ topic, start: "earliest", receiverQueueSize: 20 })
+          const first = yield* readN(reader, 5)
+          yield* Effect.promise(() =>
+            getAdmin().run(({ subscriptions }) =>
+              skipped === "all"
+                ? subscriptions.skipAll(topic.name, reader.subscription)
+                : subscriptions.skip(topic.name, reader.subscription, 150)
+            )
+          )
+          assert.deepStrictEqual([...first, ...yield* readAll(reader)], numbers(300))
+        }))
+    }
+
+    test("a reader goes back each time that the broker skips its backlog", () =>
+      Effect.gen(function*() {
+        const topic = textTopic()
+        yield* Effect.promise(() => getAdmin().createSubscription(topic.name, "keeper", "earliest"))
+        yield* (yield* Producer.make({ topic, batching: false })).sendAll(numbers(150))
+        const reader = yield* Reader.make({ topic, start: "earliest", receiverQueueSize: 10 })
+        for (let from = 0; from < 150; from += 50) {
+          assert.deepStrictEqual(yield* readN(reader, 20), numbers(20, from))
+          yield* Effect.promise(() =>
+            getAdmin().run((api) => api.subscriptions.skipAll(topic.name, reader.subscription))
+          )
+          assert.isTrue(yield* reader.hasNext)
+          assert.deepStrictEqual(yield* readN(reader, 30), numbers(30, from + 20))
+        }
+        assert.isFalse(yield* reader.hasNext)
+      }))
+
+    // ---- following a table view -----------------------------------------------------------------------------------
+
+    test("a view's changes begin with its entries, and refresh waits for what is stored", (broker) =>
+      Effect.gen(function*() {
+        const topic = Topic.make(topicName(), { codec: Codec.nullable(Codec.string) })
+        const producer = yield* Producer.make({ topic })
+        yield* producer.send("1", { key: "a" })
+        const { pointTo, use } = yield* behindAddress(broker.serviceUrl)
+        const scope = yield* Scope.fork(yield* Effect.scope)
+        const view = yield* Scope.provide(use(TableView.make({ topic })), scope)
+        const pull = yield* Stream.toPull(Stream.rechunk(view.changes, 1))
+        assert.deepStrictEqual(yield* pull, [{ key: "a", value: "1" }])
+
+        yield* pointTo(undefined)
+        yield* producer.sendAll([null, null, "2"], (_, i) => ({ key: ["unknown", "a", "b"][i] }))
+        yield* pointTo(broker.serviceUrl)
+        yield* view.refresh
+        assert.deepStrictEqual([...yield* view.entries], [["b", "2"]])
+        assert.deepStrictEqual(yield* pull, [{ key: "a", value: undefined }])
+        assert.deepStrictEqual(yield* pull, [{ key: "b", value: "2" }])
+
+        for (const value of numbers(20)) {
+          yield* Effect.andThen(producer.send(value, { key: "b" }), view.refresh)
+          assert.strictEqual(yield* view.get("b"), value)
+        }
+        yield* Scope.close(scope, Exit.void)
+        for (const call of [view.refresh, Stream.runDrain(view.changes)]) {
+          assert.strictEqual((yield* Effect.flip(call)).reason._tag, "AlreadyClosedError")
+        }
+      }))
+
+    // ---- resuming among chunks -----------------------------------------------------------------------------------
+
+    test("a reader that resumes at any message gives the rest, also among interleaved chunks", (broker) =>
+      Effect.gen(function*() {
+        const topic = textTopic()
+        yield* Effect.promise(() => getAdmin().createSubscription(topic.name, "keeper", "earliest"))
+        const [k, l, m] = [["K", "k"], ["L", "l", "l", "l", "l"], ["M", "m", "m"]]
+        const before = yield* rawProducer(broker, topic.name)
+        yield* before.chunk("k", 0, k)
+        yield* before.chunk("l", 0, l)
+        yield* before.chunk("k", 1, k)
+        yield* Effect.promise(() => broker.unload(topic.name))
+        const producer = yield* Producer.make({ topic, batching: false })
+        yield* producer.sendAll(numbers(200))
+        const raw = yield* rawProducer(broker, topic.name)
+        yield* raw.chunk("l", 1, l)
+        yield* raw.chunk("m", 0, m)
+        yield* raw.plain("a")
+        yield* raw.plain("b")
+        yield* raw.chunk("l", 2, l)
+        yield* raw.chunk("m", 1, m)
+        yield* raw.chunk("l", 3, l)
+        yield* raw.chunk("l", 4, l)
+        yield* raw.plain("c")
+        yield* raw.chunk("m", 2, m)
+        yield* raw.plain("d")
+        const first = yield* Reader.make({ topic, start: "earliest" })
+        const all = yield* Stream.runCollect(first.messagesToEnd)
+        assert.deepStrictEqual(values(all), ["Kk", ...numbers(200), "a", "b", "Lllll", "c", "Mmm", "d"])
+        for (const at of [0, 1, 200, 201, 202, 203, 204, 205]) {
+          const rest = values(all.slice(at + 1))
+          const stored = Result.getOrThrow(MessageId.fromBytes(MessageId.toBytes(all[at].messageId)))
+          assert.deepStrictEqual(yield* readAll(yield* Reader.make({ topic, start: stored })), rest, `start ${at}`)
+          yield* first.seek(all[at].messageId)
+          assert.deepStrictEqual(yield* readAll(first), rest, `seek ${at}`)
+        }
+      }))
+
+    test("a reader says so when the beginning of a chunked message is not stored", (broker) =>
+      Effect.gen(function*() {
+        const topic = textTopic()
+        const producer = yield* Producer.make({ topic })
+        const start = idOf(yield* producer.send("a"))
+        const raw = yield* rawProducer(broker, topic.name)
+        yield* raw.chunk("l", 1, ["L", "l"])
+        yield* raw.plain("b")
+        const log = logs()
+        const reader = yield* log.within(Reader.make({ topic, start }))
+        assert.deepStrictEqual(yield* readN(reader, 1), ["b"])
+        assert.match(log.lines.join("\n"), /the first chunk of message l was not found/)
+      }))
+  })
