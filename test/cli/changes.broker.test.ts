@@ -210,8 +210,10 @@ describe.skipIf("missing" in broker)("changes on a real broker", () => {
     const producer = yield* Producer.make({ topic: texts(name), sending: "chunk", maxMessageSize: 2000 })
     yield* producer.sendAll(["first", "x".repeat(5000), "next"])
     const id = `${yield* cli("letters", name)}`.split("\n")[2].split(" ")[0]
-    assert.strictEqual(`${yield* runOk(["read", name, "--from", id, "-n1"], { env })}`, `${"x".repeat(5000)}\n`)
-    assert.match((yield* attempt("read", name, "--from", id.split("..")[1], "-n1")).stderr, /no message .* begins at/)
+    for (const from of [id, id.split("..")[1]]) {
+      assert.strictEqual(`${yield* runOk(["read", name, "--from", from, "-n1"], { env })}`, `${"x".repeat(5000)}\n`)
+    }
+    assert.match((yield* attempt("read", name, "--from", "0:0", "-n1")).stderr, /no message .* begins at/)
     const [{ dropped }] = jsonLines(yield* cli("reset", name, "-s", "keep", "--to", id, "-y", "--json"))
     assert.deepStrictEqual([dropped.entries, (yield* subscriptions.peek(name, "keep"))[0].chunk?.index], [1, 0])
   })
