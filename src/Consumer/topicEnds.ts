@@ -19,7 +19,7 @@ export interface TopicEnd extends Last {
   readonly session: ConsumerSession
   /** The session's switches of clusters before the answer. */
   readonly switches: number
-  /** The session's epoch for which the mark holds. Undefined when the session doubts the mark. */
+  /** The session's epoch for which the mark holds. Undefined while the broker may have moved the mark. */
   readonly epoch: number | undefined
 }
 
@@ -34,15 +34,19 @@ export const askForEnds = (
   sessions: ReadonlyArray<ConsumerSession>,
   limit: Duration.Duration
 ): Effect.Effect<ReadonlyArray<TopicEnd>, PulsarError> =>
-  Effect.forEach(sessions, (session) => {
-    if (mayEndInMarker(session)) session.advanceMark()
-    return Effect.map(Seek.last(session, limit), (end) => ({
-      ...end,
-      session,
-      switches: session.history.switches,
-      epoch: session.trustsMark ? session.epoch : undefined
-    }))
-  }, { concurrency: "unbounded" }).pipe(Effect.map((ends) => ends.filter(({ last }) => MessageId.isEntry(last))))
+  Effect.forEach(sessions, (session) => askForEnd(session, limit), { concurrency: "unbounded" }).pipe(
+    Effect.map((ends) => ends.filter(({ last }) => MessageId.isEntry(last)))
+  )
+
+const askForEnd = (session: ConsumerSession, limit: Duration.Duration): Effect.Effect<TopicEnd, PulsarError> => {
+  if (mayEndInMarker(session)) session.advanceMark()
+  return Effect.flatMap(Seek.last(session, limit), (end) => {
+    // The answer has made the reader go back, and only the new subscription knows what is left.
+    if (session.subscription.connection === undefined) return askForEnd(session, limit)
+    const epoch = session.hasGap ? undefined : session.epoch
+    return Effect.succeed({ ...end, session, switches: session.history.switches, epoch })
+  })
+}
 
 /** Whether the subscription has not acknowledged everything up to this end. */
 const isAhead = ({ epoch, last, mark, session }: TopicEnd): boolean =>

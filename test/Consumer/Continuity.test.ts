@@ -15,15 +15,15 @@ interface Return {
   readonly last: string
   readonly mark: string
   readonly from?: string
-  readonly readsCompacted?: boolean
+  readonly isLastCompacted?: boolean
   readonly closedOn?: "this connection" | "another connection"
 }
 
 /** The session began at 7:1 and got entries up to 7:9. The broker has confirmed 7:2 to 7:4, and 7:6. */
-const verdictOf = (isReader: boolean, { closedOn, from, last, mark, readsCompacted = false }: Return) => {
+const verdictOf = (isReader: boolean, { closedOn, from, last, mark, isLastCompacted = false }: Return) => {
   const continuity = new Continuity({ durable: !isReader, isReader })
   const connection = {}
-  const subscribed = { from: undefined, readsCompacted, connection }
+  const subscribed = { from: undefined, isLastCompacted, connection }
   continuity.onSubscribed({ ...subscribed, answer: { last: id("7:3"), mark: id("7:1") } })
   continuity.onReached(id("7:9"))
   continuity.onConfirmed(undefined, ["7:2", "7:3", "7:4", "7:6"].map(id))
@@ -40,7 +40,7 @@ describe("the verdict on a new subscription", () => {
     ["a close on the same connection", { last: "7:9", mark: "7:4", closedOn: "this connection" }, "maybeReset"],
     ["a mark before a confirmed entry", { last: "7:9", mark: "7:3" }, "reset"],
     ["a reset on a wholly trimmed topic", { last: "-1:-1", mark: "7:-1" }, "reset"],
-    ["compacted last messages", { last: "7:5", mark: "7:4", readsCompacted: true }, "maybeReset"],
+    ["compacted last messages", { last: "7:5", mark: "7:4", isLastCompacted: true }, "maybeReset"],
     ["a topic that ends earlier", { last: "7:8", mark: "7:4" }, "otherTopic"],
     ["an empty topic in an earlier ledger", { last: "-1:-1", mark: "3:-1" }, "otherTopic"]
   ])("of a durable consumer after %s", (_, given, verdict) => assert.strictEqual(verdictOf(false, given), verdict))
@@ -48,12 +48,12 @@ describe("the verdict on a new subscription", () => {
   it.each<[string, Return, Verdict]>([
     ["a lost connection", { from: "7:6", last: "7:9", mark: "7:5" }, "same"],
     ["going back to a ledger's start", { from: "7:0", last: "7:9", mark: "5:20" }, "same"],
-    ["compacted last messages", { from: "7:10", last: "7:5", mark: "7:9", readsCompacted: true }, "same"],
+    ["compacted last messages", { from: "7:10", last: "7:5", mark: "7:9", isLastCompacted: true }, "same"],
     ["a trimmed topic", { from: "7:10", last: "-1:-1", mark: "8:-1" }, "trimmed"],
     ["a topic that ends earlier", { from: "7:10", last: "3:4", mark: "3:4" }, "otherTopic"],
     [
       "a compacted topic that ends earlier",
-      { from: "7:10", last: "3:4", mark: "3:4", readsCompacted: true },
+      { from: "7:10", last: "3:4", mark: "3:4", isLastCompacted: true },
       "otherTopic"
     ],
     ["a longer topic without its ledger", { from: "7:10", last: "9:4", mark: "3:4" }, "otherTopic"]

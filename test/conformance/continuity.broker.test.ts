@@ -8,7 +8,7 @@ import { Codec, Consumer, Producer, Reader, TableView, Topic } from "../../src/i
 import { admin } from "../pulsar/admin.ts"
 import { ofPulsar } from "./broker.ts"
 import { across, behindAddress, continuity, numbers, readAll, readN, values, viewBecomes } from "./continuity.ts"
-import { eventually, receiveN, testOn, topicName } from "./support.ts"
+import { eventually, needs, receiveN, testOn, topicName } from "./support.ts"
 
 const given = inject("broker")
 
@@ -102,6 +102,7 @@ describe.skipIf("missing" in given)("a real Pulsar", () => {
   for (const isTrimmed of [false, true]) {
     test(`a table view loses a key whose tombstone was ${isTrimmed ? "trimmed" : "compacted"} during an outage`, () =>
       Effect.gen(function*() {
+        if (isTrimmed) yield* needs("3.0", "a subscribe doesn't show that its position was trimmed")
         const { compact, remove, topic, trim } = yield* table(["a", "b"])
         const { pointTo, use } = yield* behindAddress(broker.serviceUrl)
         const view = yield* use(TableView.make({ topic }))
@@ -115,6 +116,7 @@ describe.skipIf("missing" in given)("a real Pulsar", () => {
 
   test("a table view keeps the keys that the broker has only trimmed", () =>
     Effect.gen(function*() {
+      yield* needs("3.0", "a topic can't be trimmed on request")
       const { put, topic, trim } = yield* table(["a", "b"])
       const { pointTo, use } = yield* behindAddress(broker.serviceUrl)
       const view = yield* use(TableView.make({ topic }))
@@ -130,8 +132,9 @@ describe.skipIf("missing" in given)("a real Pulsar", () => {
       yield* Effect.promise(() => api.createSubscription(topic.name, "keeper", "earliest"))
       const reader = yield* Reader.make({ topic, start: "earliest" })
       const first = yield* readN(reader, 10)
+      // A broker refuses while no message is that old.
       const expire = () =>
-        api.run((api) => api.subscriptions.expire(topic.name, reader.subscription, "1 second"))
+        api.run((api) => Effect.ignore(api.subscriptions.expire(topic.name, reader.subscription, "1 second")))
           .then(() => api.backlog(topic.name, reader.subscription))
       yield* eventually("expired", expire, (backlog) => backlog === 0)
       assert.deepStrictEqual([...first, ...yield* readAll(reader)], numbers(3000))

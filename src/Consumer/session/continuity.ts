@@ -32,7 +32,8 @@ export interface Subscribed {
   readonly answer: Last | undefined
   /** The entry that a non-durable session asked to begin with. */
   readonly from: EntryId | undefined
-  readonly readsCompacted: boolean
+  /** Whether the broker names the last message of the compacted topic. */
+  readonly isLastCompacted: boolean
   readonly connection: object
 }
 
@@ -107,9 +108,10 @@ export class Continuity {
   }
 
   /** Whether the same topic can seem to end before an entry that it had. */
-  private mayHideEnd(last: EntryId, mark: EntryId, { from, readsCompacted }: Subscribed): boolean {
-    // Compaction may remove the last messages. A broker that accepts the session's position still has their ledger.
-    if (readsCompacted) return from === undefined || isEnd(from) || !isBefore(mark, before(from))
+  private mayHideEnd(last: EntryId, mark: EntryId, { from, isLastCompacted }: Subscribed): boolean {
+    // Compaction may remove the last messages. Then the mark decides: the same topic still has the session's position.
+    const position = this.durable ? this.mark : from && !isEnd(from) ? before(from) : undefined
+    if (isLastCompacted && (position === undefined || !isBefore(mark, position))) return true
     // A reset to the earliest message of a wholly trimmed topic puts the mark before its last ledger (seen on 4.0.8).
     return !isEntry(last) && mark.ledgerId === this.reach?.ledgerId && (this.durable || this.closedOn !== undefined)
   }

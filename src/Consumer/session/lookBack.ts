@@ -9,7 +9,7 @@ import { compareEntries, type EntryId, isEntry } from "../../MessageId.ts"
 import type { MessageMetadata } from "../../Protocol/PulsarApiGenerated.js"
 import { isEnd, type PublishTime, type TopicPosition } from "../position.ts"
 
-/** Each attempt goes eight times as far as the last one, or to the start of a ledger. */
+/** Each attempt goes eight times as far as the last one, but stops at the start of a ledger. */
 const maxAttempts = 8
 /** So many messages whose first chunk has come are remembered. */
 const maxBegun = 1000
@@ -40,10 +40,14 @@ export class LookBack {
     if (attempts === 0 && compareEntries(entry, this.start.after) <= 0) return "drop"
     // The reader may have gone further back for another message, and has dropped this one's chunks there.
     const from = attempts === 0 ? this.start.from : mark
-    if (from === undefined || !isEntry(from) || attempts === maxAttempts) return this.begin(key, "lost")
+    if (from === undefined || isEnd(from) || attempts === maxAttempts) return this.begin(key, "lost")
     this.attempts.set(key, attempts + 1)
     const distance = BigInt((2 * Math.max(0, chunkId) + 8) * 8 ** attempts)
-    return { ledgerId: from.ledgerId, entryId: from.entryId > distance ? from.entryId - distance : 0n }
+    const back = (id: bigint) => id > distance ? id - distance : 0n
+    // At a ledger's start, old brokers don't name the ledger before it. They take a missing ledger for the next one.
+    return isEntry(from)
+      ? { ledgerId: from.ledgerId, entryId: back(from.entryId) }
+      : { ledgerId: back(from.ledgerId), entryId: 0n }
   }
 
   private begin(key: string, step: Step): Step {

@@ -484,9 +484,9 @@ export class ConsumerSession implements Receiver, ReadingSession {
     this.skips?.onAnswer(answer)
   }
 
-  /** Whether the broker's last answer about the mark shows how far the session has got. */
-  get trustsMark(): boolean {
-    return this.connection !== undefined && this.cursor.gap === undefined
+  /** Whether entries are missing that the broker may have skipped. */
+  get hasGap(): boolean {
+    return this.cursor.gap !== undefined
   }
 
   /** Nothing that the session remembers may keep a message from coming again. */

@@ -8,6 +8,7 @@ import * as Deferred from "effect/Deferred"
 import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
+import * as BrokerVersion from "../../Client/brokerVersion.ts"
 import type { Connection } from "../../Client/connection.ts"
 import type { Target } from "../../Client/connectionPool.ts"
 import type { ConsumerHandler } from "../../Client/handlers.ts"
@@ -287,7 +288,9 @@ export class Subscription implements ConsumerHandler {
           this.markAtStart = answer?.mark
           // Without an answer the position is known with the first message that is handed over.
           if (needsPin && answer?.mark !== undefined) cursor.pin(answer.mark)
-          const verdict = continuity.onSubscribed({ answer, from, readsCompacted, connection })
+          // Pulsar 2.10.5 names the last compacted message to every consumer.
+          const isLastCompacted = readsCompacted || BrokerVersion.isBefore(connection.serverVersion, "3.2")
+          const verdict = continuity.onSubscribed({ answer, from, isLastCompacted, connection })
           if (receiver.onLocated(verdict)) return
           this.leave()
           this.comeBack(connection)
