@@ -161,6 +161,8 @@ export class Subscription implements ConsumerHandler {
 
   /** Whether an entry was sent before the broker heard of the last fresh start: it comes again. */
   isOutdated(command: CommandMessage): boolean {
+    // A subscription that is still being made has granted no permit, so the entry is for the one before it.
+    if (this.connection === undefined) return true
     return Object.hasOwn(command, "consumerEpoch") && Uint64.toNumber(command.consumerEpoch) < this.epoch
   }
 
@@ -407,6 +409,7 @@ export class Subscription implements ConsumerHandler {
           this.seekAnswered = undefined
           if (Exit.isSuccess(exit)) {
             this.isMoved = true
+            this.epoch++
             this.markAtStart = undefined
             onMoved()
             // Most brokers have closed the consumer by now. One that wasn't in their way isn't told.
