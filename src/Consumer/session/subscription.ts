@@ -161,8 +161,8 @@ export class Subscription implements ConsumerHandler {
 
   /** Whether an entry was sent before the broker heard of the last fresh start: it comes again. */
   isOutdated(command: CommandMessage): boolean {
-    // A subscription that is still being made has granted no permit, so the entry is for the one before it.
-    if (this.connection === undefined) return true
+    // A subscription that is still being made has granted no permit, so the entry is for an earlier one, if there was one.
+    if (this.connection === undefined && this.epoch > 0) return true
     return Object.hasOwn(command, "consumerEpoch") && Uint64.toNumber(command.consumerEpoch) < this.epoch
   }
 
