@@ -294,7 +294,8 @@ describe.skipIf("missing" in given)("claim check on Pulsar", () => {
           )
           assert.deepStrictEqual(causes, [
             ...["ClaimKeyError", "ClaimKeyError", "ClaimFramingError", "ClaimFramingError"],
-            ...["ClaimFramingError", "ClaimFramingError", "Message"]
+            // The inner codec gets the payloads without a frame.
+            ...["Message", "Message", "Message"]
           ])
           assert.strictEqual(objectsIn(folder).length, 0)
         }).pipe(Effect.provide(store))

@@ -157,7 +157,7 @@ describe.skipIf("missing" in broker)("changes on a real broker", () => {
     const producer = yield* Producer.make({ topic: raw(dlq), sending: "chunk" })
     for (const REAL_TOPIC of ["", name]) yield* producer.send(Buffer.from("a"), { properties: { REAL_TOPIC } })
     const refused = yield* attempt("letters", "resend", dlq, "-y")
-    assert.match(refused.stderr, /names no topic.* has no subscription and no retention/)
+    for (const why of ["names no topic", "has no subscription and no retention"]) assert.include(refused.stderr, why)
     assert.deepStrictEqual([refused.code, yield* admin.subscriptions.backlog(dlq, "keep")], [1, 2])
     yield* admin.topics.setPolicies(name, { retention: { time: "1 hour" } })
     const { stderr, stdout } = yield* attempt("letters", "resend", dlq, "-y")
