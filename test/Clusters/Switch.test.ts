@@ -452,4 +452,13 @@ describe("schemas in a switch", () => {
       const letters = yield* use(Reader.make({ topic: Topic.make("dead", { codec: codecs[0] }), start: "earliest" }))
       assert.deepStrictEqual((yield* letters.readNext).value, transfer)
     }))
+
+  it.effect("the new cluster is not asked for the schema of an old cluster's message", () =>
+    Effect.gen(function*() {
+      const { b, client, consumer } = yield* startTransfers
+      const old = yield* consumer.receive
+      yield* client.switchTo(b)
+      assert.isDefined(yield* (yield* consumer.receive).schema)
+      assert.strictEqual((yield* Effect.flip(old.schema)).reason._tag, "DecodeError")
+    }))
 })

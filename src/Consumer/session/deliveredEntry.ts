@@ -192,6 +192,10 @@ export class DeliveredEntry {
     return this.session.history.switchesBefore(this.epoch)
   }
 
+  get isOfEarlierCluster(): boolean {
+    return this.session.history.isForeign(this.epoch)
+  }
+
   // ---- states and events ---------------------------------------------------------------------------------------
 
   /** The state of a message, after the events that the session has seen since the last look. */

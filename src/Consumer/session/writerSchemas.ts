@@ -28,6 +28,7 @@ export type SchemaSource = SchemaVersion | { readonly answer: SchemaAnswer }
 interface Entry {
   readonly metadata: ReadonlyArray<MessageMetadata>
   schemaSource: SchemaSource | undefined
+  readonly isOfEarlierCluster?: boolean
 }
 
 export interface SchemaSettings {
@@ -60,7 +61,12 @@ export class WriterSchemas {
   }
 
   sourceOf(entry: Entry): SchemaSource {
-    return entry.schemaSource ??= this.findSource(entry.metadata[0])
+    if (entry.schemaSource?.answer !== undefined) return entry.schemaSource
+    const source = entry.schemaSource ?? this.findSource(entry.metadata[0])
+    // On the new cluster the version's number may name another schema.
+    return entry.schemaSource = source instanceof SchemaVersion && entry.isOfEarlierCluster === true
+      ? unreadable("the writer's schema is on the cluster that the client has left")
+      : source
   }
 
   private findSource({ properties, schemaId, schemaVersion }: MessageMetadata): SchemaSource {
