@@ -95,6 +95,7 @@ export interface ChunkInput {
   readonly producerName?: string
   readonly entry?: EntryId
   readonly publishTime?: number
+  readonly checksum?: number | undefined
   readonly batchSize?: number
   readonly isPlain?: boolean
   readonly redeliveryCount?: number
@@ -122,6 +123,8 @@ export class Consumer {
   readonly flows = new Map<number, ReadonlyArray<ChunkAssembly.Chunk<string>>>()
   readonly ended: Array<ChunkAssembly.FlowEnd<string>> = []
   readonly lost: Array<ChunkAssembly.FlowLost> = []
+  /** Of the last event. */
+  outputs: ReadonlyArray<ChunkAssembly.Output<string>> = []
   private nextEntry = 0n
   private readonly log: Array<ChunkAssembly.Chunk<string>> = []
 
@@ -142,6 +145,7 @@ export class Consumer {
       numChunks,
       totalSize: input.totalSize ?? numChunks * payload.length,
       publishTime: input.publishTime ?? 1000,
+      checksum: input.checksum,
       isPlain: input.isPlain ?? true,
       batchSize: input.batchSize ?? 1,
       entry,
@@ -181,6 +185,7 @@ export class Consumer {
     if (event._tag === "Chunk") this.chunks++
     const [state, outputs] = this.step(this.state, event)
     this.state = state
+    this.outputs = outputs
     assertSums(state)
     for (const output of outputs) {
       switch (output._tag) {
