@@ -12,12 +12,12 @@ const names: ReadonlyMap<number, string> = new Map(Object.entries(codes).map(([n
 const said = (text: string): string =>
   [...new Set(text.replace(/\s+/g, " ").trim().split(" caused by "))].join(" caused by ")
 
+/** Pulsar 5 puts the broker's name into this sentence. */
+const missingListener = /the broker (?:'[^']*' )?do(?:es)? not have .* listener/i
+
 /** Refusals that waiting doesn't end, with their cures. Brokers give them the numbers of failures that pass. */
 const lastingRefusals: ReadonlyArray<readonly [words: RegExp, cure: string]> = [
-  [
-    /the broker do(?:es)? not have .* listener/,
-    "set the option listenerName to one of the brokers' advertisedListeners"
-  ],
+  [missingListener, "set the option listenerName to one of the brokers' advertisedListeners"],
   [/^metadata has a max size of/, "make the option properties smaller"],
   [/^Encryption is required in/, "set the producer's option encryption, or deadLetter.encryption for letters"],
   [/reserved subscription name/, "choose another name for the subscription"]

@@ -48,6 +48,15 @@ describe("ServerError", () => {
     }
   })
 
+  it.each([
+    "the broker do not have nowhere listener",
+    "The broker 'localhost:8080' does not have 'nowhere' listener configured."
+  ])("a missing listener fails at once, and names the option: %s", (text) => {
+    const error = errorOf(6, text)
+    assert.deepStrictEqual([error.reason._tag, ServerError.lineOf(error).create], ["NotAllowedError", "fails"])
+    assert.include(error.message, "option listenerName")
+  })
+
   it("busy keeps who holds it apart", () => {
     assert.deepInclude(errorOf(5).reason, { holder: "consumer" })
     assert.deepInclude(errorOf(16).reason, { holder: "producer" })
