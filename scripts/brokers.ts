@@ -1,7 +1,7 @@
 /**
  * Runs the conformance suite on real brokers of each supported version, one after the other:
  *
- *     npm run test:brokers -- [--version 2.10.5|4.0.8|4.2.4]... [-t PATTERN]
+ *     npm run test:brokers -- [--version 2.10.5|4.0.8|4.2.4|5.0.1]... [-t PATTERN]
  *
  * A test that an old broker can't pass is listed as skipped, with the reason.
  */

@@ -10,11 +10,18 @@ import { tmpdir } from "node:os"
 import { join, resolve } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
 import { admin } from "./admin.ts"
-import { cached, javaCommand, maven, requireJava, run } from "./cache.ts"
+import { cached, maven, requireJava, run } from "./cache.ts"
+import { findJava } from "./java.ts"
 import { freePort, isFree } from "./ports.ts"
 import { makeTlsFiles, type TlsFiles } from "./tls.ts"
 import { signToken } from "./token.ts"
-import { ensureJars, type PulsarVersion, standaloneArguments, standaloneConfiguration } from "./versions.ts"
+import {
+  ensureJars,
+  javaVersionFor,
+  type PulsarVersion,
+  standaloneArguments,
+  standaloneConfiguration
+} from "./versions.ts"
 
 export const pulsarVersion = "4.0.8"
 
@@ -111,12 +118,13 @@ export const ensureDistribution = (): Promise<string> =>
 
 /** Starts a broker and waits until it is healthy. */
 export const startBroker = async (options: BrokerOptions = {}): Promise<RunningBroker> => {
-  await requireJava(17)
   const { version = pulsarVersion } = options
+  // The distribution's script takes the Java of `JAVA_HOME` or of the `PATH` by itself.
+  const java = version === pulsarVersion ? await requireJava(17) : await findJava(javaVersionFor(version))
   const home = await (version === pulsarVersion ? ensureDistribution() : ensureJars(version))
   for (let tries = 1;; tries++) {
     try {
-      return await startOnce(home, options)
+      return await startOnce(home, java, options)
     } catch (error) {
       // a port that was free a moment ago was taken by someone else
       if (!(error instanceof PortTaken) || tries === 3) throw error
@@ -130,7 +138,7 @@ const defaultMemory = "-Xms512m -Xmx1g -XX:MaxDirectMemorySize=1g"
 
 const defaultMaxMessageSize = 5 * 1024 * 1024
 
-const startOnce = async (home: string, options: BrokerOptions): Promise<RunningBroker> => {
+const startOnce = async (home: string, java: string, options: BrokerOptions): Promise<RunningBroker> => {
   const { memory = defaultMemory, version = pulsarVersion } = options
   const isDistribution = version === pulsarVersion
   const needsZooKeeper = version.startsWith("2.")
@@ -166,6 +174,8 @@ const startOnce = async (home: string, options: BrokerOptions): Promise<RunningB
         // An entry reaches the journal in one write; see `killBetweenWrites`.
         journalWriteBufferSizeKB: String(Math.ceil(maxMessageSize / 1024) + 3072),
         ...(needsZooKeeper && { zookeeperServers: `127.0.0.1:${ports.zooKeeper}` }),
+        // Otherwise the bookie listens on all addresses.
+        ...(version.startsWith("5.") && { listeningInterface: process.platform === "darwin" ? "lo0" : "lo" }),
         ...(tls && tlsSettings(tls)),
         ...(tokens && tokenSettings(join(dataDir, "token.key"), tokens)),
         ...options.settings
@@ -181,7 +191,7 @@ const startOnce = async (home: string, options: BrokerOptions): Promise<RunningB
       ]
       : ["--metadata-dir", join(dataDir, "metadata")]
     const start = async () => {
-      process_.spawn(isDistribution ? join(home, "bin", "pulsar") : javaCommand(), [
+      process_.spawn(isDistribution ? join(home, "bin", "pulsar") : java, [
         ...(isDistribution ? ["standalone"] : standaloneArguments(home, dataDir, memory)),
         ...["--config", configuration],
         ...metadata,

@@ -122,11 +122,12 @@ export const run = async (
 
 const tail = (text: string): string => text.trim().split("\n").slice(-12).join("\n")
 
-/** Fails in one line if there is no Java of at least this version. */
-export const requireJava = async (major: number): Promise<void> => {
+/** The default `java`. Fails in one line if it is older than this version. */
+export const requireJava = async (major: number): Promise<string> => {
   const { stderr, stdout } = await run(javaCommand(), ["-version"])
   const found = /version "(?:1\.)?(\d+)/.exec(stderr + stdout)?.[1]
   if (found !== undefined && Number(found) < major) throw new Error(`java is version ${found}: ${hints["java"]}`)
+  return javaCommand()
 }
 
 /** `$JAVA_HOME/bin/java`, or the `java` of the path. */

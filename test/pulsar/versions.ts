@@ -6,7 +6,7 @@ import { rm, writeFile } from "node:fs/promises"
 import { join } from "node:path"
 import { cached, dependencyPlugin, maven, run } from "./cache.ts"
 
-export const pulsarVersions = ["2.10.5", "4.0.8", "4.2.4"] as const
+export const pulsarVersions = ["2.10.5", "4.0.8", "4.2.4", "5.0.1"] as const
 
 export type PulsarVersion = typeof pulsarVersions[number]
 
@@ -17,10 +17,30 @@ export const parseVersion = (text: string): PulsarVersion => {
   return version
 }
 
-/** For each version: the pom that keeps its dependencies in step, and the version of its logger. */
+/** The oldest Java that runs a version. */
+export const javaVersionFor = (version: PulsarVersion): number => version === "5.0.1" ? 21 : 17
+
+interface Build {
+  /** The poms that keep the dependencies in step. */
+  readonly boms: ReadonlyArray<string>
+  /** The version of `slf4j-simple`, for a broker that brings no logger. */
+  readonly slf4j?: string
+  readonly exclusions?: ReadonlyArray<string>
+}
+
 const builds = {
-  "2.10.5": { bom: "org.apache.pulsar:pulsar:2.10.5", slf4j: "1.7.32" },
-  "4.2.4": { bom: "io.opentelemetry:opentelemetry-bom:1.62.0", slf4j: "2.0.17" }
+  "2.10.5": { boms: ["org.apache.pulsar:pulsar:2.10.5"], slf4j: "1.7.32" },
+  "4.2.4": { boms: ["io.opentelemetry:opentelemetry-bom:1.62.0"], slf4j: "2.0.17" },
+  "5.0.1": {
+    boms: ["io.netty:netty-bom:4.2.19.Final", "com.fasterxml.jackson:jackson-bom:2.21.7"],
+    // The first needs a jar of tests that can't be fetched. The second is a second Bouncy Castle.
+    exclusions: ["org.apache.bookkeeper:statelib", "org.bouncycastle:bc-fips"]
+  }
+} satisfies Record<string, Build>
+
+const exclusion = (coordinates: string): string => {
+  const [group, artifact] = coordinates.split(":")
+  return `<exclusion><groupId>${group}</groupId><artifactId>${artifact}</artifactId></exclusion>`
 }
 
 const dependency = (coordinates: string, more = ""): string => {
@@ -43,18 +63,20 @@ const ensureMaven = (): Promise<string> =>
 export const ensureJars = (version: keyof typeof builds): Promise<string> =>
   cached(`pulsar-broker-${version}`, async (dir) => {
     console.error(`fetching the jars of Pulsar ${version} ...`)
-    const { bom, slf4j } = builds[version]
+    const { boms, exclusions = [], slf4j }: Build = builds[version]
+    const imported = boms.map((bom) => dependency(bom, "<type>pom</type><scope>import</scope>")).join("")
+    const excluded = `<exclusions>${exclusions.map(exclusion).join("")}</exclusions>`
     await writeFile(
       join(dir, "pom.xml"),
       `<project>
         <modelVersion>4.0.0</modelVersion>
         <groupId>effect.pulsar</groupId><artifactId>broker</artifactId><version>1</version>
         <dependencyManagement>
-          <dependencies>${dependency(bom, "<type>pom</type><scope>import</scope>")}</dependencies>
+          <dependencies>${imported}</dependencies>
         </dependencyManagement>
         <dependencies>
-          ${dependency(`org.apache.pulsar:pulsar-broker:${version}`)}
-          ${dependency(`org.slf4j:slf4j-simple:${slf4j}`)}
+          ${dependency(`org.apache.pulsar:pulsar-broker:${version}`, excluded)}
+          ${slf4j === undefined ? "" : dependency(`org.slf4j:slf4j-simple:${slf4j}`)}
         </dependencies>
       </project>`
     )
