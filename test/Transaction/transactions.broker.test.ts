@@ -93,12 +93,11 @@ describe.skipIf("missing" in given)("a real Pulsar", () => {
     Effect.gen(function*() {
       yield* needs("2.11", "a coordinator has no limit")
       const impatient = PulsarClient.layer({ serviceUrl: broker.serviceUrl, operationTimeout: "3 seconds" })
-      let refused: Effect.Effect<Error, unknown, PulsarClient.PulsarClient> = Effect.flip(committed(Effect.void)).pipe(
-        Effect.provide(impatient),
-        Effect.provide(NodeTransport.layer)
-      )
-      for (let open = 0; open < maxOpen; open++) refused = committed(Transaction.outside(refused))
-      assert.include((yield* refused).message, "maxActiveTransactionsPerCoordinator")
+      // Any of them may be the one too many: a loop that another test interrupted while it began still holds a place.
+      let nested: Effect.Effect<void, Error, PulsarClient.PulsarClient> = Effect.void
+      for (let open = 0; open <= maxOpen; open++) nested = committed(Transaction.outside(nested))
+      const refusal = yield* Effect.flip(nested).pipe(Effect.provide(impatient), Effect.provide(NodeTransport.layer))
+      assert.include(refusal.message, "maxActiveTransactionsPerCoordinator")
       yield* committed(Effect.void)
     }))
 
