@@ -118,7 +118,9 @@ const makeAll = Effect.fnUntraced(function*<A>(
   yield* Effect.mapError(loaded, (reason) => PulsarError.make("createProducer", reason, settings.topic))
   const { board, sessions } = yield* openSessions(settings)
   const plain = yield* makeSender(options.topic.codec, settings, sessions)
-  const calls = settings.tracing ?? internals.tracing ? traceSends(settings.baseTopic, plain) : plain
+  const calls = settings.tracing ?? internals.tracing
+    ? traceSends(settings.baseTopic, () => internals.clusters.link.cluster.serviceUrl, plain)
+    : plain
 
   return withInspection<Producer<A>>({
     topic: settings.topic,

@@ -7,12 +7,15 @@
  *
  * @since 0.1.0
  */
+import * as Cause from "effect/Cause"
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Headers from "effect/http/Headers"
 import * as HttpTraceContext from "effect/http/HttpTraceContext"
 import * as Option from "effect/Option"
+import * as Result from "effect/Result"
 import * as Tracer from "effect/Tracer"
+import * as ServiceUrl from "./Client/serviceUrl.ts"
 import { isPulsarError, isTransactionError } from "./PulsarError.ts"
 
 /** @internal The property that names the span in which a message was sent. */
@@ -71,8 +74,18 @@ export const propertiesOf = (span: Tracer.Span): Readonly<Record<string, string>
   return { [parentProperty]: traceparent, ...(state === undefined ? undefined : { [stateProperty]: state }) }
 }
 
+/** The first host of each service URL, parsed once. */
+const servers = new Map<string, ServiceUrl.HostPort | undefined>()
+
+const serverOf = (serviceUrl: string) => {
+  if (!servers.has(serviceUrl)) servers.set(serviceUrl, Result.getOrUndefined(ServiceUrl.parse(serviceUrl))?.hosts[0])
+  const server = servers.get(serviceUrl)
+  return server && { "server.address": server.host, "server.port": server.port }
+}
+
 /** @internal The attributes that spans of messages have in common. */
-export const attributesOf = (operation: "send" | "process", topic: string) => ({
+export const attributesOf = (operation: "send" | "process", topic: string, serviceUrl: string) => ({
+  ...serverOf(serviceUrl),
   "messaging.system": "pulsar",
   "messaging.operation.name": operation,
   "messaging.operation.type": operation,
@@ -89,6 +102,10 @@ const typeOf = (error: unknown): string => {
   return "_OTHER"
 }
 
-/** @internal Notes the kind of an error in the span that it ends. */
+/** @internal Notes the kind of an error or defect in the span that it ends. */
 export const withErrorType = <A, E, R>(effect: Effect.Effect<A, E, R>, span: Tracer.Span): Effect.Effect<A, E, R> =>
-  Effect.tapError(effect, (error) => Effect.sync(() => span.attribute("error.type", typeOf(error))))
+  Effect.tapCauseIf(
+    effect,
+    (cause) => !Cause.hasInterruptsOnly(cause),
+    (cause) => Effect.sync(() => span.attribute("error.type", typeOf(Cause.squash(cause))))
+  )

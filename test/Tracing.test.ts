@@ -44,6 +44,31 @@ const stage = Effect.fnUntraced(function*(tracing?: boolean) {
 const consumerOptions = { topic, subscription: "s", type: "shared", initialPosition: "earliest" } as const
 
 describe("tracing", () => {
+  it.effect("spans name the server and the type of a defect, and a send links to the context that it keeps", () =>
+    Effect.gen(function*() {
+      const { spans, within } = recorder()
+      const { broker, use } = yield* stage(true)
+      const producer = yield* use(Producer.make({ topic, batching: false }))
+      const consumer = yield* use(Consumer.make(consumerOptions))
+      const traceparent = `00-${"a".repeat(32)}-${"b".repeat(16)}-01`
+      yield* within(producer.sendAll(["a", "b"], { properties: { traceparent } }))
+      yield* consumer.run(() => Effect.die(new RangeError("bug"))).pipe(
+        within,
+        Effect.provideService(References.MinimumLogLevel, "None"),
+        Effect.forkScoped
+      )
+      yield* settle
+      const [[send], [process]] = [named(spans, "send"), named(spans, "process")]
+      assert.deepStrictEqual(send.links.map(({ span }) => span.spanId), ["b".repeat(16)])
+      assert.strictEqual(process.attributes.get("error.type"), "RangeError")
+      for (const { attributes } of [send, process]) {
+        assert.strictEqual(
+          `pulsar://${attributes.get("server.address")}:${attributes.get("server.port")}`,
+          broker.serviceUrl
+        )
+      }
+    }))
+
   it.effect("a handler is a child of the send, by the context in the properties, and what it sends is its child", () =>
     Effect.gen(function*() {
       const { spans, within } = recorder()
@@ -68,7 +93,13 @@ describe("tracing", () => {
       )
       assert.deepStrictEqual([send.kind, process.kind], ["producer", "consumer"])
       assert.deepStrictEqual(propertiesOn("t"), [{ a: "b", traceparent: `00-${send.traceId}-${send.spanId}-01` }])
-      const common = { "messaging.system": "pulsar", "messaging.destination.name": topic.name }
+      const { hostname, port } = new URL(broker.serviceUrl)
+      const common = {
+        "server.address": hostname,
+        "server.port": Number(port),
+        "messaging.system": "pulsar",
+        "messaging.destination.name": topic.name
+      }
       assert.deepStrictEqual(Object.fromEntries(send.attributes), {
         ...common,
         "messaging.operation.name": "send",

@@ -10,6 +10,8 @@ import type { ConnectionEvent } from "../ConnectionState.ts"
 
 /** A producer on one topic or partition. */
 export interface ProducerView {
+  /** The same for all partitions of one producer. */
+  readonly id: number
   readonly topic: string
   readonly name: string
   /** Null while the producer is not connected. */
@@ -35,6 +37,8 @@ export interface AssemblyView {
 
 /** A consumer or reader on one topic or partition. */
 export interface ConsumerView {
+  /** The same for all topics and partitions of one consumer. */
+  readonly id: number
   readonly topic: string
   readonly subscription: string
   /** Null while the consumer is not connected. */
@@ -67,9 +71,17 @@ export class Activity {
   /** The oldest first. */
   readonly incidents = new Map<string, Incident>()
   private readonly clock: Clock.Clock
+  private readonly ids = new WeakMap<object, number>()
+  private nextId = 0
 
   constructor(clock: Clock.Clock) {
     this.clock = clock
+  }
+
+  /** A number for a producer or consumer, given by an object that all its sessions share. */
+  idOf(owner: object): number {
+    if (!this.ids.has(owner)) this.ids.set(owner, this.nextId++)
+    return this.ids.get(owner)!
   }
 
   record(topic: string, words: string): void {

@@ -44,6 +44,14 @@ const disconnected = Metric.gauge("pulsar_consumer_disconnected", {
 const handlers = Metric.gauge("pulsar_consumer_handlers", {
   description: "Messages whose handler is at work"
 })
+const handlerFailures = Metric.counter("pulsar_consumer_handler_failures", {
+  description: "Messages whose handler failed, died or was interrupted",
+  incremental: true
+})
+const letters = Metric.counter("pulsar_consumer_letters", {
+  description: "Messages written to a dead letter or retry topic, and those that could not be",
+  incremental: true
+})
 const handlerBoundaries = [1, 2, 5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10_000, 30_000, 60_000, 300_000]
 const handlerSeconds = Metric.histogram("pulsar_consumer_handler_duration_seconds", {
   description: "How long handlers took, whatever came of it",
@@ -82,26 +90,25 @@ const meterChunks = (meter: Meter, session: ConsumerSession): void => {
   meter.gauge(assembling, () => assembliesOf(session).length)
   meter.gauge(assemblingBytes, () => assembliesOf(session).reduce((sum, { heldBytes }) => sum + heldBytes, 0))
   meter.gauge(assemblingAge, () => (assembliesOf(session).at(0)?.ageMillis ?? 0) / 1000, Math.max)
-  const counts = { completed: 0, expired: 0, invalid: 0, memory_limit: 0, queue_full: 0 }
-  meter.counter(completed, () => counts.completed)
-  // The series begin at zero, so that an alert on their increase sees the first message.
-  for (const reason of ["expired", "invalid", "memory_limit", "queue_full"] as const) {
-    meter.counter(givenUp, () => counts[reason], { reason })
-  }
+  let whole = 0
+  const failures = { expired: 0, invalid: 0, memory_limit: 0, queue_full: 0 }
+  meter.counter(completed, () => whole)
+  meter.counters(givenUp, "reason", failures)
   const seconds = meter.histogram(assemblySeconds)
   session.stats.onAssembled = (outcome, millis) => {
-    counts[outcome]++
-    if (outcome === "completed") seconds(millis / 1000)
-    else session.stats.onIncident?.(`a chunked message was given up (${outcome})`)
+    if (outcome !== "completed") return void failures[outcome]++
+    whole++
+    seconds(millis / 1000)
   }
 }
 
 /** Shows a session to the inspector, until the scope closes. */
-export const inspect = (session: ConsumerSession, name: string, atWork: () => number, activity: Activity) =>
+export const inspect = (session: ConsumerSession, name: string, atWork: () => number, activity: Activity, id: number) =>
   Effect.suspend(() => {
     const { buffer, settings: { topic }, stats, subscription } = session
     stats.onIncident = (text) => activity.record(topic, `${name}: ${text}`)
     return showView(activity.consumers, () => ({
+      id,
       topic,
       subscription: name,
       broker: subscription.connection?.name ?? null,
@@ -135,6 +142,8 @@ export const register = (
     meter.gauge(permits, () => Math.max(0, buffer.permits.accountUnsafe.available))
     meter.gauge(disconnected, () => subscription.connection === undefined ? 1 : 0)
     meter.gauge(handlers, atWork)
+    meter.counters(handlerFailures, "kind", stats.handlerFailures)
+    meter.counters(letters, "outcome", stats.letters)
     stats.onHandled = meter.duration(handlerSeconds, handlerMillis)
     meterChunks(meter, session)
   })

@@ -173,7 +173,7 @@ export const sessionOpener = Effect.fnUntraced(
         const name = reading?.name ?? options.subscription
         const atWork = () => runs.countHandlers(session)
         yield* Metrics.register(session, name, atWork)
-        yield* Metrics.inspect(session, name, atWork, internals.activity)
+        yield* Metrics.inspect(session, name, atWork, internals.activity, internals.activity.idOf(shared))
         return session
       })
   }

@@ -8,15 +8,22 @@ import type { Envelope } from "../Message.ts"
 import * as TopicName from "../TopicName.ts"
 import { attributesOf, parentOf, withErrorType } from "../Tracing.ts"
 
+/** What a consumer's spans say about it. */
+export interface TraceContext {
+  readonly subscription: string
+  /** Of the cluster in use. */
+  readonly serviceUrl: () => string
+}
+
 const inSpan = <A, E, R>(
   first: Envelope,
-  subscription: string,
+  { serviceUrl, subscription }: TraceContext,
   options: Tracer.SpanOptionsNoTrace,
   work: Effect.Effect<A, E, R>
 ): Effect.Effect<A, E, R> => {
   const topic = TopicName.baseOf(first.topic)
   const attributes = {
-    ...attributesOf("process", topic),
+    ...attributesOf("process", topic, serviceUrl()),
     "messaging.destination.subscription.name": subscription,
     ...options.attributes
   }
@@ -30,7 +37,7 @@ const inSpan = <A, E, R>(
 /** Handles a message in a child of the span that it was sent in. */
 export const traceHandler = <A, E, R>(
   message: Envelope,
-  subscription: string,
+  context: TraceContext,
   handler: Effect.Effect<A, E, R>
 ): Effect.Effect<A, E, R> => {
   const { partition } = message.messageId
@@ -38,13 +45,13 @@ export const traceHandler = <A, E, R>(
     "messaging.message.id": message.messageId.toString(),
     ...(partition < 0 ? undefined : { "messaging.destination.partition.id": String(partition) })
   }
-  return inSpan(message, subscription, { parent: parentOf(message), attributes }, handler)
+  return inSpan(message, context, { parent: parentOf(message), attributes }, handler)
 }
 
 /** Handles a group in a span that has a link to the span of each message. */
 export const traceGroup = <A, E, R>(
   messages: ReadonlyArray<Envelope>,
-  subscription: string,
+  context: TraceContext,
   work: Effect.Effect<A, E, R>
 ): Effect.Effect<A, E, R> => {
   const links = messages.flatMap((message) => {
@@ -52,5 +59,5 @@ export const traceGroup = <A, E, R>(
     return span === undefined ? [] : [{ span, attributes: { "messaging.message.id": message.messageId.toString() } }]
   })
   const attributes = { "messaging.batch.message_count": messages.length }
-  return inSpan(messages[0], subscription, { links, attributes }, work)
+  return inSpan(messages[0], context, { links, attributes }, work)
 }

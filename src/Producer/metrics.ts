@@ -36,6 +36,22 @@ const failures = Metric.counter("pulsar_producer_failures", {
   description: "Messages that failed, by reason",
   incremental: true
 })
+/** The series of these reasons begin at zero, so that an alert on their increase sees the first failure. */
+const usualReasons = [
+  "TimeoutError",
+  "QueueFullError",
+  "QuotaExceededError",
+  "MessageTooLargeError",
+  "ConnectionError",
+  "AuthenticationError",
+  "AuthorizationError",
+  "NotAllowedError",
+  "ProducerFencedError",
+  "TopicTerminatedError",
+  "TopicNotFoundError",
+  "IncompatibleSchemaError",
+  "ServerError"
+] as const
 const batchMessages = Metric.histogram("pulsar_producer_entry_messages", {
   description: "Messages in an entry that has its receipt",
   boundaries: [1, 2, 5, 10, 25, 50, 100, 250, 500, 1000]
@@ -51,10 +67,11 @@ const sendMillis = Metric.histogram("pulsar_producer_send_millis", {
 })
 
 /** Shows a session to the inspector, until the scope closes. */
-export const inspect = (session: ProducerSession, activity: Activity) => {
+export const inspect = (session: ProducerSession, activity: Activity, id: number) => {
   const { life, path, settings: { topic } } = session
   path.stats.onFailure = (reason) => activity.record(topic, `a send failed with ${reason}`)
   return showView(activity.producers, () => ({
+    id,
     topic,
     name: session.name,
     broker: life.connection?.name ?? null,
@@ -79,7 +96,9 @@ export const register = ({ life, path, settings }: ProducerSession): Effect.Effe
     meter.counter(receipts, () => stats.receipts)
     meter.counter(deduplicated, () => stats.deduplicated)
     meter.counter(resent, () => stats.resent)
+    for (const reason of usualReasons) stats.failures.set(reason, stats.failures.get(reason) ?? 0)
     stats.onNewReason = (reason) => meter.counter(failures, () => stats.failures.get(reason) ?? 0, { reason })
+    for (const reason of stats.failures.keys()) stats.onNewReason(reason)
     const messages = meter.histogram(batchMessages)
     const millis = meter.duration(sendSeconds, sendMillis)
     stats.onEntry = (count, took) => {

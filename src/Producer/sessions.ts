@@ -108,7 +108,7 @@ export const openSessions = Effect.fnUntraced(
           return yield* PulsarError.invalidConfig("createProducer", message, topic)
         }
         yield* Metrics.register(session)
-        yield* Metrics.inspect(session, internals.activity)
+        yield* Metrics.inspect(session, internals.activity, internals.activity.idOf(settings))
         yield* session.sweeper
         return session
       })

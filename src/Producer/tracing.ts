@@ -2,34 +2,45 @@
  * The spans of a producer: one for each call, whose context travels with the messages.
  */
 import * as Effect from "effect/Effect"
+import type * as Tracer from "effect/Tracer"
 import { recordOf } from "../internal/properties.ts"
 import { isMessageId } from "../MessageId.ts"
-import { attributesOf, parentProperty, propertiesOf, withErrorType } from "../Tracing.ts"
+import { attributesOf, parentOf, parentProperty, propertiesOf, withErrorType } from "../Tracing.ts"
 import type { SendOptions } from "./options.ts"
 import type { Producer } from "./producer.ts"
 
-/** A message that has a context already, as one that is sent on, keeps it. */
-const withContext = <O extends SendOptions>(
-  options: O | undefined,
-  context: Readonly<Record<string, string>> | undefined
-): O =>
-  context === undefined || recordOf(options?.properties)[parentProperty] !== undefined
-    ? options as O
-    : { ...options as O, properties: { ...recordOf(options?.properties), ...context } }
+/** A message that has a context already, such as a forwarded one, keeps it. The span links to that context. */
+const carrierOf = (span: Tracer.Span): Carry => {
+  const context = propertiesOf(span)
+  const linked = new Set<string>()
+  return <O extends SendOptions>(options: O | undefined): O => {
+    if (context === undefined) return options as O
+    const properties = recordOf(options?.properties)
+    if (properties[parentProperty] === undefined) return { ...options as O, properties: { ...properties, ...context } }
+    const parent = parentOf({ properties })
+    if (parent !== undefined && !linked.has(parent.spanId)) {
+      linked.add(parent.spanId)
+      span.addLinks([{ span: parent, attributes: {} }])
+    }
+    return options as O
+  }
+}
 
 /** Adds the context of a span to what a message is sent with. */
 type Carry = <O extends SendOptions>(options: O | undefined) => O
 type Calls<A> = Pick<Producer<A>, "send" | "sendAll" | "sendStream">
 
 /** The same calls, each in a span. */
-export const traceSends = <A>(topic: string, { send, sendAll, sendStream }: Calls<A>): Calls<A> => {
+export const traceSends = <A>(
+  topic: string,
+  serviceUrl: () => string,
+  { send, sendAll, sendStream }: Calls<A>
+): Calls<A> => {
   const name = `send ${topic}`
-  const options = { kind: "producer", attributes: attributesOf("send", topic) } as const
   const inSpan = <B, E, R>(call: (carry: Carry) => Effect.Effect<B, E, R>, count?: number) =>
-    Effect.useSpan(name, options, (span) => {
+    Effect.useSpan(name, { kind: "producer", attributes: attributesOf("send", topic, serviceUrl()) }, (span) => {
       if (count !== undefined) span.attribute("messaging.batch.message_count", count)
-      const context = propertiesOf(span)
-      return Effect.map(withErrorType(call((options) => withContext(options, context)), span), (receipt) => {
+      return Effect.map(withErrorType(call(carrierOf(span)), span), (receipt) => {
         if (isMessageId(receipt)) span.attribute("messaging.message.id", receipt.toString())
         return receipt
       })

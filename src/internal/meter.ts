@@ -104,6 +104,11 @@ export class Meter {
       }).remove)
   }
 
+  /** One series for each key of `counts`. Each begins at zero, so that an alert on its increase sees the first event. */
+  counters(metric: Metric.Counter<number>, attribute: string, counts: Readonly<Record<string, number>>): void {
+    for (const key of Object.keys(counts)) this.counter(metric, () => counts[key], { [attribute]: key })
+  }
+
   /** Returns what takes the values. */
   histogram(metric: Metric.Histogram<number>): (value: number) => void {
     const { context } = this

@@ -78,7 +78,7 @@ describe("runBatches", () => {
       assert.deepStrictEqual([judged, lettersOn(broker)], [["c bad"], ["c"]])
       assertAllAcked(broker)
       const counted = (yield* Metric.snapshot).filter(({ id }) => id === "pulsar_consumer_handler_failures")
-      assert.deepStrictEqual<unknown>(counted.map(({ state }) => state), [{ count: 1, incremental: true }])
+      assert.deepStrictEqual<unknown>(counted.map(({ state }) => "count" in state && state.count), [1, 0, 0])
     }).pipe(Effect.provideService(Metric.MetricRegistry, new Map())))
 
   it.effect("halves after a defect, and after a handler that returns no Effect", () =>

@@ -3,7 +3,7 @@ import { assert, describe, it } from "@effect/vitest"
 import { Effect, Exit, Fiber, Metric, Scope } from "effect"
 import { TestClock } from "effect/testing"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
-import { one, ownRegistry, states } from "../support/metrics.ts"
+import { countedIn, one, ownRegistry, states } from "../support/metrics.ts"
 import { bytesTopic, filled, start } from "../support/producing.ts"
 
 describe("Producer: metrics", () => {
@@ -38,12 +38,16 @@ describe("Producer: metrics", () => {
       assert.deepInclude(one(yield* states("pulsar_producer_entry_messages")), { count: 3, sum: 6, max: 4, min: 1 })
       assert.deepInclude(one(yield* states("pulsar_producer_send_millis")), { count: 3 })
 
-      assert.deepStrictEqual(yield* states("pulsar_producer_failures"), [])
+      assert.deepStrictEqual(yield* countedIn("pulsar_producer_failures"), [])
       broker.on("SEND", "always", TestBroker.drop)
       const lost = yield* Effect.forkChild(Effect.flip(it.sendAll([filled(1), filled(1), filled(1)])))
       yield* TestClock.adjust("7 seconds")
       yield* Fiber.join(lost)
-      assert.deepInclude(one(yield* states("pulsar_producer_failures")), { ...mine, reason: "TimeoutError", count: 3 })
+      assert.deepInclude(one(yield* countedIn("pulsar_producer_failures")), {
+        ...mine,
+        reason: "TimeoutError",
+        count: 3
+      })
       for (const id of ["pulsar_producer_pending_messages", "pulsar_producer_pending_bytes"]) {
         assert.deepInclude(one(yield* states(id)), { value: 0 })
       }
@@ -64,7 +68,7 @@ describe("Producer: metrics", () => {
       const first = yield* Effect.forkChild(it.send(filled(1), { sequenceId: 6 }))
       yield* broker.received("SEND")
       yield* Effect.flip(it.sendAll([filled(1), filled(1)]))
-      assert.deepInclude(one(yield* states("pulsar_producer_failures")), { reason: "QueueFullError", count: 2 })
+      assert.deepInclude(one(yield* countedIn("pulsar_producer_failures")), { reason: "QueueFullError", count: 2 })
       broker.releaseReceipts()
       yield* Fiber.join(first)
       yield* it.send(filled(1), { sequenceId: 7 })

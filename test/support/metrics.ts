@@ -11,6 +11,9 @@ export const states = (id: string): Effect.Effect<ReadonlyArray<Record<string, u
     (all) => all.filter((one) => one.id === id).map(({ attributes, state }) => ({ ...attributes, ...state }))
   )
 
+/** The series of a counter that have counted something. */
+export const countedIn = (id: string) => Effect.map(states(id), (all) => all.filter(({ count }) => count !== 0))
+
 export const one = <A>(values: ReadonlyArray<A>): A => {
   assert.strictEqual(values.length, 1)
   return values[0]

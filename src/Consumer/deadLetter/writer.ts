@@ -17,7 +17,6 @@ import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Fiber from "effect/Fiber"
-import * as Metric from "effect/Metric"
 import * as Random from "effect/Random"
 import * as Scope from "effect/Scope"
 import { randomUUID } from "node:crypto"
@@ -25,7 +24,6 @@ import * as Backoff from "../../Client/backoff.ts"
 import type * as Codec from "../../Codec.ts"
 import type { SchemaInfo } from "../../Codec/schemaInfo.ts"
 import { resolve } from "../../internal/callUserCode.ts"
-import { updateMetric } from "../../internal/metricNames.ts"
 import { monotonicMillis } from "../../internal/monotonicMillis.ts"
 import * as O from "../../internal/options.ts"
 import type { Envelope, UndecodableMessage } from "../../Message.ts"
@@ -36,11 +34,11 @@ import * as PulsarError from "../../PulsarError.ts"
 import type { Reason } from "../../PulsarError.ts"
 import type { LetterReason, TelemetryEvent } from "../../Telemetry.ts"
 import * as Topic from "../../Topic.ts"
-import * as TopicName from "../../TopicName.ts"
 import * as Transaction from "../../Transaction.ts"
 import { CurrentTransaction } from "../../Transaction/openTransaction.ts"
 import { type DeliveredEntry, raise, type Receipt, stateOf } from "../session/deliveredEntry.ts"
 import { Event, State, step } from "../session/messageState.ts"
+import type { ReceiveStats } from "../session/stats.ts"
 import * as Topics from "../topics.ts"
 import * as DeadLetter from "./policy.ts"
 import type { Letter } from "./policy.ts"
@@ -189,11 +187,6 @@ export const maxLetterBytes = 64 * 1024 * 1024
 const closeMillis = 5_000
 /** So many messages that may be settled by now are looked through when one is added. */
 const sweepFrom = 64
-
-const counter = Metric.counter("pulsar_consumer_letters", {
-  description: "Messages written to a dead letter or retry topic, and those that could not be",
-  incremental: true
-})
 
 export interface Deps extends Omit<LetterTopicDeps, "produce" | "scope"> {
   /** The letters' own scope: `close` closes it. */
@@ -578,10 +571,8 @@ export class Letters {
     }
   }
 
-  private count(message: Envelope, outcome: string): Effect.Effect<void> {
-    const { subscription } = this.deps.policy
-    const topic = TopicName.baseOf(message.topic)
-    return updateMetric(counter, 1, { topic, subscription, outcome })
+  private count({ received }: Envelope, outcome: keyof ReceiveStats["letters"]): Effect.Effect<void> {
+    return Effect.sync(() => received.session.stats.letters[outcome]++)
   }
 
   /** Waits a while for letters that are under way, and gives up the others; their messages come again. */

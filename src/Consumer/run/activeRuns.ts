@@ -123,8 +123,9 @@ export class Runs<A> {
       const turn = new Turn(fiber.getRef(Scheduler.Scheduler).makeDispatcher())
       const jobs = jobsOf({
         ...deps,
-        subscription: options.subscription,
-        tracing: options.tracing ?? internals.tracing,
+        tracing: options.tracing ?? internals.tracing
+          ? { subscription: options.subscription, serviceUrl: () => internals.clusters.link.cluster.serviceUrl }
+          : undefined,
         now: () => monotonicMillis(clock),
         running,
         gathering: this.gathering,

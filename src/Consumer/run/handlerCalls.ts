@@ -6,34 +6,26 @@
 import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import * as Formatter from "effect/Formatter"
-import * as Metric from "effect/Metric"
 import * as Result from "effect/Result"
 import { isEffect } from "../../internal/immediateExit.ts"
-import { updateMetric } from "../../internal/metricNames.ts"
 import type { Envelope, Message } from "../../Message.ts"
-import * as TopicName from "../../TopicName.ts"
 import { tagOf } from "../deadLetter/failureText.ts"
 import { type Letters, missingTopicFor } from "../deadLetter/writer.ts"
 import type { ReceiveQueue } from "../delivery.ts"
 import type { FailureAction, RunOptions } from "../options.ts"
 import { stateOf } from "../session/deliveredEntry.ts"
 import { Event, State } from "../session/messageState.ts"
-import { traceGroup } from "../tracing.ts"
+import { type TraceContext, traceGroup } from "../tracing.ts"
 import type { RunningMessages } from "./runningMessages.ts"
 import type { Turn } from "./turn.ts"
 
-const failures = Metric.counter("pulsar_consumer_handler_failures", {
-  description: "Messages whose handler failed, died or was interrupted",
-  incremental: true
-})
-
 /** The parts of a consumer that a loop uses. */
 export interface LoopDeps<A> {
-  readonly subscription: string
   readonly receiveQueue: ReceiveQueue<A>
   readonly running: RunningMessages<A>
   readonly letters: Letters | undefined
-  readonly tracing: boolean
+  /** Undefined without tracing. */
+  readonly tracing: TraceContext | undefined
   /** Milliseconds that only grow. */
   readonly now: () => number
   readonly turn: Turn
@@ -86,7 +78,7 @@ export class HandlerCalls<A, E> {
   }
 
   traced<B, F, R>(messages: ReadonlyArray<Envelope>, work: Effect.Effect<B, F, R>): Effect.Effect<B, F, R> {
-    return this.deps.tracing ? traceGroup(messages, this.deps.subscription, work) : work
+    return this.deps.tracing ? traceGroup(messages, this.deps.tracing, work) : work
   }
 
   /** Ends the event loop's turn if its time is over. */
@@ -175,14 +167,11 @@ export class HandlerCalls<A, E> {
     cause: Cause.Cause<unknown>,
     line: Effect.Effect<void>
   ): Effect.Effect<void> {
-    const { subscription } = this.deps
     const kind = Cause.hasFails(cause) ? "error" : Cause.hasInterruptsOnly(cause) ? "interrupted" : "defect"
-    return Effect.forEach(
-      Map.groupBy(messages, ({ topic }) => TopicName.baseOf(topic)),
-      ([topic, { length }]) => updateMetric(failures, length, { topic, subscription, kind }),
-      { discard: true }
-    ).pipe(
-      Effect.andThen(line),
+    return Effect.suspend(() => {
+      for (const { received } of messages) received.session.stats.handlerFailures[kind]++
+      return line
+    }).pipe(
       // An error may be one that can't be printed, and a logger the application's own.
       Effect.catchDefect(() => Effect.logError(`${failedOn(messages)}, with an error that can't be printed`)),
       Effect.ignoreCause

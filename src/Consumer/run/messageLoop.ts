@@ -30,7 +30,7 @@ export const messageJobs = <A, E, R>(
   ordering: Ordering,
   onFailure: RunOptions<A, E>["onFailure"]
 ): Jobs<Message<A>, R> => {
-  const { receiveQueue, running, subscription, tracing } = deps
+  const { receiveQueue, running, tracing } = deps
   const calls = new HandlerCalls(deps, onFailure)
   return {
     next: receiveQueue.next,
@@ -62,7 +62,7 @@ export const messageJobs = <A, E, R>(
         if (!running.start(message) || !receiveQueue.deliver(message)) return Effect.suspend(goOn)
         current = message
         since = calls.start()
-        return tracing ? Effect.matchCauseEffect(traceHandler(message, subscription, call), outcomes) : handle
+        return tracing ? Effect.matchCauseEffect(traceHandler(message, tracing, call), outcomes) : handle
       }
     },
     end: (message) => {

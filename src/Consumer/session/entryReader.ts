@@ -450,6 +450,9 @@ export class EntryReader {
       if ("age" in output) {
         this.deps.session.stats.onAssembled?.(output._tag === "Incomplete" ? output.reason : "completed", output.age)
       }
+      if (output._tag === "Incomplete" && (this.settings.durable || !lacksOnlyBeginning(output))) {
+        this.deps.session.stats.onIncident?.(`a chunked message was given up (${output.reason})`)
+      }
       switch (output._tag) {
         case "Deliver": {
           if (cursor.isDropped(output.entries, -1)) {
@@ -663,3 +666,7 @@ export class EntryReader {
     this.decryption.stop()
   }
 }
+
+/** A reader that starts in the middle of a chunked message gets such a rest. Nothing is wrong with the topic then. */
+const lacksOnlyBeginning = ({ chunkIds, numChunks, reason }: ChunkAssembly.Incomplete<unknown>): boolean =>
+  reason === "expired" && chunkIds[0] + chunkIds.length === numChunks

@@ -20,6 +20,10 @@ export class ReceiveStats {
    * id, because nobody counts what that covers.
    */
   unsettled = 0
+  /** Messages whose handler did not succeed, by the way in which it ended. */
+  readonly handlerFailures = { error: 0, defect: 0, interrupted: 0 }
+  /** Dead letters and retry messages, by outcome. */
+  readonly letters = { dead_lettered: 0, reconsumed_later: 0, failed: 0 }
   /** Called when a chunked message is whole or given up, with the time since its first chunk. */
   onAssembled: ((outcome: "completed" | IncompleteReason, millis: number) => void) | undefined
   /** Called with words for the inspector. They must hold nothing of a message. */
