@@ -9,7 +9,7 @@ import { existsSync } from "node:fs"
 import { get } from "node:http"
 import { delimiter, join } from "node:path"
 import { serveOnLoopback } from "../src/cli/loopback.ts"
-import { Consumer, Inspector, Producer, Telemetry } from "../src/index.ts"
+import { Consumer, Inspector, Producer, Reader, Telemetry } from "../src/index.ts"
 import * as TestBroker from "../src/testing/TestBroker.ts"
 import { start, until } from "./cli/runCli.ts"
 import { eventually, texts } from "./PulsarAdmin/suite.ts"
@@ -51,6 +51,37 @@ describe("the numbers", () => {
       assert.strictEqual(yield* numberOf("pulsar_consumer_assembling_bytes"), 0)
     }).pipe(Effect.scoped, Effect.provide(TestBroker.layer()), ownRegistry))
 
+  it.effect("the rest of a message that began before a reader's start is no incident", () =>
+    Effect.gen(function*() {
+      const broker = yield* TestBroker.TestBroker
+      const reader = yield* Reader.make({ topic: texts("t"), start: "latest" })
+      const incidentsAfter = Effect.fnUntraced(function*(uuid: string, chunkIds: ReadonlyArray<number>) {
+        publishChunks(broker, "t", uuid, chunkIds)
+        broker.publishRaw("t", {}, "behind the chunks")
+        yield* reader.readNext
+        yield* TestClock.adjust("90 seconds")
+        return (yield* Inspector.snapshot).incidents.length
+      })
+      assert.strictEqual(yield* incidentsAfter("began before", [5, 6, 7]), 0)
+      assert.strictEqual(yield* incidentsAfter("has a gap", [0, 1, 7]), 1)
+    }).pipe(Effect.scoped, Effect.provide(TestBroker.layer())))
+
+  it.effect("the counters of failures begin at zero, and end with their owner", () =>
+    Effect.gen(function*() {
+      const names = ["pulsar_consumer_letters", "pulsar_consumer_handler_failures", "pulsar_producer_failures"]
+      const counts = Effect.forEach(names, (name) =>
+        Effect.map(states(name), (all) => [...new Set(all.map(({ count }) => count))]))
+      yield* Effect.scoped(Effect.gen(function*() {
+        const consumer = yield* Consumer.make({ topic: texts("t"), subscription: "s", deadLetter: {} })
+        const producer = yield* Producer.make({ topic: texts("t"), batching: false })
+        assert.deepStrictEqual(yield* counts, [[0], [0], [0]])
+        yield* producer.send("a")
+        yield* consumer.deadLetter(yield* consumer.receive)
+        assert.sameMembers((yield* counts)[0], [0, 1])
+      }))
+      assert.deepStrictEqual(yield* counts, [[], [], []])
+    }).pipe(Effect.provide(TestBroker.layer()), ownRegistry))
+
   it.effect("unacknowledged messages are counted, and a closed consumer leaves nothing", () =>
     Effect.gen(function*() {
       const unacknowledged = Effect.map(
@@ -80,8 +111,13 @@ describe("the numbers", () => {
           consumer.run(() => Effect.delay(Effect.fail("no"), 20), { onFailure: () => "deadLetter" })
         )
         yield* (yield* Producer.make({ topic: texts("t") })).send("a")
-        const all = yield* eventually(Metric.snapshot, (all) => all.some(({ id }) => id.includes("letters")))
-        for (const { attributes, id, type } of all.filter(({ id }) => id.startsWith("pulsar_"))) {
+        const all = yield* eventually(Metric.snapshot, (all) =>
+          all.some(({ id, state }) => id.includes("letters") && "count" in state && state.count === 1))
+        for (
+          const { attributes, id, type } of all.filter(({ id }) =>
+            id.startsWith("pulsar_")
+          )
+        ) {
           assert.strictEqual(id.endsWith("_total"), convention === "prometheus" && type === "Counter", id)
           assert.strictEqual(attributes?.["unit"] !== undefined, convention === "opentelemetry", id)
         }
@@ -143,15 +179,24 @@ it.live.skipIf(isSkipped)(
       assert.isDefined(executablePath, "CI has to install Chromium")
       const broker = yield* TestBroker.TestBroker
       const markup = "<img src=x onerror=alert(1)>"
-      broker.createSubscription("orders", "audit", "earliest")
+      const topics = ["orders", "videos", "invoices"]
+      broker.createPartitionedTopic("orders", 8)
+      broker.createSubscription("orders-partition-0", "audit", "earliest")
+      yield* Consumer.make({ topic: texts("invoices"), subscription: "back\u202ewards" })
+      const invoices = yield* Producer.make({ topic: texts("invoices") })
+      yield* Effect.forkScoped(Effect.forever(Effect.delay(invoices.send("SECRET"), 50)))
+      yield* Producer.make({ topic: texts("videos") })
       const billing = yield* Consumer.make({ topic: texts("orders"), subscription: "billing", type: "shared" })
       yield* Effect.forkScoped(billing.run(() => Effect.fail(new RangeError("SECRET"))))
       yield* Consumer.make({ topic: texts("videos"), subscription: markup, properties: { a: "SECRET" } })
-      yield* (yield* Producer.make({ topic: texts("orders"), name: "shop" })).send("SECRET", { key: "SECRET" })
+      yield* (yield* Producer.make({ topic: texts("orders"), name: "shop" })).sendAll(
+        Array(64).fill("SECRET"),
+        (_, i) => ({ key: `SECRET ${i}` })
+      )
       publishChunks(broker, "videos", "camera-7-0", [0, 1, 4])
       const server = yield* Scope.fork(yield* Effect.scope)
       const url = `${yield* Scope.provide(
-        serveOnLoopback(Inspector.layer({ topics: ["orders", "videos"] }), 0),
+        serveOnLoopback(Inspector.layer({ topics }), 0),
         server
       )}pulsar`
 
@@ -171,6 +216,18 @@ it.live.skipIf(isSkipped)(
         for (
           const text of ["2–3, 5–7 of 8", markup, "a handler failed with RangeError", "audit: no consumer"]
         ) await see(text)
+        await see("back\\u202ewards")
+        assert.deepStrictEqual((await page.locator("h2").allTextContents()).slice(0, 2), [
+          "Standing still",
+          "Incidents"
+        ])
+        const cells = (table: string, label: string) =>
+          page.locator(`[aria-label='${table}'] td[data-label='${label}']`)
+        assert.deepStrictEqual(await cells("Consumers", "Partitions").allTextContents(), ["1", "8", "1"])
+        assert.deepStrictEqual(await cells("Producers", "Partitions").allTextContents(), ["1", "8", "1"])
+        assert.notInclude(await cells("Subscriptions on the broker", "Consumers").allTextContents(), "8")
+        await cells("Producers", "Sent/s").filter({ hasText: /[1-9]/, has: page.locator("polyline[points*=' ']") })
+          .waitFor()
         assert.strictEqual(await page.locator("img").count(), 0)
         assert.notInclude(await (await fetch(`${url}?json`)).text(), "SECRET")
 
@@ -178,6 +235,7 @@ it.live.skipIf(isSkipped)(
           await page.setViewportSize({ width, height: 740 })
           await page.emulateMedia({ colorScheme })
           assert.strictEqual(await page.evaluate("document.documentElement.scrollWidth"), width)
+          assert.isAtMost(Number(await page.evaluate("document.documentElement.scrollHeight")), 3 * 740)
           if (SCREENSHOTS) await page.screenshot({ path: join(SCREENSHOTS, `${width}.png`), fullPage: true })
         }
 

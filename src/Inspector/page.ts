@@ -21,7 +21,9 @@ header { display: flex; flex-wrap: wrap; gap: .4rem 1rem; align-items: center }
 h1 { margin: 0; font-size: 1.3rem }
 h2 { margin: 0; font-size: 1rem; display: inline }
 #url, p, thead, summary span { color: var(--dim) }
-#url, td, th, p { overflow-wrap: anywhere }
+#url, td, p { overflow-wrap: anywhere }
+.address { display: inline-block; margin-right: .5rem }
+.trend { width: 4rem; height: 1rem; margin-right: .5rem; vertical-align: middle; fill: none; stroke: var(--accent); stroke-width: 1.5; overflow: visible }
 #state { font-weight: 600; color: var(--good) }
 #state.bad, .bad { color: var(--bad) }
 button { margin-left: auto; min-width: 6rem; min-height: 2.75rem; font: inherit; color: inherit }
@@ -30,7 +32,7 @@ button, summary { cursor: pointer }
 :focus-visible { outline: 3px solid var(--accent); outline-offset: 1px }
 details { margin-top: .75rem }
 summary { padding: .7rem 1rem }
-details > div { padding: 0 1rem .6rem }
+details > div:not(:empty) { padding: 0 1rem .6rem }
 p { margin: 0 0 .3rem }
 table { width: 100%; border-collapse: collapse; font-variant-numeric: tabular-nums }
 th, td { padding: .35rem 1rem .35rem 0; text-align: left; unicode-bidi: isolate }
@@ -40,22 +42,35 @@ tbody tr { border-top: 1px solid var(--line) }
 .bar { position: relative; min-width: 10rem; height: .9rem; border-radius: .2rem; overflow: hidden; background: var(--accent) }
 .bar i { position: absolute; height: 100%; min-width: 2px; background: var(--line) }
 .stale main { opacity: .6 }
+@media (min-width: 56.01rem) { .address { white-space: nowrap } }
 @media (max-width: 56rem) {
   thead { display: none }
-  tbody tr { display: grid; grid-template-columns: repeat(3, 1fr); padding: .4rem 0 }
-  td { grid-column: 1 / -1; padding: .15rem 0 }
-  td.number { grid-column: auto; text-align: left }
-  td::before { content: attr(data-label); display: block; font-size: .75rem; color: var(--dim) }
+  body { padding: .5rem; font-size: 14px; line-height: 1.3 }
+  details { margin-top: .5rem }
+  tbody tr { display: flex; flex-wrap: wrap; gap: 0 .7rem; padding: .3rem 0 }
+  td { padding: 0 }
+  summary { padding: .6rem .7rem }
+  details > div:not(:empty) { padding: 0 .7rem .3rem }
+  .trend { width: 2.5rem }
+  td:first-child { font-weight: 600 }
+  td.number::before { content: attr(data-label) " "; font-size: .75rem; color: var(--dim) }
+  td:has(.bar) { flex-basis: 100% }
 }
 `
 
 const script = String.raw`
 const maxRows = 500
+const trendLength = 60
 const byId = (id) => document.getElementById(id)
+/** A direction control in a name would turn the text around it backwards. */
+const escaped = (child) =>
+  typeof child === "string"
+    ? child.replace(/\p{Bidi_Control}/gu, (one) => "\\u" + one.charCodeAt(0).toString(16).padStart(4, "0"))
+    : child
 const element = (tag, attributes, ...children) => {
   const node = document.createElement(tag)
   for (const [name, value] of Object.entries(attributes)) node.setAttribute(name, value)
-  node.append(...children)
+  node.append(...children.map(escaped))
   return node
 }
 const setText = (node, text) => {
@@ -83,7 +98,66 @@ const bar = (label, value, total, gaps) => {
 const text = (label, cell) => ({ label, kind: "", cell: typeof cell === "string" ? (row) => row[cell] : cell })
 const number = (label, field, format = count) => ({ label, kind: "number", cell: (row) => format(row[field]) })
 const topic = text("Topic", (row) => row.topic.replace(/^persistent:\/\/(public\/default\/)?/, "") || "–")
-const broker = text("Broker", (row) => row.broker ?? bad("not connected"))
+const address = (text) => element("span", { class: "address" }, text)
+const broker = text("Broker", ({ parts }) => {
+  const down = parts.filter((part) => part.broker === null).length
+  if (down > 0) return bad(parts.length > 1 ? down + " of " + parts.length + " not connected" : "not connected")
+  return element("span", {}, ...[...new Set(parts.map((part) => part.broker))].map(address))
+})
+const partitions = { label: "Partitions", kind: "number", cell: (row) => count(row.parts.length) }
+
+/** One row for each client and topic. The named numbers of its partitions are added up. */
+const fold = (views, keyOf, fields) => {
+  const rows = new Map()
+  for (const view of views) {
+    const topic = view.topic.replace(/-partition-\d+$/, "")
+    const key = JSON.stringify([topic, keyOf(view)])
+    const row = rows.get(key)
+    if (row === undefined) rows.set(key, { ...view, key, topic, parts: [view] })
+    else {
+      row.parts.push(view)
+      for (const field of fields) row[field] = row[field] === null || view[field] === null ? null : row[field] + view[field]
+    }
+  }
+  const isDown = (row) => Number(row.parts.some((part) => part.broker === null))
+  return [...rows.values()].sort((a, b) => isDown(b) - isDown(a))
+}
+
+const trendLine = (values) => {
+  const svg = (tag, attributes) => {
+    const node = document.createElementNS("http://www.w3.org/2000/svg", tag)
+    for (const [name, value] of Object.entries(attributes)) node.setAttribute(name, value)
+    return node
+  }
+  const top = Math.max(1, ...values)
+  const points = values.map((value, i) => (60 * i / Math.max(1, values.length - 1)).toFixed(1) + "," + (15 - 15 * value / top).toFixed(1))
+  const line = svg("svg", { class: "trend", viewBox: "0 0 60 15", "aria-hidden": "true" })
+  line.append(svg("polyline", { points: points.join(" ") }))
+  return line
+}
+
+/** A number with the line of its last values. valueOf gets the row, and the row of the last update with its age. */
+const trend = (label, valueOf) => {
+  let known = new Map()
+  return {
+    label,
+    kind: "number",
+    observe: (rows, time) => {
+      known = new Map(rows.map((row) => {
+        const before = known.get(row.key)
+        const value = valueOf(row, before && { row: before.row, seconds: (time - before.time) / 1000 })
+        const values = [...before?.values ?? [], value].filter(Number.isFinite).slice(-trendLength)
+        return [row.key, { row, time, values }]
+      }))
+    },
+    cell: (row) => {
+      const { values } = known.get(row.key)
+      return element("span", {}, trendLine(values), count(values.at(-1) ?? null))
+    }
+  }
+}
+const rate = (label, field) =>
+  trend(label, (row, before) => before && Math.max(0, row[field] - before.row[field]) / before.seconds)
 const ofTopics = (field) => (data) => data.topics.flatMap((one) => one[field].map((row) => ({ ...one, ...row })))
 const ranges = (all) =>
   all.slice(0, 8).map(([first, last]) => first === last ? first : first + "–" + last).join(", ") + (all[8] ? ", …" : "")
@@ -94,37 +168,50 @@ const sections = [{
   rows: (data) => data.topics.flatMap(({ topic, problems }) => problems.map((problem) => ({ topic, problem }))),
   columns: [topic, text("Cause", (row) => bad(row.problem))]
 }, {
+  title: "Incidents",
+  rows: (data) =>
+    fold(data.incidents, (row) => row.text, ["count"]).map((row) => row.parts.length > 1 ? row : row.parts[0]),
+  columns: [
+    topic, text("Incident", "text"), number("Times", "count"),
+    number("Last", "time", (time) => new Date(time).toLocaleTimeString())
+  ]
+}, {
   title: "Subscriptions on the broker",
   needsTopics: true,
-  rows: ofTopics("subscriptions"),
+  rows: (data) => fold(ofTopics("subscriptions")(data), (row) => [row.name, row.topic], []),
   columns: [
-    topic, text("Subscription", "name"), text("Type", "type"), number("Backlog", "backlog"),
-    number("Consumers", "consumers"), number("Permits", "permits"), number("Unacked", "unacknowledged")
+    topic, text("Subscription", "name"), text("Type", "type"), trend("Backlog", (row) => row.backlog),
+    number("Out/s", "rate"), number("Consumers", "consumers"), number("Permits", "permits"), number("Unacked", "unacknowledged")
   ]
 }, {
   title: "Producers on the broker",
   needsTopics: true,
-  rows: ofTopics("producers"),
-  columns: [topic, text("Name", "name"), text("Address", "address"), number("Messages/s", "rate")]
+  // A broker gives each partition of an unnamed producer a name with another number.
+  rows: (data) => fold(ofTopics("producers")(data), (row) => [row.address, row.name?.replace(/-\d+-\d+$/, "")], ["rate"]),
+  columns: [
+    topic, text("Name", ({ name, parts }) => parts.every((part) => part.name === name) ? name : name + ", …"),
+    text("Address", (row) => address(row.address ?? "–")), number("Messages/s", "rate")
+  ]
 }, {
   title: "Connections",
   rows: (data) => data.connections,
-  columns: [broker, number("Producers", "producers"), number("Consumers", "consumers")]
+  columns: [text("Broker", (row) => address(row.broker)), number("Partitions written", "producers"), number("Partitions read", "consumers")]
 }, {
   title: "Producers",
   note: ({ memory: { used, limit } }) => "Memory budget: " + size(used) + (limit ? " of " + size(limit) : ", no limit"),
-  rows: (data) => data.producers,
+  rows: (data) => fold(data.producers, (row) => row.id, ["pending", "pendingBytes", "waiting", "receipts", "failures"]),
   columns: [
-    topic, text("Name", "name"), broker, number("Pending", "pending"), number("Budget", "pendingBytes", size),
-    number("Waiting", "waiting"), number("Receipts", "receipts"), number("Failures", "failures")
+    topic, text("Name", "name"), broker, partitions, rate("Sent/s", "receipts"), number("Pending", "pending"),
+    number("Budget", "pendingBytes", size), number("Waiting", "waiting"), number("Receipts", "receipts"), number("Failures", "failures")
   ]
 }, {
   title: "Consumers",
-  rows: (data) => data.consumers,
+  rows: (data) =>
+    fold(data.consumers, (row) => row.id, ["permits", "queued", "unacknowledged", "handlers", "received", "redelivered"]),
   columns: [
-    topic, text("Subscription", "subscription"), broker, number("Permits", "permits"), number("Queued", "queued"),
-    number("Unacked", "unacknowledged"), number("Handlers", "handlers"), number("Received", "received"),
-    number("Redelivered", "redelivered")
+    topic, text("Subscription", "subscription"), broker, partitions, rate("Received/s", "received"),
+    number("Permits", "permits"), number("Queued", "queued"), number("Unacked", "unacknowledged"),
+    number("Handlers", "handlers"), number("Received", "received"), number("Redelivered", "redelivered")
   ]
 }, {
   title: "Chunked messages",
@@ -134,13 +221,6 @@ const sections = [{
     text("Progress", (row) => bar("Received chunks", row.receivedChunks, row.chunks, row.missing)),
     text("Missing chunks", (row) => ranges(row.missing) + " of " + row.chunks),
     number("Size", "size", size), number("Age", "ageMillis", (millis) => count(millis / 1000) + " s")
-  ]
-}, {
-  title: "Incidents",
-  rows: (data) => data.incidents,
-  columns: [
-    topic, text("Incident", "text"), number("Times", "count"),
-    number("Last", "time", (time) => new Date(time).toLocaleTimeString())
   ]
 }]
 
@@ -162,9 +242,10 @@ const table = ({ title, columns }, rows) => {
 
 const draw = (section, data) => {
   const rows = section.rows(data)
+  for (const column of section.columns) column.observe?.(rows, data.time)
   const body = element("div", {})
   if (rows.length > 0 && section.note) body.append(element("p", {}, section.note(data)))
-  body.append(rows.length > 0 ? table(section, rows.slice(0, maxRows)) : element("p", {}, "None."))
+  if (rows.length > 0) body.append(table(section, rows.slice(0, maxRows)))
   if (!body.isEqualNode(section.body)) section.body.replaceChildren(...body.children)
   setText(section.total, (rows.length > maxRows ? "the first " + maxRows + " of " : "") + rows.length)
   section.frame.hidden = section.needsTopics === true && data.topics.length === 0

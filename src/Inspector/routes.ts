@@ -7,6 +7,7 @@ import * as HttpServerResponse from "effect/http/HttpServerResponse"
 import type * as Layer from "effect/Layer"
 import * as O from "../internal/options.ts"
 import * as PulsarAdmin from "../PulsarAdmin.ts"
+import { countClients } from "../PulsarAdmin/clients.ts"
 import type { PulsarClient } from "../PulsarClient.ts"
 import { contentSecurityPolicy, page } from "./page.ts"
 import { snapshot } from "./snapshot.ts"
@@ -59,12 +60,13 @@ const brokerViewOf = (name: string) =>
           rate: one.msgRateIn
         })),
         subscriptions: Object.entries(stats?.subscriptions ?? {}).map((
-          [name, { consumers, msgBacklog, type, unackedMessages }]
+          [name, { consumers, msgBacklog, msgRateOut, type, unackedMessages }]
         ) => ({
           name,
           type,
           backlog: msgBacklog,
-          consumers: consumers.length,
+          consumers: countClients(stats!, (part) => part.subscriptions[name]?.consumers?.length ?? 0),
+          rate: msgRateOut,
           permits: consumers.reduce((sum, { availablePermits }) => sum + availablePermits, 0),
           unacknowledged: type.endsWith("Shared") ? unackedMessages : null
         }))

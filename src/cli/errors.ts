@@ -11,6 +11,7 @@ import * as Data from "effect/Data"
 import * as PlatformError from "effect/PlatformError"
 import * as Runtime from "effect/Runtime"
 import * as PulsarError from "../PulsarError.ts"
+import * as TopicName from "../TopicName.ts"
 
 /** The exit codes. Scripts rely on them: change nothing here. */
 export const exitCode = {
@@ -59,9 +60,13 @@ export const ofListening = (flag: string, port: number, error: Error): Failure =
 /** Standard output is closed. Not an error that anybody wants to read about. */
 export const brokenPipe = new Failure({ message: "", code: exitCode.brokenPipe })
 
-/** Text of somebody else's on one line of a terminal: no line breaks, nothing that moves the cursor. */
+/** A character as JSON escapes it. */
+export const escaped = (character: string): string => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`
+
+/** Text of somebody else's on one line of a terminal: no line breaks, nothing that moves the cursor or turns text around. */
 export const oneLine = (text: string): string =>
-  text.replace(/\s*[\r\n]+\s*/g, " ").replace(/[\x00-\x1f\x7f-\x9f]/g, "?").trim()
+  text.replace(/\s*[\r\n]+\s*/g, " ").replace(/[\x00-\x1f\x7f-\x9f]/g, "?").replace(/\p{Bidi_Control}/gu, escaped)
+    .trim()
 
 /** What the messages need to know of the command line. */
 export interface Circumstances {
@@ -75,6 +80,12 @@ export interface Circumstances {
   readonly isAdmin?: boolean | undefined
   readonly timeoutSeconds?: number | undefined
 }
+
+/** Whether a partition's name can only come from a message id that was typed. */
+const isPartitionOfId = (topic: string, it: Circumstances): boolean =>
+  ["read", "inspect"].includes(it.command) && TopicName.partitionIn(topic) >= 0 &&
+  TopicName.partitionIn(it.topic ?? "") < 0
+const idHint = "the third number of a message id is its partition, and a time needs its date, like 2026-01-31T11:30:15"
 
 /** Any failure as the one that is shown. */
 export const describe = (cause: Cause.Cause<unknown>, circumstances: Circumstances): Failure => {
@@ -145,7 +156,9 @@ const ofPulsar = (error: PulsarError.PulsarError, it: Circumstances): Failure =>
       )
     case "TopicNotFoundError":
       if (it.isAdmin) return failure(`${topic || error.operation}: ${reason.message}; check the name`, reason)
-      if (it.command !== "produce") return failure(`${topic} does not exist; check the name`, reason)
+      if (it.command !== "produce") {
+        return failure(`${topic} does not exist; ${isPartitionOfId(topic, it) ? idHint : "check the name"}`, reason)
+      }
       return failure(
         `${topic} does not exist, and the broker doesn't create it: ${reason.message}; ` +
           `check the name, or have the topic created`,

@@ -4,13 +4,14 @@
 import * as Command from "effect/cli/Command"
 import * as Effect from "effect/Effect"
 import * as Stream from "effect/Stream"
+import * as PulsarAdmin from "../PulsarAdmin.ts"
 import * as Client from "./client.ts"
 import * as Flags from "./flags.ts"
 import { choice, chosenLetters, findKeeper, whyOf } from "./letterList.ts"
 import * as Output from "./output.ts"
 import { size } from "./progress.ts"
 import { resend } from "./resend.ts"
-import { counted, shortName, table } from "./table.ts"
+import { counted, fullName, shortName, table } from "./table.ts"
 import { formatId } from "./values.ts"
 
 const listFlags = {
@@ -20,12 +21,24 @@ const listFlags = {
   ...Flags.adminConnection
 }
 
+/** The topics that have the default name of a topic's dead letter topics. None for a role that may not list them. */
+const deadLetterTopicsOf = Effect.fnUntraced(function*(topic: string) {
+  const name = fullName(topic)
+  const namespace = name.split("/").slice(2, 4).join("/")
+  const all = yield* Effect.orElseSucceed((yield* PulsarAdmin.PulsarAdmin).topics.list(namespace), () => [])
+  return all.filter((one) => one.startsWith(`${name}-`) && one.slice(name.length + 1).endsWith("-DLQ")).map(shortName)
+})
+
 const showLetters = Effect.fnUntraced(function*(input: Command.Command.Config.Infer<typeof listFlags>) {
   const keeper = input.all ? undefined : yield* Client.runAdmin("letters", input, findKeeper(input))
   const letters = chosenLetters(input, keeper)
   if (input.json) return yield* Stream.runForEachArray(letters, Output.printJson)
   const all = yield* Stream.runCollect(letters)
-  if (all.length === 0) return yield* Output.print(["no letters"])
+  if (all.length === 0) {
+    const others = input.all ? [] : yield* Client.runAdmin("letters", input, deadLetterTopicsOf(input.topic))
+    if (others.length > 0) yield* Effect.logWarning(`the dead letters of ${input.topic} are in ${others.join(", ")}`)
+    return yield* Output.print(["no letters"])
+  }
   const groups = Map.groupBy(all, ({ errorTag, reason }) => errorTag ?? reason ?? "without a reason")
   yield* Output.print([
     ...table(

@@ -112,9 +112,8 @@ export const stdoutWriter: Effect.Effect<(bytes: Uint8Array) => Effect.Effect<vo
   }))
 )
 
-/** Escapes the characters that move a terminal's cursor. JSON keeps its meaning. */
-export const escapeControls = (line: string): string =>
-  line.replace(/[\x00-\x1f\x7f-\x9f]/g, (one) => `\\u${one.charCodeAt(0).toString(16).padStart(4, "0")}`)
+/** Escapes the characters that move a terminal's cursor or turn text around. JSON keeps its meaning. */
+export const escapeControls = (line: string): string => line.replace(/[\p{Cc}\p{Bidi_Control}]/gu, Errors.escaped)
 
 export const print = (lines: ReadonlyArray<string>): Effect.Effect<void, Errors.Failure> =>
   Effect.flatMap(stdoutWriter, (write) => write(Buffer.from(lines.map((line) => `${escapeControls(line)}\n`).join(""))))
@@ -127,3 +126,15 @@ export const alternateScreen = Effect.acquireRelease(
   Effect.sync(() => process.stdout.write("\x1b[?1049h\x1b[?25l")),
   () => Effect.sync(() => process.stdout.write("\x1b[?25h\x1b[?1049l"))
 )
+
+/** Ends when somebody types q. The terminal is raw meanwhile, so Ctrl-C has to be passed on as a signal. */
+export const quitKey: Effect.Effect<void> = Effect.suspend(() => {
+  const { stdin } = process
+  if (!stdin.isTTY) return Effect.never
+  return Effect.callback<void>((resume) => {
+    stdin.setRawMode(true).on("data", (keys) => {
+      if (keys.includes("\x03")) process.kill(process.pid, "SIGINT")
+      else if (keys.includes("q")) resume(Effect.void)
+    })
+  }).pipe(Effect.ensuring(Effect.sync(() => stdin.setRawMode(false).pause())))
+})

@@ -6,6 +6,7 @@
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import * as PulsarAdmin from "../PulsarAdmin.ts"
+import { countClients } from "../PulsarAdmin/clients.ts"
 import * as TopicName from "../TopicName.ts"
 
 export interface Sample extends PulsarAdmin.Diagnosis {
@@ -66,10 +67,6 @@ const consumersOf = (stats: PulsarAdmin.TopicStats, subscription: string) =>
       })) ?? []
     }
   )
-
-/** A client has a producer or consumer on each partition, so the fullest partition counts the clients. */
-const countClients = (stats: PulsarAdmin.TopicStats, count: (part: PulsarAdmin.PartitionStats) => number): number =>
-  Math.max(0, ...Object.values(stats.partitions).map(count)) || count(stats)
 
 export type Report = ReturnType<typeof reportOf>
 

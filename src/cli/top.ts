@@ -13,7 +13,7 @@ import { oneLine } from "./errors.ts"
 import * as Flags from "./flags.ts"
 import * as Output from "./output.ts"
 import { type Report, reportOf, type Sample, sample, stateNames } from "./report.ts"
-import { type Cell, fullName, shortName, table } from "./table.ts"
+import { type Cell, cut, fullName, shortName, table, widthOf } from "./table.ts"
 
 const flags = {
   topics: Argument.String("topic").pipe(
@@ -31,6 +31,8 @@ const flags = {
   json: Flags.toggle("json", "Write the object of stats --json for each topic and look"),
   ...Flags.adminConnection
 }
+
+type Input = Command.Command.Config.Infer<typeof flags>
 
 const head = ["TOPIC", "SUBSCRIPTION", "IN/S", "OUT/S", "BACKLOG", "TREND/S", "UNACKED", "REDLV/S", "CONS", "STATE"]
 
@@ -54,24 +56,33 @@ const rowsOf = (reports: ReadonlyArray<Report>): ReadonlyArray<ReadonlyArray<Cel
     ])
   }).sort((a, b) => Number(b[head.indexOf("BACKLOG")]) - Number(a[head.indexOf("BACKLOG")]))
 
-const shorten = (text: string, width: number): string => text.length <= width ? text : `…${text.slice(1 - width)}`
+/** The columns that a narrow screen leaves out, the least important first. */
+const optional = ["REDLV/S", "UNACKED", "OUT/S", "CONS", "IN/S", "TREND/S"]
+/** The room for a name, and the number of columns to leave out, from the widest layout to the narrowest. */
+const layouts: ReadonlyArray<readonly [room: number, dropped: number]> = [
+  ...[80, 60, 48, 40, 32, 28, 24, 20].map((room) => [room, 0] as const),
+  ...optional.map((_, dropped) => [16, dropped] as const),
+  ...[16, 12, 8, 4].map((room) => [room, optional.length] as const)
+]
 
-/** The lines of a screen. Names give way to numbers. Pure. */
+/** The lines of a screen. Long names and the lesser columns give way, so that the backlog and the state always fit. Pure. */
 export const screenOf = (title: string, reports: ReadonlyArray<Report>, width: number, height: number) => {
   const all = rowsOf(reports)
   const rows = all.slice(0, Math.max(1, height - 4))
-  const fit = (room: number): ReadonlyArray<string> => {
-    const cut = (row: ReadonlyArray<Cell>) => row.map((cell, column) => column < 2 ? shorten(`${cell}`, room) : cell)
-    const lines = table(room < 12 ? head.with(1, "SUB") : head, rows.map(cut))
-    return room <= 8 || lines.every((line) => line.length < width) ? lines : fit(room - 4)
+  let lines: ReadonlyArray<string> = []
+  for (const [room, dropped] of layouts) {
+    const narrow = <A extends Cell>(row: ReadonlyArray<A>) =>
+      row.map((cell, column) => column < 2 ? cut(oneLine(`${cell}`), room, "end") : cell)
+        .filter((_, column) => !optional.slice(0, dropped).includes(head[column]))
+    lines = table(narrow(room < 12 ? head.with(1, "SUB") : head), rows.map(narrow))
+    if (lines.every((line) => widthOf(line) < width)) break
   }
   const more = all.length > rows.length ? [`and ${all.length - rows.length} more`] : []
-  return [oneLine(title), "", ...fit(80), ...more].map((line) => line.slice(0, width - 1))
+  return [oneLine(title), "", ...lines, ...more].map((line) => cut(line, width - 1, "start"))
 }
 
-const watch = Effect.fnUntraced(function*(input: Command.Command.Config.Infer<typeof flags>) {
+const watch = Effect.fnUntraced(function*(input: Input, isScreen: boolean) {
   const admin = yield* PulsarAdmin.PulsarAdmin
-  const isScreen = !input.json && Option.isNone(input.count) && (yield* (yield* Stdio.Stdio).stdoutIsTerminal)
   const write = yield* Output.stdoutWriter
   const isListed = input.topics.length === 0
   let names = input.topics.length > 0 ? input.topics : yield* admin.topics.list(input.namespace)
@@ -98,7 +109,7 @@ const watch = Effect.fnUntraced(function*(input: Command.Command.Config.Infer<ty
 
     if (isScreen) {
       if (look === 0) yield* Output.alternateScreen
-      const title = `${time}  ${trouble?.message ?? `${admin.adminUrl}  Ctrl-C ends`}`
+      const title = `${time}  ${trouble?.message ?? `${admin.adminUrl}  q ends`}`
       const lines = screenOf(title, reports, process.stdout.columns || 80, process.stdout.rows || 24)
       yield* write(Buffer.from(`\x1b[H${lines.join("\x1b[K\n")}\x1b[J`))
       continue
@@ -110,7 +121,12 @@ const watch = Effect.fnUntraced(function*(input: Command.Command.Config.Infer<ty
   }
 })
 
-export const top = Command.make("top", flags, (input) => Client.runAdmin("top", input, watch(input))).pipe(
+const watchUntilQuit = Effect.fnUntraced(function*(input: Input) {
+  const isScreen = !input.json && Option.isNone(input.count) && (yield* (yield* Stdio.Stdio).stdoutIsTerminal)
+  yield* isScreen ? Effect.raceFirst(watch(input, true), Output.quitKey) : watch(input, false)
+})
+
+export const top = Command.make("top", flags, (input) => Client.runAdmin("top", input, watchUntilQuit(input))).pipe(
   Command.withShortDescription("Watch rates and backlogs live"),
   Command.withDescription(
     "Watch topics: messages in and out, the backlog and its change per second, unacknowledged messages, redeliveries " +

@@ -265,7 +265,10 @@ describe("the command", () => {
           running.process.stdin!.write(keys)
           return yield* running.ended
         })
-        assert.include(`${(yield* type(["top"], "no consumer", "\x03")).stdout}`, "\x1b[?1049l")
+        for (const [key, expected] of [["\x03", 130], ["q", 0]] as const) {
+          const { code, stdout } = yield* type(["top"], "no consumer", key)
+          assert.deepStrictEqual([code, `${stdout}`.includes("\x1b[?1049l")], [expected, true])
+        }
         for (const [keys, left] of [["\n", 1], ["y\n", 0]] as const) {
           const { code } = yield* type(["skip", "t", "-s", "s", "--all"], "[y/N]", keys)
           assert.deepStrictEqual([code, broker.backlog("t", "s")], [left, left])
