@@ -30,6 +30,7 @@ import * as TopicPosition from "./Consumer/position.ts"
 import type { Destination } from "./Consumer/position.ts"
 import { movesOf } from "./Consumer/seek.ts"
 import type { ConsumerSession } from "./Consumer/session/session.ts"
+import { requireNotMigrated } from "./Consumer/session/termination.ts"
 import * as TopicEnds from "./Consumer/topicEnds.ts"
 import type * as Encryption from "./Encryption.ts"
 import { resolve } from "./internal/callUserCode.ts"
@@ -239,6 +240,9 @@ const open = Effect.fnUntraced(function*<A>(
   /** The last message of each partition, where there is one. */
   const lasts = Effect.suspend(() => TopicEnds.askForEnds(sessions, limit))
 
+  const confirmEnd = Effect.suspend(() => requireNotMigrated(sessions[0], internals))
+  const finish = Effect.andThen(confirmEnd, Cause.done())
+
   /** Undefined while an old broker's last entry may be a marker: then a message comes, or the mark moves. */
   const askForNext = Effect.map(lasts, (ends) => {
     if (!queue.isEmpty) return true
@@ -251,6 +255,7 @@ const open = Effect.fnUntraced(function*<A>(
   const hasNext = Effect.gen(function*() {
     for (let wait = 10; queue.isEmpty; wait *= 2) {
       const answer = yield* askForNext
+      if (answer === false) yield* confirmEnd
       if (answer !== undefined || wait > Duration.toMillis(limit) / 2) return answer ?? true
       yield* Effect.sleep(wait)
     }
@@ -379,9 +384,9 @@ const open = Effect.fnUntraced(function*<A>(
       const more = !toEnd
         ? take
         : Effect.suspend(() => {
-          const end = Deferred.makeUnsafe<never, Cause.Done>()
+          const end = Deferred.makeUnsafe<void>()
           const look = () => {
-            if (isDone()) resolve(end, Cause.done())
+            if (isDone()) resolve(end, Effect.void)
           }
           const refresh = Effect.map(updateTargets, look)
           waiting.add(look)
@@ -395,7 +400,7 @@ const open = Effect.fnUntraced(function*<A>(
         () => {
           while (true) {
             if (targets.length > 0 && TopicEnds.isForeign(targets[0])) return Effect.andThen(updateTargets, pull)
-            if (toEnd && isDone()) return Cause.done()
+            if (toEnd && isDone()) return finish
             if (at >= taken.length) break
             const delivery = taken[at++]
             const session = delivery.received.session as ConsumerSession

@@ -18,6 +18,10 @@ export interface TopicName {
   readonly partition: number
 }
 
+/** @internal The end of every error about a scalable topic. */
+export const scalableUnsupported =
+  "scalable topics are not supported by this client, so use a classic topic, or Pulsar's Java client for this one"
+
 /**
  * Reads a topic name. The short forms of other clients are taken too: `orders` is
  * `persistent://public/default/orders`, `tenant/namespace/orders` is persistent. The failure is a sentence for the user.
@@ -26,6 +30,9 @@ export interface TopicName {
  * @since 0.1.0
  */
 export const parse = (text: string): Result.Result<TopicName, string> => {
+  if (/^(?:topic|segment):\/\//.test(text)) {
+    return Result.fail(`${JSON.stringify(text)} names a scalable topic of Pulsar 5; ${scalableUnsupported}`)
+  }
   const match = /^(?:(persistent|non-persistent):\/\/)?(.*)$/s.exec(text)
   const parts = match === null ? [] : match[2].split("/")
   const [tenant, namespace, topic] = parts.length === 1 && match?.[1] === undefined
@@ -72,3 +79,13 @@ export const partitionIn = (name: string): number => Number(partitionSuffix.exec
 
 /** @internal The topic that a name's partition belongs to; a name without one as it is. */
 export const baseOf = (name: string): string => name.replace(partitionSuffix, "")
+
+const scalableNameOf = (name: string): string => baseOf(name).replace(/^persistent:/, "topic:")
+
+/** @internal The error text for a whole classic name that only a scalable topic has. */
+export const scalableText = (name: string): string =>
+  `this name belongs to ${scalableNameOf(name)}; ${scalableUnsupported}`
+
+/** @internal The error text for a classic topic that has become a scalable one. */
+export const migratedText = (name: string): string =>
+  `the topic was migrated, and new messages go to ${scalableNameOf(name)}; ${scalableUnsupported}`

@@ -24,6 +24,13 @@ describe("TopicName", () => {
     assert.strictEqual(full("größe ☃"), "persistent://public/default/größe ☃")
   })
 
+  it("says that a scalable topic is not supported", () => {
+    for (const text of ["topic://public/default/x", "segment://public/default/x/0000-7fff-1"]) {
+      const result = TopicName.parse(text)
+      assert.include(result._tag === "Failure" ? result.failure : "", "scalable topics are not supported")
+    }
+  })
+
   it("turns down what is no name", () => {
     for (
       const text of [

@@ -28,6 +28,7 @@ import { Credentials, tlsOf } from "./credentials.ts"
 import { Handlers } from "./handlers.ts"
 import { Outbox } from "./outbox.ts"
 import { type Answer, answerTypeOf, readAnswer, type Request } from "./requests.ts"
+import { explainRefusal } from "./scalableTopics.ts"
 import * as ServerError from "./serverError.ts"
 import * as ServiceUrl from "./serviceUrl.ts"
 
@@ -99,6 +100,7 @@ export class Connection {
   watchesTopics = false
   /** Whether this broker can say that a topic is missing when it is asked for partitions. */
   reportsMissingTopics = false
+  knowsScalableTopics = false
   state: "Handshaking" | "Ready" | "Lost" = "Handshaking"
   /** Why the connection is lost. */
   lost: PulsarError.PulsarError | undefined
@@ -167,7 +169,7 @@ export class Connection {
             ? Effect.never
             : Effect.fail(Errors.unanswered(operation, topic, timeout))
       )
-      return Effect.raceFirst(answer, deadline)
+      return Effect.catch(Effect.raceFirst(answer, deadline), (error) => Effect.flip(explainRefusal(this, error)))
     })
   }
 
@@ -299,6 +301,7 @@ export class Connection {
         this.confirmsAcks = connected.protocolVersion >= ackReceiptsSince
         this.reportsMissingTopics = connected.featureFlags?.supportsGetPartitionedMetadataWithoutAutoCreation === true
         this.watchesTopics = connected.featureFlags?.supportsTopicWatchers === true
+        this.knowsScalableTopics = connected.featureFlags?.supportsScalableTopics === true
         this.state = "Ready"
         resolve(this.handshake, Exit.void)
         return

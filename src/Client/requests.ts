@@ -40,6 +40,16 @@ const { Success } = pulsar.proto.CommandPartitionedTopicMetadataResponse.LookupT
 
 const errorIn = (body: Exclude<Objection, "queued">) => Object.hasOwn(body, "error") && body
 
+/** The request's id serves as the id of the session. Only the first update is an answer. */
+const scalableTopicRow = {
+  request: CommandType.SCALABLE_TOPIC_LOOKUP,
+  answer: CommandType.SCALABLE_TOPIC_UPDATE as number,
+  read: (command: BaseCommand): Answer => {
+    const body = command.scalableTopicUpdate!
+    return { requestId: Uint64.toNumber(body.sessionId), objection: errorIn(body) || undefined }
+  }
+} as const
+
 // dprint-ignore
 const rows = [
   row("LOOKUP", "LOOKUP_RESPONSE", "lookupTopicResponse", (it) => it.response !== Connect && it.response !== Redirect && it),
@@ -61,7 +71,8 @@ const rows = [
   row("NEW_TXN", "NEW_TXN_RESPONSE", "newTxnResponse", errorIn),
   row("ADD_PARTITION_TO_TXN", "ADD_PARTITION_TO_TXN_RESPONSE", "addPartitionToTxnResponse", errorIn),
   row("ADD_SUBSCRIPTION_TO_TXN", "ADD_SUBSCRIPTION_TO_TXN_RESPONSE", "addSubscriptionToTxnResponse", errorIn),
-  row("END_TXN", "END_TXN_RESPONSE", "endTxnResponse", errorIn)
+  row("END_TXN", "END_TXN_RESPONSE", "endTxnResponse", errorIn),
+  scalableTopicRow
 ]
 
 /** A command that has a row. */

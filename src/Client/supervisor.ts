@@ -60,6 +60,8 @@ export interface Options {
   readonly open: (connection: Connection, within: Duration.Duration) => Effect.Effect<boolean, PulsarError>
   /** Runs before a lost session is opened again: opening it would make a topic that is gone. */
   readonly verify?: Effect.Effect<void, PulsarError> | undefined
+  /** Ends the pause after this failure early. */
+  readonly untilWanted?: ((failure: PulsarError) => Effect.Effect<void>) | undefined
   /** Told when the session is open, lost, can't be opened again, or has failed. */
   readonly onState?: ((change: Change) => void) | undefined
   /** Ends the session: it once worked and can't be had any more. */
@@ -272,7 +274,8 @@ export const run = Effect.fnUntraced(function*(
           Effect.andThen(Effect.sleep(wait * leastWait), route.pool.nextConnection())
         )
         : Effect.sleep(wait)
-      yield* Effect.raceFirst(pause, Deferred.await(route.left))
+      const wanted = (failure && options.untilWanted?.(failure)) ?? Effect.never
+      yield* Effect.raceAllFirst([pause, wanted, Deferred.await(route.left)])
     }
   })
 

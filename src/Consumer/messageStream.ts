@@ -47,6 +47,7 @@ export const messageStreams =
     return Stream.unwrap(Effect.gen(function*() {
       let isOver = false
       const end = Effect.sync(() => {
+        if (sessions.endError !== undefined) return queue.fail(sessions.endError)
         isOver = true
         queue.wakeTakers()
       })

@@ -234,7 +234,19 @@ export class Sessions {
 
   /** One of them has received everything. */
   readonly onEnded = (): void => {
-    if (this.isOver) this.options.queue.end()
+    const { endError, ofTopics } = this
+    if (endError === undefined) return this.isOver ? this.options.queue.end() : undefined
+    // A migrated topic fails when all its partitions are read. Other topics go on, as they do beside a deleted one.
+    const unread = new Set(ofTopics.flatMap(({ ended, settings }) => ended ? [] : [settings.baseTopic]))
+    for (const { endError, settings, subscription } of ofTopics) {
+      if (endError !== undefined && !unread.has(settings.baseTopic)) subscription.life.fail(endError)
+    }
+    if (this.canEnd && unread.size === 0) this.options.queue.fail(endError)
+  }
+
+  /** Why the end of the topics is a failure. */
+  get endError(): PulsarError.PulsarError | undefined {
+    return this.all.find(({ endError }) => endError !== undefined)?.endError
   }
 
   /** Whether the end of its topics is the consumer's end. */

@@ -14,8 +14,10 @@ import type { Connection } from "../Client/connection.ts"
 import type { ProducerHandler } from "../Client/handlers.ts"
 import type { Lookup } from "../Client/lookup.ts"
 import type { MemoryBudget } from "../Client/memoryBudget.ts"
+import { explainRefusal, mayBeScalable } from "../Client/scalableTopics.ts"
 import * as ServerError from "../Client/serverError.ts"
 import { SessionState } from "../Client/sessionState.ts"
+import type { Change } from "../ConnectionState.ts"
 import { monotonicMillis } from "../internal/monotonicMillis.ts"
 import * as Frame from "../Protocol/frame.ts"
 import {
@@ -34,6 +36,7 @@ import type { TelemetryEvent } from "../Telemetry.ts"
 import { ChunkEvents } from "./chunkEvents.ts"
 import type { PayloadEncryption } from "./encryption.ts"
 import { EntryWriter } from "./entryWriter.ts"
+import { isQuotaException, type Outage, whyNoReceipt } from "./failures.ts"
 import type { Settings } from "./options.ts"
 import { SendPath } from "./pipeline/pipeline.ts"
 import { ProducerSchemas } from "./schemas.ts"
@@ -45,6 +48,8 @@ const longestClose = Duration.seconds(30)
  * nothing (seen on 4.0.8): once the one that has the place ended, nobody would ever get it.
  */
 const queueAnewAfter = Duration.minutes(5)
+/** At a full quota, the least time between two attempts that waiting sends cause. */
+const quotaPause = Duration.millis(250)
 
 const unknownAccessMode = ({ serverVersion }: Connection, topic: string): PulsarError.PulsarError => {
   const message =
@@ -70,6 +75,10 @@ export class ProducerSession implements ProducerHandler {
   /** From a switch of clusters until the producer is open on the new one. */
   private isSwitching = false
   private timer: Fiber.Fiber<void> | undefined
+  private readonly runFork: (effect: Effect.Effect<void>) => Fiber.Fiber<void>
+  private outage: Outage | undefined
+  /** A refusal has ended the producer, and the broker is being asked for its cause. */
+  private isEnding = false
 
   constructor(
     settings: Settings,
@@ -85,6 +94,7 @@ export class ProducerSession implements ProducerHandler {
     this.settings = settings
     this.clock = deps.clock
     this.lookup = deps.lookup
+    this.runFork = deps.runFork
     this.entries = new EntryWriter(settings, () => this.clock.currentTimeMillisUnsafe(), deps.encryption)
     const onWritable = () => this.path.resending.writable()
     this.path = new SendPath({
@@ -95,6 +105,7 @@ export class ProducerSession implements ProducerHandler {
       events: new ChunkEvents(settings, () => this.name, deps.emit),
       now: () => monotonicMillis(this.clock),
       write: (frame) => this.life.connection?.outbox.writeEntry(frame, onWritable) ?? false,
+      whyNoReceipt: (since) => whyNoReceipt(this.life, this.outage, since, settings),
       afterBatchDelay: (f) => {
         this.timer = deps.runFork(Effect.andThen(Effect.sleep(settings.batching!.maxDelay), Effect.sync(f)))
       }
@@ -132,9 +143,17 @@ export class ProducerSession implements ProducerHandler {
 
   onSendError(command: CommandSendError): void {
     const error = this.error(ServerError.toMessageReason(command.error, command.message))
-    if (ServerError.ofMessage(error) === "ends") return this.fail(error)
+    if (ServerError.ofMessage(error) === "ends") return this.endWith(error)
     if (this.path.receipts.onRefusal(Uint64.toNumber(command.sequenceId), command.error, error)) return
     this.life.lose({ error })
+  }
+
+  private endWith(refusal: PulsarError.PulsarError): void {
+    const { connection } = this.life
+    if (connection === undefined || !mayBeScalable(connection, this.settings.topic)) return this.fail(refusal)
+    if (this.isEnding) return
+    this.isEnding = true
+    this.runFork(Effect.map(explainRefusal(connection, refusal), (error) => this.fail(error)))
   }
 
   /** The end: nothing can be sent any more, and every caller hears why. */
@@ -163,6 +182,18 @@ export class ProducerSession implements ProducerHandler {
 
   onConnectionLost(error: PulsarError.PulsarError): void {
     this.life.lose({ error })
+  }
+
+  /** Keeps the cause of the latest outage, for the sends that time out. */
+  onState(change: Change): void {
+    if (change._tag === "Reconnecting") this.outage = { error: change.error, until: Infinity }
+    else if (this.outage?.until === Infinity) this.outage = { ...this.outage, until: monotonicMillis(this.clock) }
+  }
+
+  /** Only the broker knows when a full quota has room again. So a send doesn't wait for the backoff to ask. */
+  untilWanted(failure: PulsarError.PulsarError): Effect.Effect<void> {
+    if (!isQuotaException(failure)) return Effect.never
+    return Effect.asVoid(Effect.repeat(Effect.sleep(quotaPause), { until: () => this.path.hasSends }))
   }
 
   /** Forgets what holds on the old cluster only. The session has no connection now. */
@@ -241,11 +272,11 @@ export class ProducerSession implements ProducerHandler {
       this.path.resending.writeAll()
       this.path.run()
     }).pipe(
-      Effect.tapError(({ reason }) =>
+      Effect.tapError((error) =>
         Effect.sync(() => {
-          if (reason._tag !== "QuotaExceededError" || reason.policy !== "producer_exception") return
+          if (!isQuotaException(error)) return
           // Waiting sends fail with it; later sends, too, until there is room.
-          this.path.failAll(this.error(reason))
+          this.path.failAll(this.error(error.reason))
           this.path.run()
         })
       )

@@ -93,7 +93,11 @@ export const openSessions = Effect.fnUntraced(
           operationTimeout: internals.operationTimeout,
           life: session.life,
           open: (connection, time) => session.attach(connection, time),
-          onState,
+          untilWanted: (failure) => session.untilWanted(failure),
+          onState: (change) => {
+            session.onState(change)
+            onState(change)
+          },
           verify: settings.partition >= 0
             ? undefined
             : Partitions.guardOf(internals.lookup, session.settings, Math.max(partitions, partition + 1)),

@@ -77,6 +77,9 @@ export interface BaseCommand {
   readonly watchTopicUpdate?: CommandWatchTopicUpdate | null | undefined
   readonly watchTopicListClose?: CommandWatchTopicListClose | null | undefined
   readonly topicMigrated?: CommandTopicMigrated | null | undefined
+  readonly scalableTopicLookup?: CommandScalableTopicLookup | null | undefined
+  readonly scalableTopicUpdate?: CommandScalableTopicUpdate | null | undefined
+  readonly scalableTopicClose?: CommandScalableTopicClose | null | undefined
 }
 export interface BaseCommandInput {
   readonly type: number
@@ -138,6 +141,9 @@ export interface BaseCommandInput {
   readonly watchTopicUpdate?: CommandWatchTopicUpdateInput | null | undefined
   readonly watchTopicListClose?: CommandWatchTopicListCloseInput | null | undefined
   readonly topicMigrated?: CommandTopicMigratedInput | null | undefined
+  readonly scalableTopicLookup?: CommandScalableTopicLookupInput | null | undefined
+  readonly scalableTopicUpdate?: CommandScalableTopicUpdateInput | null | undefined
+  readonly scalableTopicClose?: CommandScalableTopicCloseInput | null | undefined
 }
 export interface CommandSuccess {
   readonly requestId: Long
@@ -225,6 +231,7 @@ export interface FeatureFlags {
   readonly supportsGetPartitionedMetadataWithoutAutoCreation: boolean
   readonly supportsReplDedupByLidAndEid: boolean
   readonly supportsTopicWatcherReconcile: boolean
+  readonly supportsScalableTopics: boolean
 }
 export interface FeatureFlagsInput {
   readonly supportsAuthRefresh?: boolean | null | undefined
@@ -234,6 +241,7 @@ export interface FeatureFlagsInput {
   readonly supportsGetPartitionedMetadataWithoutAutoCreation?: boolean | null | undefined
   readonly supportsReplDedupByLidAndEid?: boolean | null | undefined
   readonly supportsTopicWatcherReconcile?: boolean | null | undefined
+  readonly supportsScalableTopics?: boolean | null | undefined
 }
 export interface CommandConnected {
   readonly serverVersion: string
@@ -1135,10 +1143,50 @@ export interface CommandEndTxnOnSubscriptionResponseInput {
   readonly error?: number | null | undefined
   readonly message?: string | null | undefined
 }
+export interface CommandScalableTopicLookup {
+  readonly sessionId: Long
+  readonly topic: string
+  readonly createIfMissing: boolean
+}
+export interface CommandScalableTopicLookupInput {
+  readonly sessionId: U64Input
+  readonly topic: string
+  readonly createIfMissing?: boolean | null | undefined
+}
+export interface CommandScalableTopicUpdate {
+  readonly sessionId: Long
+  readonly dag?: ScalableTopicDAG | null | undefined
+  readonly error: number
+  readonly message: string
+}
+export interface CommandScalableTopicUpdateInput {
+  readonly sessionId: U64Input
+  readonly dag?: ScalableTopicDAGInput | null | undefined
+  readonly error?: number | null | undefined
+  readonly message?: string | null | undefined
+}
+export interface ScalableTopicDAG {
+  readonly segments: Array<SegmentInfoProto>
+}
+export interface ScalableTopicDAGInput {
+  readonly segments?: ReadonlyArray<SegmentInfoProtoInput> | null | undefined
+}
+export interface SegmentInfoProto {
+  readonly legacyTopicName: string
+}
+export interface SegmentInfoProtoInput {
+  readonly legacyTopicName?: string | null | undefined
+}
+export interface CommandScalableTopicClose {
+  readonly sessionId: Long
+}
+export interface CommandScalableTopicCloseInput {
+  readonly sessionId: U64Input
+}
 
 export namespace pulsar {
   namespace proto {
-    const BaseCommand: MessageCodec<BaseCommandInput, BaseCommand> & { readonly Type: { readonly CONNECT: 2; readonly CONNECTED: 3; readonly SUBSCRIBE: 4; readonly PRODUCER: 5; readonly SEND: 6; readonly SEND_RECEIPT: 7; readonly SEND_ERROR: 8; readonly MESSAGE: 9; readonly ACK: 10; readonly FLOW: 11; readonly UNSUBSCRIBE: 12; readonly SUCCESS: 13; readonly ERROR: 14; readonly CLOSE_PRODUCER: 15; readonly CLOSE_CONSUMER: 16; readonly PRODUCER_SUCCESS: 17; readonly PING: 18; readonly PONG: 19; readonly REDELIVER_UNACKNOWLEDGED_MESSAGES: 20; readonly PARTITIONED_METADATA: 21; readonly PARTITIONED_METADATA_RESPONSE: 22; readonly LOOKUP: 23; readonly LOOKUP_RESPONSE: 24; readonly CONSUMER_STATS: 25; readonly CONSUMER_STATS_RESPONSE: 26; readonly REACHED_END_OF_TOPIC: 27; readonly SEEK: 28; readonly GET_LAST_MESSAGE_ID: 29; readonly GET_LAST_MESSAGE_ID_RESPONSE: 30; readonly ACTIVE_CONSUMER_CHANGE: 31; readonly GET_TOPICS_OF_NAMESPACE: 32; readonly GET_TOPICS_OF_NAMESPACE_RESPONSE: 33; readonly GET_SCHEMA: 34; readonly GET_SCHEMA_RESPONSE: 35; readonly AUTH_CHALLENGE: 36; readonly AUTH_RESPONSE: 37; readonly ACK_RESPONSE: 38; readonly GET_OR_CREATE_SCHEMA: 39; readonly GET_OR_CREATE_SCHEMA_RESPONSE: 40; readonly NEW_TXN: 50; readonly NEW_TXN_RESPONSE: 51; readonly ADD_PARTITION_TO_TXN: 52; readonly ADD_PARTITION_TO_TXN_RESPONSE: 53; readonly ADD_SUBSCRIPTION_TO_TXN: 54; readonly ADD_SUBSCRIPTION_TO_TXN_RESPONSE: 55; readonly END_TXN: 56; readonly END_TXN_RESPONSE: 57; readonly END_TXN_ON_PARTITION: 58; readonly END_TXN_ON_PARTITION_RESPONSE: 59; readonly END_TXN_ON_SUBSCRIPTION: 60; readonly END_TXN_ON_SUBSCRIPTION_RESPONSE: 61; readonly TC_CLIENT_CONNECT_REQUEST: 62; readonly TC_CLIENT_CONNECT_RESPONSE: 63; readonly WATCH_TOPIC_LIST: 64; readonly WATCH_TOPIC_LIST_SUCCESS: 65; readonly WATCH_TOPIC_UPDATE: 66; readonly WATCH_TOPIC_LIST_CLOSE: 67; readonly TOPIC_MIGRATED: 68 } }
+    const BaseCommand: MessageCodec<BaseCommandInput, BaseCommand> & { readonly Type: { readonly CONNECT: 2; readonly CONNECTED: 3; readonly SUBSCRIBE: 4; readonly PRODUCER: 5; readonly SEND: 6; readonly SEND_RECEIPT: 7; readonly SEND_ERROR: 8; readonly MESSAGE: 9; readonly ACK: 10; readonly FLOW: 11; readonly UNSUBSCRIBE: 12; readonly SUCCESS: 13; readonly ERROR: 14; readonly CLOSE_PRODUCER: 15; readonly CLOSE_CONSUMER: 16; readonly PRODUCER_SUCCESS: 17; readonly PING: 18; readonly PONG: 19; readonly REDELIVER_UNACKNOWLEDGED_MESSAGES: 20; readonly PARTITIONED_METADATA: 21; readonly PARTITIONED_METADATA_RESPONSE: 22; readonly LOOKUP: 23; readonly LOOKUP_RESPONSE: 24; readonly CONSUMER_STATS: 25; readonly CONSUMER_STATS_RESPONSE: 26; readonly REACHED_END_OF_TOPIC: 27; readonly SEEK: 28; readonly GET_LAST_MESSAGE_ID: 29; readonly GET_LAST_MESSAGE_ID_RESPONSE: 30; readonly ACTIVE_CONSUMER_CHANGE: 31; readonly GET_TOPICS_OF_NAMESPACE: 32; readonly GET_TOPICS_OF_NAMESPACE_RESPONSE: 33; readonly GET_SCHEMA: 34; readonly GET_SCHEMA_RESPONSE: 35; readonly AUTH_CHALLENGE: 36; readonly AUTH_RESPONSE: 37; readonly ACK_RESPONSE: 38; readonly GET_OR_CREATE_SCHEMA: 39; readonly GET_OR_CREATE_SCHEMA_RESPONSE: 40; readonly NEW_TXN: 50; readonly NEW_TXN_RESPONSE: 51; readonly ADD_PARTITION_TO_TXN: 52; readonly ADD_PARTITION_TO_TXN_RESPONSE: 53; readonly ADD_SUBSCRIPTION_TO_TXN: 54; readonly ADD_SUBSCRIPTION_TO_TXN_RESPONSE: 55; readonly END_TXN: 56; readonly END_TXN_RESPONSE: 57; readonly END_TXN_ON_PARTITION: 58; readonly END_TXN_ON_PARTITION_RESPONSE: 59; readonly END_TXN_ON_SUBSCRIPTION: 60; readonly END_TXN_ON_SUBSCRIPTION_RESPONSE: 61; readonly TC_CLIENT_CONNECT_REQUEST: 62; readonly TC_CLIENT_CONNECT_RESPONSE: 63; readonly WATCH_TOPIC_LIST: 64; readonly WATCH_TOPIC_LIST_SUCCESS: 65; readonly WATCH_TOPIC_UPDATE: 66; readonly WATCH_TOPIC_LIST_CLOSE: 67; readonly TOPIC_MIGRATED: 68; readonly SCALABLE_TOPIC_LOOKUP: 70; readonly SCALABLE_TOPIC_UPDATE: 71; readonly SCALABLE_TOPIC_CLOSE: 72 } }
     const CommandSuccess: MessageCodec<CommandSuccessInput, CommandSuccess>
     const CommandError: MessageCodec<CommandErrorInput, CommandError>
     const ServerError: { readonly UnknownError: 0; readonly MetadataError: 1; readonly PersistenceError: 2; readonly AuthenticationError: 3; readonly AuthorizationError: 4; readonly ConsumerBusy: 5; readonly ServiceNotReady: 6; readonly ProducerBlockedQuotaExceededError: 7; readonly ProducerBlockedQuotaExceededException: 8; readonly ChecksumError: 9; readonly UnsupportedVersionError: 10; readonly TopicNotFound: 11; readonly SubscriptionNotFound: 12; readonly ConsumerNotFound: 13; readonly TooManyRequests: 14; readonly TopicTerminatedError: 15; readonly ProducerBusy: 16; readonly InvalidTopicName: 17; readonly IncompatibleSchema: 18; readonly ConsumerAssignError: 19; readonly TransactionCoordinatorNotFound: 20; readonly InvalidTxnStatus: 21; readonly NotAllowedError: 22; readonly TransactionConflict: 23; readonly TransactionNotFound: 24; readonly ProducerFenced: 25 }
@@ -1218,5 +1266,10 @@ export namespace pulsar {
     const CommandEndTxnOnPartitionResponse: MessageCodec<CommandEndTxnOnPartitionResponseInput, CommandEndTxnOnPartitionResponse>
     const CommandEndTxnOnSubscription: MessageCodec<CommandEndTxnOnSubscriptionInput, CommandEndTxnOnSubscription>
     const CommandEndTxnOnSubscriptionResponse: MessageCodec<CommandEndTxnOnSubscriptionResponseInput, CommandEndTxnOnSubscriptionResponse>
+    const CommandScalableTopicLookup: MessageCodec<CommandScalableTopicLookupInput, CommandScalableTopicLookup>
+    const CommandScalableTopicUpdate: MessageCodec<CommandScalableTopicUpdateInput, CommandScalableTopicUpdate>
+    const ScalableTopicDAG: MessageCodec<ScalableTopicDAGInput, ScalableTopicDAG>
+    const SegmentInfoProto: MessageCodec<SegmentInfoProtoInput, SegmentInfoProto>
+    const CommandScalableTopicClose: MessageCodec<CommandScalableTopicCloseInput, CommandScalableTopicClose>
   }
 }

@@ -83,6 +83,9 @@ export const pulsar = $root.pulsar = (() => {
             BaseCommand.prototype.watchTopicUpdate = null;
             BaseCommand.prototype.watchTopicListClose = null;
             BaseCommand.prototype.topicMigrated = null;
+            BaseCommand.prototype.scalableTopicLookup = null;
+            BaseCommand.prototype.scalableTopicUpdate = null;
+            BaseCommand.prototype.scalableTopicClose = null;
 
             BaseCommand.encode = function (message, writer, _depth) {
                 if (!writer)
@@ -208,6 +211,12 @@ export const pulsar = $root.pulsar = (() => {
                     $root.pulsar.proto.CommandWatchTopicListClose.encode(message.watchTopicListClose, writer.uint32(538).fork(), _depth + 1).ldelim();
                 if (message.topicMigrated != null && $Object.hasOwnProperty.call(message, "topicMigrated"))
                     $root.pulsar.proto.CommandTopicMigrated.encode(message.topicMigrated, writer.uint32(546).fork(), _depth + 1).ldelim();
+                if (message.scalableTopicLookup != null && $Object.hasOwnProperty.call(message, "scalableTopicLookup"))
+                    $root.pulsar.proto.CommandScalableTopicLookup.encode(message.scalableTopicLookup, writer.uint32(562).fork(), _depth + 1).ldelim();
+                if (message.scalableTopicUpdate != null && $Object.hasOwnProperty.call(message, "scalableTopicUpdate"))
+                    $root.pulsar.proto.CommandScalableTopicUpdate.encode(message.scalableTopicUpdate, writer.uint32(570).fork(), _depth + 1).ldelim();
+                if (message.scalableTopicClose != null && $Object.hasOwnProperty.call(message, "scalableTopicClose"))
+                    $root.pulsar.proto.CommandScalableTopicClose.encode(message.scalableTopicClose, writer.uint32(578).fork(), _depth + 1).ldelim();
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -595,6 +604,24 @@ export const pulsar = $root.pulsar = (() => {
                             message.topicMigrated = $root.pulsar.proto.CommandTopicMigrated.decode(reader, reader.size(), $undefined, _depth + 1, message.topicMigrated);
                             continue;
                         }
+                    case 70: {
+                            if (wireType !== 2)
+                                break;
+                            message.scalableTopicLookup = $root.pulsar.proto.CommandScalableTopicLookup.decode(reader, reader.size(), $undefined, _depth + 1, message.scalableTopicLookup);
+                            continue;
+                        }
+                    case 71: {
+                            if (wireType !== 2)
+                                break;
+                            message.scalableTopicUpdate = $root.pulsar.proto.CommandScalableTopicUpdate.decode(reader, reader.size(), $undefined, _depth + 1, message.scalableTopicUpdate);
+                            continue;
+                        }
+                    case 72: {
+                            if (wireType !== 2)
+                                break;
+                            message.scalableTopicClose = $root.pulsar.proto.CommandScalableTopicClose.decode(reader, reader.size(), $undefined, _depth + 1, message.scalableTopicClose);
+                            continue;
+                        }
                     }
                     reader.skipType(wireType, _depth, tag);
                     if (!reader.discardUnknown) {
@@ -674,6 +701,9 @@ export const pulsar = $root.pulsar = (() => {
                 values[valuesById[66] = "WATCH_TOPIC_UPDATE"] = 66;
                 values[valuesById[67] = "WATCH_TOPIC_LIST_CLOSE"] = 67;
                 values[valuesById[68] = "TOPIC_MIGRATED"] = 68;
+                values[valuesById[70] = "SCALABLE_TOPIC_LOOKUP"] = 70;
+                values[valuesById[71] = "SCALABLE_TOPIC_UPDATE"] = 71;
+                values[valuesById[72] = "SCALABLE_TOPIC_CLOSE"] = 72;
                 return values;
             })();
 
@@ -1446,6 +1476,7 @@ export const pulsar = $root.pulsar = (() => {
             FeatureFlags.prototype.supportsGetPartitionedMetadataWithoutAutoCreation = false;
             FeatureFlags.prototype.supportsReplDedupByLidAndEid = false;
             FeatureFlags.prototype.supportsTopicWatcherReconcile = false;
+            FeatureFlags.prototype.supportsScalableTopics = false;
 
             FeatureFlags.encode = function (message, writer, _depth) {
                 if (!writer)
@@ -1468,6 +1499,8 @@ export const pulsar = $root.pulsar = (() => {
                     writer.uint32(48).bool(message.supportsReplDedupByLidAndEid);
                 if (message.supportsTopicWatcherReconcile != null && $Object.hasOwnProperty.call(message, "supportsTopicWatcherReconcile"))
                     writer.uint32(56).bool(message.supportsTopicWatcherReconcile);
+                if (message.supportsScalableTopics != null && $Object.hasOwnProperty.call(message, "supportsScalableTopics"))
+                    writer.uint32(64).bool(message.supportsScalableTopics);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -1541,6 +1574,12 @@ export const pulsar = $root.pulsar = (() => {
                             if (wireType !== 0)
                                 break;
                             message.supportsTopicWatcherReconcile = reader.bool();
+                            continue;
+                        }
+                    case 8: {
+                            if (wireType !== 0)
+                                break;
+                            message.supportsScalableTopics = reader.bool();
                             continue;
                         }
                     }
@@ -9272,6 +9311,454 @@ export const pulsar = $root.pulsar = (() => {
             };
 
             return CommandEndTxnOnSubscriptionResponse;
+        })();
+
+        proto.CommandScalableTopicLookup = (function() {
+
+            const CommandScalableTopicLookup = function (properties) {
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            CommandScalableTopicLookup.prototype.sessionId = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            CommandScalableTopicLookup.prototype.topic = "";
+            CommandScalableTopicLookup.prototype.createIfMissing = true;
+
+            CommandScalableTopicLookup.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                writer.uint32(8).uint64(message.sessionId);
+                writer.uint32(18).string(message.topic);
+                if (message.createIfMissing != null && $Object.hasOwnProperty.call(message, "createIfMissing"))
+                    writer.uint32(24).bool(message.createIfMissing);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            CommandScalableTopicLookup.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.pulsar.proto.CommandScalableTopicLookup();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 0)
+                                break;
+                            message.sessionId = reader.uint64();
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 2)
+                                break;
+                            message.topic = reader.string();
+                            continue;
+                        }
+                    case 3: {
+                            if (wireType !== 0)
+                                break;
+                            message.createIfMissing = reader.bool();
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                if (!$Object.hasOwnProperty.call(message, "sessionId"))
+                    throw $util.ProtocolError("missing required 'sessionId'", { instance: message });
+                if (!$Object.hasOwnProperty.call(message, "topic"))
+                    throw $util.ProtocolError("missing required 'topic'", { instance: message });
+                return message;
+            };
+
+            return CommandScalableTopicLookup;
+        })();
+
+        proto.CommandScalableTopicUpdate = (function() {
+
+            const CommandScalableTopicUpdate = function (properties) {
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            CommandScalableTopicUpdate.prototype.sessionId = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            CommandScalableTopicUpdate.prototype.dag = null;
+            CommandScalableTopicUpdate.prototype.error = 0;
+            CommandScalableTopicUpdate.prototype.message = "";
+
+            CommandScalableTopicUpdate.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                writer.uint32(8).uint64(message.sessionId);
+                if (message.dag != null && $Object.hasOwnProperty.call(message, "dag"))
+                    $root.pulsar.proto.ScalableTopicDAG.encode(message.dag, writer.uint32(18).fork(), _depth + 1).ldelim();
+                if (message.error != null && $Object.hasOwnProperty.call(message, "error"))
+                    writer.uint32(24).int32(message.error);
+                if (message.message != null && $Object.hasOwnProperty.call(message, "message"))
+                    writer.uint32(34).string(message.message);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            CommandScalableTopicUpdate.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.pulsar.proto.CommandScalableTopicUpdate();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 0)
+                                break;
+                            message.sessionId = reader.uint64();
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 2)
+                                break;
+                            message.dag = $root.pulsar.proto.ScalableTopicDAG.decode(reader, reader.size(), $undefined, _depth + 1, message.dag);
+                            continue;
+                        }
+                    case 3: {
+                            if (wireType !== 0)
+                                break;
+                            message.error = reader.int32();
+                            continue;
+                        }
+                    case 4: {
+                            if (wireType !== 2)
+                                break;
+                            message.message = reader.string();
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                if (!$Object.hasOwnProperty.call(message, "sessionId"))
+                    throw $util.ProtocolError("missing required 'sessionId'", { instance: message });
+                return message;
+            };
+
+            return CommandScalableTopicUpdate;
+        })();
+
+        proto.ScalableTopicDAG = (function() {
+
+            const ScalableTopicDAG = function (properties) {
+                this.segments = [];
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            ScalableTopicDAG.prototype.segments = $util.emptyArray;
+
+            ScalableTopicDAG.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                if (message.segments != null && message.segments.length)
+                    for (let i = 0; i < message.segments.length; ++i)
+                        $root.pulsar.proto.SegmentInfoProto.encode(message.segments[i], writer.uint32(18).fork(), _depth + 1).ldelim();
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            ScalableTopicDAG.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.pulsar.proto.ScalableTopicDAG();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 2: {
+                            if (wireType !== 2)
+                                break;
+                            if (!(message.segments && message.segments.length))
+                                message.segments = [];
+                            message.segments.push($root.pulsar.proto.SegmentInfoProto.decode(reader, reader.size(), $undefined, _depth + 1));
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                return message;
+            };
+
+            return ScalableTopicDAG;
+        })();
+
+        proto.SegmentInfoProto = (function() {
+
+            const SegmentInfoProto = function (properties) {
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            SegmentInfoProto.prototype.legacyTopicName = "";
+
+            SegmentInfoProto.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                if (message.legacyTopicName != null && $Object.hasOwnProperty.call(message, "legacyTopicName"))
+                    writer.uint32(90).string(message.legacyTopicName);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            SegmentInfoProto.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.pulsar.proto.SegmentInfoProto();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 11: {
+                            if (wireType !== 2)
+                                break;
+                            message.legacyTopicName = reader.string();
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                return message;
+            };
+
+            return SegmentInfoProto;
+        })();
+
+        proto.CommandScalableTopicClose = (function() {
+
+            const CommandScalableTopicClose = function (properties) {
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            CommandScalableTopicClose.prototype.sessionId = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+
+            CommandScalableTopicClose.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                writer.uint32(8).uint64(message.sessionId);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            CommandScalableTopicClose.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.pulsar.proto.CommandScalableTopicClose();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 0)
+                                break;
+                            message.sessionId = reader.uint64();
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                if (!$Object.hasOwnProperty.call(message, "sessionId"))
+                    throw $util.ProtocolError("missing required 'sessionId'", { instance: message });
+                return message;
+            };
+
+            return CommandScalableTopicClose;
         })();
 
         return proto;

@@ -6,15 +6,16 @@
 import * as Clock from "effect/Clock"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
+import * as Schema from "effect/Schema"
 import * as O from "../internal/options.ts"
-import type { PulsarError } from "../PulsarError.ts"
+import { make, type PulsarError, TopicNotFoundError } from "../PulsarError.ts"
 import * as TopicName from "../TopicName.ts"
 import type { Service, Topics, TopicStats } from "./admin.ts"
 import type { InternalStats, PartitionStats } from "./answers.ts"
 import { entryAt, unacknowledgedOf } from "./storage.ts"
 import { connectedAt, judge, type Judgement, needsCursor } from "./verdict.ts"
 
-/** Why messages do not move. `blocked` without a subscription is a full backlog quota. */
+/** Why messages do not move. Without a subscription, `blocked` is a full backlog quota, and `notDelivering` a migrated topic. */
 export type StallCause =
   | "noBroker"
   | "noConsumer"
@@ -105,6 +106,32 @@ const oldestOf = Effect.fnUntraced(
   Effect.orElseSucceed(() => undefined)
 )
 
+const Layout = Schema.Struct({
+  segments: Schema.Record(Schema.String, Schema.Struct({ legacyTopicName: Schema.optional(Schema.String) }))
+})
+
+/** The segments of the scalable topic of this name. None when there is no such topic, or the broker doesn't say. */
+const segmentsOf = ({ request }: Service, topic: string) => {
+  const [domain, , ...path] = TopicName.baseOf(topic).split("/")
+  if (domain !== "persistent:") return Effect.succeed([])
+  return request("GET", `scalable/${path.map(encodeURIComponent).join("/")}`).pipe(
+    Effect.flatMap(Schema.decodeUnknownEffect(Layout)),
+    Effect.match({ onSuccess: ({ segments }) => Object.values(segments), onFailure: () => [] })
+  )
+}
+
+/** A migration ends all producers. To spare requests, an idle topic is asked about only at the first of several looks. */
+const migrationOf = Effect.fnUntraced(
+  function*(service: Service, topic: string, stats: TopicStats, previous: Diagnosis | undefined) {
+    if (stats.publishers.length > 0) return []
+    const message = TopicName.migratedText(topic)
+    if (previous?.stats?.publishers.length === 0) return previous.findings.filter((one) => one.message === message)
+    const isMigrated = (yield* segmentsOf(service, topic)).some(({ legacyTopicName }) => legacyTopicName !== undefined)
+    const finding: Finding = { cause: "notDelivering", subscription: undefined, partitions: [topic], message }
+    return isMigrated ? [finding] : []
+  }
+)
+
 const findingsOf = ({ message, partition, state, subscription }: Verdict): ReadonlyArray<Finding> => {
   if (state === "ok" || state === "unknown" || state === "system") return []
   const cause = state === "redelivering" ? "notAcknowledging" : state === "openTransaction" ? "notDelivering" : state
@@ -112,10 +139,11 @@ const findingsOf = ({ message, partition, state, subscription }: Verdict): Reado
 }
 
 export const diagnose = Effect.fnUntraced(function*(
-  { topics }: Service,
+  service: Service,
   name: string,
   given?: DiagnoseOptions
 ): Effect.fn.Return<Diagnosis, PulsarError> {
+  const { topics } = service
   const options = yield* O.check(rules, given, { operation: "diagnose", topic: name })
   const parsed = TopicName.parse(name)
   const topic = parsed._tag === "Success" ? TopicName.format(parsed.success) : name
@@ -128,7 +156,10 @@ export const diagnose = Effect.fnUntraced(function*(
     Effect.result
   )
   if (answer._tag === "Failure") {
-    const { reason } = answer.failure
+    const { operation, reason } = answer.failure
+    if (reason._tag === "TopicNotFoundError" && (yield* segmentsOf(service, topic)).length > 0) {
+      return yield* make(operation, new TopicNotFoundError({ message: TopicName.scalableText(topic) }), topic)
+    }
     if (reason._tag !== "ServiceNotReadyError" || reason.overloaded) return yield* answer.failure
     return { topic, stats: undefined, findings: [noBroker([topic], `the topic: ${reason.message}`)], verdicts: [] }
   }
@@ -172,6 +203,7 @@ export const diagnose = Effect.fnUntraced(function*(
     stats,
     verdicts,
     findings: [
+      ...yield* migrationOf(service, topic, stats, options.previous),
       ...missingPartitions.length > 0
         ? [noBroker(missingPartitions, `${missingPartitions.length} of the partitions`)]
         : [],

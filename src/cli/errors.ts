@@ -113,6 +113,9 @@ const ofPulsar = (error: PulsarError.PulsarError, it: Circumstances): Failure =>
   const verb = it.command === "produce" ? "produce to" : it.command === "consume" ? "consume" : "use"
   const flag = it.isAdmin ? "--admin-url" : "--url"
   const url = `${flag} (or ${it.isAdmin ? "PULSAR_ADMIN_URL" : "PULSAR_URL"})`
+  if (reason._tag !== "InvalidConfigError" && reason.message.endsWith(TopicName.scalableUnsupported)) {
+    return failure(`${topic}: ${reason.message}`, reason)
+  }
   switch (reason._tag) {
     case "InvalidConfigError":
       return usage(
@@ -133,7 +136,7 @@ const ofPulsar = (error: PulsarError.PulsarError, it: Circumstances): Failure =>
     case "TimeoutError":
       return failure(
         error.operation === "send"
-          ? `${topic}: ${reason.message}; try again, or allow more time with --timeout`
+          ? `${topic}: ${asFlags(reason.message)}; try again, or allow more time with --timeout`
           : `no answer from ${it.url} (${error.operation}) within ${reason.afterMillis / 1000} s; ` +
             `check ${flag}, or allow more time with --timeout`,
         reason
@@ -235,6 +238,8 @@ export const asFlags = (message: string): string =>
     .replace(/\bset allowInsecure\b/g, "pass --allow-insecure")
     .replace(/\btokenEndpoint\b/g, "--oauth2-token-endpoint")
     .replace(/\bissuerUrl\b/g, "issuer")
+    .replace(/set batching\.maxBytes well below that limit/, "use --sending chunk, which makes no batches")
+    .replace(/; give the limited topic's producer dedicatedConnection: true/, "")
     .replace(/\bmaxMessageSize\b/g, "--max-message-size")
     .replace(/^subscription is "";.*$/, "--subscription is empty; give the subscription a name")
 

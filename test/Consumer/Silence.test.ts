@@ -25,6 +25,10 @@ const silencesOf = (consumer: Consumer.Consumer<string>) => {
   )
 }
 
+/** Without those of probes, which have subscriptions of their own. */
+const subscribesOf = (broker: TestBroker.TestBroker) =>
+  broker.commands.filter(({ command }) => command.subscribe?.subscription === "s").length
+
 describe("a silent broker", () => {
   for (const type of ["exclusive", "shared", "keyShared"] as const) {
     it.effect(`${type}: forgotten permits are granted again, and that is told once`, () =>
@@ -53,7 +57,7 @@ describe("a silent broker", () => {
       yield* consumer.ack(yield* consumer.receive)
       yield* pass(110)
       assert.deepStrictEqual(yield* rest(consumer), ["delayed"])
-      assert.lengthOf(commandsOf(broker, "SUBSCRIBE"), 1)
+      assert.strictEqual(subscribesOf(broker), 1)
     }))
 
   it.effect("a forgotten consumer subscribes again", () =>
@@ -105,6 +109,56 @@ describe("a silent broker", () => {
       }))
   }
 
+  for (const type of ["exclusive", "shared"] as const) {
+    it.effect(`${type}: a backlog that nobody can get is one warning`, () =>
+      Effect.gen(function*() {
+        const { broker, consume, plain } = yield* stage()
+        const log = logs()
+        broker.on("FLOW", "always", TestBroker.drop)
+        broker.on(
+          "CONSUMER_STATS",
+          "always",
+          TestBroker.reply(({ command }) => ({
+            type: CommandType.CONSUMER_STATS_RESPONSE,
+            consumerStatsResponse: {
+              requestId: command.consumerStats!.requestId,
+              availablePermits: 1000,
+              msgBacklog: 1
+            }
+          }))
+        )
+        yield* log.within(consume({ type }))
+        plain("a")
+        yield* pass(300)
+        assert.lengthOf(log.lines, 1)
+        assert.include(log.lines[0], "subscription s has a backlog of 1 entries that the broker does not deliver")
+        assert.deepStrictEqual(Object.keys(broker.stats("t").subscriptions), ["s"])
+      }))
+  }
+
+  it.effect("a broker that keeps failing to name the last entry is one warning", () =>
+    Effect.gen(function*() {
+      const { broker, consume } = yield* stage()
+      const log = logs()
+      yield* log.within(consume())
+      broker.on("GET_LAST_MESSAGE_ID", "always", TestBroker.replyError("MetadataError", "no bookie"))
+      yield* pass(40)
+      assert.deepStrictEqual(log.lines, [])
+      yield* pass(200)
+      assert.lengthOf(log.lines, 1)
+      assert.include(log.lines[0], "can't name the last entry (no bookie)")
+    }))
+
+  it.effect("a delayed message at the head of the backlog is no warning", () =>
+    Effect.gen(function*() {
+      const { consume, plain } = yield* stage()
+      const log = logs()
+      yield* log.within(consume({ type: "shared" }))
+      plain("delayed", { deliverAtTime: 3_600_000 })
+      yield* pass(200)
+      assert.deepStrictEqual(log.lines, [])
+    }))
+
   it.effect("a consumer that holds a message doesn't subscribe anew, which would deliver it twice", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
@@ -113,7 +167,7 @@ describe("a silent broker", () => {
       plain("delayed", { deliverAtTime: 3_600_000 })
       yield* consumer.receive
       yield* pass(100)
-      assert.lengthOf(commandsOf(broker, "SUBSCRIBE"), 1)
+      assert.strictEqual(subscribesOf(broker), 1)
     }))
 
   it.effect("a backlog that is delayed, or with another consumer, is no silence", () =>
@@ -125,7 +179,7 @@ describe("a silent broker", () => {
       plain("delayed", { deliverAtTime: 100_000 })
       yield* pass(200)
       assert.deepStrictEqual(log.lines, [])
-      assert.strictEqual(commandsOf(broker, "SUBSCRIBE").length, 2)
+      assert.strictEqual(subscribesOf(broker), 2)
       for (const { permits } of broker.stats("t").subscriptions["s"].consumers) assert.isAtMost(permits.most, 10)
     }))
 

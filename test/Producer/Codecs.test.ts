@@ -139,7 +139,7 @@ describe("Producer: codecs that take time", () => {
         const it = yield* producer({ topic: own, batching: false, sendTimeout: "8 seconds" })
         const begin = clock.currentTimeMillisUnsafe()
         const error = yield* Effect.flip(it.send("7000 x"))
-        assert.strictEqual(error.reason.message, "no receipt within 8000 ms")
+        assert.match(error.reason.message, /^no receipt within 8000 ms/)
         return (clock.currentTimeMillisUnsafe() - begin) / 1000
       })
       const both = yield* Effect.forkChild(Effect.all([took(false), took(true)], all))

@@ -74,6 +74,49 @@ describe("Producer: refused for good", () => {
     }))
 })
 
+describe("Producer: the cause of a timeout", () => {
+  const lateText = Effect.fnUntraced(function*(send: Effect.Effect<unknown, PulsarError>) {
+    const sending = yield* Effect.forkChild(Effect.flip(send))
+    yield* TestClock.adjust("7 seconds")
+    const error = yield* Fiber.join(sending)
+    assert.strictEqual(reasonOf(error), "TimeoutError")
+    return error.message
+  })
+  const options = { topic: textTopic, batching: false, sendTimeout: "5 seconds" } as const
+
+  it.effect("is the refusal that keeps the producer from connecting, and is forgotten after it", () =>
+    Effect.gen(function*() {
+      const { broker, producer } = yield* start({ client: { backoff: { initial: "100 millis", max: "1 second" } } })
+      const it = yield* producer(options)
+      broker.on("PRODUCER", "always", TestBroker.replyError("AuthorizationError", "no permission"))
+      broker.unload(topic)
+      assert.include(yield* lateText(it.send("a")), "not connected (createProducer: no permission)")
+      broker.clearScript()
+      yield* TestClock.adjust("10 seconds")
+      broker.withholdReceipts()
+      assert.include(yield* lateText(it.send("b")), "publish rate limit")
+    }))
+
+  it.effect("is the broker's error that made it send again and again", () =>
+    Effect.gen(function*() {
+      const { broker, producer } = yield* start()
+      const it = yield* producer(options)
+      broker.on("SEND", "always", TestBroker.replyError("PersistenceError", "not enough bookies"))
+      assert.include(yield* lateText(it.send("a")), "not enough bookies")
+    }))
+
+  it.effect("is the memory that another producer holds", () =>
+    Effect.gen(function*() {
+      const { broker, producer } = yield* start({ client: { memoryLimit: 1000 } })
+      const [stuck, other] = [yield* producer({ ...options, sendTimeout: 0 }), yield* producer(options)]
+      broker.withholdReceipts()
+      yield* Effect.forkChild(stuck.send("x".repeat(900)))
+      yield* broker.received("SEND")
+      assert.match(yield* lateText(other.send("x".repeat(900))), /for memory: .* hold 900 bytes.*memoryLimit is 1000/)
+      broker.releaseReceipts()
+    }))
+})
+
 describe("Producer: the backlog quota", () => {
   const exception = TestBroker.replyError("ProducerBlockedQuotaExceededException", "quota")
   const hold = TestBroker.replyError("ProducerBlockedQuotaExceededError", "quota")
@@ -108,6 +151,26 @@ describe("Producer: the backlog quota", () => {
       yield* TestClock.adjust("3 seconds")
       yield* Fiber.join(later)
       assert.strictEqual(payloads(broker).at(-1), "later")
+    }))
+
+  it.effect("producer_exception: a send doesn't wait for the backoff, and an idle producer keeps to it", () =>
+    Effect.gen(function*() {
+      const { broker, producer } = yield* start()
+      const it = yield* producer({ topic: textTopic, batching: false })
+      broker.on("PRODUCER", "always", exception)
+      broker.unload(topic)
+      yield* TestClock.adjust("3 minutes")
+      assert.isBelow(creates(broker), 40)
+      const outcome = Effect.gen(function*() {
+        const sending = yield* Effect.forkChild(
+          Effect.match(it.send("x"), { onFailure: policyOf, onSuccess: () => "sent" })
+        )
+        yield* TestClock.adjust("600 millis")
+        return sending.pollUnsafe()
+      })
+      assert.deepStrictEqual(yield* outcome, Exit.succeed("producer_exception"))
+      broker.clearScript()
+      assert.deepStrictEqual(yield* outcome, Exit.succeed("sent"))
     }))
 
   it.effect("producer_request_hold: making one is tried again, sends wait for room, or time out", () =>

@@ -43,7 +43,7 @@ import { SilenceWatch } from "./silence.ts"
 import { SkipWatch } from "./skipWatch.ts"
 import { ReceiveStats } from "./stats.ts"
 import { type Receiver, Subscription } from "./subscription.ts"
-import { isTerminated } from "./termination.ts"
+import { errorAtEnd, isTerminated } from "./termination.ts"
 import { type RunFork, type Timer, Timers } from "./timers.ts"
 import { type SchemaSettings, WriterSchemas } from "./writerSchemas.ts"
 
@@ -76,6 +76,8 @@ export class ConsumerSession implements Receiver, ReadingSession {
   readonly schemas: WriterSchemas
   /** The topic was terminated and everything on it has been acknowledged. */
   ended = false
+  /** Why the end of the terminated topic is a failure. */
+  endError: PulsarError.PulsarError | undefined
   epoch = 0
   readonly stats = new ReceiveStats()
   readonly history = new ClusterHistory()
@@ -167,9 +169,16 @@ export class ConsumerSession implements Receiver, ReadingSession {
 
   onEndOfTopic(): void {
     if (this.ended) return
-    this.ended = true
-    this.buffer.onReadEnd()
-    this.deps.onEnded()
+    const { movedAt, subscription } = this
+    const end = Effect.map(errorAtEnd(subscription.lastConnection!, this.settings.topic), (error) => {
+      if (movedAt !== this.movedAt) return
+      this.ended = true
+      this.endError = error
+      this.buffer.onReadEnd()
+      this.deps.onEnded()
+    })
+    // After a lost connection the broker announces the end again.
+    this.timers.runUntilStopped(Effect.ignore(end))
   }
 
   /** Whether the topic is terminated, and its backlog is no more than the entries that the application has. */
@@ -182,8 +191,11 @@ export class ConsumerSession implements Receiver, ReadingSession {
           ? Effect.succeed(this.isPast(last, true))
           : Effect.map(subscription.view(connection), ({ backlog }) => backlog <= lent))
       // Asked twice: a last message may have come just before the topic was terminated.
-      return (yield* hasAll) && (yield* isTerminated(connection, this.deps.nextConsumerId(), this.settings)) &&
-        (yield* hasAll) && epoch === this.epoch && !this.redelivery.hasNacks
+      if (!(yield* hasAll) || !(yield* isTerminated(connection, this.deps.nextConsumerId(), this.settings))) {
+        return false
+      }
+      this.endError = yield* errorAtEnd(connection, this.settings.topic)
+      return (yield* hasAll) && epoch === this.epoch && !this.redelivery.hasNacks
     }).pipe(Effect.orElseSucceed(() => false))
   }
 

@@ -5,15 +5,18 @@
  * nothing. An answer can overtake a message on its way, so only the same answer twice in a row leads to a remedy.
  *
  * A backlog alone proves nothing: it may be delayed, throttled or with other consumers. So the remedy for it is a harmless
- * nudge, and the session reports a silence only when an old message answers the nudge.
+ * nudge, and the session reports a silence only when an old message answers the nudge. When no remedy has helped, it warns if
+ * a new subscription doesn't get the next entry either. It also warns when the broker keeps failing to name the last entry.
  */
 import * as Effect from "effect/Effect"
 import type { Connection } from "../../Client/connection.ts"
 import * as ServerError from "../../Client/serverError.ts"
 import type { SilenceCause } from "../../ConnectionState.ts"
 import { comparePositions, type EntryId, further, isEntry } from "../../MessageId.ts"
+import type { PulsarError } from "../../PulsarError.ts"
 import type { Settings } from "../settings.ts"
 import type { Last } from "./continuity.ts"
+import { probe } from "./probe.ts"
 import type { SessionBuffer } from "./sessionBuffer.ts"
 import type { BrokerView, Subscription } from "./subscription.ts"
 import type { RunFork, Timers } from "./timers.ts"
@@ -24,6 +27,10 @@ const longestWaitMillis = 60_000
 const answerMillis = 500
 /** The nudges after which a consumer subscribes anew: about half a minute. */
 const nudgesToResubscribe = 5
+const probeMillis = 10_000
+/** The session warns after so long a time in which the broker could not name the last entry. */
+const failingMillis = 45_000
+const unreadableCure = "look in the broker's log for an entry that it can't read, such as one above its maxMessageSize"
 
 const explanations: Record<SilenceCause, string> = {
   consumer_forgotten: "the broker had forgotten the consumer, which subscribes again",
@@ -38,6 +45,7 @@ interface Deps {
   readonly buffer: SessionBuffer
   readonly timers: Timers
   readonly runFork: RunFork
+  readonly nextConsumerId: () => number
   readonly onSilence: (cause: SilenceCause) => void
 }
 
@@ -51,6 +59,8 @@ interface Spell {
   nudges: number
   nudge?: { readonly at: number; readonly last: EntryId }
   reported?: SilenceCause
+  /** Since when no question for the last entry was answered. `Infinity` after the warning. */
+  failingSince?: number | undefined
 }
 
 export class SilenceWatch {
@@ -125,7 +135,12 @@ export class SilenceWatch {
       const { buffer, subscription } = this.deps
       const isOver = () => this.spell !== spell || subscription.connection !== connection
       const { lacking, last } = spell
-      const end = yield* subscription.last(connection)
+      spell.failingSince ??= this.deps.timers.now
+      const end = yield* Effect.tapError(
+        subscription.last(connection),
+        (error) => isOver() ? Effect.void : this.warnIfFailing(spell, error)
+      )
+      spell.failingSince = undefined
       spell.last = this.hasBacklog(end) ? end.last : undefined
       spell.lacking = 0
       if (spell.last === undefined || isOver()) return
@@ -136,7 +151,13 @@ export class SilenceWatch {
       if (view.isBlocked) return this.report(spell, "too_many_unacknowledged")
       // The consumer has all of it.
       if (this.hasHeard(end.last) && view.unacknowledged >= view.backlog) return
-      if (view.permits > 0) return this.nudge(spell, last, this.holdsNothing(end, view), connection)
+      if (view.permits > 0) {
+        const holdsNothing = this.holdsNothing(end, view)
+        this.nudge(spell, last, holdsNothing, connection)
+        const isPastRemedies = spell.nudges === nudgesToResubscribe + 1 && holdsNothing
+        if (isPastRemedies && end.mark !== undefined) yield* this.warnIfStuck(end.mark, view, connection, isOver)
+        return
+      }
       if (lacking !== granted - view.permits) return void (spell.lacking = granted - view.permits)
       this.report(spell, "permits_forgotten")
       if (lacking > 0) subscription.grant(lacking)
@@ -170,6 +191,33 @@ export class SilenceWatch {
     if (isLastResort && holdsNothing) subscription.beginAnew(connection)
     else if (!isGranted) return
     spell.nudge = { at: timers.now, last }
+  }
+
+  /** A broker reads the last entry to name it. So an unreadable one hides that there is a backlog. */
+  private warnIfFailing(spell: Spell, error: PulsarError): Effect.Effect<void> {
+    const isFailing = this.deps.timers.now - spell.failingSince! >= failingMillis
+    if (!isFailing || !error.isRetryable || ServerError.isOfUnknownConsumer(error)) return Effect.void
+    spell.failingSince = Infinity
+    const { subscribe, topic } = this.settings
+    return Effect.logWarning(
+      `${topic}: subscription ${subscribe.subscription} may have a backlog that the broker does not deliver, because the ` +
+        `broker can't name the last entry (${error.reason.message}); ${unreadableCure}`
+    )
+  }
+
+  /** Delays, keys and other consumers don't hold an entry back from an Exclusive subscription of its own. */
+  private warnIfStuck(mark: EntryId, { backlog }: BrokerView, connection: Connection, isOver: () => boolean) {
+    const { subscribe, topic } = this.settings
+    const from = { ...mark, entryId: BigInt.asUintN(64, mark.entryId + 1n) }
+    const options = { consumerId: this.deps.nextConsumerId(), purpose: "probe", from, listenFor: probeMillis }
+    return Effect.flatMap(
+      probe(connection, this.settings, options),
+      (heard) =>
+        heard !== "nothing" || isOver() ? Effect.void : Effect.logWarning(
+          `${topic}: subscription ${subscribe.subscription} has a backlog of ${backlog} entries ` +
+            `that the broker does not deliver; ${unreadableCure}, and for a dispatch rate limit or an open transaction`
+        )
+    )
   }
 
   private report(spell: Spell, cause: SilenceCause): void {

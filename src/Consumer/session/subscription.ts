@@ -112,6 +112,8 @@ export class Subscription implements ConsumerHandler {
   markAtStart: MessageId.EntryId | undefined
   /** Whether the next subscribe reads the compacted topic. */
   readsCompacted: boolean
+  /** The connection of the latest subscribe. A broker may announce the topic's end before its answer. */
+  lastConnection: Connection | undefined
   /** A SEEK has succeeded, and the broker has not said yet where the subscription stands. */
   private isMoved = false
   private readonly settings: Settings
@@ -209,6 +211,7 @@ export class Subscription implements ConsumerHandler {
   /** Subscribes on a connection. See `SessionState.open`. */
   attach(connection: Connection, time: Duration.Duration): Effect.Effect<boolean, PulsarError.PulsarError> {
     const { schema: own, topic } = this.settings
+    this.lastConnection = connection
     const subscribeWith = (schema: Schema | undefined) =>
       Effect.suspend(() => this.subscribe(connection, schema)).pipe(
         Effect.retry({ while: ServerError.isOfEarlierAttempt, times: 3 })

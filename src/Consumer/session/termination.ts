@@ -1,61 +1,71 @@
 /**
- * Finds out whether a topic is terminated. The protocol has no question for that: a broker tells only a consumer without a
- * backlog. So a subscription without a cursor stands at the topic's end for a moment, and listens.
+ * Finds out whether a topic is terminated, and whether that is a regular end. A migration to a scalable topic terminates the
+ * old topic too, while new messages go on elsewhere.
  */
-import * as Deferred from "effect/Deferred"
+import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
-import { randomUUID } from "node:crypto"
+import * as Schedule from "effect/Schedule"
 import type { Connection } from "../../Client/connection.ts"
-import type { ConsumerHandler } from "../../Client/handlers.ts"
-import { resolve } from "../../internal/callUserCode.ts"
-import { CommandType } from "../../Protocol/frame.ts"
-import { pulsar } from "../../Protocol/PulsarApiGenerated.js"
+import { findMigration, mayBeScalable } from "../../Client/scalableTopics.ts"
+import { withTimeLimit } from "../../internal/withTimeLimit.ts"
+import { make, NotAllowedError, type PulsarError } from "../../PulsarError.ts"
 import type { Settings } from "../settings.ts"
+import { probe } from "./probe.ts"
+import type { Subscription } from "./subscription.ts"
 
-const listenMillis = 1000
+/** The protocol has no question for this: a broker tells only a consumer without a backlog. */
+export const isTerminated = (
+  connection: Connection,
+  consumerId: number,
+  settings: Settings
+): Effect.Effect<boolean, PulsarError> =>
+  Effect.map(
+    probe(connection, settings, { consumerId, purpose: "end", listenFor: "1 second" }),
+    (heard) => heard === "endOfTopic"
+  )
 
-export const isTerminated = Effect.fnUntraced(
-  function*(connection: Connection, consumerId: number, { subscribe, topic }: Settings) {
-    const answer = Deferred.makeUnsafe<boolean>()
-    const no = () => resolve(answer, Effect.succeed(false))
-    const listener: ConsumerHandler = {
-      reader: { onMessage: no },
-      buffer: { onReadEnd: () => {} },
-      onEndOfTopic: () => resolve(answer, Effect.succeed(true)),
-      onActiveChange: () => {},
-      onClosed: no,
-      onMigrated: no,
-      onConnectionLost: no
-    }
-    yield* Effect.acquireRelease(
-      Effect.sync(() => connection.handlers.addConsumer(consumerId, listener)),
-      () =>
-        Effect.sync(() => {
-          connection.handlers.removeConsumer(consumerId, listener)
-          connection.send({
-            type: CommandType.CLOSE_CONSUMER,
-            closeConsumer: { consumerId, requestId: connection.takeRequestId() }
-          })
-        })
+const askAgain = { times: 5, schedule: Schedule.spaced("1 second") }
+
+const inDoubt = (refusal: PulsarError, topic: string): PulsarError => {
+  const cure = refusal.reason._tag === "AuthorizationError"
+    ? "; grant the role the whole topic, not only a partition"
+    : ""
+  const message = "the topic is terminated, and the broker did not say whether it was migrated to a scalable topic: " +
+    refusal.reason.message + cure
+  return make("receive", new NotAllowedError({ message }), topic)
+}
+
+/**
+ * The error that a terminated topic ends with, if any. A broker that won't say gives one too, because a quiet end could hide
+ * messages. Fails only when the connection is lost.
+ */
+export const errorAtEnd = (
+  connection: Connection,
+  topic: string
+): Effect.Effect<PulsarError | undefined, PulsarError> =>
+  !mayBeScalable(connection, topic) ? Effect.undefined : findMigration(connection, topic, true).pipe(
+    Effect.retry({ ...askAgain, while: (error) => error.isRetryable && connection.lost === undefined }),
+    Effect.catchIf(() => connection.lost === undefined, (refusal) => Effect.succeed(inDoubt(refusal, topic)))
+  )
+
+/** Fails if the topic was migrated, so that its last message is not the last one of that name. */
+export const requireNotMigrated = (
+  session: { readonly settings: Settings; readonly subscription: Subscription },
+  client: { readonly nextConsumerId: () => number; readonly operationTimeout: Duration.Duration }
+): Effect.Effect<void, PulsarError> => {
+  const { settings, settings: { topic }, subscription: { lastConnection, life } } = session
+  if (lastConnection === undefined || !mayBeScalable(lastConnection, topic)) return Effect.void
+  const askOn = (connection: Connection) =>
+    !mayBeScalable(connection, topic) ? Effect.undefined : Effect.catchIf(
+      findMigration(connection, topic, false),
+      (refusal) => !refusal.isRetryable,
+      // A topic that isn't terminated wasn't migrated.
+      (refusal) =>
+        Effect.map(
+          isTerminated(connection, client.nextConsumerId(), settings),
+          (isSo) => isSo ? inDoubt(refusal, topic) : undefined
+        )
     )
-    yield* connection.request("subscribe", topic, (requestId) => ({
-      type: CommandType.SUBSCRIBE,
-      subscribe: {
-        topic,
-        // A role may be limited to subscriptions that begin with its name.
-        subscription: `${subscribe.subscription}-end-${randomUUID().slice(0, 8)}`,
-        subType: pulsar.proto.CommandSubscribe.SubType.Exclusive,
-        durable: false,
-        forceTopicCreation: false,
-        consumerId,
-        requestId
-      }
-    }))
-    connection.send({ type: CommandType.FLOW, flow: { consumerId, messagePermits: 1 } })
-    return yield* Effect.timeoutOrElse(Deferred.await(answer), {
-      duration: listenMillis,
-      orElse: () => Effect.succeed(false)
-    })
-  },
-  Effect.scoped
-)
+  const asked = Effect.retry(Effect.flatMap(life.ready, askOn), { ...askAgain, while: (error) => error.isRetryable })
+  return Effect.flatMap(withTimeLimit(asked, client.operationTimeout, "read", topic), (error) => error ?? Effect.void)
+}

@@ -20,7 +20,7 @@ export class SendLimits {
   private readonly budget: MemoryBudget
   private readonly waiter: Waiter
   /** Whether there was no memory in this turn, or the last one. */
-  private isShort = false
+  isShort = false
 
   /** `onMemory` is called when there may be memory after there was none. */
   constructor(settings: SendLimits["settings"], budget: MemoryBudget, onMemory: () => void) {

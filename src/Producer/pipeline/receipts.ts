@@ -9,6 +9,7 @@ import { recycleBatchBuffer } from "../../Protocol/singleMessage.ts"
 import type * as PulsarError from "../../PulsarError.ts"
 import { giveReceipts } from "../batch.ts"
 import type { Entry } from "../entryWriter.ts"
+import { isOverTopicLimit, overTopicLimit } from "../failures.ts"
 import type { OwnEntryMessage } from "../unbatchedMessage.ts"
 import type { Deps, SendState } from "./state.ts"
 
@@ -59,7 +60,10 @@ export class Receipts {
       return false
     }
     this.state.transactional.onRefused(refused)
-    this.state.failEntries(this.state.pending.remove((entry) => entry === refused), error)
+    this.state.failEntries(
+      this.state.pending.remove((entry) => entry === refused),
+      isOverTopicLimit(error) ? this.state.error(overTopicLimit(refused, this.deps.settings)) : error
+    )
     this.run()
     return true
   }

@@ -34,6 +34,8 @@ export interface Deps {
    * or `writeAll` for the next one.
    */
   readonly write: (frame: Frame.EntryFrame) => boolean
+  /** The likely reason that a send has had no receipt since this time. */
+  readonly whyNoReceipt: (since: number) => string
   /** Calls back once, when the batch delay is over. */
   readonly afterBatchDelay: (f: () => void) => void
 }

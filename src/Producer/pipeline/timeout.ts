@@ -7,12 +7,17 @@ import type { OpenBatch } from "./openBatch.ts"
 import type { Deps, SendState } from "./state.ts"
 
 /** Fails the sends that have not moved within the timeout. False when there are none. */
-export const failLateSends = ({ now, settings }: Deps, state: SendState, batch: OpenBatch): boolean => {
+export const failLateSends = (
+  { budget, now, settings, whyNoReceipt }: Deps,
+  state: SendState,
+  batch: OpenBatch
+): boolean => {
   const timeout = Duration.toMillis(settings.sendTimeout)
   if (timeout === 0 || state.sends.size === 0) return false
   const deadline = now() - timeout
   const { current } = state
   const isBehindEncoding = state.queue.isEncoding
+  const waitsForMemory = state.limits.isShort && state.pending.length === 0
   const expired = state.pending.expire(deadline)
   const waiting = state.queue.expire(deadline)
   const batched = batch.container.count > 0 && batch.container.movedAt <= deadline
@@ -26,13 +31,20 @@ export const failLateSends = ({ now, settings }: Deps, state: SendState, batch: 
   if (stuck.length > 0 && stuck[0].isIncomplete) {
     state.failEntries([], late(`the stream gave nothing for ${timeout} ms`), stuck)
   }
-  const noReceipt = late(`no receipt within ${timeout} ms`)
-  state.failEntries(expired, noReceipt, stuck)
+  const noReceipt = late(`no receipt within ${timeout} ms: ${whyNoReceipt(deadline)}`)
+  const noRoom = waitsForMemory
+    ? late(
+      `waited ${timeout} ms for memory: other producers of this client hold ${budget.used} bytes without receipts, ` +
+        `and memoryLimit is ${budget.limit}; find the producer that is stuck, or raise memoryLimit`
+    )
+    : noReceipt
+  state.failEntries(expired, noReceipt)
+  state.failEntries([], noRoom, stuck)
   const behind = current?.feed !== undefined
     ? late(`waited ${timeout} ms behind a message that comes from a stream; give streams a producer of their own`)
     : isBehindEncoding
     ? late(`waited ${timeout} ms behind a value that is being encoded`)
-    : noReceipt
+    : noRoom
   state.failLine(
     waiting.filter(({ items }) => items === undefined),
     late(`encoding the value took more than ${timeout} ms`)

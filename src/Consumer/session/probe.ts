@@ -1,0 +1,74 @@
+/**
+ * A subscription without a cursor that stands at one position for a moment, and listens. It answers two questions that the
+ * protocol lacks: whether a topic is terminated, and whether the broker can deliver the next entry to anybody.
+ */
+import * as Deferred from "effect/Deferred"
+import type * as Duration from "effect/Duration"
+import * as Effect from "effect/Effect"
+import { randomUUID } from "node:crypto"
+import type { Connection } from "../../Client/connection.ts"
+import type { ConsumerHandler } from "../../Client/handlers.ts"
+import { resolve } from "../../internal/callUserCode.ts"
+import type { EntryId } from "../../MessageId.ts"
+import { CommandType } from "../../Protocol/frame.ts"
+import { pulsar } from "../../Protocol/PulsarApiGenerated.js"
+import * as TopicPosition from "../position.ts"
+import type { Settings } from "../settings.ts"
+
+export type Heard = "entry" | "endOfTopic" | "closed" | "nothing"
+
+interface Options {
+  readonly consumerId: number
+  /** A word in the subscription's name, for operators who see it. */
+  readonly purpose: string
+  /** The first entry to ask for. By default the topic's end. */
+  readonly from?: EntryId
+  readonly listenFor: Duration.Input
+}
+
+export const probe = Effect.fnUntraced(
+  function*(connection: Connection, { subscribe, topic }: Settings, { consumerId, from, listenFor, purpose }: Options) {
+    const answer = Deferred.makeUnsafe<Heard>()
+    const hear = (heard: Heard) => () => resolve(answer, Effect.succeed(heard))
+    const listener: ConsumerHandler = {
+      reader: { onMessage: hear("entry") },
+      buffer: { onReadEnd: () => {} },
+      onEndOfTopic: hear("endOfTopic"),
+      onActiveChange: () => {},
+      onClosed: hear("closed"),
+      onMigrated: hear("closed"),
+      onConnectionLost: hear("closed")
+    }
+    yield* Effect.acquireRelease(
+      Effect.sync(() => connection.handlers.addConsumer(consumerId, listener)),
+      () =>
+        Effect.sync(() => {
+          connection.handlers.removeConsumer(consumerId, listener)
+          connection.send({
+            type: CommandType.CLOSE_CONSUMER,
+            closeConsumer: { consumerId, requestId: connection.takeRequestId() }
+          })
+        })
+    )
+    yield* connection.request("subscribe", topic, (requestId) => ({
+      type: CommandType.SUBSCRIBE,
+      subscribe: {
+        topic,
+        // A role may be limited to subscriptions that begin with its name.
+        subscription: `${subscribe.subscription}-${purpose}-${randomUUID().slice(0, 8)}`,
+        subType: pulsar.proto.CommandSubscribe.SubType.Exclusive,
+        durable: false,
+        forceTopicCreation: false,
+        consumerId,
+        requestId,
+        ...(from && { startMessageId: TopicPosition.toStart(from) })
+      }
+    }))
+    connection.send({ type: CommandType.FLOW, flow: { consumerId, messagePermits: 1 } })
+    return yield* Effect.timeoutOrElse(Deferred.await(answer), {
+      duration: listenFor,
+      orElse: () => Effect.succeed<Heard>("nothing")
+    })
+  },
+  Effect.scoped
+)
