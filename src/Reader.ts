@@ -70,7 +70,7 @@ export interface Options<A> {
   readonly createTopic?: boolean | undefined
   /** Default `"reader"`. */
   readonly subscriptionPrefix?: string | undefined
-  /** Shown in the broker's statistics. */
+  /** Shown in the broker's statistics. Default: the host's name and the process id. */
   readonly readerName?: string | undefined
   /** Another name for `readerName`. */
   readonly name?: string | undefined

@@ -120,7 +120,7 @@ export interface Options<A> {
   readonly replicateSubscription?: boolean | undefined
   /**
    * Shown in the broker's statistics. Failover deals out partitions in the order of these names. On a topic without
-   * partitions their order decides nothing: use `priorityLevel` to prefer a consumer.
+   * partitions their order decides nothing: use `priorityLevel` to prefer a consumer. Default: the host's name and the process id.
    */
   readonly consumerName?: string | undefined
   /** Another name for `consumerName`. */

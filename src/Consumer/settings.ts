@@ -5,6 +5,7 @@
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Result from "effect/Result"
+import { hostname } from "node:os"
 import * as ChunkAssembly from "../Chunking/reducer.ts"
 import * as Codec from "../Codec.ts"
 import { faultOf } from "../Codec/registration.ts"
@@ -229,7 +230,7 @@ export const settingsOf = <A>(
       initialPosition: options.initialPosition === "earliest"
         ? pulsar.proto.CommandSubscribe.InitialPosition.Earliest
         : pulsar.proto.CommandSubscribe.InitialPosition.Latest,
-      consumerName: options.consumerName ?? options.name,
+      consumerName: options.consumerName ?? options.name ?? processName(),
       priorityLevel: options.priorityLevel,
       readCompacted: options.readCompacted,
       replicateSubscriptionState: options.replicateSubscription || undefined,
@@ -248,3 +249,6 @@ export const settingsOf = <A>(
     maxUncompressedSize: Math.min(options.maxUncompressedSize ?? Infinity, largestUncompressedSize)
   })
 }
+
+/** Tells an operator whose log to read. Deno would ask for a permission to give the host's name. */
+const processName = (): string => `${"Deno" in globalThis ? "deno" : hostname()}-${process.pid}`
