@@ -112,7 +112,7 @@ export const peekAt = (rest: Rest, part: Target, path: string): Call<ReadonlyArr
 const idOf = ({ partition }: Target) => ({ batchIndex, entryId, ledgerId }: typeof Answers.Entry.Type) =>
   new MessageId(BigInt.asUintN(64, BigInt(ledgerId)), BigInt.asUintN(64, BigInt(entryId)), partition, batchIndex)
 
-const systemTopic = /\/__(change_events|transaction_\w+)$|__transaction_pending_ack$/
+export const systemTopic = /\/__(change_events|transaction_\w+)$|__transaction_pending_ack$/
 
 /** The cursor of a durable subscription has the subscription's name in the encoding of an HTML form. */
 const subscriptionOfCursor = (cursor: string): string =>

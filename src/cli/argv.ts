@@ -3,7 +3,8 @@
  */
 
 /** The connection flags. People also write them before the command, where the parser would take a token for a command. */
-const connection = /^--(url|admin-url|token|token-file|ca|cert|cert-key|timeout|oauth2-[a-z-]+)(=|$)/
+const connection =
+  /^--(url|admin-url|token|token-file|basic-auth|config|context|ca|cert|cert-key|timeout|oauth2-[a-z-]+)(=|$)/
 const choice = /^(--type|-t|--position|--compression|--sending)=(.*)$/
 /** A short flag with its value, like `-n1`. */
 const joined = /^(-[fkmnopst])([^=].*)$/s

@@ -4,6 +4,7 @@
 import * as Effect from "effect/Effect"
 import * as Stdio from "effect/Stdio"
 import { createInterface } from "node:readline"
+import * as PulsarAdmin from "../PulsarAdmin.ts"
 import * as Errors from "./errors.ts"
 import * as Flags from "./flags.ts"
 import * as Output from "./output.ts"
@@ -70,3 +71,33 @@ export const carryOut = Effect.fnUntraced(function*<E, R, R2>(
   for (const difference of differences) yield* Effect.logWarning(difference)
   return true
 })
+
+export const changeJson = Flags.toggle("json", "Write one JSON object with the cluster and the facts of the change")
+
+/** A check with one possible difference. */
+export const unless = <E, R>(isRight: Effect.Effect<boolean, E, R>, difference: string) =>
+  Effect.map(isRight, (is) => is ? [] : [difference])
+
+interface AdminChange {
+  /** Continues the words "this will". The cluster is added. */
+  readonly summary: string
+  readonly details?: ReadonlyArray<string>
+  readonly facts: object
+  readonly act: PulsarAdmin.Call<unknown>
+  readonly check: Effect.Effect<ReadonlyArray<string>, { readonly message: string }>
+}
+
+/** A change by the admin API, from the look to the last line of output. */
+export const planned = Effect.fnUntraced(
+  function*<Look extends Effect.Effect<unknown, unknown, PulsarAdmin.PulsarAdmin>>(
+    input: Parameters<typeof carryOut>[1],
+    look: (admin: PulsarAdmin.Service) => Generator<Look, AdminChange, never>
+  ) {
+    const admin = yield* PulsarAdmin.PulsarAdmin
+    const { act, check, details = [], facts, summary } = yield* Effect.gen(() => look(admin))
+    const json = [{ cluster: admin.adminUrl, ...facts }]
+    const plan = { summary: `${summary} on ${admin.adminUrl}`, details, json }
+    if (!(yield* carryOut({ plan, act: Effect.asVoid(act), check }, input))) return
+    yield* input.json ? Output.printJson(json) : Output.print(["done"])
+  }
+)

@@ -12,10 +12,11 @@ import * as ServiceUrl from "../Client/serviceUrl.ts"
 import * as NodeTransport from "../NodeTransport.ts"
 import * as PulsarAdmin from "../PulsarAdmin.ts"
 import * as PulsarClient from "../PulsarClient.ts"
-import { authOf, setting, tlsOf } from "./credentials.ts"
+import { authOf, tlsOf, withTlsVariables } from "./credentials.ts"
 import * as Errors from "./errors.ts"
 import { type AdminConnection, type Connection, Quiet, Verbose } from "./flags.ts"
 import * as Output from "./output.ts"
+import { setting, withConfigFile } from "./variables.ts"
 
 interface Subject {
   readonly topic?: string
@@ -50,11 +51,10 @@ export const run = <A, E, R>(command: string, input: Connection & Subject, work:
       if (url === undefined) {
         return yield* Errors.usage("no broker is named: pass --url pulsar://HOST:6650, or set PULSAR_URL")
       }
-      const tls = yield* tlsOf(
-        input,
-        /^pulsar\+ssl:/i.test(url) ? undefined : "use a --url that begins with pulsar+ssl://"
-      )
-      const { auth, source } = yield* authOf(input)
+      const isSecure = /^pulsar\+ssl:/i.test(url)
+      const connection = yield* withTlsVariables(input, isSecure)
+      const tls = yield* tlsOf(connection, isSecure ? undefined : "use a --url that begins with pulsar+ssl://")
+      const { auth, source } = yield* authOf(connection)
       circumstances = { ...circumstances, url, credentials: source }
       const client = PulsarClient.layer({
         serviceUrl: url,
@@ -64,7 +64,7 @@ export const run = <A, E, R>(command: string, input: Connection & Subject, work:
         connectTimeout: Duration.seconds(Math.min(10, input.timeout))
       })
       return yield* Effect.provide(Effect.scoped(work()), Layer.provide(client, NodeTransport.layer))
-    }),
+    }).pipe(withConfigFile(input)),
     () => circumstances
   )
 }
@@ -100,8 +100,9 @@ export const runAdmin = <A, E, R>(command: string, input: AdminConnection & Subj
       const isSecure = /^https:/i.test(adminUrl)
       const isTlsForClient = !isSecure && /^pulsar\+ssl:/i.test((yield* urlOf(input)) ?? "")
       const hint = isSecure ? undefined : "use an --admin-url that begins with https://"
-      const tls = isTlsForClient ? undefined : yield* tlsOf(input, hint)
-      const { auth, source } = yield* authOf(input)
+      const connection = yield* withTlsVariables(input, isSecure)
+      const tls = isTlsForClient ? undefined : yield* tlsOf(connection, hint)
+      const { auth, source } = yield* authOf(connection)
       circumstances = { ...circumstances, url: adminUrl, credentials: source }
       // A person waits for the answer, so the retries end after about two seconds.
       const admin = PulsarAdmin.layer({
@@ -111,7 +112,7 @@ export const runAdmin = <A, E, R>(command: string, input: AdminConnection & Subj
         maxRetries: 4
       })
       return yield* Effect.provide(Effect.scoped(work), Layer.provide(admin, PulsarAdmin.layerHttpClient({ tls })))
-    }),
+    }).pipe(withConfigFile(input)),
     () => circumstances
   )
 }

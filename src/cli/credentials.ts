@@ -1,7 +1,6 @@
 /**
  * The client's `auth` and `tls`, made of flags and the environment. A failure names the flag and shows no secret.
  */
-import * as Config from "effect/Config"
 import * as Effect from "effect/Effect"
 import * as FileSystem from "effect/FileSystem"
 import * as FetchHttpClient from "effect/http/FetchHttpClient"
@@ -9,18 +8,27 @@ import * as Option from "effect/Option"
 import * as Redacted from "effect/Redacted"
 import * as Auth from "../Auth.ts"
 import { readCredentialFile, shownName } from "../internal/credentialFile.ts"
-import { decodePemFile, readPem, unquote } from "../internal/credentialText.ts"
+import { decodePemFile, readPem } from "../internal/credentialText.ts"
 import { makeSecureContext } from "../NodeTransport/secureContext.ts"
 import type { TlsOptions } from "../Transport.ts"
+import * as ClientConf from "./clientConf.ts"
 import * as Errors from "./errors.ts"
 import type { Connection } from "./flags.ts"
+import { ConfigFile, setting } from "./variables.ts"
 
-type Given = Option.Option<string | Redacted.Redacted>
-
-/** A flag's value, or else a variable's. An empty text counts as none. */
-export const setting = Effect.fnUntraced(function*(flag: Given, variable: string) {
-  const value = Option.getOrElse(Option.isSome(flag) ? flag : yield* Config.option(Config.String(variable)), () => "")
-  return unquote(Redacted.isRedacted(value) ? Redacted.value(value) : value) || undefined
+/** The flags, with the variables of TLS filled in. An address without TLS ignores those variables. */
+export const withTlsVariables = Effect.fnUntraced(function*(input: Connection, isSecure: boolean) {
+  if (!isSecure) return input
+  const orVariable = (flag: Option.Option<string>, name: string) =>
+    Option.isSome(flag) ? Effect.succeed(flag) : Effect.map(setting(flag, name), Option.fromUndefinedOr)
+  return {
+    ...input,
+    ca: yield* orVariable(input.ca, "PULSAR_CA_FILE"),
+    cert: yield* orVariable(input.cert, "PULSAR_CERT_FILE"),
+    // The variable's key belongs to the variable's certificate.
+    certKey: Option.isSome(input.cert) ? input.certKey : yield* orVariable(input.certKey, "PULSAR_CERT_KEY_FILE"),
+    allowInsecure: input.allowInsecure || (yield* ConfigFile)?.variables[ClientConf.allowInsecure] === "true"
+  }
 })
 
 const readPemFile = Effect.fnUntraced(function*(flag: string, what: string, given: Option.Option<string>) {
@@ -63,6 +71,7 @@ const choose = Effect.fnUntraced(function*(input: Connection) {
   const ways = [
     ["--token", "PULSAR_TOKEN", input.token],
     ["--token-file", "PULSAR_TOKEN_FILE", input.tokenFile],
+    ["--basic-auth", "PULSAR_BASIC_AUTH", input.basicAuth],
     ["--oauth2-key-file", "PULSAR_OAUTH2_KEY_FILE", input.oauth2KeyFile],
     ["--oauth2-client-id", "PULSAR_OAUTH2_CLIENT_ID", input.oauth2ClientId]
   ] as const
@@ -70,7 +79,9 @@ const choose = Effect.fnUntraced(function*(input: Connection) {
   const chosen = []
   for (const [flag, variable, given] of flagged.length > 0 ? flagged : ways) {
     const value = yield* setting(given, variable)
-    if (value !== undefined) chosen.push({ flag, value, source: flagged.length > 0 ? flag : variable })
+    if (value !== undefined) {
+      chosen.push({ flag, value, source: flagged.length > 0 ? flag : (yield* ConfigFile)?.name ?? variable })
+    }
   }
   if (chosen.length > 1) return yield* Errors.usage(`${chosen[0].source} and ${chosen[1].source} exclude each other`)
   return chosen.at(0)
@@ -116,6 +127,11 @@ export const authOf = Effect.fnUntraced(function*(input: Connection) {
     return Option.isSome(input.cert) ? { auth: Auth.tls, source: "--cert" } : { auth: Auth.none, source: undefined }
   }
   const { flag, value } = way
+  if (flag === "--basic-auth") {
+    const [, user, password] = /^([^:]+):(.*)$/s.exec(value) ?? []
+    if (user === undefined) return yield* Errors.usage(`${way.source} must have the form USER:PASSWORD`)
+    return { auth: Auth.basic(user, Redacted.make(password)), source: way.source }
+  }
   const source = flag === "--oauth2-client-id" ? "the --oauth2 flags" : way.source
   const auth = isOAuth2
     ? yield* oauth2Of(input, flag, value)

@@ -172,6 +172,11 @@ export const connection = {
     Flag.optional
   ),
   tokenFile: text("token-file", "FILE", "A file that holds the token. Default: PULSAR_TOKEN_FILE"),
+  basicAuth: Flag.Redacted("basic-auth").pipe(
+    Flag.withMetavar("USER:PASSWORD"),
+    Flag.withDescription("Basic authentication. Better in PULSAR_BASIC_AUTH"),
+    Flag.optional
+  ),
   oauth2KeyFile: text("oauth2-key-file", "FILE", "OAuth 2: the key file (JSON). Default: PULSAR_OAUTH2_KEY_FILE"),
   oauth2Issuer: text("oauth2-issuer", "URL", "OAuth 2: the issuer. Default: PULSAR_OAUTH2_ISSUER, or the key file's"),
   oauth2TokenEndpoint: text(
@@ -187,13 +192,19 @@ export const connection = {
   ),
   oauth2Audience: text("oauth2-audience", "TEXT", "OAuth 2: the audience. Default: PULSAR_OAUTH2_AUDIENCE"),
   oauth2Scope: text("oauth2-scope", "TEXT", "OAuth 2: the scopes. Default: PULSAR_OAUTH2_SCOPE"),
-  ca: text("ca", "FILE", "Certificates to trust instead of the system's, for pulsar+ssl:// and https://"),
-  cert: text("cert", "FILE", "The client's own certificate, for a broker that asks for one"),
-  certKey: text("cert-key", "FILE", "The private key of --cert. Default: the key in the same file"),
+  ca: text("ca", "FILE", "Certificates to trust instead of the system's, for TLS. Default: PULSAR_CA_FILE"),
+  cert: text("cert", "FILE", "The client's own certificate, for a broker that asks for one. Default: PULSAR_CERT_FILE"),
+  certKey: text(
+    "cert-key",
+    "FILE",
+    "The private key of --cert. Default: PULSAR_CERT_KEY_FILE, or the key in the same file"
+  ),
   allowInsecure: toggle(
     "allow-insecure",
     "Accept any certificate of the broker. For tests: anybody in between can read along"
   ),
+  config: text("config", "FILE", "Pulsar's client.conf, in place of all variables. Default: PULSAR_CLIENT_CONF"),
+  context: text("context", "NAME", "As --config ~/.config/effect-pulsar/NAME.conf. Default: PULSAR_CONTEXT"),
   /** In seconds. */
   timeout: Flag.map(
     duration("timeout", "How long the broker may take to answer. Default: 10s", 10_000, 1),

@@ -36,6 +36,7 @@ export const fieldsOf = (message: Envelope, schema: Codec.SchemaInfo | undefined
   ...(message.hasNullKey && { nullKey: true }),
   ...(message.orderingKey && { orderingKey: bufferOf(message.orderingKey).toString("base64") }),
   properties: message.properties,
+  producerName: message.producerName,
   publishTime: timeOf(message.publishTime),
   eventTime: timeOf(message.eventTime) ?? message.eventTime ?? null,
   ...deliveryTimeOf(message),
@@ -67,7 +68,7 @@ const decodeLine = Schema.decodeUnknownResult(Line)
 /** The fields that `read --json` writes, with those that a copy does not have. */
 const knownFields: ReadonlySet<string> = new Set([
   ...Object.keys(Line.fields),
-  ...["messageId", "publishTime", "redeliveryCount", "size", "chunks", "value", "valueError"]
+  ...["messageId", "producerName", "publishTime", "redeliveryCount", "size", "chunks", "value", "valueError"]
 ])
 
 const objectOf = (text: string): object => {

@@ -23,12 +23,15 @@ import { Quiet, Verbose } from "./flags.ts"
 import { inspect } from "./inspect.ts"
 import { letters } from "./letters.ts"
 import * as Output from "./output.ts"
+import { policies } from "./policies.ts"
 import { produce } from "./produce.ts"
 import { read } from "./read.ts"
 import { schema } from "./schema.ts"
-import { stats, subscriptions, topics } from "./stats.ts"
+import { namespaces, stats, subscriptions, topics } from "./stats.ts"
 import { reset, skip, unsubscribe } from "./subscription.ts"
 import { top } from "./top.ts"
+import { create, deleteTopic, partitions, subscribe, unload } from "./topicChanges.ts"
+import { transactions } from "./transactions.ts"
 
 const { version }: { readonly version: string } = JSON.parse(
   readFileSync(new URL("../../package.json", import.meta.url), "utf8")
@@ -39,6 +42,7 @@ const root = Command.make(Output.name).pipe(
     `Send and receive messages of any size through Apache Pulsar, and look after topics.
 
 The broker is named by --url or PULSAR_URL, its admin API by --admin-url or PULSAR_ADMIN_URL, a token by --token or PULSAR_TOKEN.
+--config reads all of them from Pulsar's client.conf.
 
 Exit codes:
   0    all is done: sent and confirmed, or received, written and acknowledged
@@ -51,6 +55,7 @@ Exit codes:
     produce,
     consume,
     read,
+    namespaces,
     topics,
     schema,
     stats,
@@ -58,7 +63,14 @@ Exit codes:
     top,
     reset,
     skip,
+    subscribe,
     unsubscribe,
+    create,
+    partitions,
+    policies,
+    unload,
+    deleteTopic,
+    transactions,
     letters,
     inspect,
     claim,

@@ -8,9 +8,10 @@ import * as Codec from "../Codec.ts"
 import { jsonNumber } from "../Codec/plainData.ts"
 import type { Envelope } from "../Message.ts"
 import * as Errors from "./errors.ts"
-import { contentOf, fieldsOf } from "./jsonLine.ts"
+import { contentOf, fieldsOf, timeOf } from "./jsonLine.ts"
 import * as Output from "./output.ts"
 import { size } from "./progress.ts"
+import { formatId } from "./values.ts"
 
 const lineFeed = Buffer.from("\n")
 
@@ -53,8 +54,12 @@ const jsonLine = Effect.fnUntraced(function*(message: Envelope) {
   })
 })
 
+const detailsOf = ({ key, messageId, producerName, publishTime }: Envelope): string =>
+  [formatId(messageId), timeOf(publishTime), key, producerName].map((text) => `${Output.escapeControls(text || "-")}\t`)
+    .join("")
+
 /** Gives a function that succeeds when the operating system has all of the messages. */
-export const makePrinter = Effect.fnUntraced(function*(json: boolean) {
+export const makePrinter = Effect.fnUntraced(function*(json: boolean, details = false) {
   const isTerminal = yield* (yield* Stdio.Stdio).stdoutIsTerminal
   const write = yield* Output.stdoutWriter
   return Effect.fnUntraced(function*(messages: ReadonlyArray<Envelope>) {
@@ -63,7 +68,10 @@ export const makePrinter = Effect.fnUntraced(function*(json: boolean) {
       if (json) {
         const line = yield* jsonLine(message)
         parts.push(Buffer.from(isTerminal ? Output.escapeControls(line) : line))
-      } else if (message.payload !== null) parts.push(isTerminal ? forTerminal(message.payload) : message.payload)
+      } else {
+        if (details) parts.push(Buffer.from(detailsOf(message)))
+        if (message.payload !== null) parts.push(isTerminal ? forTerminal(message.payload) : message.payload)
+      }
       parts.push(lineFeed)
     }
     yield* write(Buffer.concat(parts))

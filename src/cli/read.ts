@@ -9,17 +9,25 @@ import * as Option from "effect/Option"
 import * as Stream from "effect/Stream"
 import type { Envelope } from "../Message.ts"
 import { isMessageId, type MessageId } from "../MessageId.ts"
+import * as PulsarClient from "../PulsarClient.ts"
 import * as Client from "./client.ts"
 import * as Errors from "./errors.ts"
 import * as Flags from "./flags.ts"
 import { makePrinter } from "./printer.ts"
 import { compactedOnly, isEmpty, lastMessages, matcher, openReader, topicOf } from "./reading.ts"
 import { counted } from "./table.ts"
-import { isMeant } from "./values.ts"
+import { isMeant, parsePosition } from "./values.ts"
 
 const flags = {
   topic: Flags.topic,
   from: Flag.optional(Flags.position("from", "The first message, by default the earliest")),
+  until: Flag.optional(Flags.parsed(
+    "until",
+    "TIME",
+    "End at the first message of each partition that was published later: an age like 2h, or a time like 2026-01-31T09:00Z",
+    (text) => [parsePosition(text, Date.now())].find((position) => position instanceof Date),
+    "an age like 2h, or a time like 2026-01-31T09:00Z"
+  )),
   last: Flags.wholeNumber("last", 1, 1_000_000, "expected a whole number from 1 to 1000000").pipe(
     Flag.withDescription("Begin with the last N messages that match the filters"),
     Flag.optional
@@ -32,6 +40,7 @@ const flags = {
   ),
   ...Flags.filters,
   subscriptionPrefix: Flags.subscriptionPrefix,
+  details: Flags.toggle("details", "Begin each line with the message's id, publish time, key and producer, and tabs"),
   json: Flags.toggle("json", "Write one JSON object a line, which produce --json can send again"),
   ...Flags.connection
 }
@@ -83,10 +92,27 @@ const deliveriesOf = Effect.fnUntraced(function*(input: Input) {
   return Stream.concat(last, reader.deliveries)
 })
 
+/** Leaves out what a partition has behind its first later message, and ends when each partition has shown one. */
+const endAt = Effect.fnUntraced(function*<A extends Envelope, E>(deliveries: Stream.Stream<A, E>, input: Input) {
+  if (Option.isNone(input.until)) return deliveries
+  const until = input.until.value.getTime()
+  const partitions = Option.exists(input.from, isMessageId) ? 1 : (yield* PulsarClient.partitions(input.topic)).length
+  const passed = new Set<string>()
+  return deliveries.pipe(
+    Stream.map((message) => {
+      if (message.publishTime > until) passed.add(message.topic)
+      return { message, isLater: passed.has(message.topic), isEnd: passed.size >= partitions }
+    }),
+    Stream.takeWhile(({ isEnd }) => !isEnd),
+    Stream.filter(({ isLater }) => !isLater),
+    Stream.map(({ message }) => message)
+  )
+})
+
 const printAll = Effect.fnUntraced(function*(input: Input) {
-  const print = yield* makePrinter(input.json)
+  const print = yield* makePrinter(input.json, input.details)
   let unreadable = 0
-  yield* (yield* deliveriesOf(input)).pipe(
+  yield* (yield* endAt(yield* deliveriesOf(input), input)).pipe(
     Stream.filter(matcher(input)),
     Stream.filterEffect((message) => {
       if (message._tag === "Message") return Effect.succeed(true)
@@ -104,11 +130,12 @@ const printAll = Effect.fnUntraced(function*(input: Input) {
 })
 
 export const read = Command.make("read", flags, (input) => Client.run("read", input, () => printAll(input))).pipe(
-  Command.validate(({ from, last }) =>
-    Option.isSome(from) && Option.isSome(last)
-      ? Effect.fail(new CliError.ValidationError({ message: "--from and --last exclude each other" }))
+  Command.validate(({ from, last, until }) => {
+    const other = Option.isSome(from) ? "--from" : Option.isSome(until) ? "--until" : undefined
+    return other !== undefined && Option.isSome(last)
+      ? Effect.fail(new CliError.ValidationError({ message: `${other} and --last exclude each other` }))
       : Effect.void
-  ),
+  }),
   Command.withShortDescription("Look at the messages of a topic, and leave no subscription"),
   Command.withDescription(
     "Write the stored messages of a topic to standard output, and end at the last one. Nothing is acknowledged, and " +

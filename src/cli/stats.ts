@@ -1,5 +1,5 @@
 /**
- * `effect-pulsar topics`, `subscriptions` and `stats`: the commands that ask the admin API and change nothing.
+ * `effect-pulsar namespaces`, `topics`, `subscriptions` and `stats`: the commands that ask the admin API and change nothing.
  */
 import * as Argument from "effect/cli/Argument"
 import * as Command from "effect/cli/Command"
@@ -13,6 +13,23 @@ import * as Output from "./output.ts"
 import { size } from "./progress.ts"
 import { countMessages, type Report, reportOf, sample, stateNames } from "./report.ts"
 import { counted, table } from "./table.ts"
+
+export const namespaces = Command.make("namespaces", {
+  tenant: Argument.String("tenant").pipe(Argument.withDescription("Default: public"), Argument.withDefault("public")),
+  json: Flags.toggle("json", "Write one JSON object a line: namespace"),
+  ...Flags.adminConnection
+}, (input) =>
+  Client.runAdmin(
+    "namespaces",
+    input,
+    Effect.gen(function*() {
+      const names = yield* (yield* PulsarAdmin).namespaces.list(input.tenant)
+      yield* input.json ? Output.printJson(names.map((namespace) => ({ namespace }))) : Output.print(names)
+    })
+  )).pipe(
+    Command.withDescription("List the namespaces of a tenant"),
+    Command.withExamples([{ command: "effect-pulsar namespaces shop", description: "List those of the tenant shop" }])
+  )
 
 export const topics = Command.make("topics", {
   namespace: Argument.String("namespace").pipe(

@@ -3,6 +3,7 @@ import * as NodeServices from "@effect/platform-node/NodeServices"
 import { assert, describe } from "@effect/vitest"
 import { Effect, Schema, Stream } from "effect"
 import * as Fs from "node:fs"
+import { hostname } from "node:os"
 import { join } from "node:path"
 import { inject } from "vitest"
 import * as FileSystemStore from "../../src/ClaimCheck/fileSystemStore.ts"
@@ -48,6 +49,56 @@ describe.skipIf("missing" in broker)("changes on a real broker", () => {
   const env = { PULSAR_URL: urls.serviceUrl, PULSAR_ADMIN_URL: urls.adminUrl }
   const attempt = (...args: ReadonlyArray<string>) => run(args, { env })
   const cli = (...args: ReadonlyArray<string>) => runOk([...args, "--quiet"], { env })
+
+  test("a topic is created, subscribed to and given more partitions", function*({ subscriptions, topics }, name) {
+    assert.include(`${yield* cli("create", name, "--partitions", "2", "--dry-run")}`, "with 2 partitions")
+    assert.isFalse(yield* topics.exists(name))
+    yield* cli("create", name, "--partitions", "2")
+    yield* cli("subscribe", name, "-s", "audit")
+    yield* cli("partitions", name, "--to", "3", "--yes")
+    assert.deepStrictEqual([yield* topics.partitions(name), yield* subscriptions.list(name)], [3, ["audit"]])
+  })
+
+  test("read ends at a time, and shows details", function*({ subscriptions, topics }, name) {
+    yield* topics.create(name, { partitions: 3 })
+    yield* subscriptions.create(name, "keep")
+    const producer = yield* Producer.make({ topic: texts(name), name: "shop", batching: false })
+    const [id] = yield* producer.sendAll(["a", "b"], { key: "k" })
+    const [{ publishTime }] = jsonLines(yield* cli("read", name, "--last", "1", "--json"))
+    yield* producer.sendAll(["c", "d", "e"])
+    const lines = `${yield* cli("read", name, "--until", publishTime, "--details")}`.trim().split("\n")
+    assert.deepStrictEqual(lines.map((line) => line.split("\t").slice(2)), [["k", "shop", "a"], ["k", "shop", "b"]])
+    assert.strictEqual(lines[0].split("\t")[0], `${id}`)
+  })
+
+  test("policies, delete and unload show their effect on a topic in use", function*({ subscriptions, topics }, name) {
+    yield* Consumer.make({ topic: texts(name), subscription: "audit", startPaused: true })
+    yield* (yield* Producer.make({ topic: texts(name), batching: false })).sendAll(["a", "b", "c", "d", "e"])
+    const [{ consumerName }] = (yield* topics.stats(name)).subscriptions["audit"].consumers
+    assert.strictEqual(consumerName, `${hostname()}-${process.pid}`)
+
+    assertFailure(
+      yield* attempt("policies", name, "--set", "ttl=1ms"),
+      2,
+      /ttl: from not set to 1ms; audit loses 5 entries/
+    )
+    yield* cli("policies", name, "--set", "retention=2h", "--set", "deduplication=true", "--yes")
+    assert.deepStrictEqual(jsonLines(yield* cli("policies", name, "--json")), [
+      { retention: { time: 7_200_000 }, deduplication: true }
+    ])
+    assertFailure(yield* attempt("delete", name, "--yes"), 1, /2 clients are connected/)
+    yield* cli("unload", name, "--yes")
+    assert.strictEqual(yield* subscriptions.backlog(name, "audit"), 5)
+  })
+
+  test("delete names what each subscription loses", function*({ subscriptions, topics }, name) {
+    yield* subscriptions.create(name, "audit")
+    yield* Effect.scoped(Effect.flatMap(Producer.make({ topic: texts(name) }), ({ sendAll }) => sendAll(["a", "b"])))
+    assertFailure(yield* attempt("delete", name), 2, /audit loses 1 entry.*pass --yes/)
+    yield* cli("delete", name, "--yes")
+    assert.isFalse(yield* topics.exists(name))
+    assert.include(`${yield* cli("namespaces")}`, "public/default\n")
+  })
 
   describe.concurrent("a move equals its plan", () => {
     for (const kind of ["batched", "chunked", "partitioned", "compacted"]) {

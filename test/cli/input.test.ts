@@ -244,6 +244,18 @@ describe("the command", () => {
           ]
         ]
         yield* runOk([...args, "--cert-key", resaved(files.clientKeyFile)])
+        const config = windowsFile(
+          join(dir, "client.conf"),
+          [
+            `brokerServiceUrl=${broker.tlsServiceUrl}`,
+            "authPlugin=org.apache.pulsar.client.impl.auth.AuthenticationToken",
+            `authParams=file://${join(dir, "token")}`,
+            `tlsTrustCertsFilePath=${files.caFile}`,
+            `tlsCertificateFilePath=${files.clientCertFile}`,
+            `tlsKeyFilePath=${files.clientKeyFile}`
+          ].join("\n")
+        )
+        yield* runOk(["produce", "t", "-m", "x", "--config", config])
         assertFailure(
           yield* run([...args, "--cert-key", files.serverKeyFile]),
           1,

@@ -4,11 +4,22 @@
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Layer, Redacted } from "effect"
+import { writeFileSync } from "node:fs"
+import { join } from "node:path"
 import { afterAll, beforeAll, inject } from "vitest"
-import { Auth, Consumer, NodeTransport, Producer, PulsarAdmin, PulsarClient, Transaction } from "../../src/index.ts"
+import {
+  Auth,
+  Consumer,
+  NodeTransport,
+  Producer,
+  PulsarAdmin,
+  PulsarClient,
+  Reader,
+  Transaction
+} from "../../src/index.ts"
 import { type RunningBroker, startBroker } from "../pulsar/broker.ts"
 import { eventually, send, type Services, texts } from "../PulsarAdmin/suite.ts"
-import { assertFailure, jsonLines, run } from "./runCli.ts"
+import { assertFailure, folder, jsonLines, run, runOk } from "./runCli.ts"
 
 describe.skipIf("missing" in inject("broker"))("a broker with roles", () => {
   let broker: RunningBroker
@@ -68,7 +79,26 @@ describe.skipIf("missing" in inject("broker"))("a broker with roles", () => {
       assert.deepInclude(yield* change("skip", "-n1"), { dropped: { entries: 1, messages: 3 }, backlog: 0 })
     }).pipe(asSuperuser))
 
-  it.live("an open transaction is named, also to a role that may only produce", () =>
+  it.live("a tenant's admin manages its topics, and a role that may consume subscribes", () =>
+    Effect.gen(function*() {
+      const { namespaces, tenants } = yield* PulsarAdmin.PulsarAdmin
+      yield* tenants.create("shop", { adminRoles: ["owner"] })
+      yield* namespaces.create("shop/prod")
+      yield* namespaces.grant("shop/prod", "worker", ["consume"])
+      const topic = "shop/prod/orders"
+      assert.strictEqual(`${yield* outputAs("owner", "namespaces", "shop")}`, "shop/prod\n")
+      yield* outputAs("owner", "create", topic, "--partitions", "1")
+      yield* outputAs("worker", "subscribe", topic, "-s", "s")
+      for (
+        const [command, ...rest] of [["partitions", "--to", "2"], ["policies", "--set", "ttl=1h"], ["unload"], [
+          "delete"
+        ]]
+      ) {
+        yield* outputAs("owner", command, topic, ...rest, "--yes")
+      }
+    }).pipe(asSuperuser))
+
+  it.live("an open transaction is named, also to a role that may only produce, and a superuser aborts it", () =>
     Effect.gen(function*() {
       const { namespaces, topics } = yield* PulsarAdmin.PulsarAdmin
       const name = "public/default/held"
@@ -81,5 +111,22 @@ describe.skipIf("missing" in inject("broker"))("a broker with roles", () => {
       yield* send(name, ["b"])
       const shown = `${yield* outputAs("sender", "stats", name, "--stalled-after", "0s", "--interval", "0")}`
       assert.match(shown, /^s .* open transaction$/m)
+
+      // The superuser finds it and ends it, with Pulsar's own configuration file.
+      const config = join(yield* folder, "client.conf")
+      writeFileSync(
+        config,
+        [
+          `webServiceUrl=${broker.adminUrl}/`,
+          "authPlugin=org.apache.pulsar.client.impl.auth.AuthenticationToken",
+          `authParams=token:${broker.tokens!.admin}`
+        ].join("\n")
+      )
+      const transactions = (...args: ReadonlyArray<string>) =>
+        runOk(["transactions", "--config", config, "-q", ...args])
+      const [{ expires, id, opened, sends }] = jsonLines(yield* transactions("--topic", name, "--json"))
+      assert.deepStrictEqual([sends, Date.parse(expires) - Date.parse(opened)], [[`persistent://${name}`], 95_000])
+      yield* transactions("--abort", id, "--yes")
+      assert.strictEqual((yield* (yield* Reader.make({ topic: texts(name), start: "earliest" })).readNext).value, "b")
     }).pipe(Effect.scoped, asSuperuser))
 })

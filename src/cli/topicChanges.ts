@@ -1,0 +1,225 @@
+/**
+ * `effect-pulsar create`, `subscribe`, `partitions`, `unload` and `delete`: the commands that change a topic. Those that can harm ask first.
+ */
+import * as Command from "effect/cli/Command"
+import * as Flag from "effect/cli/Flag"
+import * as Effect from "effect/Effect"
+import * as Option from "effect/Option"
+import * as PulsarAdmin from "../PulsarAdmin.ts"
+import { countClients } from "../PulsarAdmin/clients.ts"
+import { systemTopic } from "../PulsarAdmin/topics.ts"
+import { compactionSubscription } from "../PulsarAdmin/verdict.ts"
+import * as TopicName from "../TopicName.ts"
+import { changeFlags, changeJson, dryRun, planned, unless } from "./change.ts"
+import * as Client from "./client.ts"
+import { describeAmount, planMove } from "./cursorPlan.ts"
+import * as Errors from "./errors.ts"
+import * as Flags from "./flags.ts"
+import { protectSystem } from "./subscription.ts"
+import { counted, fullName } from "./table.ts"
+
+const common = { topic: Flags.topic, json: changeJson, ...Flags.adminConnection }
+
+const partitionCount = (name: string, description: string) =>
+  Flag.withDescription(Flags.wholeNumber(name, 1, 100_000, "expected a whole number from 1 to 100000"), description)
+
+const connected = (stats: PulsarAdmin.TopicStats): number =>
+  Object.keys(stats.subscriptions).reduce(
+    (sum, name) => sum + countClients(stats, ({ subscriptions }) => subscriptions[name]?.consumers?.length ?? 0),
+    countClients(stats, ({ publishers }) => publishers.length)
+  )
+
+/** What each subscription loses when the topic's messages before a position go. Fails when it can't see all partitions. */
+export const lossesOf = Effect.fnUntraced(function*(topic: string, stats: PulsarAdmin.TopicStats, to: Date | "latest") {
+  if (stats.missingPartitions.length > 0) {
+    return yield* Errors.failure(`no broker serves ${stats.missingPartitions.join(", ")}; nothing was changed`)
+  }
+  const names = Object.keys(stats.subscriptions).filter((name) =>
+    name !== compactionSubscription && stats.subscriptions[name].durable
+  )
+  return yield* Effect.forEach(names.sort(), (name) =>
+    Effect.map(
+      planMove(fullName(topic), name, stats, { to, rewinds: false }),
+      ({ dropped }) => `${name} loses ${describeAmount(dropped)}`
+    ))
+})
+
+export const create = Command.make(
+  "create",
+  { ...common, partitions: Flag.optional(partitionCount("partitions", "The partitions. Default: none")), dryRun },
+  (input) =>
+    Client.runAdmin(
+      "create",
+      input,
+      planned({ ...input, yes: true }, function*({ topics }) {
+        const { topic } = input
+        const partitions = Option.getOrElse(input.partitions, () => 0)
+        return {
+          summary: `create ${topic}${partitions === 0 ? "" : ` with ${counted(partitions, "partition")}`}`,
+          facts: { topic, partitions },
+          act: topics.create(topic, { partitions }),
+          check: unless(topics.exists(topic), `${topic} does not exist`)
+        }
+      })
+    )
+).pipe(
+  Command.withShortDescription("Create a topic"),
+  Command.withDescription("Create a topic. It fails for a topic that exists."),
+  Command.withExamples([{ command: "effect-pulsar create orders --partitions 4", description: "With four partitions" }])
+)
+
+export const subscribe = Command.make(
+  "subscribe",
+  {
+    ...common,
+    subscription: Flags.subscription("The new subscription"),
+    at: Flag.withDefault(
+      Flags.position("at", "Its first message, by default the next one that is sent"),
+      "latest" as const
+    ),
+    allowSystem: Flags.allowSystem,
+    dryRun
+  },
+  (input) =>
+    Client.runAdmin(
+      "subscribe",
+      input,
+      planned({ ...input, yes: true }, function*({ subscriptions, topics }) {
+        const { at, subscription, topic } = input
+        yield* protectSystem(subscription, input.allowSystem)
+        // The broker would create a mistyped topic.
+        yield* topics.stats(topic)
+        return {
+          summary: `create subscription ${subscription} of ${topic} at ${typeof at === "string" ? at : at.toJSON()}`,
+          details: ["the broker keeps its messages until a consumer acknowledges them"],
+          facts: { topic, subscription },
+          act: subscriptions.create(topic, subscription, { at }),
+          check: unless(
+            Effect.map(subscriptions.list(topic), (names) => names.includes(subscription)),
+            `${subscription} does not exist`
+          )
+        }
+      })
+    )
+).pipe(
+  Command.withShortDescription("Create a subscription"),
+  Command.withDescription("Create a subscription without a consumer, so that the broker keeps messages for it."),
+  Command.withExamples([{
+    command: "effect-pulsar subscribe orders -s audit --at earliest",
+    description: "Keep everything"
+  }])
+)
+
+export const partitions = Command.make(
+  "partitions",
+  { ...common, to: partitionCount("to", "The new number of partitions"), ...changeFlags },
+  (input) =>
+    Client.runAdmin(
+      "partitions",
+      input,
+      planned(input, function*({ topics }) {
+        const { to, topic } = input
+        const before = yield* topics.partitions(topic)
+        if (before === 0) {
+          return yield* Errors.failure(`${topic} has no partitions, and can't get any; create a new topic`)
+        }
+        if (to <= before) {
+          return yield* Errors.failure(`${topic} has ${before} partitions, and the number can only grow`)
+        }
+        return {
+          summary: `raise the partitions of ${topic} from ${before} to ${to}`,
+          details: [
+            "keys move to other partitions, so a key's new messages can overtake its backlog",
+            "it can't be undone"
+          ],
+          facts: { topic, partitionsBefore: before, partitions: to },
+          act: topics.setPartitions(topic, to),
+          check: unless(
+            Effect.map(topics.partitions(topic), (now) => now === to),
+            `${topic} does not have ${to} partitions`
+          )
+        }
+      })
+    )
+).pipe(
+  Command.withShortDescription("Raise the number of a topic's partitions"),
+  Command.withDescription("Raise the number of partitions. Producers and consumers find the new ones within a minute."),
+  Command.withExamples([{ command: "effect-pulsar partitions orders --to 8", description: "Have eight partitions" }])
+)
+
+export const unload = Command.make(
+  "unload",
+  { ...common, ...changeFlags },
+  (input) =>
+    Client.runAdmin(
+      "unload",
+      input,
+      planned(input, function*({ topics }) {
+        const { topic } = input
+        const clients = connected(yield* topics.stats(topic))
+        return {
+          summary: `unload ${topic}`,
+          details: [
+            `${counted(clients, "client connects", "clients connect")} again`,
+            topic.startsWith("non-persistent:")
+              ? "messages are lost meanwhile"
+              : "unacknowledged messages are redelivered"
+          ],
+          facts: { topic, clients },
+          act: topics.unload(topic),
+          check: Effect.map(
+            topics.stats(topic),
+            ({ missingPartitions }) => missingPartitions.map((name) => `no broker serves ${name}`)
+          )
+        }
+      })
+    )
+).pipe(
+  Command.withShortDescription("Close a topic on its broker, which loads it again"),
+  Command.withDescription("Close a topic on its broker. This restarts a delivery that the broker has stopped."),
+  Command.withExamples([{ command: "effect-pulsar unload orders", description: "Restart the topic" }])
+)
+
+export const deleteTopic = Command.make(
+  "delete",
+  {
+    ...common,
+    force: Flags.toggle("force", "Disconnect producers and consumers. They may create the topic again"),
+    ...changeFlags
+  },
+  (input) =>
+    Client.runAdmin(
+      "delete",
+      input,
+      planned(input, function*({ topics }) {
+        const { force, topic } = input
+        if (systemTopic.test(TopicName.baseOf(fullName(topic)))) {
+          return yield* Errors.usage(`${topic} is the broker's own topic`)
+        }
+        const stats = yield* topics.stats(topic)
+        const clients = connected(stats)
+        if (clients > 0 && !force) {
+          return yield* Errors.failure(
+            `${counted(clients, "client is", "clients are")} connected; stop them, or pass --force`
+          )
+        }
+        return {
+          summary: `delete ${topic} with its messages, subscriptions and schemas`,
+          details: yield* lossesOf(topic, stats, "latest"),
+          facts: { topic, clients },
+          act: topics.delete(topic, { force }),
+          check: unless(
+            Effect.map(topics.exists(topic), (is) => !is),
+            `${topic} exists again; a client has made it anew`
+          )
+        }
+      })
+    )
+).pipe(
+  Command.withShortDescription("Delete a topic"),
+  Command.withDescription("Delete a topic with all its messages, subscriptions and schemas."),
+  Command.withExamples([{
+    command: "effect-pulsar delete orders-copy --dry-run",
+    description: "Show what would be lost"
+  }])
+)
