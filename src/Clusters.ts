@@ -55,7 +55,7 @@ export interface FailoverOptions {
    * Default 60 seconds.
    */
   readonly switchBackDelay?: Duration.Input | undefined
-  /** The pause between two rounds of probes. Default 10 seconds. */
+  /** The longest pause between two rounds of probes. Default 10 seconds. */
   readonly checkInterval?: Duration.Input | undefined
   /** The time for one host to connect and to answer a lookup. Default 3 seconds. */
   readonly probeTimeout?: Duration.Input | undefined

@@ -130,6 +130,9 @@ export interface PulsarClient {
    * Moves all producers, consumers and readers to another cluster at once, and waits until that cluster answers. A service
    * URL that can't be right is an `InvalidConfigError`, and nothing is switched. After any other failure the client stays on
    * the new cluster, and goes on trying.
+   *
+   * A cluster in the list of `Clusters.failover` keeps the settings that the call leaves out. Settings that the call gives
+   * replace those of the list, also for the probes.
    */
   readonly switchTo: (cluster: Clusters.Cluster) => Effect.Effect<void, PulsarError.PulsarError>
   /** Whether all producers and consumers of this client are connected; `Idle` while there is none. */

@@ -30,6 +30,10 @@ export interface ActiveCluster {
   /** Puts each question to the cluster that is in use at that moment. */
   readonly lookup: Lookup
   readonly changes: Stream.Stream<ClusterInUse>
+  /** Whether automatic failover has another cluster to go to. It is assumed until the first probes have ended. */
+  hasStandby: boolean
+  /** The latest settings for a cluster in the list of automatic failover. Probes and sessions use the same ones. */
+  readonly listed: (key: string) => CheckedCluster | undefined
   /** Calls `forget` in each switch, until the scope closes. The caller has no connection at that moment. */
   readonly onSwitch: (forget: (change: ClusterSwitch) => void) => Effect.Effect<void, never, Scope.Scope>
   /** `why` is for the log. The cluster that is in use already only gets the new credentials. */
@@ -59,7 +63,8 @@ const followingLookup = (current: () => Lookup): Lookup => ({
 
 export const make = Effect.fnUntraced(function*(
   first: CheckedCluster,
-  settings: LinkSettings
+  settings: LinkSettings,
+  failoverList: ReadonlyArray<CheckedCluster> = []
 ): Effect.fn.Return<ActiveCluster, never, Scope.Scope | Transport> {
   const context = yield* Effect.context<Transport>()
   const links = yield* Scope.fork(yield* Effect.scope)
@@ -77,6 +82,7 @@ export const make = Effect.fnUntraced(function*(
     reason: "start"
   })
   const listeners = new Set<(change: ClusterSwitch) => void>()
+  const listed = new Map(failoverList.map((cluster) => [cluster.key, cluster]))
   const switching = yield* Semaphore.make(1)
 
   const switchTo = Effect.fnUntraced(function*(to: CheckedCluster, reason: ClusterInUse["reason"], why: string) {
@@ -88,6 +94,7 @@ export const make = Effect.fnUntraced(function*(
     }
     const { link, scope } = current
     const from = link.cluster
+    if (listed.has(to.key)) listed.set(to.key, to)
     if (to.key === from.key) return link.update(to)
     const direction = { from: from.serviceUrl, to: to.serviceUrl }
     yield* Effect.logWarning(`switching from the cluster ${direction.from} to ${direction.to}: ${why}`)
@@ -113,6 +120,8 @@ export const make = Effect.fnUntraced(function*(
     },
     lookup: { ...followingLookup(() => current.link.lookup), clusterKey: () => current.link.cluster.key },
     changes: SubscriptionRef.changes(inUse),
+    hasStandby: listed.size > 1,
+    listed: (key) => listed.get(key),
     onSwitch: (forget) =>
       Effect.acquireRelease(
         Effect.sync(() => void listeners.add(forget)),

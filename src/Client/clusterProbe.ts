@@ -15,12 +15,12 @@ import type { Transport } from "../Transport.ts"
 import type { CheckedCluster, LinkSettings } from "./clusterLink.ts"
 import * as Connection from "./connection.ts"
 import { unanswered } from "./connectionErrors.ts"
+import { isOfMissingListener } from "./serverError.ts"
 import type { HostPort } from "./serviceUrl.ts"
 
 export const defaultProbeTopic = "persistent://public/default/effect-pulsar-probe"
 
-export interface ProbeSettings {
-  readonly connections: LinkSettings["connections"]
+export interface ProbeSettings extends Pick<LinkSettings, "connections" | "lookups"> {
   readonly topic: string
   /** For each host. */
   readonly timeout: Duration.Duration
@@ -29,28 +29,31 @@ export interface ProbeSettings {
 /** One check. It fails when the cluster is down. `wasBroken`: the connection of the check before was lost. */
 export type Probe = Effect.Effect<{ readonly wasBroken: boolean }, PulsarError, Transport>
 
-/** A refusal that only a working broker gives. */
-const isAnswer = ({ reason }: PulsarError): boolean =>
-  reason._tag === "TopicNotFoundError" || reason._tag === "AuthorizationError" || reason._tag === "NotAllowedError"
+/** A refusal that only a broker gives that this client can use. */
+const isAnswer = (error: PulsarError): boolean =>
+  ["TopicNotFoundError", "AuthorizationError", "NotAllowedError"].includes(error.reason._tag) &&
+  !isOfMissingListener(error)
 
+/** `cluster` gives the present settings for one service URL. */
 export const makeProbe = Effect.fnUntraced(function*(
-  { auth, tls, url }: CheckedCluster,
-  { connections, timeout, topic }: ProbeSettings
+  cluster: () => CheckedCluster,
+  { connections, lookups, timeout, topic }: ProbeSettings
 ): Effect.fn.Return<Probe, never, Scope.Scope> {
   const parent = yield* Scope.fork(yield* Effect.scope)
   let scope = yield* Scope.fork(parent)
   let kept: Connection.Connection | undefined
   /** The host that answered last stands first. */
-  let hosts: ReadonlyArray<HostPort> = url.hosts
+  let hosts: ReadonlyArray<HostPort> = cluster().url.hosts
 
   const ask = Effect.fnUntraced(function*(address: HostPort) {
     yield* Scope.close(scope, Exit.void)
     scope = yield* Scope.fork(parent)
+    const { auth, listenerName = lookups.listenerName, tls } = cluster()
     const options = { ...connections, address, auth, tls, proxyToBroker: undefined, onLost: () => {} }
     kept = yield* Scope.provide(Connection.make(options), scope)
     yield* kept.request("lookup", undefined, (requestId) => ({
       type: Frame.CommandType.LOOKUP,
-      lookupTopic: { topic, requestId }
+      lookupTopic: { topic, requestId, advertisedListenerName: listenerName }
     })).pipe(Effect.catchIf(isAnswer, () => Effect.void))
     hosts = [address, ...hosts.filter((host) => host !== address)]
   }, Effect.timeoutOrElse({ duration: timeout, orElse: () => Effect.fail(unanswered("probe", undefined, timeout)) }))

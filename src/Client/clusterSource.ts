@@ -71,19 +71,30 @@ export const openClusters = Effect.fnUntraced(function*(
   if (clusters?._tag !== "Failover") {
     return yield* invalid("clusters must be Clusters.failover([...]), Clusters.poll(effect) or a Stream")
   }
-  const failover = yield* checkFailover(clusters, settings.connections)
-  const active = yield* ActiveCluster.make(failover.clusters[0], settings)
+  const failover = yield* checkFailover(clusters, settings)
+  const active = yield* ActiveCluster.make(failover.clusters[0], settings, failover.clusters)
   if (failover.clusters.length > 1) yield* Effect.forkScoped(runFailover(active, failover))
   return active
 })
 
-/** Switches at once, and waits until the new cluster answers. */
+/** Switches, and waits until the new cluster answers. A listed cluster keeps the settings that `to` leaves out. */
 export const switchByHand = Effect.fnUntraced(
-  function*(active: ActiveCluster.ActiveCluster, to: Cluster, { connections }: LinkSettings) {
+  function*(active: ActiveCluster.ActiveCluster, to: Cluster, { connections, lookups }: LinkSettings) {
     const { connectTimeout, operationTimeout } = connections
-    const cluster = yield* checkCluster(to)
+    const listed = active.listed((yield* checkCluster(to)).key)
+    const cluster = yield* checkCluster({
+      serviceUrl: to.serviceUrl,
+      auth: to.auth ?? listed?.auth,
+      tls: to.tls ?? listed?.tls,
+      listenerName: to.listenerName ?? listed?.listenerName
+    })
     yield* active.switchTo(cluster, "requested", "switchTo was called")
-    const probe = yield* makeProbe(cluster, { connections, topic: defaultProbeTopic, timeout: connectTimeout })
+    const probe = yield* makeProbe(() => cluster, {
+      connections,
+      lookups,
+      topic: defaultProbeTopic,
+      timeout: connectTimeout
+    })
     let failure = tooLate("switchTo", operationTimeout)
     yield* probe.pipe(
       Effect.tapError((error) => Effect.sync(() => failure = error)),

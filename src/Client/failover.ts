@@ -13,7 +13,7 @@ import * as TopicName from "../TopicName.ts"
 import type { ActiveCluster } from "./activeCluster.ts"
 import { checkCluster, type CheckedCluster, type LinkSettings } from "./clusterLink.ts"
 import { defaultProbeTopic, makeProbe, type ProbeSettings } from "./clusterProbe.ts"
-import { afterProbe, chooseCluster, type Delays, type Health } from "./failoverPolicy.ts"
+import { afterProbe, chooseCluster, type Delays, type Health, pauseMillis } from "./failoverPolicy.ts"
 import { clusterRules } from "./optionRules.ts"
 
 interface Settings extends Delays, ProbeSettings {
@@ -35,7 +35,7 @@ const rules = O.struct<Failover>()({
 
 export const checkFailover = Effect.fnUntraced(function*(
   given: Failover,
-  connections: LinkSettings["connections"]
+  { connections, lookups }: LinkSettings
 ): Effect.fn.Return<Settings, PulsarError.PulsarError> {
   const options = yield* Effect.mapError(
     O.check(rules, given, { operation: "Clusters.failover" }),
@@ -54,6 +54,7 @@ export const checkFailover = Effect.fnUntraced(function*(
   return {
     clusters,
     connections,
+    lookups,
     topic: TopicName.format(topic.success),
     timeout: options.probeTimeout,
     intervalMillis: Duration.toMillis(options.checkInterval),
@@ -63,7 +64,8 @@ export const checkFailover = Effect.fnUntraced(function*(
 })
 
 /** One cluster under watch. `check` probes it, and logs when it goes down or comes back. */
-const watchCluster = Effect.fnUntraced(function*(cluster: CheckedCluster, settings: ProbeSettings) {
+const watchCluster = Effect.fnUntraced(function*(cluster: () => CheckedCluster, settings: ProbeSettings) {
+  const { key, serviceUrl } = cluster()
   const clock = yield* Clock.Clock
   const probe = yield* makeProbe(cluster, settings)
   let health: Health | undefined
@@ -77,19 +79,22 @@ const watchCluster = Effect.fnUntraced(function*(cluster: CheckedCluster, settin
     const isUp = problem === undefined
     if (isUp !== (health?.isUp ?? true)) {
       yield* isUp
-        ? Effect.logInfo(`the cluster ${cluster.serviceUrl} is up again`)
-        : Effect.logWarning(`the cluster ${cluster.serviceUrl} fails its probe: ${problem}`)
+        ? Effect.logInfo(`the cluster ${serviceUrl} is up again`)
+        : Effect.logWarning(`the cluster ${serviceUrl} fails its probe: ${problem}`)
     }
     health = afterProbe(health, isUp, wasBroken, began)
     return { ...health, problem }
   })
-  return { cluster, check }
+  return { key, cluster, check }
 })
 
 /** Runs until it is interrupted. */
 export const runFailover = Effect.fnUntraced(function*(active: ActiveCluster, settings: Settings) {
   const clock = yield* Clock.Clock
-  const listed = yield* Effect.forEach(settings.clusters, (cluster) => watchCluster(cluster, settings))
+  const listed = yield* Effect.forEach(
+    settings.clusters,
+    ({ key }) => watchCluster(() => active.listed(key)!, settings)
+  )
 
   // A client that starts during an outage would give up making its producers before the usual delay is over.
   const startMillis = Math.min(settings.failoverMillis, Duration.toMillis(settings.connections.operationTimeout) / 3)
@@ -98,9 +103,9 @@ export const runFailover = Effect.fnUntraced(function*(active: ActiveCluster, se
   const untilSwitch = Effect.gen(function*() {
     const { link } = active
     const usedSince = monotonicMillis(clock)
-    const isInUse = ({ cluster }: (typeof listed)[number]) => cluster.key === link.cluster.key
+    const isInUse = ({ key }: (typeof listed)[number]) => key === link.cluster.key
     // A cluster from `switchTo` that is not in the list has the lowest preference.
-    const watched = listed.some(isInUse) ? listed : [...listed, yield* watchCluster(link.cluster, settings)]
+    const watched = listed.some(isInUse) ? listed : [...listed, yield* watchCluster(() => link.cluster, settings)]
     const current = watched.findIndex(isInUse)
     while (active.link === link) {
       const health = yield* Effect.forEach(watched, ({ check }) => check, { concurrency: "unbounded" })
@@ -109,10 +114,11 @@ export const runFailover = Effect.fnUntraced(function*(active: ActiveCluster, se
       if (chosen !== current && active.link === link) {
         const { problem } = health[current]
         yield* problem === undefined
-          ? active.switchTo(watched[chosen].cluster, "switchBack", "the preferred cluster is up")
-          : active.switchTo(watched[chosen].cluster, "failover", problem)
+          ? active.switchTo(watched[chosen].cluster(), "switchBack", "the preferred cluster is up")
+          : active.switchTo(watched[chosen].cluster(), "failover", problem)
       }
-      yield* Effect.sleep(settings.intervalMillis)
+      active.hasStandby = health.some(({ isUp }, index) => isUp && index !== chosen)
+      yield* Effect.sleep(pauseMillis(health[chosen], delays, settings.intervalMillis, monotonicMillis(clock)))
     }
   })
   return yield* Effect.forever(Effect.scoped(untilSwitch))

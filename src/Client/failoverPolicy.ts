@@ -34,3 +34,9 @@ export const chooseCluster = (
   )
   return chosen < 0 ? current : chosen
 }
+
+/** The pause before the next round of probes. It ends early when the cluster in use has then been down long enough. */
+export const pauseMillis = (inUse: Health, { failoverMillis }: Delays, intervalMillis: number, now: number): number => {
+  const left = inUse.since + failoverMillis - now
+  return inUse.isUp || left <= 0 ? intervalMillis : Math.min(intervalMillis, left)
+}

@@ -167,6 +167,14 @@ export const isOfHost = ({ reason }: PulsarError.PulsarError): boolean =>
   reason._tag === "ConnectionError" || reason._tag === "CertificateError" || reason._tag === "TimeoutError" ||
   reason._tag === "ProtocolError"
 
+export const isOfMissingListener = ({ reason }: PulsarError.PulsarError): boolean =>
+  missingListener.test(reason.message)
+
+/** Whether the failure concerns the way into a cluster, whatever the topic. Another cluster may let the client in. */
+export const isOfAccess = (error: PulsarError.PulsarError): boolean =>
+  error.reason._tag !== "AlreadyClosedError" &&
+  (error.operation === "connect" || error.reason._tag === "AuthenticationError" || isOfMissingListener(error))
+
 /**
  * Whether the broker speaks of an earlier attempt of the same consumer that it refused: with this answer it forgets that
  * one, and a further attempt is looked at. The code is the earlier attempt's.

@@ -6,7 +6,7 @@ import type { PulsarError } from "../PulsarError.ts"
 import { listSchemas, type Stored } from "./schemas.ts"
 import * as Supervisor from "./supervisor.ts"
 
-type Client = Pick<Supervisor.Options, "lookup" | "pool" | "backoff" | "outages" | "operationTimeout">
+type Client = Pick<Supervisor.Options, "clusters" | "lookup" | "pool" | "backoff" | "outages" | "operationTimeout">
 
 /** The newest `count` versions, the newest first. Asks again until the operation timeout. */
 export const fetchSchemas = (

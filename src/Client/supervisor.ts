@@ -39,9 +39,16 @@ export interface Route {
   readonly left: Deferred.Deferred<void>
 }
 
+/** The clusters of a client. */
+interface Clusters {
+  readonly link: Route
+  /** Whether automatic failover has another cluster to go to. */
+  readonly hasStandby: boolean
+}
+
 export interface Options {
   /** For a session that follows the client from cluster to cluster. Others stay with `lookup` and `pool`. */
-  readonly clusters?: { readonly link: Route } | undefined
+  readonly clusters?: Clusters | undefined
   readonly topic: string
   /** Of a consumer. */
   readonly subscription?: string | undefined
@@ -119,6 +126,10 @@ export const lastStep = <A, R>(
   Effect.clockWith((clock) =>
     until(endOf(deadline, clock), step, clock, () => tooLate(operation, deadline.after, topic))
   )
+
+/** Whether a failure ends the making of something before its deadline. */
+const failsAtOnce = (error: PulsarError, clusters: Clusters | undefined): boolean =>
+  ServerError.lineOf(error).create === "fails" && !(clusters?.hasStandby === true && ServerError.isOfAccess(error))
 
 /** The part of a wait that nobody is spared. */
 const leastWait = 0.25
@@ -231,7 +242,7 @@ export const run = Effect.fnUntraced(function*(
       while (hasSwitched()) {
         yield* Deferred.await(route.left)
         route = options.clusters!.link
-        assigned = cluster = undefined
+        assigned = cluster = failure = undefined
         attempt = 0
         isArriving = true
       }
@@ -244,7 +255,7 @@ export const run = Effect.fnUntraced(function*(
       if (failure !== undefined) {
         if (deadline === undefined) {
           if (isFinal(failure) && !(isArriving && isUnprepared(failure))) return options.fail(failure)
-        } else if (now() >= deadline.at || ServerError.lineOf(failure).create === "fails") {
+        } else if (now() >= deadline.at || failsAtOnce(failure, options.clusters)) {
           return yield* Deferred.fail(created, failure)
         }
       }
@@ -309,24 +320,32 @@ export const retryCreate = Effect.fnUntraced(function*<A>(
   topic: string,
   ask: Effect.Effect<A, PulsarError>,
   deadline: Deadline,
-  { backoff, outages }: Pick<Options, "backoff" | "outages">
+  { backoff, clusters, outages }: Pick<Options, "backoff" | "clusters" | "outages">
 ): Effect.fn.Return<A, PulsarError> {
   const clock = yield* Clock.Clock
   const asker = {}
   let failure: PulsarError | undefined
   const again = Effect.gen(function*() {
+    let route = clusters?.link
     for (let attempt = 0;; attempt++) {
+      if (route !== clusters?.link) {
+        route = clusters?.link
+        failure = undefined
+        attempt = 0
+      }
       const late = () => failure ?? tooLate("partitions", deadline.after)
       const result = yield* Effect.result(until(endOf(deadline, clock), ask, clock, late))
       if (result._tag === "Success") {
         outages.back(asker)
         return result.success
       }
+      if (route !== clusters?.link) continue
       failure = result.failure
       const left = deadline.at - monotonicMillis(clock)
-      if (left <= 0 || ServerError.lineOf(failure).create === "fails") return yield* failure
+      if (left <= 0 || failsAtOnce(failure, clusters)) return yield* failure
       outages.lost(asker, topic, failure)
-      yield* Effect.sleep(Math.min(left, Backoff.delayMillis(backoff, attempt, yield* Random.next)))
+      const pause = Effect.sleep(Math.min(left, Backoff.delayMillis(backoff, attempt, yield* Random.next)))
+      yield* route === undefined ? pause : Effect.raceFirst(pause, Deferred.await(route.left))
     }
   })
   return yield* Effect.ensuring(again, Effect.sync(() => outages.gone(asker)))

@@ -39,7 +39,7 @@ export interface Found {
  */
 export const find = Effect.fnUntraced(function*(
   { mayCreate, name, named, pattern }: Wanted,
-  internals: Pick<Internals, "backoff" | "lookup" | "outages">,
+  internals: Pick<Internals, "backoff" | "clusters" | "lookup" | "outages">,
   deadline: Supervisor.Deadline
 ): Effect.fn.Return<Found, PulsarError.PulsarError> {
   const { lookup, outages } = internals

@@ -5,11 +5,11 @@ import { assert, describe, it } from "@effect/vitest"
 import { type Duration, Effect, Fiber, Metric, Queue, Redacted, Schema, Stream } from "effect"
 import { TestClock } from "effect/testing"
 import { chooseCluster } from "../../src/Client/failoverPolicy.ts"
-import { Auth, Clusters, Producer, type PulsarClient } from "../../src/index.ts"
+import { Auth, Clusters, Consumer, Producer, type PulsarClient, Reader } from "../../src/index.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { logs } from "../support/logs.ts"
 import { topic } from "../support/memoryClient.ts"
-import { connect, fork, startClusters, startPair } from "./support.ts"
+import { connect, fork, startClusters, startPair, typesOf } from "./support.ts"
 
 /** Three clusters, of which the first `count` are in the list. `after` lets time pass, and names the cluster in use. */
 const startFailover = Effect.fnUntraced(function*(count: number) {
@@ -89,6 +89,63 @@ describe("automatic failover", () => {
       assert.lengthOf(b.entries("t"), 1)
     }))
 
+  const outages = [
+    ["never answers the handshake", "CONNECT", TestBroker.drop],
+    ["never answers a lookup", "LOOKUP", TestBroker.drop],
+    ["closes every connection", "CONNECT", TestBroker.closeSocket],
+    ["refuses the credentials", "CONNECT", TestBroker.replyError("AuthenticationError")]
+  ] as const
+  for (const [outage, command, action] of outages) {
+    it.effect.each([[30, 13], [6, 3]])(
+      `makes everything on the standby when the first cluster ${outage}: %j seconds`,
+      ([operationTimeout, seconds]) =>
+        Effect.gen(function*() {
+          const [a, b] = yield* startClusters({}, {})
+          a.on(command, "always", action)
+          for (const broker of [a, b]) broker.createPartitionedTopic("parts", 2)
+          const { use } = yield* connect([a, b], {
+            clusters: Clusters.failover([a, b]),
+            operationTimeout: operationTimeout * 1000
+          })
+          const making = yield* fork(use(Effect.all([
+            Producer.make({ topic }),
+            Consumer.make({ topic, subscription: "s" }),
+            // A single partition is opened without a question about partitions.
+            Reader.make({ topic: { ...topic, name: "parts-partition-1" }, start: "earliest" })
+          ], { concurrency: "unbounded" })))
+          yield* TestClock.adjust(seconds * 1000)
+          assert.strictEqual(making.pollUnsafe()?._tag, "Success")
+          assert.sameMembers(typesOf(b).filter((type) => /PRODUCER|SUBSCRIBE/.test(type)), ["PRODUCER", "SUBSCRIBE"])
+        })
+    )
+  }
+
+  it.effect("reports wrong credentials without waiting when no other cluster is up", () =>
+    Effect.gen(function*() {
+      const brokers = yield* startClusters({ token: "a" }, { token: "b" })
+      const { use } = yield* connect(brokers, { clusters: Clusters.failover(brokers) })
+      const making = yield* fork(Effect.flip(use(Producer.make({ topic }))))
+      yield* TestClock.adjust("1 second")
+      assert.strictEqual((yield* Fiber.join(making)).reason._tag, "AuthenticationError")
+    }))
+
+  it.effect("leaves after failoverDelay, also when checkInterval is longer", () =>
+    Effect.gen(function*() {
+      const [a, b] = yield* startClusters({}, {})
+      const { client } = yield* connect([a, b], { clusters: Clusters.failover([a, b], { failoverDelay: "2 seconds" }) })
+      yield* Effect.andThen(TestClock.adjust("9 seconds"), a.stop)
+      const after = (time: Duration.Input) => Effect.map(TestClock.adjust(time), () => client.serviceUrl)
+      assert.deepStrictEqual([yield* after("2900 millis"), yield* after("100 millis")], [a.serviceUrl, b.serviceUrl])
+    }))
+
+  it.effect("passes over a standby that lacks the client's listener", () =>
+    Effect.gen(function*() {
+      const brokers = yield* startClusters({ listeners: ["outside"] }, {}, { listeners: ["outside"] })
+      const { client } = yield* connect(brokers, { clusters: Clusters.failover(brokers), listenerName: "outside" })
+      yield* Effect.andThen(brokers[0].stop, TestClock.adjust("1 minute"))
+      assert.strictEqual(client.serviceUrl, brokers[2].serviceUrl)
+    }))
+
   it.effect("returns from a cluster that was chosen by hand", () =>
     Effect.gen(function*() {
       const { after, c, client } = yield* startFailover(2)
@@ -128,6 +185,54 @@ describe("automatic failover", () => {
       })
     }
   )
+})
+
+describe("the credentials of a listed cluster", () => {
+  const withToken = ({ serviceUrl }: TestBroker.TestBroker, token: string) => ({
+    serviceUrl,
+    auth: Auth.token(Redacted.make(token))
+  })
+  const startWithTokens = Effect.gen(function*() {
+    const [a, b] = yield* startClusters({ token: "a" }, { token: "b" })
+    const { client, use } = yield* connect([a, b], {
+      clusters: Clusters.failover([withToken(a, "a"), withToken(b, "b")])
+    })
+    const producer = yield* use(Producer.make({ topic, batching: false }))
+    const after = (time: Duration.Input) =>
+      Effect.map(
+        Effect.andThen(TestClock.adjust(time), producer.connection.state),
+        ({ _tag }) => `${_tag} on ${client.serviceUrl === a.serviceUrl ? "a" : "b"}`
+      )
+    yield* after("1 second")
+    return { a, b, client, after }
+  })
+
+  it.effect("serve a switchTo that gives only the URL", () =>
+    Effect.gen(function*() {
+      const { a, after, b, client } = yield* startWithTokens
+      yield* client.switchTo({ serviceUrl: b.serviceUrl })
+      assert.strictEqual(yield* after("1 second"), "Connected on b")
+      yield* client.switchTo({ serviceUrl: a.serviceUrl })
+      assert.strictEqual(yield* after("1 second"), "Connected on a")
+    }))
+
+  it.effect("are replaced by switchTo for the probes too, also after a failover", () =>
+    Effect.gen(function*() {
+      const { a, after, client } = yield* startWithTokens
+      a.setToken("renewed")
+      yield* client.switchTo(withToken(a, "renewed"))
+      assert.strictEqual(yield* after("2 minutes"), "Connected on a")
+      assert.strictEqual(yield* Effect.andThen(a.stop, after("1 minute")), "Connected on b")
+      assert.strictEqual(yield* Effect.andThen(a.start, after("2 minutes")), "Connected on a")
+    }))
+
+  it.effect("make the cluster count as down when switchTo has given wrong ones", () =>
+    Effect.gen(function*() {
+      const { after, b, client } = yield* startWithTokens
+      const error = yield* Effect.flip(client.switchTo(withToken(b, "wrong")))
+      assert.strictEqual(error.reason._tag, "AuthenticationError")
+      assert.strictEqual(yield* after("45 seconds"), "Connected on a")
+    }))
 })
 
 describe("clusters from outside", () => {

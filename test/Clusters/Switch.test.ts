@@ -345,6 +345,17 @@ describe("a reader in a switch", () => {
       assert.deepStrictEqual([...yield* table.entries], [["old", "old"]])
     }))
 
+  it.effect("gives a table view the new cluster's values, however old they are", () =>
+    Effect.gen(function*() {
+      const { a, b, client, use } = yield* startPair()
+      a.publishRaw("t", { publishTime: 100_000, partitionKey: "price" }, "old")
+      a.publishRaw("t", { publishTime: 111_000, partitionKey: "other" }, "only on a")
+      b.publishRaw("t", { publishTime: 100_000, partitionKey: "price" }, "new")
+      const table = yield* use(TableView.make({ topic }))
+      yield* Effect.andThen(client.switchTo(b), TestClock.adjust("1 second"))
+      assert.deepStrictEqual([...yield* table.entries], [["price", "new"]])
+    }))
+
   it.effect("keeps a table view up to date", () =>
     Effect.gen(function*() {
       const { b, client, use } = yield* startReplicated
