@@ -3,9 +3,19 @@
  * the figures.
  */
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
-import { Duration, Effect, Fiber, Layer, Stream } from "effect"
+import { Duration, Effect, Fiber, Layer, Schema, Stream } from "effect"
 import { inject } from "vitest"
-import { Clusters, Codec, Consumer, NodeTransport, Producer, PulsarClient, Reader, Topic } from "../../src/index.ts"
+import {
+  Clusters,
+  Codec,
+  Consumer,
+  NodeTransport,
+  Producer,
+  PulsarClient,
+  Reader,
+  TableView,
+  Topic
+} from "../../src/index.ts"
 import { ofPulsar } from "../conformance/broker.ts"
 import { eventually, rawProducer } from "../conformance/support.ts"
 import { admin } from "../pulsar/admin.ts"
@@ -122,6 +132,64 @@ describe.skipIf("missing" in inject("broker"))("two real clusters", { timeout: 4
         yield* Effect.andThen(load.stopSending, load.balance)
       }).pipe(Effect.scoped, clientOf({ clusters }))
     }))
+
+  it.live("no schema of the old cluster serves the new one", () =>
+    Effect.gen(function*() {
+      const transfer = { from: "ann", to: "bob" }
+      // Version 0 has its fields in another order on each cluster.
+      const codecs = [["from", "to"], ["to", "from"]].map((names) =>
+        Codec.avro(Schema.Struct({ from: Schema.String, to: Schema.String }), {
+          definition: { type: "record", name: "Transfer", fields: names.map((name) => ({ name, type: "string" })) }
+        })
+      )
+      const client = yield* PulsarClient.PulsarClient
+      const options = { topic: Topic.make("transfers", { codec: Codec.bytes }), initialPosition: "earliest" } as const
+      for (const [index, codec] of codecs.entries()) {
+        yield* Effect.gen(function*() {
+          yield* (yield* Producer.make({ topic: Topic.make("transfers", { codec }), initialSubscription: "s" })).send(
+            transfer
+          )
+        }).pipe(Effect.scoped, clientOf(clusterOf(index)))
+      }
+      const deadLetter = { topic: "dead", initialSubscription: "support" }
+      const asking = yield* Consumer.make({ ...options, subscription: "asking" })
+      const old = yield* asking.receive
+      const consumer = yield* Consumer.make({ ...options, subscription: "s", deadLetter })
+      yield* consumer.deadLetter(yield* consumer.receive)
+      yield* client.switchTo(clusterOf(1))
+      yield* consumer.deadLetter(yield* consumer.receive)
+      const letters = yield* Reader.make({ topic: Topic.make("dead", { codec: codecs[0] }), start: "earliest" })
+      assert.deepStrictEqual<unknown>(
+        [
+          (yield* letters.readNext).value,
+          yield* Effect.match(old.schema, { onSuccess: () => "a schema", onFailure: ({ reason }) => reason._tag })
+        ],
+        [transfer, "DecodeError"]
+      )
+    }).pipe(Effect.scoped, clientOf(clusterOf(0))))
+
+  it.live("a table view takes the new cluster's values, however old they are", () =>
+    Effect.gen(function*() {
+      const topic = Topic.make("persistent://public/default/prices", { codec: Codec.string })
+      const [a, b] = yield* Effect.forEach(brokers, ({ adminUrl, serviceUrl }) =>
+        Effect.andThen(
+          Effect.promise(() =>
+            admin(adminUrl).createTopic(topic.name).then(() =>
+              admin(adminUrl).createSubscription(topic.name, "keeps", "earliest")
+            )
+          ),
+          rawProducer(ofPulsar(serviceUrl, adminUrl), topic.name)
+        ))
+      const publishTime = Date.now() - 60_000
+      yield* a.plain("old", { publishTime, partitionKey: "price" })
+      yield* a.plain("only on the first", { publishTime: publishTime + 11_000, partitionKey: "other" })
+      yield* b.plain("new", { publishTime, partitionKey: "price" })
+      const table = yield* TableView.make({ topic })
+      yield* (yield* PulsarClient.PulsarClient).switchTo(clusterOf(1))
+      yield* eventually("the new values", () =>
+        Effect.runPromise(table.entries), (all) =>
+        [...all].join() === "price,new")
+    }).pipe(Effect.scoped, clientOf(clusterOf(0))))
 
   it.live("a reader goes on by publish time", () =>
     Effect.gen(function*() {
