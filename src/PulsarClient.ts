@@ -127,9 +127,9 @@ export interface PulsarClient {
   /** The cluster that is in use now, and then each switch. */
   readonly cluster: Stream.Stream<Clusters.ClusterInUse>
   /**
-   * Moves all producers, consumers and readers to another cluster at once, and waits until that cluster answers. A service
-   * URL that can't be right is an `InvalidConfigError`, and nothing is switched. After any other failure the client stays on
-   * the new cluster, and goes on trying.
+   * Moves all producers, consumers and readers to another cluster, and waits until that cluster answers. Open transactions
+   * get up to 2 seconds to end first. A service URL that can't be right is an `InvalidConfigError`, and nothing is switched.
+   * After any other failure the client stays on the new cluster, and goes on trying.
    *
    * A cluster in the list of `Clusters.failover` keeps the settings that the call leaves out. Settings that the call gives
    * replace those of the list, also for the probes.

@@ -1,8 +1,8 @@
 /**
  * The cluster that a client uses now, and the switch to another one. `clusterSource.ts` decides when to switch.
  *
- * A switch is one synchronous step: the old connections end, every session forgets the old cluster, and then the supervisors
- * go on with the new link.
+ * Open transactions get a moment to end. The switch itself is one synchronous step: the old connections end, every session
+ * forgets the old cluster, and then the supervisors go on with the new link.
  */
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
@@ -101,6 +101,7 @@ export const make = Effect.fnUntraced(function*(
     const message = `the client has switched from the cluster ${direction.from} to ${direction.to}`
     const error = PulsarError.make("connection", new PulsarError.ConnectionError({ message }))
 
+    yield* link.coordinators.leave(message)
     current = yield* open(to)
     // Callers that hear of the error may open sessions at once, and those have nothing to forget.
     const sessions = [...listeners]

@@ -5,6 +5,7 @@
  * a transaction keeps the `Coordinators` that it began with.
  */
 import type * as Context from "effect/Context"
+import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Fiber from "effect/Fiber"
@@ -22,12 +23,17 @@ interface Deps extends Pick<Supervisor.Options, "backoff" | "lookup" | "operatio
 /** A transaction that the end of the scope has to end first. */
 export interface Closable {
   readonly close: Effect.Effect<void>
+  /** The client is about to leave the transaction's cluster. Waits for the transaction's end, if it can come. */
+  leave(why: string): Effect.Effect<void>
   /** The client has left the transaction's cluster. */
   abandon(why: string): void
 }
 
 /** How long a new transaction waits for a coordinator's session before it tries the next coordinator. */
 const turnMillis = 1000
+
+/** How long a switch of clusters waits for the ends of open transactions. */
+const leaveMillis = 2000
 
 const noTransactions = () =>
   PulsarError.make(
@@ -43,6 +49,8 @@ export const clientClosed = () =>
 
 export class Coordinators {
   readonly transactions = new Set<Closable>()
+  /** From the beginning of a switch on. No transaction may begin here any more. */
+  isLeft = false
   private readonly deps: Deps
   private readonly scope: Scope.Scope
   private readonly context: Context.Context<never>
@@ -127,7 +135,24 @@ export class Coordinators {
     void session.life.close(error)
   }
 
-  /** The client has left this cluster. Its coordinators hear nothing more, and abort by the time to live. */
+  /** Ends the open transactions before a switch. One that stays open blocks the readers of its topics. */
+  leave(message: string): Effect.Effect<void> {
+    return Effect.suspend(() => {
+      this.isLeft = true
+      return this.endTransactions((transaction) => transaction.leave(message), leaveMillis)
+    })
+  }
+
+  private endTransactions(
+    end: (transaction: Closable) => Effect.Effect<void>,
+    limit: Duration.Input
+  ): Effect.Effect<void> {
+    if (this.transactions.size === 0) return Effect.void
+    const ended = Effect.forEach([...this.transactions], end, { concurrency: "unbounded" })
+    return Effect.asVoid(this.deps.ending(Effect.timeoutOption(ended, limit)))
+  }
+
+  /** The client has left this cluster. Its coordinators hear nothing more, and abort the rest by the time to live. */
   abandon(message: string): void {
     this.closed = PulsarError.make("transaction", new PulsarError.AlreadyClosedError({ message }))
     for (const transaction of this.transactions) transaction.abandon(message)
@@ -137,10 +162,7 @@ export class Coordinators {
 
   /** Ends the open transactions, and then the sessions. */
   readonly close: Effect.Effect<void> = Effect.gen({ self: this }, function*() {
-    if (this.transactions.size > 0) {
-      const ended = Effect.forEach([...this.transactions], ({ close }) => close, { concurrency: "unbounded" })
-      yield* this.deps.ending(Effect.timeoutOption(ended, this.deps.operationTimeout))
-    }
+    yield* this.endTransactions(({ close }) => close, this.deps.operationTimeout)
     this.closed ??= clientClosed()
     for (const session of this.sessions.values()) this.end(session, clientClosed())
   })

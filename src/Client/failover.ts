@@ -111,7 +111,7 @@ export const runFailover = Effect.fnUntraced(function*(active: ActiveCluster, se
       const health = yield* Effect.forEach(watched, ({ check }) => check, { concurrency: "unbounded" })
       const chosen = chooseCluster(health, current, usedSince, delays, monotonicMillis(clock))
       if (health[chosen].isUp) delays = settings
-      if (chosen !== current && active.link === link) {
+      if (chosen !== current && !link.coordinators.isLeft) {
         const { problem } = health[current]
         yield* problem === undefined
           ? active.switchTo(watched[chosen].cluster(), "switchBack", "the preferred cluster is up")

@@ -206,14 +206,31 @@ export class OpenTransaction implements Closable {
     )
   })
 
-  /** The client is closing. It waits for the transaction's end only where the coordinator can be told. */
+  /** The client is closing. */
   readonly close: Effect.Effect<void> = Effect.suspend(() => {
     if (this.isOpen) {
       this.doomed = clientClosed()
       this.commands.deps.coordinators.fork(this.abort)
     }
-    return this.commands.isConnected ? Deferred.await(this.ended) : Effect.void
+    return this.untilEnded()
   })
+
+  /** Aborts, unless the commit has begun. */
+  leave(why: string): Effect.Effect<void> {
+    return Effect.suspend(() => {
+      if (this.isOpen) {
+        this.abandon(why)
+        // The work may be slow to stop, or be the caller of the switch.
+        this.commands.deps.coordinators.fork(this.abort)
+      }
+      return this.untilEnded()
+    })
+  }
+
+  /** Waits only where the coordinator can be told. */
+  private untilEnded(): Effect.Effect<void> {
+    return this.commands.isConnected ? Deferred.await(this.ended) : Effect.void
+  }
 
   abandon(why: string): void {
     this.doom("disconnected", why)

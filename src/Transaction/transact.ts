@@ -51,13 +51,19 @@ const open = Effect.fnUntraced(function*(
   restore: <B, F, S>(effect: Effect.Effect<B, F, S>) => Effect.Effect<B, F, S>
 ) {
   const clock = yield* Clock.Clock
+  const { backoff, clusters, operationTimeout } = client
   while (true) {
-    const { backoff, coordinators, operationTimeout } = client
-    const begun = yield* Effect.result(
-      restore(begin(timeoutMillis, { backoff, clock, coordinators, operationTimeout }))
-    )
-    if (coordinators !== client.coordinators) continue
-    return begun._tag === "Success" ? new OpenTransaction(client, begun.success) : yield* begun.failure
+    const { coordinators, left } = clusters.link
+    if (!coordinators.isLeft) {
+      const begun = yield* Effect.result(
+        restore(begin(timeoutMillis, { backoff, clock, coordinators, operationTimeout }))
+      )
+      if (!coordinators.isLeft) {
+        return begun._tag === "Success" ? new OpenTransaction(client, begun.success) : yield* begun.failure
+      }
+      if (begun._tag === "Success") coordinators.fork(begun.success.abort())
+    }
+    yield* restore(Deferred.await(left))
   }
 })
 

@@ -2,9 +2,20 @@
  * What a switch of clusters does to producers, consumers, readers and transactions.
  */
 import { assert, describe, it } from "@effect/vitest"
-import { Deferred, Effect, Fiber, Queue, Redacted, Schema, Stream } from "effect"
+import { Deferred, Effect, Exit, Fiber, Queue, Redacted, Schema, Scope, Stream } from "effect"
 import { TestClock } from "effect/testing"
-import { Auth, Codec, Consumer, Producer, PulsarError, Reader, TableView, Topic, Transaction } from "../../src/index.ts"
+import {
+  Auth,
+  Codec,
+  Consumer,
+  Producer,
+  type PulsarClient,
+  PulsarError,
+  Reader,
+  TableView,
+  Topic,
+  Transaction
+} from "../../src/index.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { logs } from "../support/logs.ts"
 import { topic } from "../support/memoryClient.ts"
@@ -368,13 +379,84 @@ describe("a reader in a switch", () => {
 })
 
 describe("a transaction in a switch", () => {
+  /** Lets the time pass that an old cluster gets to end its transactions. */
+  const switchAfterWaiting = (client: PulsarClient.PulsarClient, to: TestBroker.TestBroker) =>
+    Effect.flatMap(
+      fork(client.switchTo(to)),
+      (switching) => Effect.andThen(TestClock.adjust("3 seconds"), Fiber.join(switching))
+    )
+
+  it.effect("is aborted on the old cluster, after the receipts of its sends", () =>
+    Effect.gen(function*() {
+      const { a, b, client, use } = yield* startPair()
+      const producer = yield* use(Producer.make(plain))
+      a.withholdReceipts()
+      const work = Transaction.withTransaction(producer.send("1"))
+      const working = yield* fork(use(Effect.retry(work, { times: 1 })))
+      yield* a.received("SEND")
+      const switching = yield* fork(client.switchTo(b))
+      yield* TestClock.adjust("1 second")
+      assert.notInclude(typesOf(a), "END_TXN")
+      a.releaseReceipts()
+      yield* Effect.andThen(Fiber.join(switching), Fiber.join(working))
+      assert.deepStrictEqual([a.openTransactions(), a.entries("t").length > 0, storedOn(b)[0]], [[], true, "1"])
+      assert.lengthOf(a.commands.filter(({ type }) => type === "NEW_TXN"), 1, "the second try waits for the switch")
+    }))
+
+  it.effect("finishes a commit that has begun", () =>
+    Effect.gen(function*() {
+      const { a, b, client, use } = yield* startPair()
+      const producer = yield* use(Producer.make(plain))
+      a.on("END_TXN", 1, TestBroker.delay("1 second"))
+      const working = yield* fork(use(Transaction.withTransaction(producer.send("1"))))
+      yield* a.received("END_TXN")
+      yield* Effect.andThen(switchAfterWaiting(client, b), Fiber.join(working))
+      assert.deepStrictEqual([a.openTransactions(), storedOn(b)], [[], []])
+    }))
+
+  it.effect("is aborted when its own work calls switchTo", () =>
+    Effect.gen(function*() {
+      const { a, b, client, use } = yield* startPair()
+      const producer = yield* use(Producer.make(plain))
+      const work = Effect.andThen(producer.send("1"), client.switchTo(b))
+      const error = yield* Effect.flip(use(Transaction.withTransaction(work)))
+      assert.strictEqual(error.reason._tag, "TransactionAbortedError")
+      assert.deepStrictEqual([a.openTransactions(), client.serviceUrl], [[], b.serviceUrl])
+    }))
+
+  it.effect("doesn't hold up a client that closes during the switch", () =>
+    Effect.gen(function*() {
+      const [a, b] = yield* startClusters({}, {})
+      const scope = yield* Scope.fork(yield* Effect.scope)
+      const { client, use } = yield* Scope.provide(connect([a, b], { serviceUrl: a.serviceUrl }), scope)
+      const producer = yield* use(Producer.make({ ...plain, sendTimeout: "1 second" }))
+      a.withholdReceipts()
+      const send = fork(Effect.flip(use(Transaction.withTransaction(producer.send("1")))))
+      const first = yield* Effect.tap(send, a.received("SEND"))
+      const all = [first, yield* fork(client.switchTo(b)), yield* send, yield* fork(Scope.close(scope, Exit.void))]
+      yield* TestClock.adjust("3 seconds")
+      assert.deepStrictEqual(all.map((fiber) => fiber.pollUnsafe()?._tag), ["Success", "Success", "Success", "Success"])
+      assert.deepStrictEqual([a.connections, b.connections], [[], []])
+    }))
+
+  it.effect("doesn't delay the switch from a cluster that is gone", () =>
+    Effect.gen(function*() {
+      const { a, b, client, use } = yield* startPair()
+      const producer = yield* use(Producer.make(plain))
+      const working = yield* fork(use(Transaction.withTransaction(Effect.andThen(producer.send("1"), Effect.never))))
+      yield* a.received("SEND")
+      yield* Effect.andThen(a.stop, TestClock.adjust("1 second"))
+      yield* client.switchTo(b)
+      assert.strictEqual((yield* Effect.flip(Fiber.join(working))).reason._tag, "TransactionAbortedError")
+    }))
+
   const cases = [
     ["ADD_PARTITION_TO_TXN", "TransactionAbortedError"],
     ["SEND", "TransactionAbortedError"],
     ["ACK", "TransactionAbortedError"],
     ["END_TXN", "TransactionUnknownError"]
   ] as const
-  it.live.each(cases)("ends, and the new cluster sees nothing of it: %s", ([step, tag]) =>
+  it.effect.each(cases)("ends, and the new cluster sees nothing of it: %s", ([step, tag]) =>
     Effect.gen(function*() {
       const { a, b, client, use } = yield* startPair()
       const producer = yield* use(Producer.make(plain))
@@ -389,7 +471,7 @@ describe("a transaction in a switch", () => {
       )
       const working = yield* fork(outcome)
       yield* a.received(step)
-      yield* client.switchTo(b)
+      yield* switchAfterWaiting(client, b)
       assert.strictEqual(yield* Fiber.join(working), tag)
       yield* producer.send("plain")
       assert.deepStrictEqual([storedOn(b), typesOf(b).filter((type) => /TXN|ACK/.test(type))], [["plain"], []])

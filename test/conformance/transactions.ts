@@ -2,8 +2,18 @@
  * Transactions, on the TestBroker and on a real Pulsar.
  */
 import { assert, describe } from "@effect/vitest"
-import { Effect, Exit, Fiber, Schema, Scope, Stream } from "effect"
-import { Codec, Consumer, Producer, PulsarClient, TableView, Topic, Transaction } from "../../src/index.ts"
+import { Deferred, Effect, Exit, Fiber, Schema, Scope, Stream } from "effect"
+import {
+  Codec,
+  Consumer,
+  NodeTransport,
+  Producer,
+  PulsarClient,
+  TableView,
+  Topic,
+  Transaction
+} from "../../src/index.ts"
+import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { aborted, committed, contentOf, numbered, outcomeOf, pipeline, valuesOf } from "../Transaction/support.ts"
 import { type Tap, tap } from "../Transaction/tap.ts"
 import type { Broker } from "./broker.ts"
@@ -43,6 +53,25 @@ export const transactions = (name: string, getBroker: () => Broker) =>
       yield* allAcked(broker, input.name)
     })
 
+    testOn(getBroker)("a switch of clusters leaves no transaction open on the old one", (broker) =>
+      Effect.gen(function*() {
+        const standby = yield* TestBroker.make()
+        const client = yield* Effect.provide(PulsarClient.make({ serviceUrl: broker.serviceUrl }), NodeTransport.layer)
+        const use = Effect.provideService(PulsarClient.PulsarClient, client)
+        const { consumer, consumerOptions, feed, move, output } = yield* use(pipeline())
+        yield* feed("a")
+        const message = yield* consumer.receive
+        const moved = yield* Deferred.make<void>()
+        const work = Effect.all([move(message), Deferred.succeed(moved, undefined), Effect.never])
+        const working = yield* Effect.forkChild(outcomeOf(use(committed(work))))
+        yield* Deferred.await(moved)
+        yield* client.switchTo({ serviceUrl: standby.serviceUrl })
+        assert.strictEqual(yield* Fiber.join(working), "disconnected")
+        // An open transaction would hide the later messages for its time to live, 95 seconds.
+        assert.deepStrictEqual(yield* Effect.timeout(contentOf(output), "20 seconds"), [])
+        assert.strictEqual((yield* (yield* Consumer.make(consumerOptions)).receive).value, "a")
+      }))
+
     for (const fork of ["forkScoped", "forkChild"] as const) {
       test(`a commit includes the first send to a partition that ${fork} has started`, function*() {
         const { consumer, feed, output, producer } = yield* pipeline()
@@ -64,7 +93,9 @@ export const transactions = (name: string, getBroker: () => Broker) =>
 
     test("one transaction spans partitions and subscriptions, and names each once", function*(broker, wire) {
       const topic = textTopic()
-      yield* Effect.promise(() => broker.createPartitionedTopic(topic.name, 3))
+      yield* Effect.promise(() =>
+        broker.createPartitionedTopic(topic.name, 3)
+      )
       const consumers = yield* Effect.forEach(["s", "t"], (subscription) => Consumer.make({ topic, subscription }))
       const producer = yield* Producer.make({ topic, batching: false })
       yield* committed(Effect.andThen(producer.sendAll(numbered(6)), producer.send("last")))
@@ -418,7 +449,8 @@ export const transactions = (name: string, getBroker: () => Broker) =>
         const copies = yield* Consumer.make({ topic: output, subscription: "s" })
         yield* source.sendAll(["a", "bad", "b"])
         yield* Effect.forkScoped(consumer.runTransactions(
-          (messages) => copyUnlessBad(producer, valuesOf(messages)),
+          (messages) =>
+            copyUnlessBad(producer, valuesOf(messages)),
           { maxMessages }
         ))
         assert.deepStrictEqual(valuesOf(yield* receiveN(copies, 2)), ["a", "b"])
