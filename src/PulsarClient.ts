@@ -255,7 +255,7 @@ export const make = Effect.fnUntraced(function*(
   const settings: LinkSettings = { connections, lookups, outages, backoff, ending }
   const clusters = yield* openClusters(checked, settings)
   const transport = yield* Transport
-  yield* EventLoop.watch(() => clusters.link.pool.size(), activity.recording(yield* emitter))
+  yield* EventLoop.watch(() => clusters.link.pool, keepAliveInterval, activity.recording(yield* emitter))
   yield* metered(
     { service_url: clusters.link.cluster.serviceUrl },
     (meter) => meter.gauge(memoryGauge, () => budget.used)

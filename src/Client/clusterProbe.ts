@@ -5,10 +5,12 @@
  * Every check dials a connection of its own. That connection stays open until the next check, so a break between two checks
  * is noticed.
  */
-import type * as Duration from "effect/Duration"
+import * as Clock from "effect/Clock"
+import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Scope from "effect/Scope"
+import { monotonicMillis } from "../internal/monotonicMillis.ts"
 import * as Frame from "../Protocol/frame.ts"
 import type { PulsarError } from "../PulsarError.ts"
 import type { Transport } from "../Transport.ts"
@@ -19,6 +21,9 @@ import { isOfMissingListener } from "./serverError.ts"
 import type { HostPort } from "./serviceUrl.ts"
 
 export const defaultProbeTopic = "persistent://public/default/effect-pulsar-probe"
+
+/** An attempt that ends so long after its time limit was held up by this process, and says nothing of the host. */
+const overdueMillis = 1000
 
 export interface ProbeSettings extends Pick<LinkSettings, "connections" | "lookups"> {
   readonly topic: string
@@ -39,6 +44,7 @@ export const makeProbe = Effect.fnUntraced(function*(
   cluster: () => CheckedCluster,
   { connections, lookups, timeout, topic }: ProbeSettings
 ): Effect.fn.Return<Probe, never, Scope.Scope> {
+  const clock = yield* Clock.Clock
   const parent = yield* Scope.fork(yield* Effect.scope)
   let scope = yield* Scope.fork(parent)
   let kept: Connection.Connection | undefined
@@ -58,8 +64,14 @@ export const makeProbe = Effect.fnUntraced(function*(
     hosts = [address, ...hosts.filter((host) => host !== address)]
   }, Effect.timeoutOrElse({ duration: timeout, orElse: () => Effect.fail(unanswered("probe", undefined, timeout)) }))
 
+  const askAgainIfOverdue = (address: HostPort) =>
+    Effect.suspend(() => {
+      const overdueAt = monotonicMillis(clock) + Duration.toMillis(timeout) + overdueMillis
+      return Effect.catchIf(ask(address), () => monotonicMillis(clock) > overdueAt, () => ask(address))
+    })
+
   return Effect.suspend(() => {
     const wasBroken = kept?.lost !== undefined
-    return Effect.as(Effect.firstSuccessOf(hosts.map((host) => ask(host))), { wasBroken })
+    return Effect.as(Effect.firstSuccessOf(hosts.map(askAgainIfOverdue)), { wasBroken })
   })
 })

@@ -74,6 +74,8 @@ const clientFeatures = {
 }
 /** A timer may fire before bytes that have arrived are read; how long to look again before a peer counts as silent. */
 const silenceGraceMillis = 100
+/** How long a peer may stay silent after the ping that follows a pause of the process. */
+const recheckMillis = 1000
 /** How long a connection that is closed waits for its peer to take what is still queued. */
 const drainMillis = 1000
 /** The largest list of topics. Brokers send a list as one frame, whatever their limit for messages is. */
@@ -117,7 +119,8 @@ export class Connection {
   private readonly runFork: (effect: Effect.Effect<unknown>) => unknown
   private readonly scope: Scope.Closeable
   private nextRequestId = 0
-  private heard = false
+  private reads = 0
+  private pongs = 0
   private rejectedLookups = 0
   private rejectedSince = -Infinity
   private readonly credentials: Credentials
@@ -262,7 +265,7 @@ export class Connection {
 
   /** Takes what one read of the socket gave. */
   onRead(chunks: ReadonlyArray<Uint8Array>): void {
-    this.heard = true
+    this.reads++
     this.yieldsAfterRead = false
     for (const chunk of chunks) {
       const error = this.splitter.push(chunk, this.onFrame)
@@ -290,6 +293,7 @@ export class Connection {
       case Frame.CommandType.PING:
         return this.send({ type: Frame.CommandType.PONG, pong: {} })
       case Frame.CommandType.PONG:
+        this.pongs++
         return
       case Frame.CommandType.CONNECTED: {
         const connected = command.connected!
@@ -386,20 +390,43 @@ export class Connection {
    * silent is found after one interval to two.
    */
   readonly keepAlive: Effect.Effect<void> = Effect.gen({ self: this }, function*() {
-    const interval = this.options.keepAliveInterval
-    yield* Effect.sleep(interval)
+    const intervalMillis = Duration.toMillis(this.options.keepAliveInterval)
+    yield* Effect.sleep(intervalMillis)
     while (this.state !== "Lost") {
-      this.heard = false
-      this.send({ type: Frame.CommandType.PING, ping: {} })
-      yield* Effect.sleep(interval)
-      if (!this.heard) yield* Effect.sleep(silenceGraceMillis)
-      if (!this.heard) {
-        return this.die(
-          Errors.lost(this.name, `no sign of life for ${Duration.toMillis(interval)} ms after a ping`)
-        )
-      }
+      this.ping()
+      yield* this.expectLife(intervalMillis, "after a ping")
     }
   })
+
+  /**
+   * Tests the connection after the process was frozen: a broker or a router may have dropped it without a reset. Bytes from
+   * before the drop may wait in the socket, so only an answer to a new ping ends the test.
+   */
+  recheck(): void {
+    const test = Effect.gen({ self: this }, function*() {
+      yield* Effect.sleep(silenceGraceMillis)
+      const { pongs } = this
+      this.ping()
+      while (this.state !== "Lost" && this.pongs === pongs) {
+        yield* this.expectLife(recheckMillis, "after a pause of this process")
+      }
+    })
+    this.runFork(Effect.forkIn(test, this.scope))
+  }
+
+  private ping(): void {
+    this.send({ type: Frame.CommandType.PING, ping: {} })
+  }
+
+  /** Waits for so long, and gives the peer up if nothing has arrived meanwhile. */
+  private expectLife(millis: number, occasion: string): Effect.Effect<void> {
+    const { reads } = this
+    return Effect.gen({ self: this }, function*() {
+      yield* Effect.sleep(millis)
+      if (this.reads === reads) yield* Effect.sleep(silenceGraceMillis)
+      if (this.reads === reads) this.die(Errors.lost(this.name, `no sign of life for ${millis} ms ${occasion}`))
+    })
+  }
 
   /** Ends the session: every request fails, every handler is told, the socket is closed. The first reason stands. */
   die(error: PulsarError.PulsarError): void {

@@ -41,6 +41,8 @@ export interface ConnectionPool {
   readonly nextConnection: () => Effect.Effect<void>
   /** Ends every connection with this error, at once. Later calls of `get` fail with it too. */
   readonly abandon: (error: PulsarError.PulsarError) => void
+  /** Tests every connection soon, and ends those that don't answer. */
+  readonly recheck: () => void
   /** How many there are, those that are being made among them. */
   readonly size: () => number
   /** The connection to a broker, held until the caller's scope closes. Fails at once when the pool's scope has closed. */
@@ -129,6 +131,7 @@ export const make = Effect.fnUntraced(function*(
       abandoned = error
       for (const connection of open) connection.die(error)
     },
+    recheck: () => open.forEach((connection) => connection.recheck()),
     size: () => places.size,
     get: (target) =>
       Effect.suspend(() => {
