@@ -9,6 +9,7 @@ import type * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Layer from "effect/Layer"
 import type * as Scope from "effect/Scope"
+import { allOrNothing } from "./Client/supervisor.ts"
 import type { Consumer } from "./Consumer/consumer.ts"
 import { open } from "./Consumer/open.ts"
 import type { ByteStream, Options, StreamOptions } from "./Consumer/options.ts"
@@ -149,7 +150,7 @@ export const make = <A, S extends "whole" | "stream" = "whole">(
   options: AnyOptions<A, S>
 ): Effect.Effect<Made<A, S>, PulsarError.PulsarError, PulsarClient | Scope.Scope> =>
   // The type of the values follows from `assembly`, here as in the type.
-  Effect.map(open<unknown>(options), ({ consumer }) => consumer as Made<A, S>)
+  Effect.map(allOrNothing(open<unknown>(options)), ({ consumer }) => consumer as Made<A, S>)
 
 /**
  * A consumer as a layer for a service of yours.

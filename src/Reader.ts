@@ -103,6 +103,8 @@ export interface Options<A> {
    * a `start` that is a function says; `Duration.infinity`: never. Default 1 minute.
    */
   readonly partitionUpdateInterval?: Duration.Input | undefined
+  /** Gives the reader its own connection to each of its brokers; see the consumer's option. Default false. */
+  readonly dedicatedConnection?: boolean | undefined
   /** Shown in the broker's statistics. */
   readonly properties?: Readonly<Record<string, string>> | undefined
 }
@@ -218,6 +220,7 @@ const open = Effect.fnUntraced(function*<A>(
     encryption: options.encryption,
     chunks: options.chunks,
     partitionUpdateInterval: options.partitionUpdateInterval,
+    dedicatedConnection: options.dedicatedConnection,
     deliverIncomplete: true,
     properties: options.properties,
     // Nothing is to come from where it doesn't begin.

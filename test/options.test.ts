@@ -80,6 +80,7 @@ const receiving = {
   encryption: object,
   chunks: object,
   partitionUpdateInterval: positiveTime,
+  dedicatedConnection: flag,
   properties,
   subscription: name,
   onUndecodable: choice
@@ -172,6 +173,7 @@ const tables = [
     hashingScheme: [...choice, "BoostHash"],
     initialSubscription: name,
     partitionUpdateInterval: positiveTime,
+    dedicatedConnection: flag,
     tracing: flag,
     properties
   }),

@@ -18,6 +18,7 @@ import { updateMetric } from "../internal/metricNames.ts"
 import * as PulsarError from "../PulsarError.ts"
 import type { Transport } from "../Transport.ts"
 import { type CheckedCluster, type ClusterLink, type LinkSettings, makeLink } from "./clusterLink.ts"
+import type { Owner } from "./connectionPool.ts"
 import type { Lookup } from "./lookup.ts"
 
 export interface ClusterSwitch {
@@ -36,6 +37,8 @@ export interface ActiveCluster {
   readonly listed: (key: string) => CheckedCluster | undefined
   /** Calls `forget` in each switch, until the scope closes. The caller has no connection at that moment. */
   readonly onSwitch: (forget: (change: ClusterSwitch) => void) => Effect.Effect<void, never, Scope.Scope>
+  /** A new owner of connections, on every cluster. They are closed with the scope. */
+  readonly newOwner: Effect.Effect<Owner, never, Scope.Scope>
   /** `why` is for the log. The cluster that is in use already only gets the new credentials. */
   readonly switchTo: (
     cluster: CheckedCluster,
@@ -75,6 +78,7 @@ export const make = Effect.fnUntraced(function*(
   })
   let current = yield* open(first)
   let isClosed = false
+  let owners = 0
   yield* Effect.addFinalizer(() => Effect.sync(() => isClosed = true))
   const inUse = yield* SubscriptionRef.make<ClusterInUse>({
     serviceUrl: first.serviceUrl,
@@ -128,6 +132,7 @@ export const make = Effect.fnUntraced(function*(
         Effect.sync(() => void listeners.add(forget)),
         () => Effect.sync(() => listeners.delete(forget))
       ),
+    newOwner: Effect.acquireRelease(Effect.sync(() => owners++), (owner) => current.link.pool.release(owner)),
     switchTo: (...args) =>
       switchTo(...args).pipe(Effect.uninterruptible, switching.withPermit, Effect.setContext(context))
   }

@@ -1,5 +1,6 @@
 /**
- * One connection per broker, shared by everything that talks to it, dialled when first needed.
+ * One connection per broker, shared by everything that talks to it, dialled when first needed. An owner has its own
+ * connection to each broker instead.
  *
  * A connection that is lost leaves the pool in the same moment, so the next `get` dials anew while old borrowers see
  * theirs fail. One that nobody borrows is closed after `connectionMaxIdle`.
@@ -36,6 +37,9 @@ export interface Target {
   readonly proxyToBroker: string | undefined
 }
 
+/** Stands for a producer or consumer with the option `dedicatedConnection`. */
+export type Owner = number
+
 export interface ConnectionPool {
   /** What waits until the next connection is made, to whomever; counted from this call on. */
   readonly nextConnection: () => Effect.Effect<void>
@@ -46,10 +50,16 @@ export interface ConnectionPool {
   /** How many there are, those that are being made among them. */
   readonly size: () => number
   /** The connection to a broker, held until the caller's scope closes. Fails at once when the pool's scope has closed. */
-  readonly get: (target: Target) => Effect.Effect<Connection.Connection, PulsarError.PulsarError, Scope.Scope>
+  readonly get: (
+    target: Target,
+    owner?: Owner
+  ) => Effect.Effect<Connection.Connection, PulsarError.PulsarError, Scope.Scope>
+  /** Closes an owner's connections, without the wait of `connectionMaxIdle`. */
+  readonly release: (owner: Owner) => Effect.Effect<void>
 }
 
-const nameOf = (target: Target): string => `${target.proxyToBroker ?? ""}@${ServiceUrl.format(target.address)}`
+const nameOf = (target: Target, owner: Owner | undefined): string =>
+  `${owner ?? ""}/${target.proxyToBroker ?? ""}@${ServiceUrl.format(target.address)}`
 
 /**
  * One connection's place, from its dialling to its end. It is the key in the map and never used again: what belongs to
@@ -59,6 +69,7 @@ interface Place {
   /** The map compares keys by what they hold; this tells one connection from the next. */
   readonly serial: number
   readonly target: Target
+  readonly owner: Owner | undefined
 }
 
 export const make = Effect.fnUntraced(function*(
@@ -81,7 +92,7 @@ export const make = Effect.fnUntraced(function*(
     )
   }
   const leave = (place: Place): void => {
-    const name = nameOf(place.target)
+    const name = nameOf(place.target, place.owner)
     if (places.get(name) === place) places.delete(name)
   }
   const connections: RcMap.RcMap<Place, Connection.Connection, PulsarError.PulsarError> = yield* RcMap.make({
@@ -133,13 +144,21 @@ export const make = Effect.fnUntraced(function*(
     },
     recheck: () => open.forEach((connection) => connection.recheck()),
     size: () => places.size,
-    get: (target) =>
+    release: (owner) =>
+      Effect.suspend(() =>
+        Effect.forEach(
+          [...places.values()].filter((place) => place.owner === owner),
+          (place) => RcMap.invalidate(connections, place),
+          { concurrency: "unbounded", discard: true }
+        )
+      ),
+    get: (target, owner) =>
       Effect.suspend(() => {
         if (closed) return closedError()
-        const name = nameOf(target)
+        const name = nameOf(target, owner)
         let place = places.get(name)
         if (place === undefined) {
-          place = { serial: serial++, target }
+          place = { serial: serial++, target, owner }
           places.set(name, place)
         }
         return RcMap.get(connections, place)

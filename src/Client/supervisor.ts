@@ -25,7 +25,7 @@ import {
 import * as TopicName from "../TopicName.ts"
 import * as Backoff from "./backoff.ts"
 import type { Connection } from "./connection.ts"
-import type { ConnectionPool, Target } from "./connectionPool.ts"
+import type { ConnectionPool, Owner, Target } from "./connectionPool.ts"
 import type { Cluster, Lookup } from "./lookup.ts"
 import { type Outages, settledMillis, whyOf } from "./outages.ts"
 import * as ServerError from "./serverError.ts"
@@ -54,6 +54,8 @@ export interface Options {
   readonly subscription?: string | undefined
   readonly lookup: Lookup
   readonly pool: ConnectionPool
+  /** Absent: the session shares the client's connections. */
+  readonly owner?: Owner | undefined
   readonly outages: Outages
   readonly backoff: Backoff.Backoff
   /** Until when the first open is tried. Absent: nobody waits for it, and it is tried like one that was lost. */
@@ -184,7 +186,7 @@ export const run = Effect.fnUntraced(function*(
   const connect = (assigned: Target | undefined) =>
     Effect.flatMap(
       assigned === undefined ? route.lookup.broker(topic, cluster) : Effect.succeed(assigned),
-      route.pool.get
+      (target) => route.pool.get(target, options.owner)
     )
 
   const open = Effect.fnUntraced(function*(assigned: Target | undefined) {

@@ -99,7 +99,7 @@ export const open = Effect.fnUntraced(function*<A>(
 
   const letters = policy === undefined
     ? undefined
-    : yield* openLetters(policy, selection, options.consumerName ?? options.name, emit)
+    : yield* openLetters(policy, selection, options, emit)
   const receiveQueue: ReceiveQueue<A> = new ReceiveQueue<A>({
     ...settings,
     onUndecodable: options.onUndecodable,

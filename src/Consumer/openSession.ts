@@ -76,6 +76,7 @@ export const sessionOpener = Effect.fnUntraced(
     const cache = new SchemaCache(clock)
     const starts = reading?.startOf(main)
     if (starts?._tag === "Failure") return yield* PulsarError.invalidConfig("createReader", starts.failure, topic)
+    const owner = options.dedicatedConnection ? yield* internals.clusters.newOwner : undefined
     // A broker deletes the idle partitions of a topic that still exists. Subscribing has to bring them back.
     const mayCreate = (part: Topics.Part) =>
       options.createTopic || !selection.named.some(({ topic }) => topic === part.topic)
@@ -150,6 +151,7 @@ export const sessionOpener = Effect.fnUntraced(
             lookup: internals.lookup,
             outages: internals.outages,
             pool: internals.pool,
+            owner,
             backoff: internals.backoff,
             deadline: isLate ? undefined : deadline,
             operationTimeout: internals.operationTimeout,

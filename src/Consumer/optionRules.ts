@@ -62,6 +62,7 @@ export const receivingRules = {
   encryption: decryptionRules,
   chunks: chunkRules,
   partitionUpdateInterval: updateIntervalRule,
+  dedicatedConnection: off,
   properties: O.properties
 }
 

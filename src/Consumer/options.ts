@@ -211,6 +211,11 @@ export interface Options<A> {
    * read from their beginning; `Duration.infinity`: never. Default 1 minute.
    */
   readonly partitionUpdateInterval?: Duration.Input | undefined
+  /**
+   * Gives the consumer its own connection to each of its brokers, so a rate-limited producer can't hold up its permits and
+   * acknowledgements. Its producers of dead letters and retries get their own too. Default false.
+   */
+  readonly dedicatedConnection?: boolean | undefined
   /** Whether `run` handles each message in a span, a child of the one it was sent in. Default: what the client says. */
   readonly tracing?: boolean | undefined
   /** Shown in the broker's statistics. */

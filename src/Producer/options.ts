@@ -162,6 +162,11 @@ export type Options<A> = SendingOptions & {
    * Default 1 minute.
    */
   readonly partitionUpdateInterval?: Duration.Input | undefined
+  /**
+   * Gives the producer its own connection to each of its brokers. A broker enforces a topic's publish rate by not reading the
+   * connection, which stops everything else on it. Default false: the client has one connection per broker.
+   */
+  readonly dedicatedConnection?: boolean | undefined
   /** Whether each `send`, `sendAll` and `sendStream` is a span, whose context goes with the messages. Default: what the client says. */
   readonly tracing?: boolean | undefined
   /** Shown in the broker's statistics. */
@@ -306,6 +311,7 @@ export interface Checked extends Omit<Settings, "producerId" | "instance"> {
   readonly routing: Router.Routing
   readonly hashingScheme: Router.HashingScheme
   readonly partitionUpdateInterval: Duration.Duration
+  readonly dedicatedConnection: boolean
   readonly tracing: boolean | undefined
 }
 
@@ -354,6 +360,7 @@ const rules = O.struct<Options<unknown>>()({
   hashingScheme: O.withDefault(O.oneOf(["javaStringHash", "murmur3"], { Murmur3_32Hash: "murmur3" }), "javaStringHash"),
   initialSubscription: O.nonEmptyText,
   partitionUpdateInterval: updateIntervalRule,
+  dedicatedConnection: O.withDefault(O.flag, false),
   tracing: O.flag,
   properties: O.properties
 })

@@ -21,7 +21,7 @@ import type { Checked } from "./options.ts"
 import { ProducerSession } from "./session.ts"
 
 export const openSessions = Effect.fnUntraced(
-  function*({ partitionUpdateInterval: updateInterval, sealing, ...settings }: Checked) {
+  function*({ dedicatedConnection, partitionUpdateInterval: updateInterval, sealing, ...settings }: Checked) {
     const { internals } = yield* PulsarClient
     const clock = yield* Clock.Clock
     const runFork = Effect.runForkWith(yield* Effect.context<never>())
@@ -44,6 +44,7 @@ export const openSessions = Effect.fnUntraced(
         (_, i) => ({ topic: TopicName.partitionOf(settings.topic, i), partition: i })
       )
 
+    const owner = dedicatedConnection ? yield* internals.clusters.newOwner : undefined
     // All partitions live in one scope, and are closed together before it: each may wait for its receipts, and none takes
     // sends while another is at it. One that is only being made is known, too: the broker may have it already.
     const parts = yield* Scope.make()
@@ -88,6 +89,7 @@ export const openSessions = Effect.fnUntraced(
           lookup: internals.lookup,
           outages: internals.outages,
           pool: internals.pool,
+          owner,
           backoff: internals.backoff,
           deadline,
           operationTimeout: internals.operationTimeout,

@@ -3,7 +3,7 @@
  * URL lists dead hosts.
  */
 import { assert, it } from "@effect/vitest"
-import { Duration, Effect, Stream } from "effect"
+import { Duration, Effect, Exit, Scope, Stream } from "effect"
 import { describe, inject } from "vitest"
 import * as Codec from "../../src/Codec.ts"
 import * as Consumer from "../../src/Consumer.ts"
@@ -49,6 +49,28 @@ describe.skipIf("missing" in given)("sessions with a real Pulsar", () => {
       const sender = yield* producer(mine, { topic: topicOf(fresh("s057")) })
       yield* sender.send("fine")
       yield* Effect.promise(() => ask.deleteNamespace(namespace, true))
+    }))
+
+  it.live("a rate-limited producer with a dedicated connection stops no other topic", () =>
+    Effect.gen(function*() {
+      const namespace = `public/limited-${process.hrtime.bigint()}`
+      yield* Effect.promise(() => ask.createNamespace(namespace))
+      const rate = { publishThrottlingRateInMsg: 10, publishThrottlingRateInByte: -1 }
+      yield* Effect.promise(() => ask.request("POST", `namespaces/${namespace}/publishRate`, rate))
+      const clientScope = yield* Scope.fork(yield* Effect.scope)
+      const use = Effect.provideService(PulsarClient.PulsarClient, yield* Scope.provide(client(), clientScope))
+      const [limited, free] = [topicOf(`persistent://${namespace}/logs`), topicOf(fresh("free"))]
+      const orders = yield* use(Producer.make({ topic: free }))
+      const billing = yield* use(Consumer.make({ topic: free, subscription: "s" }))
+      const logs = yield* use(Producer.make({ topic: limited, dedicatedConnection: true, sendTimeout: "2 seconds" }))
+      // One batch is many times the limit. The broker stores it, and then stops reading the connection.
+      const flood = logs.sendAll(Array.from({ length: 1000 }, String))
+      const stopped = yield* Effect.flip(Effect.forever(flood))
+      assert.strictEqual(stopped.reason._tag, "TimeoutError")
+      yield* Effect.timeout(orders.send("order"), "10 seconds")
+      assert.strictEqual((yield* billing.receive).value, "order")
+      // The client goes first, because the limited producer would wait for the broker to confirm its close.
+      yield* Scope.close(clientScope, Exit.void)
     }))
 
   it.live("a topic that is terminated under a producer: pending and later sends fail within two seconds", () =>

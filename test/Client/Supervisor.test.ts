@@ -53,6 +53,8 @@ const rig = Effect.fnUntraced(function*(
       outages: yield* Outages.make,
       pool: {
         abandon: () => {},
+        recheck: () => {},
+        release: () => Effect.void,
         size: () => 1,
         nextConnection: () => Effect.never,
         get: (target) =>

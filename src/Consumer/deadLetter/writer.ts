@@ -36,6 +36,7 @@ import type { LetterReason, TelemetryEvent } from "../../Telemetry.ts"
 import * as Topic from "../../Topic.ts"
 import * as Transaction from "../../Transaction.ts"
 import { CurrentTransaction } from "../../Transaction/openTransaction.ts"
+import type { CheckedOptions } from "../optionRules.ts"
 import { type DeliveredEntry, raise, type Receipt, stateOf } from "../session/deliveredEntry.ts"
 import { Event, State, step } from "../session/messageState.ts"
 import type { ReceiveStats } from "../session/stats.ts"
@@ -611,14 +612,16 @@ const refused = (operation: string, message: string, { topic }: Envelope) =>
 export const openLetters = Effect.fnUntraced(function*(
   policy: DeadLetter.Policy,
   { codecs, hasSeveral }: Topics.Selection<unknown>,
-  consumerName: string | undefined,
+  options: Pick<CheckedOptions, "consumerName" | "dedicatedConnection" | "name">,
   emit: ((event: TelemetryEvent) => void) | undefined
 ) {
   const client = yield* PulsarClient
   // A scope of their own, so that letters under way aren't torn off when the consumer's begins to close.
   const scope = yield* Effect.acquireRelease(Scope.make(), Scope.close)
   const [source] = codecs.keys()
-  const owner = [hasSeveral ? "topics" : source, policy.subscription, consumerName].filter(Boolean).join("-")
+  const owner = [hasSeveral ? "topics" : source, policy.subscription, options.consumerName ?? options.name].filter(
+    Boolean
+  ).join("-")
   const produce = (name: string, initialSubscription: string | undefined, codec: Codec.Codec<Uint8Array | null>) =>
     Producer.make({
       topic: Topic.make(name, { codec }),
@@ -628,7 +631,8 @@ export const openLetters = Effect.fnUntraced(function*(
       initialSubscription,
       // The context of the message goes with its letter.
       tracing: false,
-      encryption: policy.encryption
+      encryption: policy.encryption,
+      dedicatedConnection: options.dedicatedConnection
     })
   return new Letters({
     policy,
