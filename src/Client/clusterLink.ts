@@ -47,7 +47,7 @@ export const checkCluster = (cluster: Cluster): Effect.Effect<CheckedCluster, Pu
 
 /** The client's settings that hold for every cluster. */
 export interface LinkSettings extends Pick<Supervisor.Options, "backoff" | "outages"> {
-  readonly connections: Omit<ConnectionPool.Options, "auth" | "tls">
+  readonly connections: Omit<ConnectionPool.Options, "auth" | "serviceHosts" | "tls">
   readonly lookups: Omit<Lookup.Options, "serviceUrl">
   readonly ending: <A>(wait: Effect.Effect<A>) => Effect.Effect<A>
 }
@@ -65,6 +65,7 @@ export const makeLink = Effect.fnUntraced(function*(
 ): Effect.fn.Return<ClusterLink, never, Scope.Scope | Transport> {
   const pool = yield* ConnectionPool.make({
     ...connections,
+    serviceHosts: cluster.url.hosts,
     get auth() {
       return cluster.auth
     },

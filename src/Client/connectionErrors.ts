@@ -27,6 +27,21 @@ export const nonsense = (name: string, what: string): PulsarError.PulsarError =>
     new PulsarError.ProtocolError({ message: `${name} sent bytes that make no sense: ${what}` })
   )
 
+/** A failure to reach an address that the user never wrote, with the address's origin and the cure. */
+export const ofAdvertised = (address: string, error: PulsarError.PulsarError): PulsarError.PulsarError => {
+  const { operation, reason, topic } = error
+  const message = `${reason.message}; a lookup gave the address ${address}, and if this client can't use it, ` +
+    "correct the broker's advertisedAddress or set the option listenerName"
+  const explained = reason._tag === "ConnectionError"
+    ? new PulsarError.ConnectionError({ message, cause: reason.cause })
+    : reason._tag === "TimeoutError"
+    ? new PulsarError.TimeoutError({ message, afterMillis: reason.afterMillis })
+    : reason._tag === "CertificateError"
+    ? new PulsarError.CertificateError({ message, code: reason.code, cause: reason.cause })
+    : undefined
+  return explained === undefined ? error : PulsarError.make(operation, explained, topic)
+}
+
 /** `HTTP`, read as the size of a frame. */
 const http = 0x48_54_54_50
 

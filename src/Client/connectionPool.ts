@@ -18,10 +18,13 @@ import * as PulsarError from "../PulsarError.ts"
 import type { Transport } from "../Transport.ts"
 import * as BrokerVersion from "./brokerVersion.ts"
 import * as Connection from "./connection.ts"
+import * as Errors from "./connectionErrors.ts"
 import * as ServiceUrl from "./serviceUrl.ts"
 
 /** What all connections of a client have in common. */
 export interface Options {
+  /** The hosts of the service URL. Every other address comes from a broker. */
+  readonly serviceHosts: ReadonlyArray<ServiceUrl.HostPort>
   readonly tls: Connection.ConnectionOptions["tls"]
   readonly auth: Auth.Auth
   readonly connectTimeout: Duration.Duration
@@ -54,6 +57,8 @@ export interface ConnectionPool {
     target: Target,
     owner?: Owner
   ) => Effect.Effect<Connection.Connection, PulsarError.PulsarError, Scope.Scope>
+  /** Adds the origin of the target's address to a failure to reach it. `get` does that to its own failures. */
+  readonly explain: (target: Target, error: PulsarError.PulsarError) => PulsarError.PulsarError
   /** Closes an owner's connections, without the wait of `connectionMaxIdle`. */
   readonly release: (owner: Owner) => Effect.Effect<void>
 }
@@ -91,6 +96,11 @@ export const make = Effect.fnUntraced(function*(
         "it may ignore options without an error, so upgrade it"
     )
   }
+  const written = new Set(options.serviceHosts.map((host) => ServiceUrl.format(host).toLowerCase()))
+  const explain: ConnectionPool["explain"] = (target, error) => {
+    const address = ServiceUrl.format(target.address)
+    return written.has(address.toLowerCase()) ? error : Errors.ofAdvertised(address, error)
+  }
   const leave = (place: Place): void => {
     const name = nameOf(place.target, place.owner)
     if (places.get(name) === place) places.delete(name)
@@ -105,7 +115,7 @@ export const make = Effect.fnUntraced(function*(
             leave(place)
             runFork(RcMap.invalidate(connections, place))
           }
-        })
+        }).pipe(Effect.mapError((error) => explain(place.target, error)))
         if (abandoned !== undefined) connection.die(abandoned)
         yield* Effect.acquireRelease(Effect.sync(() => open.add(connection)), () =>
           Effect.sync(() => open.delete(connection)))
@@ -144,6 +154,7 @@ export const make = Effect.fnUntraced(function*(
     },
     recheck: () => open.forEach((connection) => connection.recheck()),
     size: () => places.size,
+    explain,
     release: (owner) =>
       Effect.suspend(() =>
         Effect.forEach(

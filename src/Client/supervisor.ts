@@ -183,15 +183,13 @@ export const run = Effect.fnUntraced(function*(
 
   const anew = (after: Duration.Duration): Deadline => ({ at: now() + Duration.toMillis(after), after })
 
-  const connect = (assigned: Target | undefined) =>
-    Effect.flatMap(
-      assigned === undefined ? route.lookup.broker(topic, cluster) : Effect.succeed(assigned),
-      (target) => route.pool.get(target, options.owner)
-    )
+  const locate = (assigned: Target | undefined) =>
+    assigned === undefined ? route.lookup.broker(topic, cluster) : Effect.succeed(assigned)
+  const connect = (target: Target) => route.pool.get(target, options.owner)
 
   const open = Effect.fnUntraced(function*(assigned: Target | undefined) {
     if (deadline === undefined) {
-      const connection = yield* connect(assigned)
+      const connection = yield* connect(yield* locate(assigned))
       // A topic that was handed over is there, and one that has moved may have to be made.
       if (options.verify !== undefined && wasOpen && (assigned ?? cluster) === undefined) {
         yield* isArriving ? verifyOnArrival(route.lookup, topic, options.verify) : options.verify
@@ -202,7 +200,9 @@ export const run = Effect.fnUntraced(function*(
     const { after } = deadline
     const end = endOf(deadline, clock)
     const late = (operation: string) => failure ?? tooLate(operation, after, topic)
-    const connection = yield* until(end, connect(assigned), clock, () => late("lookup"))
+    const target = yield* until(end, locate(assigned), clock, () => late("lookup"))
+    const unreached = () => failure ?? route.pool.explain(target, tooLate("lookup", after, topic))
+    const connection = yield* until(end, connect(target), clock, unreached)
     return yield* options.open(connection, Duration.millis(Math.max(0, end - now()))).pipe(
       Effect.mapError((error) => {
         if (error.reason._tag === "TimeoutError") return late(error.operation)

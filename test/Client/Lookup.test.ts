@@ -169,6 +169,44 @@ describe("proxies", () => {
     }))
 })
 
+describe("an address that the client can't reach", () => {
+  const hint = /a lookup gave the address pulsar-0:6650.*advertisedAddress.*listenerName/
+
+  it.effect.each([false, true])(
+    "is explained when a lookup gave it; in a redirect: %s",
+    (redirect) =>
+      Effect.gen(function*() {
+        const broker = yield* memory()
+        broker.on("LOOKUP", "always", answer({ url: "pulsar://pulsar-0:6650", redirect }))
+        const client = yield* clientOf([broker])
+        const error = yield* failureWithin(client.producer("t"), "31 seconds")
+        assert.strictEqual(error.reason._tag, "ConnectionError")
+        assert.match(error.message, /connection refused/)
+        assert.match(error.message, hint)
+      })
+  )
+
+  it.effect.each([5, 30])(
+    "is explained when it stays silent; operationTimeout %i seconds",
+    (seconds) =>
+      Effect.gen(function*() {
+        const [broker, silent] = [yield* memory(), yield* memory({ host: "pulsar-0", port: 6650 })]
+        broker.on("LOOKUP", "always", answer({ url: silent.serviceUrl }))
+        silent.on("CONNECT", "always", TestBroker.drop)
+        const client = yield* clientOf([broker, silent], { operationTimeout: seconds * 1000 })
+        const error = yield* failureWithin(client.consumer("t"), "10 seconds")
+        assert.strictEqual(error.reason._tag, "TimeoutError")
+        assert.match(error.message, hint)
+      })
+  )
+
+  it.effect("needs no explanation when it is in the service URL", () =>
+    Effect.gen(function*() {
+      const client = yield* clientOf([yield* memory()], { serviceUrl: "pulsar://pulsar-0:6650" })
+      assert.match((yield* failureWithin(client.producer("t"), "31 seconds")).message, /connection refused$/)
+    }))
+})
+
 describe("addresses", () => {
   it.effect("without TLS the plain address is taken, with TLS the other one; the wrong kind is never dialled", () =>
     Effect.gen(function*() {

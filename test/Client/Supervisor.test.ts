@@ -53,6 +53,7 @@ const rig = Effect.fnUntraced(function*(
       outages: yield* Outages.make,
       pool: {
         abandon: () => {},
+        explain: (_, error) => error,
         recheck: () => {},
         release: () => Effect.void,
         size: () => 1,

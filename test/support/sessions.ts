@@ -55,6 +55,7 @@ export const poolTo = (
 ) =>
   Effect.provideService(
     ConnectionPool.make({
+      serviceHosts: brokers,
       tls: undefined,
       auth: Auth.none,
       connectTimeout: Duration.seconds(10),
