@@ -34,7 +34,7 @@ export interface ProbeSettings extends Pick<LinkSettings, "connections" | "looku
 /** One check. It fails when the cluster is down. `wasBroken`: the connection of the check before was lost. */
 export type Probe = Effect.Effect<{ readonly wasBroken: boolean }, PulsarError, Transport>
 
-/** A refusal that only a broker gives that this client can use. */
+/** A refusal that shows a working broker. A cluster without the client's listener is of no use to it. */
 const isAnswer = (error: PulsarError): boolean =>
   ["TopicNotFoundError", "AuthorizationError", "NotAllowedError"].includes(error.reason._tag) &&
   !isOfMissingListener(error)
