@@ -322,7 +322,11 @@ const open = Effect.fnUntraced(function*<A>(
         const { messageId, raw, reason, topic } = delivery
         const { onIncomplete } = options.chunks ?? {}
         const size = raw[0].totalChunkMsgSize
-        const why = `incomplete (${reason}): ${ChunkAssembler.explain(reason, size, maxChunkedMessageSize)}`
+        const isRemnant = options.readCompacted === true && reason === "expired" &&
+          raw[0].chunkId === raw[0].numChunksFromMsg - 1
+        const why = isRemnant
+          ? "only its last chunk is left, probably because compaction has removed the others"
+          : `incomplete (${reason}): ${ChunkAssembler.explain(reason, size, maxChunkedMessageSize)}`
         // For one that is too large there never is.
         const noRoom = reason === "queue_full" || (reason === "memory_limit" && size <= maxChunkedMessageSize)
         if (noRoom ? onIncomplete !== "ack" : onIncomplete === "redeliver") {

@@ -26,7 +26,6 @@ import type { Lenient } from "./internal/lenient.ts"
 import * as O from "./internal/options.ts"
 import { withInspection } from "./internal/withInspection.ts"
 import type { Message } from "./Message.ts"
-import { comparePositions } from "./MessageId.ts"
 import type { PulsarClient } from "./PulsarClient.ts"
 import * as PulsarError from "./PulsarError.ts"
 import * as Reader from "./Reader.ts"
@@ -169,10 +168,12 @@ class Table<A> {
     for (const queue of this.queues) Queue.offerUnsafe(queue, { key, value: value ?? undefined })
   }
 
-  /** Takes over what a new read of the topic has found. If that `isComplete`, all other keys are deleted. */
-  merge(found: ReadonlyMap<string, A | null>, isComplete: boolean): void {
-    for (const key of isComplete ? this.values.keys() : []) if (!found.has(key)) this.set(key, null)
+  /** Takes over what a new read of the topic has found. Returns the number of keys that are gone. */
+  replace(found: ReadonlyMap<string, A>): number {
+    const gone = [...this.values.keys()].filter((key) => !found.has(key))
+    for (const key of gone) this.set(key, null)
     for (const [key, value] of found) this.set(key, value)
+    return gone.length
   }
 
   fail(error: PulsarError.PulsarError): void {
@@ -184,6 +185,7 @@ class Table<A> {
 /**
  * Keeps a table equal to its topic. Compaction removes tombstones, so only the first read uses the compacted topic, and the
  * view then follows the stored messages. When the broker no longer has those, or the cluster is another one, it reads anew.
+ * No answer of a broker tells a trimmed topic from a new one of the same name, so that read replaces all keys.
  */
 class Follower<A> {
   private readonly source: Reader.Internals<A | null>
@@ -192,10 +194,8 @@ class Follower<A> {
   private readonly refreshes = new Set<Deferred.Deferred<void, PulsarError.PulsarError>>()
   /** The sessions' counts when the table was last read anew. */
   private known = { trims: 0, switches: 0 }
-  /** A read has begun anew and has not ended, so the reader is not at the table's position. */
+  /** A new read is due or has begun, so the reader is not at the table's position. */
   private isReloading = false
-  /** The broker has sent a message that only the compacted topic has. So a missing key was deleted, not merely trimmed. */
-  private isCompacted = false
   private isOver = false
   private watched = 0
 
@@ -211,7 +211,10 @@ class Follower<A> {
     if (sessions.length === this.watched) return
     for (const session of sessions) {
       if (session.afterSubscribe !== undefined) continue
-      session.afterSubscribe = () => void this.wakeUp.openUnsafe()
+      session.afterSubscribe = () => {
+        this.isReloading = this.isOutdated
+        this.wakeUp.openUnsafe()
+      }
       // An added partition has nothing compacted yet.
       if (this.watched > 0) session.subscription.readsCompacted = false
     }
@@ -233,7 +236,7 @@ class Follower<A> {
   }
 
   private readonly apply = ({ key, value }: Message<A | null>): void => {
-    if (key !== undefined) this.table.set(key, value)
+    if (key !== undefined && !this.isReloading) this.table.set(key, value)
   }
 
   /** Reads the topic to its end, and anew as long as the cluster changes meanwhile. The table changes in one step. */
@@ -242,27 +245,28 @@ class Follower<A> {
       if (this.isReloading) yield* this.rewind
       this.isReloading = true
       const { switches } = this.counts
-      const found = new Map<string, A | null>()
-      const note = ({ key, messageId, received, value }: Message<A | null>) => {
-        const { markAtStart, readsCompacted } = (received.session as ConsumerSession).subscription
-        this.isCompacted ||= readsCompacted && markAtStart !== undefined &&
-          comparePositions(messageId, markAtStart) <= 0
+      const { state } = this.source.reader.connection
+      const before = yield* state
+      const found = new Map<string, A>()
+      const note = ({ key, value }: Message<A | null>) => {
         if (key === undefined) return
-        if (value === null && this.table.size === 0) found.delete(key)
+        if (value === null) found.delete(key)
         else found.set(key, value)
       }
       yield* this.source.forEach(note, true)
-      const { trims } = this.counts
       for (const session of this.stored) session.stopReadingCompacted()
       // Deleted keys may have their last messages after the last compacted one.
       yield* this.source.forEach(note, true)
       if (switches !== this.counts.switches) continue
-      // The stored topic lacks the message that was read last.
-      this.isCompacted ||= trims !== this.counts.trims
-      this.table.merge(found, this.isCompacted || switches !== this.known.switches)
       this.known = this.counts
-      this.isReloading = false
-      return
+      // A compacted read can't notice that the topic became another one while the client was away.
+      this.isReloading = (yield* state) !== before && this.stored.length > 0
+      const gone = this.table.replace(found)
+      if (gone === 0) return
+      return yield* Effect.logWarning(
+        `${this.source.reader.topic}: the table view has lost ${gone} of its keys, because it had to read the topic anew ` +
+          "and the broker no longer has them; if nobody has deleted them, compact the topic or raise its retention"
+      )
     }
   })
 

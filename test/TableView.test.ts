@@ -1,5 +1,5 @@
 import { assert, describe, it } from "@effect/vitest"
-import { Effect, Exit, Fiber, Schema, Scope } from "effect"
+import { Effect, Exit, Fiber, Schema, Scope, Stream } from "effect"
 import { TestClock } from "effect/testing"
 import * as Codec from "../src/Codec.ts"
 import * as Producer from "../src/Producer.ts"
@@ -63,6 +63,48 @@ describe("TableView", () => {
       yield* settled
       assert.strictEqual(yield* view.get("a"), 2)
       assert.strictEqual((yield* view.connection.state)._tag, "Connected")
+    }).pipe(Effect.provide(TestBroker.layer())))
+
+  it.effect("reads the topic anew when the broker doesn't say where a new subscription stands", () =>
+    Effect.gen(function*() {
+      const broker = yield* TestBroker.TestBroker
+      broker.publishRaw("prices", { partitionKey: "a" }, "1")
+      const view = yield* TableView.make({ topic: prices })
+      broker.on("GET_LAST_MESSAGE_ID", 1, TestBroker.replyError("MetadataError", "no"))
+      broker.deleteTopic("prices")
+      broker.publishRaw("prices", { partitionKey: "b" }, "2")
+      yield* TestClock.adjust("1 second")
+      assert.deepStrictEqual(yield* entriesOf(view), { b: 2 })
+    }).pipe(Effect.provide(TestBroker.layer())))
+
+  it.effect("never has keys of a deleted topic beside those of the new one", () =>
+    Effect.gen(function*() {
+      const broker = yield* TestBroker.TestBroker
+      broker.publishRaw("prices", { partitionKey: "a" }, "1")
+      const view = yield* TableView.make({ topic: prices })
+      const changes = yield* Effect.forkChild(Stream.runCollect(Stream.take(view.changes, 3)))
+      yield* settled
+      broker.deleteTopic("prices")
+      broker.publishRaw("prices", { partitionKey: "b" }, "2")
+      yield* TestClock.adjust("1 second")
+      assert.deepStrictEqual(yield* Fiber.join(changes), [
+        { key: "a", value: 1 },
+        { key: "a", value: undefined },
+        { key: "b", value: 2 }
+      ])
+    }).pipe(Effect.provide(TestBroker.layer())))
+
+  it.effect("equals a new view when the topic is created again during its first read", () =>
+    Effect.gen(function*() {
+      const broker = yield* TestBroker.TestBroker
+      for (const key of ["a", "b", "c", "d"]) broker.publishRaw("prices", { partitionKey: key }, "1")
+      broker.on("FLOW", 2, TestBroker.drop)
+      const making = yield* Effect.forkChild(TableView.make({ topic: prices, receiverQueueSize: 2 }))
+      yield* broker.received("FLOW", { count: 2 })
+      broker.deleteTopic("prices")
+      broker.publishRaw("prices", { partitionKey: "e" }, "2")
+      yield* TestClock.adjust("10 seconds")
+      assert.deepStrictEqual(yield* entriesOf(yield* Fiber.join(making)), { e: 2 })
     }).pipe(Effect.provide(TestBroker.layer())))
 
   it.effect("passes over what can't be decoded, or fails with it", () =>

@@ -136,6 +136,8 @@ export interface Chunk<out M> {
   readonly publishTime: number
   /** The entry's checksum. It tells a copy from another message with the same uuid, size and publish time. */
   readonly checksum?: number | undefined
+  /** Compaction keeps only the last chunk of a message. If that comes first in a compacted read, no other will follow. */
+  readonly isCompactedRead?: boolean | undefined
   /** Whether its bytes are those of the message as they are: neither compressed nor encrypted. */
   readonly isPlain: boolean
   /** `num_messages_in_batch`. Chunks are never batched, more than 1 is a lie; the broker charged that many permits. */

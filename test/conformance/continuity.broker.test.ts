@@ -2,13 +2,14 @@
  * The suite of `continuity.ts` on a real broker, and what only a real broker does: compaction, trimming and expiry.
  */
 import { assert, describe } from "@effect/vitest"
-import { Effect } from "effect"
+import { Effect, Stream } from "effect"
 import { inject } from "vitest"
 import { Codec, Consumer, Producer, Reader, TableView, Topic } from "../../src/index.ts"
 import { admin } from "../pulsar/admin.ts"
+import { logs } from "../support/logs.ts"
 import { ofPulsar } from "./broker.ts"
 import { across, behindAddress, continuity, numbers, readAll, readN, values, viewBecomes } from "./continuity.ts"
-import { eventually, needs, receiveN, testOn, topicName } from "./support.ts"
+import { eventually, idOf, needs, receiveN, testOn, topicName } from "./support.ts"
 
 const given = inject("broker")
 
@@ -25,18 +26,17 @@ describe.skipIf("missing" in given)("a real Pulsar", () => {
     const producer = yield* Producer.make({ topic, batching: false })
     const put = (keys: ReadonlyArray<string>) => producer.sendAll(keys, (_, i) => ({ key: keys[i] }))
     yield* put(keys)
+    const trimmed = () =>
+      api.request("POST", `${topic.name.replace("://", "/")}/trim`).catch(() => {})
+        .then(() => api.internalStats(topic.name))
+    const trimClosed = eventually("trimmed", trimmed, ({ ledgers }) => ledgers.length === 1)
     return {
       topic,
       put,
       remove: (key: string) => producer.send(null, { key }),
       compact: Effect.promise(() => api.run((api) => api.topics.compact(topic.name))),
-      trim: Effect.gen(function*() {
-        yield* Effect.promise(() => api.unload(topic.name))
-        const trimmed = () =>
-          api.request("POST", `${topic.name.replace("://", "/")}/trim`).catch(() => {})
-            .then(() => api.internalStats(topic.name))
-        yield* eventually("trimmed", trimmed, ({ ledgers }) => ledgers.length === 1)
-      })
+      trimClosed,
+      trim: Effect.andThen(Effect.promise(() => api.unload(topic.name)), trimClosed)
     }
   })
   const asEntries = (keys: ReadonlyArray<string>) => Object.fromEntries(keys.map((key) => [key, key]))
@@ -114,16 +114,53 @@ describe.skipIf("missing" in given)("a real Pulsar", () => {
       }))
   }
 
-  test("a table view keeps the keys that the broker has only trimmed", () =>
+  test("a resumed reader gives no message twice while it looks for chunks that compaction has removed", () =>
+    Effect.gen(function*() {
+      const { compact, put, topic } = yield* table([])
+      const start = idOf((yield* put(["start"]))[0])
+      const producer = yield* Producer.make({ topic, sending: "chunk", maxMessageSize: 500 })
+      for (const key of numbers(4)) {
+        yield* Effect.andThen(producer.send("x".repeat(1000), { key: `large-${key}` }), put([key]))
+      }
+      yield* compact
+      const reader = yield* Reader.make({ topic, start, readCompacted: true, receiverQueueSize: 2 })
+      assert.deepStrictEqual(yield* readAll(reader), numbers(4))
+    }))
+
+  test("a table view keeps trimmed keys, until the broker has trimmed its position too", () =>
     Effect.gen(function*() {
       yield* needs("3.0", "a topic can't be trimmed on request")
-      const { put, topic, trim } = yield* table(["a", "b"])
+      const { put, topic, trim, trimClosed } = yield* table(["a", "b"])
       const { pointTo, use } = yield* behindAddress(broker.serviceUrl)
       const view = yield* use(TableView.make({ topic }))
+      yield* Effect.promise(() => api.createSubscription(topic.name, "keeper", "earliest"))
+      yield* across(view, Effect.promise(() => api.unload(topic.name)))
+      yield* Effect.andThen(put(["c"]), view.refresh)
+      yield* Effect.promise(() => api.deleteSubscription(topic.name, "keeper"))
+      yield* trimClosed
+      yield* across(view, pointTo(broker.serviceUrl))
+      yield* view.refresh
+      assert.deepStrictEqual(Object.fromEntries(yield* view.entries), asEntries(["a", "b", "c"]))
+
       yield* Effect.andThen(pointTo(undefined), trim)
-      yield* put(["c"])
+      yield* put(["d"])
       yield* pointTo(broker.serviceUrl)
-      yield* viewBecomes(view, asEntries(["a", "b", "c"]))
+      yield* viewBecomes(view, asEntries(["d"]))
+    }))
+
+  test("the last chunks that compaction leaves hold up neither a table view nor a reader", () =>
+    Effect.gen(function*() {
+      const { compact, topic } = yield* table(["plain"])
+      const producer = yield* Producer.make({ topic, sending: "chunk", maxMessageSize: 500 })
+      yield* producer.sendAll(numbers(15).map((n) => n.repeat(1000)), (_, i) => ({ key: String(i) }))
+      yield* compact
+      const log = logs()
+      const view = yield* log.within(Effect.timeout(TableView.make({ topic }), "20 seconds"))
+      assert.deepStrictEqual(Object.fromEntries(yield* view.entries), asEntries(["plain"]))
+      assert.match(log.lines.join("\n"), /compaction has removed/)
+      const reader = yield* Reader.make({ topic, start: "earliest", readCompacted: true })
+      const deliveries = yield* Effect.timeout(Stream.runCollect(reader.deliveriesToEnd), "20 seconds")
+      assert.deepStrictEqual(deliveries.map(({ _tag }) => _tag), ["Message", ...numbers(15).map(() => "Incomplete")])
     }))
 
   test("a reader gets the stored messages that expire on its subscription", () =>

@@ -3,8 +3,9 @@
  * answers at the same address. Also readers that resume among interleaved chunks.
  */
 import { assert, describe } from "@effect/vitest"
-import { Effect, Exit, Layer, Result, Scope, Stream } from "effect"
+import { Effect, Exit, Fiber, Layer, Result, Scope, Stream } from "effect"
 import * as Net from "node:net"
+import { isDeepStrictEqual } from "node:util"
 import {
   Codec,
   Consumer,
@@ -222,6 +223,26 @@ export const continuity = (name: string, getBroker: () => Broker, getAdmin: () =
         yield* viewBecomes(view, Object.fromEntries(numbers(8).map((key) => [key, key])))
       }))
 
+    for (const isAway of [false, true]) {
+      test(`a table view equals a new one after its topic is created again${isAway ? " during an outage" : ""}`, (broker) =>
+        Effect.gen(function*() {
+          const topic = textTopic()
+          const put = (...keys: Array<string>) =>
+            Effect.scoped(Effect.flatMap(Producer.make({ topic }), (it) => it.sendAll(keys, (key) => ({ key }))))
+          yield* put("a", "b")
+          const { pointTo, use } = yield* behindAddress(broker.serviceUrl)
+          const log = logs()
+          const view = yield* log.within(use(TableView.make({ topic })))
+          if (isAway) yield* pointTo(undefined)
+          yield* Effect.promise(() => getAdmin().deleteTopic(topic.name, true))
+          yield* put("b", "c")
+          if (isAway) yield* pointTo(broker.serviceUrl)
+          yield* view.refresh
+          assert.deepStrictEqual(Object.fromEntries(yield* view.entries), { b: "b", c: "c" })
+          assert.match(log.lines.join("\n"), /the table view has lost \d of its keys/)
+        }))
+    }
+
     // ---- a reader's cursor is moved ------------------------------------------------------------------------------
 
     for (const skipped of ["all", "some"] as const) {
@@ -290,6 +311,36 @@ export const continuity = (name: string, getBroker: () => Broker, getAdmin: () =
         for (const call of [view.refresh, Stream.runDrain(view.changes)]) {
           assert.strictEqual((yield* Effect.flip(call)).reason._tag, "AlreadyClosedError")
         }
+      }))
+
+    test("ten listeners that join during writes have the view's entries, and a refreshed view is never stale", () =>
+      Effect.gen(function*() {
+        const topic = Topic.make(topicName(), { codec: Codec.nullable(Codec.string) })
+        yield* Effect.promise(() => getAdmin().createPartitionedTopic(topic.name, 2))
+        const producer = yield* Producer.make({ topic })
+        const view = yield* TableView.make({ topic })
+        let written = 0
+        const write = Effect.suspend(() =>
+          producer.send(++written % 5 === 0 ? null : String(written), { key: `other-${written % 23}` })
+        )
+        const writer = yield* Effect.forkScoped(Effect.forever(Effect.andThen(write, Effect.sleep(2))))
+        const caches: Array<Map<string, string>> = []
+        for (const value of numbers(200)) {
+          if (Number(value) % 20 === 10) {
+            const cache = new Map<string, string>()
+            caches.push(cache)
+            yield* Effect.forkScoped(Stream.runForEach(view.changes, ({ key, value }) =>
+              Effect.sync(() => value === undefined ? cache.delete(key) : cache.set(key, value))))
+          }
+          const key = `own-${Number(value) % 7}`
+          yield* Effect.andThen(producer.send(value, { key }), view.refresh)
+          assert.strictEqual(yield* view.get(key), value)
+        }
+        yield* Fiber.interrupt(writer)
+        yield* Effect.andThen(producer.flush, view.refresh)
+        const all = Array.from({ length: 10 }).fill(yield* view.entries)
+        yield* eventually("the caches", () =>
+          Promise.resolve(caches), (caches) => isDeepStrictEqual(caches, all))
       }))
 
     // ---- resuming among chunks -----------------------------------------------------------------------------------

@@ -299,8 +299,10 @@ export class AssemblyStep<M> {
   /** A chunk of a message of which nothing is held. */
   private begin(empty: Assembly<M>, chunk: Chunk<M>): boolean {
     const assembly = withChunk(empty, chunk, this.turn)
-    if (isSound(this.config, chunk)) return this.enter(assembly, chunk)
-    this.giveUp(assembly, "invalid", chunk.now)
+    const isRemnant = chunk.isCompactedRead === true && chunk.chunkId === chunk.numChunks - 1 && !empty.isTail
+    if (!isSound(this.config, chunk)) this.giveUp(assembly, "invalid", chunk.now)
+    else if (isRemnant) this.giveUp(assembly, "expired", chunk.now)
+    else return this.enter(assembly, chunk)
     return false
   }
 

@@ -21,7 +21,7 @@ export type Verdict =
   | "maybeReset"
   /** The broker has lost acknowledgements that it had confirmed. */
   | "reset"
-  /** The broker no longer stores the entries at which a non-durable session wanted to go on. */
+  /** The broker may no longer store the entries at which a non-durable session wanted to go on. */
   | "trimmed"
   /** The topic lacks entries that it had, so ids mean other messages now. */
   | "otherTopic"
@@ -94,7 +94,7 @@ export class Continuity {
   private judge(subscribed: Subscribed): Verdict {
     const { answer, connection, from } = subscribed
     const known = this.mark
-    if (answer?.mark === undefined) return this.durable ? "maybeReset" : "same"
+    if (answer?.mark === undefined) return this.durable ? "maybeReset" : known === undefined ? "same" : "trimmed"
     const { last, mark } = answer
     // A trimmed topic has no last message, but its mark shows how far it goes.
     const end = later(last, mark)

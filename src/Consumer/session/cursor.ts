@@ -222,6 +222,10 @@ export class Cursor {
    * Undefined when it begins where its options say.
    */
   again(forgotten: ReadonlyArray<Forgotten>, held: EntryId | undefined): EntryId | undefined {
+    // An incomplete message is queued when it is given up. The messages after it may have been handed over by then.
+    for (const { messageId, received } of this.isReader ? forgotten : []) {
+      if (isUpTo(messageId, messageId.batchIndex, this.taken)) this.want(received.entries)
+    }
     const first = forgotten.find(({ received }) => !this.isWanted(received.entries))
     const { gap } = this
     if (gap !== undefined) this.arrived = gap.before

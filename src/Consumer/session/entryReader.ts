@@ -400,7 +400,8 @@ export class EntryReader {
       : ChunkPlacement.place(this.deps.assembler.options.config, this.assembly, chunk, this.spare)
     const kept = placed === payload && pinsMore(payload) ? new Uint8Array(payload) : placed
     this.holdEntry(entry)
-    this.step({ ...chunk, checksum, payload: kept })
+    const isCompactedRead = this.settings.isReader && this.deps.subscription.readsCompacted
+    this.step({ ...chunk, checksum, isCompactedRead, payload: kept })
     if (kept !== payload) this.deps.subscription.recycle(payload)
     this.deps.timers.startIn("stall", this.stalls?.begin())
   }

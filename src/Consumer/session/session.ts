@@ -218,8 +218,10 @@ export class ConsumerSession implements Receiver, ReadingSession {
     this.buffer.permits.giveBack(permits, heldBytes)
   }
 
-  onPutBack(message: EntryMessage): void {
-    if (!this.settings.durable) this.cursor.onPutBack(message.messageId)
+  onPutBack({ messageId, received }: EntryMessage): void {
+    // An incomplete message is out of order, so its id is no position to go back to.
+    if (this.settings.isReader && received.chunk?.complete === false) this.cursor.want(received.entries)
+    else if (!this.settings.durable) this.cursor.onPutBack(messageId)
   }
 
   onStreamEnded(message: EntryMessage, wasAlone: boolean): boolean {
