@@ -127,6 +127,26 @@ describe.skipIf("missing" in given)("a real Pulsar", () => {
       assert.deepStrictEqual(yield* readAll(reader), numbers(4))
     }))
 
+  test("a reader doesn't wait for an unread incomplete message that the broker has deleted since", () =>
+    Effect.gen(function*() {
+      const { compact, put, remove, topic } = yield* table(["a"])
+      const producer = yield* Producer.make({ topic, sending: "chunk", maxMessageSize: 500 })
+      yield* Effect.all([producer.send("x".repeat(1000), { key: "large" }), put(["b"]), compact])
+      const { pointTo, use } = yield* behindAddress(broker.serviceUrl)
+      const reader = yield* use(Reader.make({ topic, start: "earliest", readCompacted: true }))
+      yield* eventually(
+        "all in the queue",
+        () => api.stats(topic.name),
+        ({ subscriptions }) => subscriptions[reader.subscription].msgOutCounter === 3
+      )
+      // The entries after a gap wait for an answer of the broker. The Stream then takes all three, and puts two back.
+      yield* Effect.andThen(reader.lastMessageIds, reader.lastMessageIds)
+      assert.deepStrictEqual(values(yield* Stream.runCollect(Stream.take(reader.messages, 1))), ["a"])
+      yield* Effect.all([remove("large"), put(["c"]), compact])
+      yield* across(reader, pointTo(broker.serviceUrl))
+      assert.deepStrictEqual(yield* readAll(reader), ["b", "c"])
+    }))
+
   test("a table view keeps trimmed keys, until the broker has trimmed its position too", () =>
     Effect.gen(function*() {
       yield* needs("3.0", "a topic can't be trimmed on request")

@@ -56,6 +56,8 @@ export class Cursor {
   private arrived: EntryId | undefined
   /** Asked for again, and not handed over yet: what is behind them may have been. */
   private readonly wanted = new Map<string, EntryId>()
+  /** The entries that a reader wanted at its last subscribe, and that have not come since. */
+  private readonly outstanding = new Set<string>()
   /**
    * Chunks that a reader was handed while something in front of them was wanted. They are told to the broker when it
    * begins in front of them: sent again they could push out what is wanted, each time.
@@ -84,6 +86,7 @@ export class Cursor {
     this.arrived = this.gap = undefined
     this.handed = this.handedBefore = EntrySet.empty
     this.wanted.clear()
+    this.outstanding.clear()
     this.behindWanted.clear()
   }
 
@@ -145,8 +148,15 @@ export class Cursor {
   /** Whether something up to this message was asked for again and is still to come. */
   wantsUpTo(last: MessageId): boolean {
     if (this.wanted.size === 0) return false
-    for (const entry of this.wanted.values()) if (compareEntries(entry, last) <= 0) return true
+    for (const entry of this.wanted.values()) if (compareEntries(entry, last) <= 0 && !this.isGone(entry)) return true
     return false
+  }
+
+  /** Whether the broker has left out a wanted entry. Then it is trimmed or compacted away. */
+  private isGone(entry: EntryId): boolean {
+    const { arrived, gap } = this
+    return gap === undefined && arrived !== undefined && compareEntries(entry, arrived) < 0 &&
+      this.outstanding.has(keyOf(entry))
   }
 
   /** Entries of a message that was given up, or could not be decrypted, are asked for again. */
@@ -176,6 +186,7 @@ export class Cursor {
 
   onArrived(entry: EntryId): void {
     this.arrived = further(this.arrived, entry)
+    if (this.outstanding.size > 0) this.outstanding.delete(keyOf(entry))
   }
 
   /** The furthest entry that has come from where the session stands. */
@@ -222,6 +233,7 @@ export class Cursor {
    * Undefined when it begins where its options say.
    */
   again(forgotten: ReadonlyArray<Forgotten>, held: EntryId | undefined): EntryId | undefined {
+    this.done([...this.wanted.values()].filter((entry) => this.isGone(entry)))
     // An incomplete message is queued when it is given up. The messages after it may have been handed over by then.
     for (const { messageId, received } of this.isReader ? forgotten : []) {
       if (isUpTo(messageId, messageId.batchIndex, this.taken)) this.want(received.entries)
@@ -243,6 +255,8 @@ export class Cursor {
     else if (this.from !== undefined) candidates.push(this.from)
     this.from = candidates.sort(comparePositions)[0]
     this.arrived = this.gap = undefined
+    this.outstanding.clear()
+    if (this.isReader) { for (const key of this.wanted.keys()) this.outstanding.add(key) }
     return this.from
   }
 }
