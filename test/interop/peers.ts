@@ -4,6 +4,7 @@
  * folder of `test/pulsar/cache.ts`.
  */
 import * as Effect from "effect/Effect"
+import { spawn } from "node:child_process"
 import { createHash } from "node:crypto"
 import { readFile } from "node:fs/promises"
 import { join } from "node:path"
@@ -85,8 +86,14 @@ export const javaTransactions = async (
   return result.stdout.trim().split("\n").map((line) => line.split("\t"))
 }
 
+/** Starts a program of `java/` that talks on its standard input and output. `JAVA_LOG=info` shows the client's log. */
+export const spawnJava = async (program: string, ...args: ReadonlyArray<string>) => {
+  const log = `-Dorg.slf4j.simpleLogger.defaultLogLevel=${process.env["JAVA_LOG"] ?? "off"}`
+  return spawn(javaCommand(), [...await javaArgs(), log, program, ...args], { stdio: ["pipe", "pipe", "inherit"] })
+}
+
 const javaArgs = async (): Promise<ReadonlyArray<string>> => {
-  const sources = [here("java/Interop.java"), here("java/Schemas.java"), here("java/Transactions.java")]
+  const sources = ["Interop", "Schemas", "Transactions", "Differential"].map((name) => here(`java/${name}.java`))
   const pom = here("java/pom.xml")
   await requireJava(17)
   const name = `interop-jar-${javaClientVersion}-${await hashOf(...sources, pom)}`

@@ -1,0 +1,76 @@
+/**
+ * Gives generated histories of a topic to this client and to Java's, and compares what they deliver (test/differential/):
+ *
+ *     npm run test:differential -- [--seed 1] [--count 200] [--version 4.0.8] [--concurrency 8] [--trace] [--client FILE]
+ *
+ * The histories have the seeds from `--seed` on. `--trace` prints the steps of a failed history. `--client` names the
+ * `src/index.ts` of another checkout. With PULSAR_URL and PULSAR_ADMIN_URL, and without `--version`, that broker is used.
+ * Exit code 1 when a difference has no rule.
+ */
+import { resolve } from "node:path"
+import { pathToFileURL } from "node:url"
+import { parseArgs } from "node:util"
+import { makeHistory } from "../test/differential/history.ts"
+import { rules } from "../test/differential/rules.ts"
+import { type Report, startBench } from "../test/differential/run.ts"
+import { startBroker } from "../test/pulsar/broker.ts"
+import { parseVersion } from "../test/pulsar/versions.ts"
+
+const { values } = parseArgs({
+  options: {
+    seed: { type: "string", default: "1" },
+    count: { type: "string", default: "200" },
+    concurrency: { type: "string", default: "8" },
+    version: { type: "string" },
+    trace: { type: "boolean", default: false },
+    client: { type: "string" }
+  }
+})
+
+const whole = (name: "seed" | "count" | "concurrency"): number => {
+  const value = Number(values[name])
+  if (!(Number.isSafeInteger(value) && value >= 1)) {
+    throw new Error(`--${name} ${values[name]}: not a whole number >= 1`)
+  }
+  return value
+}
+
+const seeds = Array.from({ length: whole("count") }, (_, i) => whole("seed") + i).values()
+const length = whole("concurrency")
+const library = values.client === undefined ? undefined : await import(pathToFileURL(resolve(values.client)).href)
+const { PULSAR_ADMIN_URL: adminUrl, PULSAR_URL: serviceUrl } = process.env
+const broker = values.version === undefined && serviceUrl && adminUrl
+  ? { serviceUrl, adminUrl, stop: async () => {} }
+  : await startBroker({
+    version: values.version === undefined ? undefined : parseVersion(values.version),
+    settings: { acknowledgmentAtBatchIndexLevelEnabled: "true" },
+    startTimeoutMs: 300_000
+  })
+
+const reports: Array<Report> = []
+try {
+  const bench = await startBench(broker, library)
+  await Promise.all(Array.from({ length }, async () => {
+    for (const seed of seeds) {
+      const report = await bench.play(makeHistory(seed))
+      reports.push(report)
+      const { trace, unexplained } = report
+      const lines = unexplained.length === 0 ? [] : [...(values.trace ? trace : []), ...unexplained]
+      console.log([`seed ${seed}: ${unexplained.length === 0 ? "passed" : "FAILED"}`, ...lines].join("\n    "))
+    }
+  }))
+  await bench.close()
+} finally {
+  await broker.stop()
+}
+
+for (const { name, reason } of rules) {
+  const count = reports.filter(({ explained }) => explained.includes(name)).length
+  console.log(`"${name}" in ${count} histories. ${reason}`)
+}
+const failed = reports.filter(({ unexplained }) => unexplained.length > 0).map(({ seed }) => seed)
+const compared = reports.reduce((sum, report) => sum + report.compared, 0)
+console.log(
+  `${reports.length} histories, ${compared} messages and keys compared; failed: ${failed.join(", ") || "none"}`
+)
+process.exitCode = failed.length === 0 ? 0 : 1

@@ -1,0 +1,80 @@
+/**
+ * The network between the clients of one history and their broker. Every connection leads to that broker.
+ *
+ * Java connects to the address that a lookup names, unless it has a SOCKS5 proxy. So the link also answers that greeting.
+ */
+import { once } from "node:events"
+import * as Net from "node:net"
+
+export interface Link {
+  readonly port: number
+  /** Ends each open connection after so many more bytes from the broker. */
+  cut(afterBytes: number): void
+  /** Ends all connections, and refuses new ones until `restore`. */
+  outage(): void
+  /** Also takes back the cuts that have not happened yet. */
+  restore(): void
+  close(): void
+}
+
+const socksVersion = 5
+const socksAnswers = [Buffer.of(socksVersion, 0), Buffer.of(socksVersion, 0, 0, 1, 0, 0, 0, 0, 0, 0)]
+
+export const makeLink = async (serviceUrl: string): Promise<Link> => {
+  const { hostname, port } = new URL(serviceUrl)
+  const bytesLeft = new Map<Net.Socket, number>()
+  let isDown = false
+
+  const join = (near: Net.Socket, first: Buffer) => {
+    if (isDown) return void near.destroy()
+    const far = Net.connect({ host: hostname, port: Number(port), noDelay: true })
+    bytesLeft.set(near, Infinity)
+    near.on("close", () => {
+      bytesLeft.delete(near)
+      far.destroy()
+    })
+    far.on("error", () => {}).on("close", () => near.destroy())
+    far.on("data", (bytes: Buffer) => {
+      const left = bytesLeft.get(near)
+      if (left === undefined) return
+      bytesLeft.set(near, left - bytes.length)
+      near.write(bytes.subarray(0, Math.max(0, left)), () => bytes.length >= left && near.destroy())
+    })
+    far.write(first)
+    near.pipe(far)
+  }
+
+  // Even in an outage the greeting is answered: Java never connects again after a broken one.
+  const greet = (near: Net.Socket, answers: ReadonlyArray<Buffer>) =>
+    near.once("data", (bytes: Buffer) => {
+      if (bytes[0] !== socksVersion) return join(near, bytes)
+      near.write(answers[0])
+      greet(near, answers.slice(1))
+    })
+
+  const server = Net.createServer({ noDelay: true }, (near) => greet(near.on("error", () => {}), socksAnswers))
+  await once(server.listen(0, "127.0.0.1"), "listening")
+
+  const cut = (afterBytes: number) => {
+    for (const socket of bytesLeft.keys()) {
+      if (afterBytes === 0) socket.destroy()
+      else bytesLeft.set(socket, afterBytes)
+    }
+  }
+  return {
+    port: (server.address() as Net.AddressInfo).port,
+    cut,
+    outage() {
+      isDown = true
+      cut(0)
+    },
+    restore() {
+      isDown = false
+      for (const [socket, left] of bytesLeft) if (left > 0) bytesLeft.set(socket, Infinity)
+    },
+    close() {
+      cut(0)
+      server.close()
+    }
+  }
+}
