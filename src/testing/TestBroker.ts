@@ -5,8 +5,7 @@
  * It answers as a broker of Pulsar 4.0 does, so that what a test proves here holds there. Inside it runs no timers but the
  * Effect clock's: under TestClock, with the memory transport, a test decides when anything happens.
  *
- * It is no broker to run a service on: there is no storage behind it, no cluster, no authorization, no compaction
- * and no geo-replication.
+ * It is no broker to run a service on: there is no storage behind it, no cluster, no authorization and no geo-replication.
  *
  * @since 0.1.0
  */

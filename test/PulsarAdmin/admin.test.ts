@@ -22,10 +22,11 @@ describe("PulsarAdmin on TestBroker", () => {
 
   it.effect("works under TestClock, and says what TestBroker lacks", () =>
     Effect.gen(function*() {
-      const { topics } = yield* PulsarAdmin.PulsarAdmin
+      const { namespaces, topics } = yield* PulsarAdmin.PulsarAdmin
       yield* topics.create("t")
       yield* topics.setPolicies("t", { ttl: "1 hour" })
-      assert.match((yield* Effect.flip(topics.compact("t"))).message, /TestBroker does not have/)
+      const refused = yield* Effect.flip(namespaces.grant("public/default", "role", ["consume"]))
+      assert.match(refused.message, /TestBroker does not have/)
     }).pipe(Effect.provide(TestBroker.layer())))
 
   it.effect("warns of a time without a unit", () =>

@@ -4,6 +4,7 @@ import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { admin } from "../pulsar/admin.ts"
 import { ofTestBroker } from "./broker.ts"
 import { continuity } from "./continuity.ts"
+import { oldTopics } from "./oldTopics.ts"
 
 const scope = Scope.makeUnsafe()
 let broker: TestBroker.TestBroker
@@ -14,3 +15,4 @@ beforeAll(async () => {
 afterAll(() => Effect.runPromise(Scope.close(scope, Exit.void)))
 
 continuity("continuity on the TestBroker", () => ofTestBroker(broker), () => admin(broker.adminUrl!))
+oldTopics("old topics on the TestBroker", () => ofTestBroker(broker), () => admin(broker.adminUrl!))

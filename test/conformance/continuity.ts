@@ -223,6 +223,28 @@ export const continuity = (name: string, getBroker: () => Broker, getAdmin: () =
         yield* viewBecomes(view, Object.fromEntries(numbers(8).map((key) => [key, key])))
       }))
 
+    test("behind an address that leads to higher ids nobody misses a message, and a view equals a new one", (broker) =>
+      Effect.gen(function*() {
+        const topic = textTopic()
+        const first = yield* TestBroker.make()
+        first.publishRaw(topic.name, { partitionKey: "old" }, "old")
+        yield* Effect.promise(() => getAdmin().createSubscription(topic.name, "s", "earliest"))
+        yield* Effect.promise(() => broker.unload(topic.name))
+        yield* (yield* Producer.make({ topic })).sendAll(numbers(3), (key) => ({ key }))
+        const { pointTo, use } = yield* behindAddress(first.serviceUrl)
+        const consumer = yield* use(Consumer.make({ topic, subscription: "s", initialPosition: "earliest" }))
+        const reader = yield* use(Reader.make({ topic, start: "earliest" }))
+        const view = yield* use(TableView.make({ topic }))
+        const old = yield* consumer.receive
+        assert.deepStrictEqual(yield* readAll(reader), ["old"])
+        yield* across(consumer, pointTo(broker.serviceUrl))
+        yield* consumer.ackCumulative(old)
+        assert.deepStrictEqual(yield* readAll(reader), numbers(3))
+        yield* viewBecomes(view, { 0: "0", 1: "1", 2: "2" })
+        yield* across(consumer, pointTo(broker.serviceUrl))
+        assert.deepStrictEqual(yield* receiveRest(consumer, topic), numbers(3))
+      }))
+
     for (const isAway of [false, true]) {
       test(`a table view equals a new one after its topic is created again${isAway ? " during an outage" : ""}`, (broker) =>
         Effect.gen(function*() {

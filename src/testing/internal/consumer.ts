@@ -47,6 +47,7 @@ export interface ConsumerOptions {
   readonly metadata: Readonly<Record<string, string>>
   /** The consumer reads any schema, and so keeps nobody from bringing the first. */
   readonly isAutoConsume?: boolean
+  readonly readsCompacted?: boolean
   /** Key_Shared. */
   readonly ranges: ReadonlyArray<{ readonly start: number; readonly end: number }>
 }
@@ -59,6 +60,7 @@ export class Consumer {
   readonly metadata: Readonly<Record<string, string>>
   readonly ranges: ConsumerOptions["ranges"]
   readonly isAutoConsume: boolean
+  readonly readsCompacted: boolean
   epoch: number | undefined
   permits = 0
   /** All that was granted, and spent, since it subscribed. */
@@ -85,6 +87,7 @@ export class Consumer {
     this.metadata = options.metadata
     this.ranges = options.ranges
     this.isAutoConsume = options.isAutoConsume ?? false
+    this.readsCompacted = options.readsCompacted ?? false
   }
 
   grant(permits: number): void {

@@ -30,6 +30,12 @@ const u64 = (value: number): U64Input => value < 0 ? noRequest : value
 const success = (connection: Connection, requestId: Long): void =>
   connection.send({ type: CommandType.SUCCESS, success: { requestId } })
 
+/** The first index that a consumer can read at or behind a position. */
+const indexOf = (log: EntryLog, position: Position, readsCompacted: boolean): number =>
+  readsCompacted && log.compacted !== undefined
+    ? log.ceiling(position, true)
+    : Math.max(log.first, log.ceiling(position))
+
 /** Where a new subscription begins: the last index that counts as acknowledged. */
 const startMark = (log: EntryLog, subscribe: CommandSubscribe, now: number): number => {
   const initial = subscribe.initialPosition === 1 ? log.first - 1 : log.end - 1
@@ -39,8 +45,9 @@ const startMark = (log: EntryLog, subscribe: CommandSubscribe, now: number): num
   }
   if (subscribe.startMessageId == null) return initial
   const start = positionOf(subscribe.startMessageId)
-  if (start.ledgerId < 0) return log.first - 1
-  const index = log.ceiling(start)
+  // Only a start id leads to the compacted entries before the first stored ledger. The initial position does not.
+  const index = indexOf(log, start, subscribe.readCompacted)
+  if (start.ledgerId < 0) return index - 1
   if (index < log.end) return index - 1
   // Behind the end the initial position decides; but the very next entry is a place of its own.
   const last = log.position(log.end - 1)
@@ -144,6 +151,7 @@ const onSubscribe: Handler = (connection, command) => {
       name: subscribe.consumerName,
       priority: subscribe.priorityLevel,
       isAutoConsume: subscribe.schema?.type === autoConsume.type,
+      readsCompacted: subscribe.readCompacted,
       epoch: Object.hasOwn(subscribe, "consumerEpoch") ? Uint64.toNumber(subscribe.consumerEpoch) : undefined,
       metadata: fromPairs(subscribe.metadata),
       ranges: subscribe.keySharedMeta?.hashRanges ?? []
@@ -199,8 +207,6 @@ const find = (connection: Connection, consumerId: Long, requestId: Long): Consum
   return place
 }
 
-const indexOf = (log: EntryLog, position: Position): number => position.ledgerId < 0 ? log.first : log.ceiling(position)
-
 const onSeek: Handler = (connection, { seek }) => {
   const { consumerId, messageId, messagePublishTime, requestId } = seek!
   const place = find(connection, consumerId, requestId)
@@ -208,13 +214,13 @@ const onSeek: Handler = (connection, { seek }) => {
   const { isPersistent, log } = place.topic
   if (!isPersistent) return success(connection, requestId)
   let index: number
-  if (messageId != null) index = indexOf(log, positionOf(messageId))
+  if (messageId != null) index = indexOf(log, positionOf(messageId), place.consumer.readsCompacted)
   else if (Object.hasOwn(seek!, "messagePublishTime")) index = log.firstPublishedAt(Uint64.toNumber(messagePublishTime))
   else {
     return connection.sendError(requestId, "MetadataError", "Message id and message publish time were not present")
   }
   const left = messageId != null && messageId.ackSet.length > 0 ? messageId.ackSet.map(Uint64.toBigInt) : undefined
-  for (const { id, link } of place.subscription.moveTo(Math.max(index, log.first), left)) {
+  for (const { id, link } of place.subscription.moveTo(index, left)) {
     connection.broker.sayConsumerClosed(link, id)
   }
   success(connection, requestId)
@@ -273,7 +279,7 @@ export const consuming: { readonly [Name in CommandName]?: Handler } = {
     if (!topic.isPersistent) {
       return connection.sendError(requestId, "UnknownError", "Failed to recover Transaction Buffer.")
     }
-    const last = topic.lastMessage()
+    const last = topic.lastMessage(place.consumer.readsCompacted)
     const mark = topic.log.position(subscription.cursor.mark)
     connection.send({
       type: CommandType.GET_LAST_MESSAGE_ID_RESPONSE,

@@ -163,10 +163,10 @@ export class SingleActiveDispatcher implements Dispatcher {
       let room = Math.min(active.permits, readBatch)
       const before = room
       while (room > 0 && this.readAt < end) {
-        const index = Math.max(this.readAt, log.first)
-        this.readAt = index + 1
-        if (passOver(this.context, index)) continue
-        deliver(this.context, active, log.at(index), 0, active.epoch)
+        const index = this.readAt++
+        const entry = log.read(index, active.readsCompacted)
+        if (entry === undefined || passOver(this.context, index)) continue
+        deliver(this.context, active, entry, 0, active.epoch)
         room--
       }
       if (room === before) break

@@ -49,7 +49,11 @@ export class EntryLog {
   /** The index of `entries[0]`. */
   private offset = 0
   private readonly ledgers: Array<Ledger> = []
+  /** Ledgers that are trimmed. The compacted entries still have their ids. */
+  private readonly trimmed: Array<Ledger> = []
   private messageCount = 0
+  /** What compaction has left of the entries before `horizon`, by index. */
+  compacted: { readonly horizon: number; readonly entries: ReadonlyMap<number, Entry> } | undefined
   bytes = 0
 
   constructor(ledgerId: number) {
@@ -72,6 +76,14 @@ export class EntryLog {
 
   at(index: number): Entry {
     return this.entries[index - this.offset]
+  }
+
+  /** The entry that a consumer gets at an index. Undefined when it is deleted. */
+  read(index: number, readsCompacted: boolean): Entry | undefined {
+    const { compacted } = this
+    return readsCompacted && compacted !== undefined && index < compacted.horizon
+      ? compacted.entries.get(index)
+      : this.at(index)
   }
 
   stored(): ReadonlyArray<Entry> {
@@ -103,9 +115,15 @@ export class EntryLog {
     this.ledgers.push({ id: ledgerId, first: this.end, count: 0 })
   }
 
+  /** Deletes the closed ledgers that lie wholly before an index. */
+  trim(index: number): void {
+    while (this.ledgers.length > 1 && this.ledgers[1].first <= index) this.trimmed.push(this.ledgers.shift()!)
+    this.dropBefore(this.ledgers[0].first, Infinity)
+  }
+
   /** The first index at or behind a position, in whatever ledger that is. */
-  ceiling({ entryId, ledgerId }: Position): number {
-    for (const ledger of this.ledgers) {
+  ceiling({ entryId, ledgerId }: Position, readsCompacted = false): number {
+    for (const ledger of readsCompacted ? [...this.trimmed, ...this.ledgers] : this.ledgers) {
       if (ledger.id < ledgerId) continue
       if (ledger.id > ledgerId) return ledger.first
       return ledger.first + Math.min(Math.max(entryId, 0), ledger.count)

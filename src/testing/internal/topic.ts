@@ -4,6 +4,7 @@
  */
 import type { MessageMetadata } from "../../Protocol/PulsarApiGenerated.js"
 import * as Uint64 from "../../Protocol/uint64.ts"
+import { compact } from "./compaction.ts"
 import type { Consumer, Link } from "./consumer.ts"
 import { type Entry, EntryLog } from "./entryLog.ts"
 import { type Refusal, refusal } from "./refusal.ts"
@@ -292,16 +293,36 @@ export class Topic {
   }
 
   /** Entry and batch index of the last message that can be read. */
-  lastMessage(): { readonly ledgerId: number; readonly entryId: number; readonly batchIndex: number } {
-    const { first } = this.log
-    let end = this.transactions.readableEnd(this.log.end)
-    while (this.transactions.isAborted(end - 1)) end--
-    if (end === 0) return { ledgerId: -1, entryId: -1, batchIndex: -1 }
-    const position = this.log.position(end - 1)
-    if (end <= first) return { ...position, batchIndex: -1 }
-    const { metadata } = this.log.at(end - 1)
+  lastMessage(
+    readsCompacted = false
+  ): { readonly ledgerId: number; readonly entryId: number; readonly batchIndex: number } {
+    const { log, transactions } = this
+    let end = transactions.readableEnd(log.end)
+    while (transactions.isAborted(end - 1)) end--
+    const compacted = readsCompacted && end <= (log.compacted?.horizon ?? -1) ? log.compacted : undefined
+    const entry = compacted === undefined ? log.at(end - 1) : [...compacted.entries.values()].at(-1)
+    if (entry === undefined) {
+      const position = log.position(compacted === undefined ? end - 1 : -1)
+      return { ...(position.entryId < 0 ? { ledgerId: -1, entryId: -1 } : position), batchIndex: -1 }
+    }
+    const { entryId, ledgerId, metadata } = entry
     const isBatch = Object.hasOwn(metadata, "numMessagesInBatch")
-    return { ...position, batchIndex: isBatch ? metadata.numMessagesInBatch - 1 : -1 }
+    return { ledgerId, entryId, batchIndex: isBatch ? metadata.numMessagesInBatch - 1 : -1 }
+  }
+
+  compact(): void {
+    const { log, transactions } = this
+    const { entries = new Map<number, Entry>(), horizon: from = 0 } = log.compacted ?? {}
+    const horizon = transactions.readableEnd(log.end)
+    const newer = log.stored().filter(({ index }) => index >= from && index < horizon && !transactions.isAborted(index))
+    const kept = compact([...entries.values(), ...newer])
+    log.compacted = { horizon, entries: new Map(kept.map((entry) => [entry.index, entry])) }
+  }
+
+  /** Deletes the closed ledgers that the durable subscriptions and the compaction are done with. Retention is ignored. */
+  trim(): void {
+    const marks = [...this.subscriptions.values()].filter(({ durable }) => durable).map(({ cursor }) => cursor.mark + 1)
+    this.log.trim(Math.min(this.log.compacted?.horizon ?? Infinity, ...marks))
   }
 }
 

@@ -46,6 +46,12 @@ export const answerTopic = (
       return verbs.deleteTopic(name)
     case "PUT unload":
       return verbs.unload(name)
+    case "PUT compaction":
+      return parts.forEach((part) => part.compact())
+    case "GET compaction":
+      return { status: parts[0].log.compacted === undefined ? "NOT_RUN" : "SUCCESS" }
+    case "POST trim":
+      return parts.forEach((part) => part.trim())
     case "POST terminate":
       verbs.terminate(name)
       return { ...parts[0].lastMessage(), batchIndex: -1 }

@@ -1,0 +1,207 @@
+/**
+ * Readers and table views on topics that are compacted, trimmed or expired.
+ */
+import { assert, describe } from "@effect/vitest"
+import { Effect, Stream } from "effect"
+import { Codec, Consumer, Producer, Reader, TableView, Topic } from "../../src/index.ts"
+import type { Admin } from "../pulsar/admin.ts"
+import { logs } from "../support/logs.ts"
+import type { Broker } from "./broker.ts"
+import { across, behindAddress, numbers, readAll, readN, values, viewBecomes } from "./continuity.ts"
+import { eventually, idOf, needs, receiveN, testOn, topicName } from "./support.ts"
+
+export const oldTopics = (name: string, getBroker: () => Broker, getAdmin: () => Admin) =>
+  describe(name, () => {
+    const test = testOn(getBroker)
+
+    /** A topic with these keys. A key is its own value. */
+    const table = Effect.fnUntraced(function*(keys: ReadonlyArray<string>) {
+      const topic = Topic.make(topicName(), { codec: Codec.nullable(Codec.string) })
+      const producer = yield* Producer.make({ topic, batching: false })
+      const put = (keys: ReadonlyArray<string>) => producer.sendAll(keys, (_, i) => ({ key: keys[i] }))
+      yield* put(keys)
+      const trimmed = () =>
+        getAdmin().request("POST", `${topic.name.replace("://", "/")}/trim`).catch(() => {})
+          .then(() => getAdmin().internalStats(topic.name))
+      const trimClosed = eventually("trimmed", trimmed, ({ ledgers }) => ledgers.length <= 1)
+      return {
+        topic,
+        put,
+        remove: (key: string) => producer.send(null, { key }),
+        compact: Effect.promise(() => getAdmin().run((api) => api.topics.compact(topic.name))),
+        trimClosed,
+        trim: Effect.andThen(Effect.promise(() => getAdmin().unload(topic.name)), trimClosed)
+      }
+    })
+    const asEntries = (keys: ReadonlyArray<string>) => Object.fromEntries(keys.map((key) => [key, key]))
+
+    describe("a compacted topic whose ledgers are trimmed", () => {
+      for (const newer of [0, 1]) {
+        test(`is read whole from the earliest message, with ${newer} newer`, () =>
+          Effect.gen(function*() {
+            const { compact, put, topic, trim } = yield* table(numbers(5))
+            yield* Effect.andThen(compact, trim)
+            yield* put(numbers(newer, 5))
+            const all = numbers(5 + newer)
+            const view = yield* TableView.make({ topic })
+            assert.deepStrictEqual(Object.fromEntries(yield* view.entries), asEntries(all))
+            const options = { topic, readCompacted: true }
+            const reader = yield* Reader.make({ ...options, start: "earliest" })
+            assert.isTrue(yield* reader.hasNext)
+            assert.deepStrictEqual(yield* readAll(reader), all)
+            yield* reader.seek("earliest")
+            assert.deepStrictEqual(yield* readAll(reader), all)
+
+            const consumer = yield* Consumer.make({
+              ...options,
+              subscription: "s",
+              type: "exclusive",
+              durable: false,
+              initialPosition: "earliest"
+            })
+            const messages = yield* receiveN(consumer, all.length)
+            assert.deepStrictEqual(values(messages), all)
+            yield* consumer.redeliverUnacknowledged
+            assert.deepStrictEqual(values(yield* receiveN(consumer, all.length)), all)
+
+            yield* reader.seek(messages[1].messageId)
+            assert.deepStrictEqual(yield* readAll(reader), all.slice(2))
+            const last = yield* Reader.make({ ...options, start: "latest", inclusive: true })
+            assert.deepStrictEqual(yield* readAll(last), all.slice(-1))
+            const latest = yield* Reader.make({ ...options, start: "latest" })
+            assert.deepStrictEqual(yield* readAll(latest), [])
+            yield* put(["new"])
+            assert.deepStrictEqual(yield* readAll(latest), ["new"])
+            yield* latest.seek("earliest")
+            assert.deepStrictEqual(yield* readAll(latest), [...all, "new"])
+          }))
+      }
+
+      test("is read whole over reconnects", () =>
+        Effect.gen(function*() {
+          const { compact, put, topic, trim } = yield* table(numbers(40))
+          yield* Effect.andThen(compact, trim)
+          yield* put(["40"])
+          const { pointTo, use } = yield* behindAddress(getBroker().serviceUrl)
+          const reader = yield* use(
+            Reader.make({ topic, start: "earliest", readCompacted: true, receiverQueueSize: 4 })
+          )
+          yield* across(reader, pointTo(getBroker().serviceUrl))
+          assert.deepStrictEqual(yield* readN(reader, 10), numbers(10))
+          yield* across(reader, pointTo(getBroker().serviceUrl))
+          assert.deepStrictEqual(yield* readN(reader, 10), numbers(10, 10))
+          yield* across(reader, Effect.promise(() => getAdmin().unload(topic.name)))
+          assert.deepStrictEqual(yield* readAll(reader), numbers(21, 20))
+        }))
+    })
+
+    for (const isTrimmed of [false, true]) {
+      test(`a table view loses a key whose tombstone was ${isTrimmed ? "trimmed" : "compacted"} during an outage`, () =>
+        Effect.gen(function*() {
+          if (isTrimmed) yield* needs("3.0", "a subscribe doesn't show that its position was trimmed")
+          const { compact, remove, topic, trim } = yield* table(["a", "b"])
+          const { pointTo, use } = yield* behindAddress(getBroker().serviceUrl)
+          const view = yield* use(TableView.make({ topic }))
+          yield* pointTo(undefined)
+          yield* Effect.andThen(remove("a"), compact)
+          if (isTrimmed) yield* trim
+          yield* pointTo(getBroker().serviceUrl)
+          yield* viewBecomes(view, { b: "b" })
+        }))
+    }
+
+    test("a resumed reader gives no message twice while it looks for chunks that compaction has removed", () =>
+      Effect.gen(function*() {
+        const { compact, put, topic } = yield* table([])
+        const start = idOf((yield* put(["start"]))[0])
+        const producer = yield* Producer.make({ topic, sending: "chunk", maxMessageSize: 500 })
+        for (const key of numbers(4)) {
+          yield* Effect.andThen(producer.send("x".repeat(1000), { key: `large-${key}` }), put([key]))
+        }
+        yield* compact
+        const reader = yield* Reader.make({ topic, start, readCompacted: true, receiverQueueSize: 2 })
+        assert.deepStrictEqual(yield* readAll(reader), numbers(4))
+      }))
+
+    test("a reader doesn't wait for an unread incomplete message that the broker has deleted since", () =>
+      Effect.gen(function*() {
+        const { compact, put, remove, topic } = yield* table(["a"])
+        const producer = yield* Producer.make({ topic, sending: "chunk", maxMessageSize: 500 })
+        yield* Effect.all([producer.send("x".repeat(1000), { key: "large" }), put(["b"]), compact])
+        const { pointTo, use } = yield* behindAddress(getBroker().serviceUrl)
+        const reader = yield* use(Reader.make({ topic, start: "earliest", readCompacted: true }))
+        yield* eventually(
+          "all in the queue",
+          () => getAdmin().stats(topic.name),
+          ({ subscriptions }) => subscriptions[reader.subscription].msgOutCounter === 3
+        )
+        // The entries after a gap wait for an answer of the broker. The Stream then takes all three, and puts two back.
+        yield* Effect.andThen(reader.lastMessageIds, reader.lastMessageIds)
+        assert.deepStrictEqual(values(yield* Stream.runCollect(Stream.take(reader.messages, 1))), ["a"])
+        yield* Effect.all([remove("large"), put(["c"]), compact])
+        yield* across(reader, pointTo(getBroker().serviceUrl))
+        assert.deepStrictEqual(yield* readAll(reader), ["b", "c"])
+      }))
+
+    test("compaction keeps the last message of each key, also inside batches, and no tombstone", () =>
+      Effect.gen(function*() {
+        const { compact, topic } = yield* table([])
+        const producer = yield* Producer.make({ topic, compression: "lz4" })
+        const keys = ["a", "b", "a", undefined, "c", "c", "d", "d"]
+        yield* producer.sendAll(["a1", "b1", "a2", "no key", "c1", null, "d1", ""], (_, i) => ({ key: keys[i] }))
+        const read = Effect.flatMap(Reader.make({ topic, start: "earliest", readCompacted: true }), readAll)
+        assert.deepStrictEqual(yield* Effect.andThen(compact, read), ["b1", "a2"])
+        yield* producer.send("b2", { key: "b" })
+        assert.deepStrictEqual(yield* Effect.andThen(compact, read), ["a2", "b2"])
+      }))
+
+    test("a table view keeps trimmed keys, until the broker has trimmed its position too", () =>
+      Effect.gen(function*() {
+        yield* needs("3.0", "a topic can't be trimmed on request")
+        const { put, topic, trim, trimClosed } = yield* table(["a", "b"])
+        const { pointTo, use } = yield* behindAddress(getBroker().serviceUrl)
+        const view = yield* use(TableView.make({ topic }))
+        yield* Effect.promise(() => getAdmin().createSubscription(topic.name, "keeper", "earliest"))
+        yield* across(view, Effect.promise(() => getAdmin().unload(topic.name)))
+        yield* Effect.andThen(put(["c"]), view.refresh)
+        yield* Effect.promise(() => getAdmin().deleteSubscription(topic.name, "keeper"))
+        yield* trimClosed
+        yield* across(view, pointTo(getBroker().serviceUrl))
+        yield* view.refresh
+        assert.deepStrictEqual(Object.fromEntries(yield* view.entries), asEntries(["a", "b", "c"]))
+
+        yield* Effect.andThen(pointTo(undefined), trim)
+        yield* put(["d"])
+        yield* pointTo(getBroker().serviceUrl)
+        yield* viewBecomes(view, asEntries(["d"]))
+      }))
+
+    test("the last chunks that compaction leaves hold up neither a table view nor a reader", () =>
+      Effect.gen(function*() {
+        const { compact, topic } = yield* table(["plain"])
+        const producer = yield* Producer.make({ topic, sending: "chunk", maxMessageSize: 500 })
+        yield* producer.sendAll(numbers(15).map((n) => n.repeat(1000)), (_, i) => ({ key: String(i) }))
+        yield* compact
+        const log = logs()
+        const view = yield* log.within(Effect.timeout(TableView.make({ topic }), "20 seconds"))
+        assert.deepStrictEqual(Object.fromEntries(yield* view.entries), asEntries(["plain"]))
+        assert.match(log.lines.join("\n"), /compaction has removed/)
+        const reader = yield* Reader.make({ topic, start: "earliest", readCompacted: true })
+        const deliveries = yield* Effect.timeout(Stream.runCollect(reader.deliveriesToEnd), "20 seconds")
+        assert.deepStrictEqual(deliveries.map(({ _tag }) => _tag), ["Message", ...numbers(15).map(() => "Incomplete")])
+      }))
+
+    test("a reader gets the stored messages that expire on its subscription", () =>
+      Effect.gen(function*() {
+        const { topic } = yield* table(numbers(3000))
+        yield* Effect.promise(() => getAdmin().createSubscription(topic.name, "keeper", "earliest"))
+        const reader = yield* Reader.make({ topic, start: "earliest" })
+        const first = yield* readN(reader, 10)
+        // A broker refuses while no message is that old.
+        const expire = () =>
+          getAdmin().run((api) => Effect.ignore(api.subscriptions.expire(topic.name, reader.subscription, "1 second")))
+            .then(() => getAdmin().backlog(topic.name, reader.subscription))
+        yield* eventually("expired", expire, (backlog) => backlog === 0)
+        assert.deepStrictEqual([...first, ...yield* readAll(reader)], numbers(3000))
+      }))
+  })

@@ -1,0 +1,20 @@
+/** A few histories on the broker of the run. `npm run test:differential` plays hundreds. */
+import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
+import { inject } from "vitest"
+import { makeHistory } from "./history.ts"
+import { type Bench, startBench } from "./run.ts"
+
+const given = inject("broker")
+
+describe.skipIf("missing" in given)("beside the Java client", () => {
+  if ("missing" in given) return
+  let bench: Bench
+  beforeAll(async () => void (bench = await startBench(given)), 300_000)
+  afterAll(() => bench?.close())
+
+  it.concurrent.for([96, 100, 151])("history %i has no difference without a rule", async (seed) => {
+    const { compared, trace, unexplained } = await bench.play(makeHistory(seed))
+    assert.deepStrictEqual(unexplained, [], trace.join("\n"))
+    assert.isAbove(compared, 50)
+  })
+})
