@@ -16,18 +16,17 @@ interface Return {
   readonly mark: string
   readonly from?: string
   readonly isLastCompacted?: boolean
-  readonly closedOn?: "this connection" | "another connection"
+  readonly closedOn?: "this broker" | "another broker"
 }
 
 /** The session began at 7:1 and got entries up to 7:9. The broker has confirmed 7:2 to 7:4, and 7:6. */
 const verdictOf = (isReader: boolean, { closedOn, from, last, mark, isLastCompacted = false }: Return) => {
   const continuity = new Continuity({ durable: !isReader, isReader })
-  const connection = {}
-  const subscribed = { from: undefined, isLastCompacted, connection }
+  const subscribed = { from: undefined, isLastCompacted, broker: "this broker" }
   continuity.onSubscribed({ ...subscribed, answer: { last: id("7:3"), mark: id("7:1") } })
   continuity.onReached(id("7:9"))
   continuity.onConfirmed(undefined, ["7:2", "7:3", "7:4", "7:6"].map(id))
-  if (closedOn !== undefined) continuity.onClosed(closedOn === "this connection" ? connection : {})
+  if (closedOn !== undefined) continuity.onClosed(closedOn)
   const answer = { last: id(last), mark: id(mark) }
   return continuity.onSubscribed({ ...subscribed, answer, from: from === undefined ? undefined : id(from) })
 }
@@ -35,9 +34,9 @@ const verdictOf = (isReader: boolean, { closedOn, from, last, mark, isLastCompac
 describe("the verdict on a new subscription", () => {
   it.each<[string, Return, Verdict]>([
     ["a lost connection", { last: "7:9", mark: "7:4" }, "same"],
-    ["a move to another broker", { last: "8:0", mark: "7:4", closedOn: "another connection" }, "same"],
+    ["a move to another broker", { last: "8:0", mark: "7:4", closedOn: "another broker" }, "same"],
     ["a trimmed topic", { last: "-1:-1", mark: "8:-1" }, "same"],
-    ["a close on the same connection", { last: "7:9", mark: "7:4", closedOn: "this connection" }, "maybeReset"],
+    ["a close on the same broker", { last: "7:9", mark: "7:4", closedOn: "this broker" }, "maybeReset"],
     ["a mark before a confirmed entry", { last: "7:9", mark: "7:3" }, "reset"],
     ["a reset on a wholly trimmed topic", { last: "-1:-1", mark: "7:-1" }, "reset"],
     ["compacted last messages", { last: "7:5", mark: "7:4", isLastCompacted: true }, "maybeReset"],

@@ -40,41 +40,44 @@ export const viewBecomes = <A>(view: TableView.TableView<A>, expected: Record<st
     (entries) => JSON.stringify(entries) === JSON.stringify(Object.entries(expected).sort())
   )
 
-const clientOf = (serviceUrl: string, transport = NodeTransport.layer) =>
-  Layer.build(Layer.fresh(Layer.provide(PulsarClient.layer({ serviceUrl }), transport)))
-
 /** A client whose connections all pass one address, as behind a DNS name. `pointTo` cuts them; undefined refuses new ones. */
-export const behindAddress = Effect.fnUntraced(function*(serviceUrl: string) {
-  let target: URL | undefined = new URL(serviceUrl)
-  const sockets = new Set<Net.Socket>()
-  const pointTo = (url: string | undefined) =>
-    Effect.sync(() => {
-      target = url === undefined ? undefined : new URL(url)
-      for (const socket of sockets) socket.destroy()
-      sockets.clear()
+export const behindAddress = Effect.fnUntraced(
+  function*(serviceUrl: string, options?: Pick<PulsarClient.Options, "backoff">) {
+    let target: URL | undefined = new URL(serviceUrl)
+    const sockets = new Set<Net.Socket>()
+    const pointTo = (url: string | undefined) =>
+      Effect.sync(() => {
+        target = url === undefined ? undefined : new URL(url)
+        for (const socket of sockets) socket.destroy()
+        sockets.clear()
+      })
+    const server = Net.createServer({ noDelay: true }, (near) => {
+      if (target === undefined) return void near.destroy()
+      const far = Net.connect({ host: target.hostname, port: Number(target.port), noDelay: true })
+      for (const [from, to] of [[near, far], [far, near]]) {
+        sockets.add(from)
+        from.on("error", () => to.destroy()).pipe(to)
+      }
     })
-  const server = Net.createServer({ noDelay: true }, (near) => {
-    if (target === undefined) return void near.destroy()
-    const far = Net.connect({ host: target.hostname, port: Number(target.port), noDelay: true })
-    for (const [from, to] of [[near, far], [far, near]]) {
-      sockets.add(from)
-      from.on("error", () => to.destroy()).pipe(to)
-    }
-  })
-  yield* Effect.acquireRelease(
-    Effect.callback<void>((resume) => void server.listen(0, "127.0.0.1", () => resume(Effect.void))),
-    () => Effect.map(pointTo(undefined), () => server.close())
-  )
-  const { port } = server.address() as Net.AddressInfo
-  const transport = Layer.effect(
-    Transport.Transport,
-    Effect.map(Transport.Transport, ({ connect }) => ({
-      connect: () => connect({ host: "127.0.0.1", port, tls: undefined })
-    }))
-  )
-  const client = yield* clientOf(serviceUrl, Layer.provide(transport, NodeTransport.layer))
-  return { pointTo, use: Effect.provideContext(client) }
-})
+    yield* Effect.acquireRelease(
+      Effect.callback<void>((resume) => void server.listen(0, "127.0.0.1", () => resume(Effect.void))),
+      () => Effect.map(pointTo(undefined), () => server.close())
+    )
+    const { port } = server.address() as Net.AddressInfo
+    const transport = Layer.effect(
+      Transport.Transport,
+      Effect.map(Transport.Transport, ({ connect }) => ({
+        connect: () => connect({ host: "127.0.0.1", port, tls: undefined })
+      }))
+    )
+    const client = yield* Layer.build(
+      Layer.fresh(
+        Layer.provide(PulsarClient.layer({ serviceUrl, ...options }), Layer.provide(transport, NodeTransport.layer))
+      )
+    )
+    return { pointTo, use: Effect.provideContext(client) }
+  }
+)
 
 /** Runs an action that takes the session off its broker, and waits until it is back. */
 export const across = <E>(
@@ -138,6 +141,27 @@ export const continuity = (name: string, getBroker: () => Broker, getAdmin: () =
         yield* across(consumer, Effect.andThen(reset(topic.name), address.pointTo(broker.serviceUrl)))
         assert.deepStrictEqual(yield* receiveRest(consumer, topic), numbers(100))
       }))
+
+    for (const how of ["is finished before the consumer is back", "loses its connection too"] as const) {
+      test(`a reset brings the whole of a batch that ${how}`, (broker) =>
+        Effect.gen(function*() {
+          const topic = textTopic()
+          const { pointTo, use } = yield* behindAddress(broker.serviceUrl, { backoff: { initial: 1000, max: 1000 } })
+          const consumer = yield* use(Consumer.make({ topic, subscription: "s" }))
+          yield* (yield* Producer.make({ topic })).sendAll(numbers(10))
+          const messages = yield* receiveN(consumer, 10)
+          yield* consumer.ackAll(messages.slice(0, 7))
+          const meanwhile = how === "loses its connection too"
+            ? pointTo(broker.serviceUrl)
+            : consumer.ackAll(messages.slice(7))
+          const isAway = Stream.filter(consumer.connection.changes, ({ _tag }) => _tag === "Reconnecting")
+          const whenAway = yield* Effect.forkChild(Effect.andThen(Stream.runHead(isAway), meanwhile), {
+            startImmediately: true
+          })
+          yield* across(consumer, Effect.andThen(reset(topic.name), Fiber.join(whenAway)))
+          assert.deepStrictEqual(yield* receiveRest(consumer, topic), numbers(10))
+        }))
+    }
 
     test("a lost connection inside a batch brings only the unacknowledged messages again", (broker) =>
       Effect.gen(function*() {

@@ -13,7 +13,7 @@ export interface Sent extends Content, Receipt, Pick<Send, "shape" | "isEncrypte
   wasReset: boolean
   /** The subscriptions that a skip has left inside this chunked message. */
   readonly splitOn: Set<string>
-  /** Our acknowledgement of its entry had no receipt when the subscription was reset. */
+  /** Our acknowledgement of its entry had no receipt at a reset, or in an outage after it. */
   isAckedOverReset: boolean
 }
 

@@ -41,6 +41,12 @@ export const rules: ReadonlyArray<Rule> = [
       it.observer === "consumer" && it.kind === "extra" && it.message.wasReset && setup.isCumulative
   },
   {
+    name: "acknowledgements survive an outage",
+    reason:
+      "We repeat unconfirmed acknowledgements, and Java drops them. A reset in the outage that leaves the mark is invisible.",
+    explains: (it) => it.observer === "consumer" && it.kind === "missing" && it.message.isAckedOverReset
+  },
+  {
     name: "the queue outlives a reset",
     reason: "Until it has subscribed again, a consumer delivers what it had fetched before the reset.",
     explains: (it) => it.observer === "consumer" && it.kind === "order" && it.message.wasReset
@@ -102,7 +108,7 @@ export const rules: ReadonlyArray<Rule> = [
     reason:
       "Compaction keeps only a message's last chunk, and can't look into an encrypted batch. A running view has read them whole.",
     explains: (it) =>
-      it.observer === "view" && hasLastValue(it) &&
+      it.observer === "view" && (hasLastValue(it) || it.ours === it.java) &&
       (it.lastMessage?.shape === "chunked" || it.lastMessage?.isEncrypted === true)
   }
 ]

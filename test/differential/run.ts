@@ -207,6 +207,14 @@ class Play {
     const messages = await this.observers[side].take(who, limit)
     this.given[who][side].push(...messages)
     this.trace.push(`  ${side} ${who}: ${numbersOf(messages).join(" ")}`)
+    const unconfirmed = this.unconfirmedEntries
+    for (const it of this.stored) {
+      it.isAckedOverReset ||= this.isDown && it.wasReset && unconfirmed.includes(String(it.last))
+    }
+  }
+
+  private get unconfirmedEntries(): ReadonlyArray<string> {
+    return [...this.observers.ours.unconfirmed].map((n) => String(this.sent.get(n)!.last))
   }
 
   private async recreate(): Promise<void> {
@@ -242,9 +250,9 @@ class Play {
   }
 
   private async reset(to: number | "earliest"): Promise<void> {
-    const { given, operator, sent, stored } = this
+    const { given, operator, stored } = this
     const target = to === "earliest" ? undefined : stored[Math.floor(to * stored.length)]
-    const unconfirmed = [...this.observers.ours.unconfirmed].map((n) => String(sent.get(n)!.last))
+    const unconfirmed = this.unconfirmedEntries
     for (const part of target === undefined ? operator.parts : [target.part]) {
       await onBoth((side) => operator.reset(part, side, target?.first))
       const messages = stored.filter((message) => message.part === part)

@@ -52,6 +52,9 @@ export class AckedDuplicates {
   private done = EntrySet.empty
   private readonly batches = new Map<string, { readonly entry: EntryId; readonly acked: Acked }>()
 
+  /** The batches whose last message was acknowledged while the session was not subscribed. */
+  readonly finishedAway = new Set<string>()
+
   constructor(isPersistent: boolean) {
     this.isPersistent = isPersistent
   }
@@ -123,7 +126,8 @@ export class AckedDuplicates {
   }
 
   /** All of a batch is acknowledged. */
-  onBatchDone(entry: EntryId): void {
+  onBatchDone(entry: EntryId, isAway = false): void {
+    if (isAway) this.finishedAway.add(keyOf(entry))
     this.batches.delete(keyOf(entry))
   }
 

@@ -34,7 +34,8 @@ export interface Subscribed {
   readonly from: EntryId | undefined
   /** Whether the broker names the last message of the compacted topic. */
   readonly isLastCompacted: boolean
-  readonly connection: object
+  /** The address of the broker. */
+  readonly broker: string
 }
 
 const isBefore = (a: EntryId, b: EntryId): boolean => comparePositions(a, b) < 0
@@ -47,8 +48,8 @@ export class Continuity {
   private reach: EntryId | undefined
   /** A durable subscription's mark is here or further. Of a non-durable one this is the mark at its last subscribe. */
   private mark: EntryId | undefined
-  /** The connection on which the broker has closed the consumer. A reset does that, and leaves the topic where it is. */
-  private closedOn: object | undefined
+  /** The broker that has closed the consumer. A reset does that, and leaves the topic where it is. */
+  private closedOn: string | undefined
 
   constructor({ durable, isReader }: { readonly durable: boolean; readonly isReader: boolean }) {
     this.durable = durable
@@ -78,8 +79,8 @@ export class Continuity {
     this.mark = { ledgerId: mark.ledgerId, entryId: next - 1n }
   }
 
-  onClosed(connection: object): void {
-    this.closedOn = connection
+  onClosed(broker: string): void {
+    this.closedOn = broker
   }
 
   /** Judges a new subscription, and remembers its position for the next one. */
@@ -92,7 +93,7 @@ export class Continuity {
   }
 
   private judge(subscribed: Subscribed): Verdict {
-    const { answer, connection, from } = subscribed
+    const { answer, broker, from } = subscribed
     const known = this.mark
     if (answer?.mark === undefined) return this.durable ? "maybeReset" : known === undefined ? "same" : "trimmed"
     const { last, mark } = answer
@@ -102,7 +103,7 @@ export class Continuity {
     if ((endsEarly && !this.mayHideEnd(last, mark, subscribed)) || this.lacksPosition(mark, from)) return "otherTopic"
     if (this.durable) {
       if (known !== undefined && isEntry(known) && isBefore(mark, known)) return "reset"
-      return endsEarly || this.closedOn === connection ? "maybeReset" : "same"
+      return endsEarly || this.closedOn === broker ? "maybeReset" : "same"
     }
     return known !== undefined && from !== undefined && isBefore(later(known, before(from)), mark) ? "trimmed" : "same"
   }

@@ -253,7 +253,7 @@ export class ConsumerSession implements Receiver, ReadingSession {
     // All of it or nothing: it is acknowledged when its last chunk is here.
     if (flow?.isComplete === false) return undefined
     this.acks.stopWanting(entries)
-    if (received.batchSize > 1) this.acks.duplicates.onBatchDone(entries[0])
+    if (received.batchSize > 1) this.acks.duplicates.onBatchDone(entries[0], this.connection === undefined)
     const receipt = this.acks.addEntries(allOf(received), received.hasSkipped)
     this.reader.onAcknowledged(received)
     return receipt
@@ -521,6 +521,7 @@ export class ConsumerSession implements Receiver, ReadingSession {
   onSubscribed(connection: Connection): void {
     const { maxMessageSize } = connection
     this.wasSubscribed = true
+    this.acks.duplicates.finishedAway.clear()
     if (this.resumeAt !== undefined) return this.resume(connection, this.resumeAt)
     if (this.cursor.settled.length > 0) this.acks.addEntries(this.cursor.settled)
     this.flushAcks()

@@ -15,6 +15,7 @@ import type { ConsumerHandler } from "../../Client/handlers.ts"
 import type { Lookup } from "../../Client/lookup.ts"
 import { autoConsume, withStoredEquivalent } from "../../Client/schemas.ts"
 import * as ServerError from "../../Client/serverError.ts"
+import * as ServiceUrl from "../../Client/serviceUrl.ts"
 import { SessionState } from "../../Client/sessionState.ts"
 import { consumerJudge } from "../../Codec/compatibility.ts"
 import { resolve } from "../../internal/callUserCode.ts"
@@ -190,7 +191,7 @@ export class Subscription implements ConsumerHandler {
   onClosed({ assignedBrokerServiceUrl, assignedBrokerServiceUrlTls }: CommandCloseConsumer): void {
     const assigned = this.deps.lookup.assigned(assignedBrokerServiceUrl, assignedBrokerServiceUrlTls)
     if (assigned === undefined && this.connection !== undefined) {
-      this.deps.continuity.onClosed(this.connection)
+      this.deps.continuity.onClosed(brokerOf(this.connection))
     }
     // A seek closes the consumer, and the topic stays where it is.
     const onPurpose = this.isSeeking
@@ -295,7 +296,7 @@ export class Subscription implements ConsumerHandler {
           if (needsPin && answer?.mark !== undefined) cursor.pin(answer.mark)
           // Pulsar 2.10.5 names the last compacted message to every consumer.
           const isLastCompacted = readsCompacted || BrokerVersion.isBefore(connection.serverVersion, "3.2")
-          const verdict = continuity.onSubscribed({ answer, from, isLastCompacted, connection })
+          const verdict = continuity.onSubscribed({ answer, from, isLastCompacted, broker: brokerOf(connection) })
           if (receiver.onLocated(verdict)) return
           this.leave()
           this.comeBack(connection)
@@ -483,6 +484,8 @@ const withForceHint = (error: PulsarError.PulsarError): PulsarError.PulsarError 
   const message = `${reason.message}; close the other consumers first, or call unsubscribeWith({ force: true })`
   return PulsarError.make(operation, new PulsarError.ServerError({ code: reason.code, message }), topic)
 }
+
+const brokerOf = ({ options }: Connection): string => options.proxyToBroker ?? ServiceUrl.format(options.address)
 
 const targetOf = ({ options }: Connection): Target => ({
   address: options.address,

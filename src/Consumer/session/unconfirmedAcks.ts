@@ -5,7 +5,7 @@
  * Everything is kept until the broker has answered: without a connection it waits for the next one, and it goes again on
  * the next one when the answer got lost with this one.
  */
-import { type EntryId, further } from "../../MessageId.ts"
+import { type EntryId, further, keyOf } from "../../MessageId.ts"
 import { AckedDuplicates } from "./ackedDuplicates.ts"
 import { CumulativeAckGuard } from "./cumulativeAck.ts"
 import type { Word } from "./deliveredEntry.ts"
@@ -202,7 +202,8 @@ export class UnconfirmedAcks<Receipt> {
   onReset(isCertain: boolean): void {
     this.upTo = this.earlier = undefined
     this.parts.clear()
-    if (isCertain) this.entries = []
+    // The rest of a batch takes along the messages that were acknowledged before the move.
+    this.entries = isCertain ? [] : this.entries.filter((entry) => !this.duplicates.finishedAway.has(keyOf(entry)))
     this.duplicates.onReset()
     this.duplicates.onDone(this.entries)
   }
