@@ -143,6 +143,12 @@ export const oldTopics = (name: string, getBroker: () => Broker, getAdmin: () =>
         assert.deepStrictEqual(yield* readAll(reader), ["b", "c"])
       }))
 
+    test("a compaction with nothing new to compact succeeds", () =>
+      Effect.gen(function*() {
+        const { compact, trim } = yield* table(["a"])
+        yield* Effect.all([compact, trim, compact])
+      }))
+
     test("compaction keeps the last message of each key, also inside batches, and no tombstone", () =>
       Effect.gen(function*() {
         const { compact, topic } = yield* table([])

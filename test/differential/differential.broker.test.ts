@@ -12,7 +12,7 @@ describe.skipIf("missing" in given)("beside the Java client", () => {
   beforeAll(async () => void (bench = await startBench(given)), 300_000)
   afterAll(() => bench?.close())
 
-  it.concurrent.for([96, 100, 151])("history %i has no difference without a rule", async (seed) => {
+  it.concurrent.for([96, 100, 158])("history %i has no difference without a rule", async (seed) => {
     const { compared, trace, unexplained } = await bench.play(makeHistory(seed))
     assert.deepStrictEqual(unexplained, [], trace.join("\n"))
     assert.isAbove(compared, 50)
