@@ -123,11 +123,14 @@ export const makeTopics = (rest: Rest): Topics => {
     <A>(operation: string, call: (part: Target) => Call<A>, each = eachStoredPartition) => (topic: string) =>
       onTopic(operation, topic, (target) => each(rest, target, call))
 
-  const compact = Effect.fnUntraced(function*({ path }: Target) {
+  const compact = Effect.fnUntraced(function*(part: Target) {
+    const { path } = part
     yield* rest.send("PUT", `${path}/compaction`)
     while (true) {
       const { lastError, status } = yield* rest.get(Answers.Compaction, `${path}/compaction`)
       if (status === "SUCCESS") return
+      // Pulsar 5 starts no compaction when the last one has left nothing to do.
+      if (status === "NOT_RUN" && (yield* statsOf(rest, part)).subscriptions["__compaction"]?.msgBacklog === 0) return
       if (status !== "RUNNING") {
         const message = `the compaction failed: ${lastError || "the topic was unloaded"}`
         return yield* fail(new PulsarError.ServerError({ message, code: 500 }))
