@@ -51,9 +51,8 @@ export class AckedDuplicates {
   private upTo: EntryId | undefined
   private done = EntrySet.empty
   private readonly batches = new Map<string, { readonly entry: EntryId; readonly acked: Acked }>()
-
-  /** The batches whose last message was acknowledged while the session was not subscribed. */
-  readonly finishedAway = new Set<string>()
+  /** The batches that were acknowledged in part when the broker closed the consumer. Empty while it is subscribed. */
+  readonly halfDoneAtClose = new Set<string>()
 
   constructor(isPersistent: boolean) {
     this.isPersistent = isPersistent
@@ -126,9 +125,12 @@ export class AckedDuplicates {
   }
 
   /** All of a batch is acknowledged. */
-  onBatchDone(entry: EntryId, isAway = false): void {
-    if (isAway) this.finishedAway.add(keyOf(entry))
+  onBatchDone(entry: EntryId): void {
     this.batches.delete(keyOf(entry))
+  }
+
+  onClosed(): void {
+    for (const [key, { acked }] of this.batches) if (acked.left < acked.done.length) this.halfDoneAtClose.add(key)
   }
 
   /** Unacknowledged entries up to here come again. */

@@ -253,7 +253,7 @@ export class ConsumerSession implements Receiver, ReadingSession {
     // All of it or nothing: it is acknowledged when its last chunk is here.
     if (flow?.isComplete === false) return undefined
     this.acks.stopWanting(entries)
-    if (received.batchSize > 1) this.acks.duplicates.onBatchDone(entries[0], this.connection === undefined)
+    if (received.batchSize > 1) this.acks.duplicates.onBatchDone(entries[0])
     const receipt = this.acks.addEntries(allOf(received), received.hasSkipped)
     this.reader.onAcknowledged(received)
     return receipt
@@ -493,6 +493,11 @@ export class ConsumerSession implements Receiver, ReadingSession {
     return this.settings.durable
   }
 
+  onClosed(broker: string): void {
+    this.continuity.onClosed(broker)
+    this.acks.duplicates.onClosed()
+  }
+
   onAnswer(answer: Last): void {
     this.continuity.onAnswer(answer)
     this.skips?.onAnswer(answer)
@@ -521,7 +526,7 @@ export class ConsumerSession implements Receiver, ReadingSession {
   onSubscribed(connection: Connection): void {
     const { maxMessageSize } = connection
     this.wasSubscribed = true
-    this.acks.duplicates.finishedAway.clear()
+    this.acks.duplicates.halfDoneAtClose.clear()
     if (this.resumeAt !== undefined) return this.resume(connection, this.resumeAt)
     if (this.cursor.settled.length > 0) this.acks.addEntries(this.cursor.settled)
     this.flushAcks()

@@ -80,6 +80,8 @@ export interface Receiver extends Pick<ConsumerHandler, "reader" | "buffer" | "o
   begin(): MessageId.EntryId | undefined
   /** The broker has said where the new subscription stands. False: the consumer has to subscribe again. */
   onLocated(verdict: Verdict): boolean
+  /** The broker at this address has closed the consumer, and has named no other broker. */
+  onClosed(broker: string): void
   /** The broker has said where the running subscription stands. */
   onAnswer(answer: Last): void
   /** It is subscribed. Nothing comes before it is asked for. */
@@ -191,7 +193,7 @@ export class Subscription implements ConsumerHandler {
   onClosed({ assignedBrokerServiceUrl, assignedBrokerServiceUrlTls }: CommandCloseConsumer): void {
     const assigned = this.deps.lookup.assigned(assignedBrokerServiceUrl, assignedBrokerServiceUrlTls)
     if (assigned === undefined && this.connection !== undefined) {
-      this.deps.continuity.onClosed(brokerOf(this.connection))
+      this.deps.receiver.onClosed(brokerOf(this.connection))
     }
     // A seek closes the consumer, and the topic stays where it is.
     const onPurpose = this.isSeeking

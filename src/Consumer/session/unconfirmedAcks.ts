@@ -203,7 +203,7 @@ export class UnconfirmedAcks<Receipt> {
     this.upTo = this.earlier = undefined
     this.parts.clear()
     // The rest of a batch takes along the messages that were acknowledged before the move.
-    this.entries = isCertain ? [] : this.entries.filter((entry) => !this.duplicates.finishedAway.has(keyOf(entry)))
+    this.entries = isCertain ? [] : this.entries.filter((entry) => !this.duplicates.halfDoneAtClose.has(keyOf(entry)))
     this.duplicates.onReset()
     this.duplicates.onDone(this.entries)
   }
