@@ -20,7 +20,7 @@ import {
 } from "../Codec/topics.ts"
 import { logs } from "../support/logs.ts"
 import type { Broker } from "./broker.ts"
-import { testOn, topicName } from "./support.ts"
+import { isBefore, testOn, topicName } from "./support.ts"
 
 const x = <S extends Schema.Codec<any, any>>(x: S) => Schema.Struct({ x })
 const under = (schemaInfo: Codec.SchemaInfo | undefined): Codec.Codec<Uint8Array> => ({ ...Codec.bytes, schemaInfo })
@@ -269,7 +269,10 @@ export const foreignTopics = (title: string, getBroker: () => Broker) =>
             canWrite,
             ...findings.map(({ path, severity, use, versions }) => `${use} ${severity} ${versions} ${path}`)
           ])
-        assert.strictEqual((yield* Effect.flip(check(Codec.avro(x(Int32))))).reason._tag, "TopicNotFoundError")
+        const ofMissing = check(Codec.avro(x(Int32)))
+        // An old broker can't say that a topic is missing, so it counts as one without a schema.
+        if (yield* isBefore("3.0")) assert.deepStrictEqual((yield* ofMissing).slice(0, 2), [false, false])
+        else assert.strictEqual((yield* Effect.flip(ofMissing)).reason._tag, "TopicNotFoundError")
         yield* write(name, Codec.bytes)
         assert.deepStrictEqual(yield* check(Codec.avro(x(Int32))), [false, false, "read error  ", "write error  "])
         const first = { name: "x", type: "int" }
