@@ -115,10 +115,12 @@ export class Operator {
 
   /** Expires the whole backlog, which must be older than a second. The broker answers before it has done that. */
   expire(part: string, subscription: string): Promise<void> {
-    return this.onSubscription(part, subscription, async () => {
+    const expired = this.onSubscription(part, subscription, async () => {
       await this.admin.run(({ subscriptions }) => subscriptions.expire(part, subscription, "1 second"))
       if (await this.admin.backlog(part, subscription) > 0) throw new Error(`${subscription} still has a backlog`)
     })
+    // A broker can go on refusing, because it believes that an earlier expiry is running. A skip has the same result.
+    return expired.catch(() => this.skip(part, subscription, "all"))
   }
 
   /** The entry up to which each subscription has acknowledged everything. */

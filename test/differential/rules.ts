@@ -52,6 +52,13 @@ export const rules: ReadonlyArray<Rule> = [
     explains: (it) => it.observer === "consumer" && it.kind === "order" && it.message.wasReset
   },
   {
+    name: "a compacted read goes back",
+    reason:
+      "After a trim, Pulsar 5.0.1 sends compacted messages that an operator had skipped, also to Java. They come late.",
+    explains: (it, { setup }) =>
+      it.observer === "consumer" && it.kind === "order" && readsCompacted(setup) && it.message.skippedOn.has("ours")
+  },
+  {
     name: "no stall on chunks",
     reason: "With a small queue Java stops for good after incomplete chunked messages. We go on.",
     explains: (it, { setup, stalledOnChunks }) =>
