@@ -35,6 +35,7 @@ export default defineConfig({
           exclude: ["test/**/*.broker.test.ts", "test/install/**"],
           setupFiles: ["test/support/properties.ts"],
           testTimeout: 60_000,
+          hookTimeout: 60_000,
           // One more than the cores of CI: the conformance suite mostly waits.
           maxWorkers: 3,
           // After the tests with a real broker, which have both cores then.
