@@ -207,6 +207,8 @@ export const oldTopics = (name: string, getBroker: () => Broker, getAdmin: () =>
         const expire = () =>
           getAdmin().run((api) => Effect.ignore(api.subscriptions.expire(topic.name, reader.subscription, "1 second")))
             .then(() => getAdmin().backlog(topic.name, reader.subscription))
+            // The reader has noticed, and is subscribing again.
+            .catch((error) => error.reason?._tag === "TopicNotFoundError" ? 0 : Promise.reject(error))
         yield* eventually("expired", expire, (backlog) => backlog === 0)
         assert.deepStrictEqual([...first, ...yield* readAll(reader)], numbers(3000))
       }))
