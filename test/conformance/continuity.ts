@@ -22,7 +22,7 @@ import * as TestBroker from "../../src/testing/TestBroker.ts"
 import type { Admin } from "../pulsar/admin.ts"
 import { logs } from "../support/logs.ts"
 import type { Broker } from "./broker.ts"
-import { allAcked, eventually, idOf, rawProducer, receiveN, testOn, textTopic, topicName } from "./support.ts"
+import { allAcked, eventually, idOf, needs, rawProducer, receiveN, testOn, textTopic, topicName } from "./support.ts"
 
 export const numbers = (count: number, from = 0) => Array.from({ length: count }, (_, i) => String(from + i))
 export const values = <A>(messages: ReadonlyArray<{ readonly value: A }>) => messages.map(({ value }) => value)
@@ -249,6 +249,7 @@ export const continuity = (name: string, getBroker: () => Broker, getAdmin: () =
 
     test("behind an address that leads to higher ids nobody misses a message, and a view equals a new one", (broker) =>
       Effect.gen(function*() {
+        yield* needs("3.0", "a subscribe doesn't show that its position is gone")
         const topic = textTopic()
         const first = yield* TestBroker.make()
         first.publishRaw(topic.name, { partitionKey: "old" }, "old")
@@ -272,6 +273,7 @@ export const continuity = (name: string, getBroker: () => Broker, getAdmin: () =
     for (const isAway of [false, true]) {
       test(`a table view equals a new one after its topic is created again${isAway ? " during an outage" : ""}`, (broker) =>
         Effect.gen(function*() {
+          yield* needs("3.0", "a subscribe doesn't show that its position is gone")
           const topic = textTopic()
           const put = (...keys: Array<string>) =>
             Effect.scoped(Effect.flatMap(Producer.make({ topic }), (it) => it.sendAll(keys, (key) => ({ key }))))
