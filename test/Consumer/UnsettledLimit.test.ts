@@ -1,0 +1,24 @@
+/** The limit on the bytes that a Stream's unsettled messages keep. */
+import { assert, it } from "@effect/vitest"
+import { State } from "../../src/Consumer/session/messageState.ts"
+import { UnsettledMessages } from "../../src/Consumer/unsettledMessages.ts"
+import type { Delivery } from "../../src/Message.ts"
+
+const mebi = 1024 * 1024
+
+it("large messages behind many small ones never keep more than 64 MiB", () => {
+  const unsettled = new UnsettledMessages()
+  const session = {}
+  const pull = (byteLength: number) => {
+    const received = { session, stateOf: () => State.delivered }
+    unsettled.add([{ _tag: "Incomplete", received, buffer: { byteLength } } as unknown as Delivery<unknown>])
+    unsettled.shrink()
+  }
+  // Their number alone causes no sweep between 1,024 and 2,048 messages.
+  for (let i = 0; i < 1100; i++) pull(1)
+  for (let i = 0; i < 40; i++) {
+    pull(4 * mebi)
+    assert.isAtMost(unsettled.all.reduce((sum, { buffer }) => sum + buffer!.byteLength, 0), 64 * mebi)
+  }
+  assert.strictEqual(unsettled.overflows.size, 1)
+})
