@@ -42,6 +42,12 @@ export const protectSystem = (subscription: string, isAllowed: boolean) =>
       "pass --allow-system if you want that"
   ))
 
+/** A plan that can't see every partition would count too little. */
+export const requireAllPartitions = ({ missingPartitions }: PulsarAdmin.TopicStats) =>
+  missingPartitions.length === 0
+    ? Effect.void
+    : Effect.fail(Errors.failure(`no broker serves ${missingPartitions.join(", ")}; nothing was changed`))
+
 interface Intent {
   readonly move: Move
   /** Continues the words "this will". */
@@ -79,9 +85,7 @@ const prepare = Effect.fnUntraced(function*(command: string, input: Input, { app
   yield* protectSystem(subscription, input.allowSystem)
   const { adminUrl: cluster, subscriptions, topics } = yield* PulsarAdmin.PulsarAdmin
   const stats = yield* topics.stats(topic)
-  if (stats.missingPartitions.length > 0) {
-    return yield* Errors.failure(`no broker serves ${stats.missingPartitions.join(", ")}; nothing was changed`)
-  }
+  yield* requireAllPartitions(stats)
   if (!Object.hasOwn(stats.subscriptions, subscription)) {
     return yield* noSubscription(topic, subscription, Object.keys(stats.subscriptions))
   }

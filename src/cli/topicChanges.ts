@@ -15,7 +15,7 @@ import * as Client from "./client.ts"
 import { describeAmount, planMove } from "./cursorPlan.ts"
 import * as Errors from "./errors.ts"
 import * as Flags from "./flags.ts"
-import { protectSystem } from "./subscription.ts"
+import { protectSystem, requireAllPartitions } from "./subscription.ts"
 import { counted, fullName } from "./table.ts"
 
 const common = { topic: Flags.topic, json: changeJson, ...Flags.adminConnection }
@@ -31,9 +31,7 @@ const connected = (stats: PulsarAdmin.TopicStats): number =>
 
 /** What each subscription loses when the topic's messages before a position go. Fails when it can't see all partitions. */
 export const lossesOf = Effect.fnUntraced(function*(topic: string, stats: PulsarAdmin.TopicStats, to: Date | "latest") {
-  if (stats.missingPartitions.length > 0) {
-    return yield* Errors.failure(`no broker serves ${stats.missingPartitions.join(", ")}; nothing was changed`)
-  }
+  yield* requireAllPartitions(stats)
   const names = Object.keys(stats.subscriptions).filter((name) =>
     name !== compactionSubscription && stats.subscriptions[name].durable
   )

@@ -29,6 +29,16 @@ const silencesOf = (consumer: Consumer.Consumer<string>) => {
 const subscribesOf = (broker: TestBroker.TestBroker) =>
   broker.commands.filter(({ command }) => command.subscribe?.subscription === "s").length
 
+/** The broker's view of a consumer that should be getting a message. */
+const permitsAndBacklog = TestBroker.reply(({ command }) => ({
+  type: CommandType.CONSUMER_STATS_RESPONSE,
+  consumerStatsResponse: {
+    requestId: command.consumerStats!.requestId,
+    availablePermits: 1000,
+    msgBacklog: 1
+  }
+}))
+
 describe("a silent broker", () => {
   for (const type of ["exclusive", "shared", "keyShared"] as const) {
     it.effect(`${type}: forgotten permits are granted again, and that is told once`, () =>
@@ -87,18 +97,7 @@ describe("a silent broker", () => {
         broker.on("FLOW", "always", TestBroker.drop, {
           where: () => commandsOf(broker, "SUBSCRIBE").length === 1 && flows++ < ignored
         })
-        broker.on(
-          "CONSUMER_STATS",
-          "always",
-          TestBroker.reply(({ command }) => ({
-            type: CommandType.CONSUMER_STATS_RESPONSE,
-            consumerStatsResponse: {
-              requestId: command.consumerStats!.requestId,
-              availablePermits: 1000,
-              msgBacklog: 1
-            }
-          }))
-        )
+        broker.on("CONSUMER_STATS", "always", permitsAndBacklog)
         const consumer = yield* consume()
         const causes = yield* silencesOf(consumer)
         plain("a")
@@ -115,18 +114,7 @@ describe("a silent broker", () => {
         const { broker, consume, plain } = yield* stage()
         const log = logs()
         broker.on("FLOW", "always", TestBroker.drop)
-        broker.on(
-          "CONSUMER_STATS",
-          "always",
-          TestBroker.reply(({ command }) => ({
-            type: CommandType.CONSUMER_STATS_RESPONSE,
-            consumerStatsResponse: {
-              requestId: command.consumerStats!.requestId,
-              availablePermits: 1000,
-              msgBacklog: 1
-            }
-          }))
-        )
+        broker.on("CONSUMER_STATS", "always", permitsAndBacklog)
         yield* log.within(consume({ type }))
         plain("a")
         yield* pass(300)
