@@ -483,11 +483,11 @@ export class ConsumerSession implements Receiver, ReadingSession {
     return from
   }
 
-  onLocated(verdict: Verdict): boolean {
+  onLocated(verdict: Verdict, from: MessageId.EntryId | undefined): boolean {
     if (verdict === "reset" || verdict === "maybeReset") this.onReset(verdict === "reset")
     if (verdict === "trimmed") this.trims++
     if (verdict !== "otherTopic") {
-      return this.skips?.onSubscribed(this.subscription.markAtStart) ?? true
+      return this.skips?.onSubscribed(this.subscription.markAtStart, from) ?? true
     }
     this.onOtherTopic()
     return this.settings.durable

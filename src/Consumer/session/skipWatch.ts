@@ -8,6 +8,7 @@
  */
 import * as Effect from "effect/Effect"
 import { comparePositions, type EntryId, isEntry, keyOf } from "../../MessageId.ts"
+import { isEnd } from "../position.ts"
 import type { Last } from "./continuity.ts"
 import type { Cursor, Gap } from "./cursor.ts"
 import type { SessionBuffer } from "./sessionBuffer.ts"
@@ -58,7 +59,11 @@ export class SkipWatch {
   }
 
   /** False when the subscription still has the mark that the reader went back from, and another subscribe may help. */
-  onSubscribed(mark: EntryId | undefined): boolean {
+  onSubscribed(mark: EntryId | undefined, from: EntryId | undefined): boolean {
+    // The broker has moved the mark between the subscribe and its answer. After a trim the mark would name no entry.
+    if (mark !== undefined && from !== undefined && !isEnd(from) && isEntry(mark) && !isBefore(mark, from)) {
+      this.leaving ??= { mark, returns: 0 }
+    }
     const { leaving } = this
     if (leaving !== undefined && mark !== undefined && !isBefore(mark, leaving.mark)) {
       if (comparePositions(mark, leaving.mark) === 0 && ++leaving.returns < maxReturns) return false

@@ -79,7 +79,7 @@ export interface Receiver extends Pick<ConsumerHandler, "reader" | "buffer" | "o
   /** The consumer subscribes anew. Returns the entry to begin with; undefined: what the broker or the options say. */
   begin(): MessageId.EntryId | undefined
   /** The broker has said where the new subscription stands. False: the consumer has to subscribe again. */
-  onLocated(verdict: Verdict): boolean
+  onLocated(verdict: Verdict, from: MessageId.EntryId | undefined): boolean
   /** The broker at this address has closed the consumer, and has named no other broker. */
   onClosed(broker: string): void
   /** The broker has said where the running subscription stands. */
@@ -299,7 +299,7 @@ export class Subscription implements ConsumerHandler {
           // Pulsar 2.10.5 names the last compacted message to every consumer.
           const isLastCompacted = readsCompacted || BrokerVersion.isBefore(connection.serverVersion, "3.2")
           const verdict = continuity.onSubscribed({ answer, from, isLastCompacted, broker: brokerOf(connection) })
-          if (receiver.onLocated(verdict)) return
+          if (receiver.onLocated(verdict, from)) return
           this.leave()
           this.comeBack(connection)
         }),
