@@ -1,10 +1,11 @@
 /**
- * Every TypeScript block of README.md and docs/ compiles as it stands. Those marked `run` end well, against the embedded
- * broker, and those marked `test` are tests, which pass. Only the package's own name is pointed at the sources.
+ * Every TypeScript block in README.md, in docs/ and in the comments of src/ compiles unchanged. Blocks marked `run` must
+ * exit successfully against the embedded broker, and blocks marked `test` run as tests. Only the package's name is
+ * replaced, by the path of the sources.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { spawnSync } from "node:child_process"
-import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs"
+import { globSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { createRequire } from "node:module"
 import { dirname, join } from "node:path"
 import { fileURLToPath } from "node:url"
@@ -14,12 +15,18 @@ const folder = join(root, ".cache/docs")
 const pages = [
   "README.md",
   "AGENTS.md",
-  ...readdirSync(join(root, "docs")).filter((name) => name.endsWith(".md")).map((name) => `docs/${name}`)
+  ...readdirSync(join(root, "docs")).filter((name) => name.endsWith(".md")).map((name) => `docs/${name}`),
+  ...globSync("src/**/*.ts", { cwd: root })
 ]
 
-const blocks = pages.flatMap((page) => {
+/** Reads a page. From a source file it takes the lines of the doc comments, without their stars. */
+const textOf = (page: string) => {
   const text = readFileSync(join(root, page), "utf8")
-  return [...text.matchAll(/^```ts(?: (run|test))?\n([\s\S]*?)^```$/gm)].map((match, i) => ({
+  return page.endsWith(".md") ? text : Array.from(text.matchAll(/^ +\* ?(.*)$/gm), ([, line]) => line).join("\n")
+}
+
+const blocks = pages.flatMap((page) => {
+  return [...textOf(page).matchAll(/^```ts(?: (run|test))?\n([\s\S]*?)^```$/gm)].map((match, i) => ({
     name: `${page.replace(/\W/g, "_")}_${i}.ts`,
     kind: match[1],
     code: match[2].replace(/"effect-pulsar(?:\/([\w/]+))?"/g, (_, path?: string) =>
@@ -36,6 +43,7 @@ describe("the documentation", () => {
   it("has examples", () => {
     assert.isAtLeast(blocks.length, 6)
     assert.isTrue(blocks.some(({ kind }) => kind === "run"))
+    assert.isTrue(blocks.some(({ name }) => name.startsWith("src_")))
   })
 
   it("compiles under the strictest settings", { timeout: 60_000 }, () => {

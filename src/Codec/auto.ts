@@ -2,13 +2,13 @@
  * Reads a message by its writer's schema alone, whatever the type. Nothing here waits, or needs an optional package.
  */
 import * as Effect from "effect/Effect"
-import type { Codec } from "../Codec.ts"
 import type { DecodeError } from "../PulsarError.ts"
 import { avroReaderOf } from "./avro/codec.ts"
 import { Budget } from "./budget.ts"
 import { jsonReaderOf } from "./json/generic.ts"
 import { type KeyValue, pairDecoder, saysSeparated } from "./keyValue.ts"
 import { failDecoding, tombstone } from "./mismatch.ts"
+import type { Codec } from "./model.ts"
 import { spendOnMessage } from "./protobuf/measure.ts"
 import { rootShapeOf } from "./protobuf/nativeSchema.ts"
 import { readMessage } from "./protobuf/wire.ts"
@@ -18,7 +18,6 @@ import { type DecodeContext, perSchema, type SchemaInfo, type SchemaType } from 
  * A message's value, with the type and the schema that its writer used.
  *
  * @category models
- * @since 0.1.0
  */
 export type Auto =
   | { readonly type: "BYTES"; readonly value: Uint8Array; readonly schema: undefined }

@@ -1,8 +1,8 @@
 /**
  * Checks a codec against the versions of a topic, by the rules that its readers, its producer and a broker apply.
  */
-import type { Codec } from "../Codec.ts"
 import { differencesOf, type Direction } from "./compatibility.ts"
+import type { Codec } from "./model.ts"
 import { headerConflictOf, meanTheSame } from "./registration.ts"
 import type { SchemaInfo } from "./schemaInfo.ts"
 import { errorAt, type Finding as Located, findingOf, readFindingsOf, rulesOf, warningAt } from "./topicRules.ts"
@@ -10,7 +10,6 @@ import { decideWriting, noSchema } from "./topicWriting.ts"
 
 /**
  * @category models
- * @since 0.1.0
  */
 export interface Version {
   readonly version: number
@@ -21,7 +20,6 @@ export interface Version {
  * A topic's rules for new schemas.
  *
  * @category models
- * @since 0.1.0
  */
 export interface Policy {
   /** Default `"FULL"`. */
@@ -38,7 +36,6 @@ export interface Policy {
  * A reason why a codec can't read or write, or not always.
  *
  * @category models
- * @since 0.1.0
  */
 export interface Finding {
   readonly use: "read" | "write"
@@ -53,7 +50,6 @@ export interface Finding {
 
 /**
  * @category models
- * @since 0.1.0
  */
 export interface Report {
   /** Whether a consumer is accepted and reads all versions. Warnings don't count. */

@@ -6,26 +6,30 @@
  */
 import * as Effect from "effect/Effect"
 import { Buffer } from "node:buffer"
-import type { Codec, MakeOptions, Unsent } from "../Codec.ts"
 import { asBuffer, asPlain } from "../internal/bytes.ts"
 import { type DecodeError, EncodeError } from "../PulsarError.ts"
 import { failDecoding, inField, mismatch, tombstone } from "./mismatch.ts"
+import type { Codec, MakeOptions, Unsent } from "./model.ts"
 import { isObject } from "./plainData.ts"
 import { type DecodeContext, isSchemaType, perSchema, type SchemaInfo } from "./schemaInfo.ts"
 import { type Finding, inPart, readFindingsOf, rulesOf, type TopicRules, withRules } from "./topicRules.ts"
 
 /**
+ * A pair that `Codec.keyValue` encodes and decodes.
+ *
  * @category models
- * @since 0.1.0
  */
 export interface KeyValue<out K, out V> {
+  /** The key, or `null` if the pair has none. */
   readonly key: K | null
+  /** The value, or `null` if the pair has none. */
   readonly value: V | null
 }
 
 /**
+ * The options of `Codec.keyValue`.
+ *
  * @category models
- * @since 0.1.0
  */
 export interface KeyValueOptions {
   /** `"inline"`, the default: both parts are in the payload. `"separated"`: the pair's key is the message's key. */

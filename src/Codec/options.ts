@@ -4,30 +4,33 @@
 import { Doubts } from "./doubts.ts"
 
 /**
+ * Limits the memory that decoding one message may use.
+ *
  * @category models
- * @since 0.1.0
  */
 export interface DecodeLimit {
   /**
-   * The most memory that the objects and lists of one decoded message may take, in bytes. The size is estimated, and a
-   * message above it is undecodable. Default: an eighth of the JavaScript heap; in a large heap also 32 times the message.
+   * The maximum memory for the objects and lists of one decoded message, in bytes. The size is estimated, and a message
+   * above the limit is undecodable. Default: an eighth of the JavaScript heap; in a large heap also 32 times the
+   * message.
    */
   readonly maxDecodedSize?: number | undefined
 }
 
 /**
+ * The options shared by the Avro, JSON and Protobuf codecs.
+ *
  * @category models
- * @since 0.1.0
  */
 export interface FormatOptions extends DecodeLimit {
   /**
-   * Whether the codec may add its schema to a topic. Default `true`. Set `false` for a topic of another team: a consumer
-   * then brings no schema, and a producer uses a version that the topic has, or fails.
+   * Whether the codec may add its schema to a topic. Default `true`. Set `false` for another team's topic. A consumer
+   * then subscribes without a schema. A producer uses an existing schema version of the topic, or fails.
    */
   readonly register?: boolean | undefined
   /**
-   * Whether a doubtful schema or value fails, such as a key that the definition lacks. Otherwise the codec logs a warning,
-   * once. Default `false`, and `true` with `register: false`.
+   * Whether a questionable schema or value fails, such as an object key that the definition lacks. Otherwise the codec
+   * logs one warning. Default `false`, and `true` with `register: false`.
    */
   readonly strict?: boolean | undefined
 }

@@ -1,9 +1,7 @@
 /**
- * What a codec tells the broker about its bytes: the schema of a topic, as Pulsar registers it.
+ * The schema that a codec registers with the broker.
  *
- * Pure data and its wire form. It refuses to compare schemas: which ones fit together is the broker's decision.
- *
- * @since 0.1.0
+ * This file has only the data and its wire form. The broker decides which schemas are compatible.
  */
 import type * as Effect from "effect/Effect"
 import { asBuffer } from "../internal/bytes.ts"
@@ -11,10 +9,9 @@ import { fromPairs } from "../internal/properties.ts"
 import type { Schema } from "../Protocol/PulsarApiGenerated.js"
 
 /**
- * The kinds of schema that Pulsar knows, by the names that its administration and the Java client use.
+ * Pulsar's schema types, named as in the admin API and the Java client.
  *
  * @category models
- * @since 0.1.0
  */
 export type SchemaType =
   | "STRING"
@@ -42,28 +39,33 @@ export type SchemaType =
  * A schema as it is registered on a topic.
  *
  * @category models
- * @since 0.1.0
  */
 export interface SchemaInfo {
+  /** The schema type, such as `AVRO` or `STRING`. */
   readonly type: SchemaType
-  /** For people. A broker answers with the topic's name, whatever was registered. */
+  /** A name for display. The broker returns the topic's name here, whatever name was registered. */
   readonly name: string
   /** For `JSON` and `AVRO` an Avro definition as JSON text in UTF-8; empty for the primitive types. */
   readonly data: Uint8Array
+  /** The properties that are stored with the schema. */
   readonly properties: Readonly<Record<string, string>>
-  /** `false`: the schema is never added to a topic. A consumer brings none, and a producer needs a stored version of it. */
+  /**
+   * With `false` the schema is never added to a topic. A consumer subscribes without it, and a producer needs an
+   * existing version of it.
+   */
   readonly register?: false | undefined
 }
 
 /**
- * The parts of a message that a codec may need beside the bytes. Pass the object on as it is: a spread loses its getters.
+ * The parts of a message that a codec may need besides the payload. Pass the object on unchanged: a spread loses its
+ * getters.
  *
  * @category models
- * @since 0.1.0
  */
 export interface DecodeContext {
   /** The writer's schema, for a codec with `needsSchema`. Undefined when the writer registered none. */
   readonly schema?: SchemaInfo | undefined
+  /** The schema version that the message carries, if any. */
   readonly schemaVersion?: Uint8Array | undefined
   /** The key as it was sent: text or bytes. `null` is the null key of a separated pair. */
   readonly key?: string | Uint8Array | null | undefined
@@ -95,7 +97,7 @@ const numbers: Readonly<Record<SchemaType, number>> = {
 }
 
 /**
- * A schema as the broker tells it; undefined when it is of a type that has no name here.
+ * Converts a schema from the broker. Returns undefined for an unknown schema type.
  *
  * @internal
  */

@@ -6,9 +6,9 @@
  * the topic's definition would bypass that function.
  */
 import * as Effect from "effect/Effect"
-import type { Codec } from "../Codec.ts"
 import { EncodeError } from "../PulsarError.ts"
 import { Mismatch, problemOf } from "./mismatch.ts"
+import type { Codec } from "./model.ts"
 import type { SchemaInfo } from "./schemaInfo.ts"
 
 /** A reason why a codec can't read or write, or not always. */

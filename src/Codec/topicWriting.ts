@@ -1,7 +1,7 @@
 /**
  * Decides by which definition a producer writes, given the topic's versions.
  */
-import type { Codec } from "../Codec.ts"
+import type { Codec } from "./model.ts"
 import { meanTheSame } from "./registration.ts"
 import type { SchemaInfo } from "./schemaInfo.ts"
 import { errorAt, type Finding, findingOf, rulesOf } from "./topicRules.ts"

@@ -30,31 +30,31 @@ import { makeWriter } from "./writer.ts"
  * An Avro definition: the text of an `.avsc` file, or the parsed object.
  *
  * @category models
- * @since 0.1.0
  */
 export type AvroDefinition = string | Readonly<Record<string, unknown>>
 
 /**
+ * The options of `Codec.avro`.
+ *
  * @category models
- * @since 0.1.0
  */
 export interface AvroOptions extends FormatOptions {
-  /** The record's name. Default: the schema's identifier (of a class its name), else `Record`. */
+  /** The record's name. Default: the schema's identifier or class name, else `Record`. */
   readonly name?: string | undefined
   /** The namespace of the records; for a Java class its package. Default none. */
   readonly namespace?: string | undefined
   /**
-   * The definition to register and to write by. Default: one that is made from the schema, or with `register: false` the
-   * topic's.
+   * The definition to register and to encode with. Default: derived from the Effect Schema, or with `register: false`
+   * the topic's definition.
    */
   readonly definition?: AvroDefinition | undefined
   /** Java's `withJSR310ConversionEnabled`: a `Date` is in milliseconds. Default `false`: in microseconds. */
   readonly jsr310?: boolean | undefined
   /** Java's `withAlwaysAllowNull`: the definition lets text, bytes, times, lists, maps and records be null. Default `true`. */
   readonly alwaysAllowNull?: boolean | undefined
-  /** Reads a message without a schema version by the codec's own definition. Default `false`: it is undecodable. */
+  /** Decodes a message without a schema version with the codec's definition. Default `false`: it is undecodable. */
   readonly assumeOwnSchema?: boolean | undefined
-  /** Puts each value into a record with one field of this name. Brokers refuse a union at the top of a definition. */
+  /** Wraps each value in a record with one field of this name, because brokers refuse a top-level union. Default none. */
   readonly envelope?: string | undefined
 }
 

@@ -38,15 +38,14 @@ import { jsonText, parseExactly, spendOnJson } from "./text.ts"
  * How a JSON codec describes itself to the broker, and which JSON it writes.
  *
  * @category models
- * @since 0.1.0
  */
 export interface JsonOptions extends FormatOptions {
-  /** The name of the record in the definition. Default: the schema's identifier (of a class its name), else `Record`. */
+  /** The name of the record in the definition. Default: the schema's identifier or class name, else `Record`. */
   readonly name?: string | undefined
   /** The namespace of the records, for a Java class its package. Default none. */
   readonly namespace?: string | undefined
   /**
-   * The Avro definition to register. Default: one that is made from the schema, or with `register: false` the topic's.
+   * The Avro definition to register. Default: derived from the Effect Schema, or with `register: false` the topic's.
    * `false`: use no definition at all.
    */
   readonly definition?: Readonly<Record<string, unknown>> | false | undefined

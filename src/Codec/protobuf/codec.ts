@@ -29,7 +29,6 @@ import type { Shape } from "./wire.ts"
  * A generated message schema of @bufbuild/protobuf, such as `OrderSchema`, or a `Type` of protobufjs.
  *
  * @category models
- * @since 0.1.0
  */
 export type ProtobufType =
   | { readonly kind: "message"; readonly typeName: string; readonly file: object }
@@ -39,7 +38,6 @@ export type ProtobufType =
  * The values of a {@link ProtobufType}.
  *
  * @category models
- * @since 0.1.0
  */
 export type ProtobufValue<T> = T extends { readonly $codegenv2: { readonly a: infer A } } ? A : Record<string, any>
 
