@@ -46,6 +46,7 @@ export type {
   SendReceipt
 }
 
+export type { MessageProperties } from "./internal/messageProperties.ts"
 export type { HashingScheme, Routing } from "./Producer/router.ts"
 export type { CompressionType } from "./Protocol/compression.ts"
 

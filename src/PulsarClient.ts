@@ -29,6 +29,7 @@ import * as Supervisor from "./Client/supervisor.ts"
 import type * as Clusters from "./Clusters.ts"
 import * as ConnectionState from "./ConnectionState.ts"
 import type { Lenient } from "./internal/lenient.ts"
+import { type MessageProperties, messagePropertiesRule } from "./internal/messageProperties.ts"
 import { metered } from "./internal/meter.ts"
 import * as O from "./internal/options.ts"
 import { withInspection } from "./internal/withInspection.ts"
@@ -90,6 +91,11 @@ export interface Options {
    * see `Tracing`. Producers and consumers have the same option for themselves. Default false: no spans.
    */
   readonly tracing?: boolean | undefined
+  /**
+   * Properties for every message that this client sends, also for dead letters and retry letters. For the same name, the
+   * message's own property wins, then the producer's. Default: none.
+   */
+  readonly messageProperties?: MessageProperties | undefined
   /** The broker's advertised listener to be sent to, for brokers with several networks. */
   readonly listenerName?: string | undefined
 }
@@ -162,6 +168,7 @@ export interface Internals {
   readonly ending: <A>(wait: Effect.Effect<A>) => Effect.Effect<A>
   /** Whether producers and consumers make spans that don't say so themselves. */
   readonly tracing: boolean
+  readonly messageProperties: MessageProperties | undefined
   /** The warnings about options of repeated calls that have been logged. */
   readonly warned: Set<string>
   readonly nextProducerId: () => number
@@ -214,7 +221,8 @@ const rules = O.struct<Options | ClustersOptions>()({
   maxLookupRedirects: O.withDefault(O.integer(0), 20),
   maxRejectedLookups: O.withDefault(O.integer(1), 50),
   maxConcurrentLookups: O.withDefault(O.integer(1), 500),
-  tracing: O.withDefault(O.flag, false)
+  tracing: O.withDefault(O.flag, false),
+  messageProperties: messagePropertiesRule
 })
 
 const clientVersion = "effect-pulsar-0.1.0"
@@ -294,6 +302,7 @@ export const make = Effect.fnUntraced(function*(
       longestGathering: yield* LongestGathering,
       ending,
       tracing: checked.tracing,
+      messageProperties: checked.messageProperties,
       warned,
       nextProducerId: () => producerId++,
       nextConsumerId: () => consumerId++

@@ -118,6 +118,7 @@ const tables = [
     maxRejectedLookups: positiveCount,
     maxConcurrentLookups: positiveCount,
     tracing: flag,
+    messageProperties: [...properties, Effect.succeed({})],
     listenerName: text
   }),
   table<NonNullable<PulsarClient.Lenient<PulsarClient.Options>["backoff"]>>(
@@ -175,6 +176,7 @@ const tables = [
     partitionUpdateInterval: positiveTime,
     dedicatedConnection: flag,
     tracing: flag,
+    messageProperties: properties,
     properties
   }),
   table<Producer.BatchOptions>("producer", (batching) => producer({ batching }), {

@@ -13,6 +13,7 @@ import * as SchemaInfo from "../Codec/schemaInfo.ts"
 import type * as Encryption from "../Encryption.ts"
 import { encryptionRules } from "../Encryption/optionRules.ts"
 import type { Lenient } from "../internal/lenient.ts"
+import { type MessageProperties, messagePropertiesRule } from "../internal/messageProperties.ts"
 import * as O from "../internal/options.ts"
 import { pairsOf } from "../internal/properties.ts"
 import * as Compression from "../Protocol/compression.ts"
@@ -169,6 +170,11 @@ export type Options<A> = SendingOptions & {
   readonly dedicatedConnection?: boolean | undefined
   /** Whether each `send`, `sendAll` and `sendStream` is a span, whose context goes with the messages. Default: what the client says. */
   readonly tracing?: boolean | undefined
+  /**
+   * Properties for every message of this producer. For the same name, the message's own property wins over these, and these win
+   * over the client's. Default: none.
+   */
+  readonly messageProperties?: MessageProperties | undefined
   /** Shown in the broker's statistics. */
   readonly properties?: Readonly<Record<string, string>> | undefined
 }
@@ -313,6 +319,7 @@ export interface Checked extends Omit<Settings, "producerId" | "instance"> {
   readonly partitionUpdateInterval: Duration.Duration
   readonly dedicatedConnection: boolean
   readonly tracing: boolean | undefined
+  readonly messageProperties: MessageProperties | undefined
 }
 
 /** {@link Encryption.ProducerOptions}, checked, with the defaults filled in. */
@@ -362,6 +369,7 @@ const rules = O.struct<Options<unknown>>()({
   partitionUpdateInterval: updateIntervalRule,
   dedicatedConnection: O.withDefault(O.flag, false),
   tracing: O.flag,
+  messageProperties: messagePropertiesRule,
   properties: O.properties
 })
 

@@ -25,6 +25,7 @@ import * as Compression from "../Protocol/compression.ts"
 import { PulsarClient } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
 import { CurrentTransaction, notAllowed, type OpenTransaction } from "../Transaction/openTransaction.ts"
+import { type AddedProperties, addProperties, withAddedProperties } from "./addedProperties.ts"
 import { ByteStreamSource, exactly, whileReading } from "./byteStream.ts"
 import {
   type Checked,
@@ -169,6 +170,34 @@ export const makeSender = Effect.fnUntraced(
 
     const ownTime = codec.hasOwnTimeout === true
 
+    const withAdded = withAddedProperties(
+      [internals.messageProperties, settings.messageProperties],
+      settings.topic,
+      ownTime && !Duration.isZero(settings.sendTimeout) ? settings.sendTimeout : undefined
+    )
+
+    const itemWithAdded = (
+      session: ProducerSession,
+      value: A,
+      fields: Fields | undefined,
+      encoded: ReturnType<typeof encode>,
+      added: AddedProperties
+    ): Prepared => {
+      const exit = immediateExit(added)
+      if (exit?._tag === "Success") {
+        return itemFor(session, value, addProperties(fields ?? noFields, exit.value), encoded)
+      }
+      // The caller may fill its buffer again while the properties are awaited.
+      const held = Effect.mapEager(encoded, (payload) => protect({ payload, fields, alone: undefined }))
+      return Effect.flatMapEager(held, (item) =>
+        Effect.flatMap(added, (pairs) =>
+          hasChanged(item)
+            ? Exit.fail(fail(changedError()))
+            : effectOf(
+              itemAfter(Exit.succeed(item.payload), session, value, addProperties(fields ?? noFields, pairs))
+            )))
+    }
+
     const sendItem = (
       session: ProducerSession,
       item: Prepared,
@@ -184,6 +213,7 @@ export const makeSender = Effect.fnUntraced(
       value: A,
       sendOptions: SendOptions | undefined,
       kept: Array<Uint8Array | null> | undefined,
+      added: AddedProperties | undefined,
       resume: Resume<SendReceipt>
     ): void => {
       const transaction = Fiber.getCurrent()!.getRef(CurrentTransaction)
@@ -191,22 +221,30 @@ export const makeSender = Effect.fnUntraced(
       if (fields instanceof PulsarError.PulsarError) return resume(Effect.fail(fields))
       const session = sessionFor(fields, transaction)
       if (session instanceof PulsarError.PulsarError) return resume(Effect.fail(session))
-      const item = itemFor(session, value, fields, encode(value, kept))
+      const item = added === undefined
+        ? itemFor(session, value, fields, encode(value, kept))
+        : itemWithAdded(session, value, fields, encode(value, kept), added)
       if (transaction === undefined && isItem(item) && session.path.joinBatch(item, resume)) return
       resume(sendItem(session, item, transaction))
     }
 
-    const sendOne = (value: A, sendOptions?: SendOptions, kept?: Array<Uint8Array | null>) =>
-      Effect.callback<SendReceipt, PulsarError.PulsarError>((resume) => beginSend(value, sendOptions, kept, resume))
+    const sendOne = (value: A, sendOptions?: SendOptions, kept?: Array<Uint8Array | null>, added?: AddedProperties) =>
+      Effect.callback<SendReceipt, PulsarError.PulsarError>((resume) =>
+        beginSend(value, sendOptions, kept, added, resume)
+      )
 
-    const send: Producer<A>["send"] = codec.onUnsent === undefined
+    const send: Producer<A>["send"] = withAdded !== undefined
+      ? (value, sendOptions) =>
+        withAdded((added) => Effect.suspend(() => watched((kept) => sendOne(value, sendOptions, kept, added))))
+      : codec.onUnsent === undefined
       ? (value, sendOptions) => sendOne(value, sendOptions)
       : (value, sendOptions) => Effect.suspend(() => watched((kept) => sendOne(value, sendOptions, kept)))
 
     const sendBytes = <E, R>(
       stream: Stream.Stream<Uint8Array, E, R>,
       sendOptions: SendStreamOptions,
-      encode: typeof encodeStream
+      encode: typeof encodeStream,
+      added?: AddedProperties
     ): Effect.Effect<SendReceipt, PulsarError.PulsarError | E, R> =>
       Effect.withFiber((fiber) => {
         const transaction = fiber.getRef(CurrentTransaction)
@@ -228,7 +266,7 @@ export const makeSender = Effect.fnUntraced(
           return watched((kept) =>
             Effect.flatMap(
               encode(value, kept),
-              ({ bytes, length }) => sendBytes(bytes, { ...sendOptions, length }, undefined)
+              ({ bytes, length }) => sendBytes(bytes, { ...sendOptions, length }, undefined, added)
             )
           )
         }
@@ -246,10 +284,17 @@ export const makeSender = Effect.fnUntraced(
         const session = sessionFor(fields, transaction)
         if (session instanceof PulsarError.PulsarError) return Effect.fail(session)
         const feed = new ByteStreamSource(length)
-        const item: Item = { payload: new Uint8Array(0), fields, alone: length, feed }
-        const tooLarge = session.entries.checkSize(length, fields, item)
-        if (tooLarge !== undefined) return Effect.fail(tooLarge)
-        return whileReading(sendItem(session, item, transaction), stream, feed, session.settings.topic)
+        const itemWith = (fields: Fields | undefined): Effect.Effect<Item, PulsarError.PulsarError> => {
+          const item: Item = { payload: new Uint8Array(0), fields, alone: length, feed }
+          const tooLarge = session.entries.checkSize(length, fields, item)
+          return tooLarge === undefined ? Exit.succeed(item) : Exit.fail(tooLarge)
+        }
+        const item = added === undefined
+          ? itemWith(fields)
+          : Effect.flatMapEager(added, (pairs) => itemWith(addProperties(fields ?? noFields, pairs)))
+        const exit = immediateExit(item)
+        if (exit?._tag === "Failure") return Effect.failCause(exit.cause)
+        return whileReading(sendItem(session, exit?.value ?? item, transaction), stream, feed, session.settings.topic)
       })
 
     /** Every message with its partition, or the first failure, when nothing is sent. */
@@ -257,6 +302,7 @@ export const makeSender = Effect.fnUntraced(
       values: ReadonlyArray<A>,
       sendOptions: SendOptions | ((value: A, index: number) => SendOptions) | undefined,
       kept: Array<Uint8Array | null> | undefined,
+      added: AddedProperties | undefined,
       transaction: OpenTransaction | undefined
     ): SendParts | Exit.Exit<never, PulsarError.PulsarError> => {
       const paths: Array<SendPath> | undefined = sessions.length === 1 ? undefined : new Array(values.length)
@@ -270,23 +316,38 @@ export const makeSender = Effect.fnUntraced(
         const session = sessionFor(fields, transaction)
         if (session instanceof PulsarError.PulsarError) return Exit.fail(session)
         if (paths !== undefined) paths[i] = session.path
-        const failure = parts.put(i, itemFor(session, values[i], fields, encodeEach(values[i], kept)))
+        const encoded = encodeEach(values[i], kept)
+        const failure = parts.put(
+          i,
+          added === undefined
+            ? itemFor(session, values[i], fields, encoded)
+            : itemWithAdded(session, values[i], fields, encoded, added)
+        )
         if (failure !== undefined) return failure
       }
       return parts
     }
 
+    const sendMany = (
+      values: ReadonlyArray<A>,
+      sendOptions: Parameters<Producer<A>["sendAll"]>[1],
+      added?: AddedProperties
+    ) =>
+      Effect.withFiber((fiber) =>
+        watched((kept) => {
+          const parts = partsOf(values, sendOptions, kept, added, fiber.getRef(CurrentTransaction))
+          return parts instanceof SendParts ? submit(parts) : parts
+        })
+      )
+
     const sendAll: Producer<A>["sendAll"] = (values, sendOptions) =>
       values.length === 0
         ? Effect.succeed([])
-        : Effect.withFiber((fiber) =>
-          watched((kept) => {
-            const parts = partsOf(values, sendOptions, kept, fiber.getRef(CurrentTransaction))
-            return parts instanceof SendParts ? submit(parts) : parts
-          })
-        )
+        : withAdded?.((added) => sendMany(values, sendOptions, added)) ?? sendMany(values, sendOptions)
 
-    const sendStream: Producer<A>["sendStream"] = (stream, sendOptions) => sendBytes(stream, sendOptions, encodeStream)
+    const sendStream: Producer<A>["sendStream"] = (stream, sendOptions) =>
+      withAdded?.((added) => sendBytes(stream, sendOptions, encodeStream, added)) ??
+        sendBytes(stream, sendOptions, encodeStream)
     return { send, sendAll, sendStream }
   }
 )

@@ -10,6 +10,7 @@ import { type Broker, ofPulsar } from "../conformance/broker.ts"
 import { eventually, needs, testOn, textTopic } from "../conformance/support.ts"
 import { transactions } from "../conformance/transactions.ts"
 import { javaTransactions } from "../interop/peers.ts"
+import { everyWayOfSending } from "../Producer/everyWayOfSending.ts"
 import { admin } from "../pulsar/admin.ts"
 import { type RunningBroker, startBroker } from "../pulsar/broker.ts"
 import { parseVersion } from "../pulsar/versions.ts"
@@ -38,6 +39,10 @@ describe.skipIf("missing" in given)("a real Pulsar", () => {
   const test = testOn(() => broker, 120_000)
 
   transactions("transactions on Pulsar", () => broker)
+
+  test("every way of sending gets the client's messageProperties", () => everyWayOfSending, {
+    messageProperties: { tenant: "acme" }
+  })
 
   test("the Java client reads what we commit, and we read what it commits", () =>
     Effect.gen(function*() {

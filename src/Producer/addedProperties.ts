@@ -1,0 +1,65 @@
+/**
+ * The properties that the client and the producer add to each message of a call.
+ *
+ * A call doesn't wait for a slow `messageProperties` function. Its messages take their places in the queue at once, like
+ * values that are still being encoded, so sends keep their order and `flush` knows of them.
+ */
+import type * as Duration from "effect/Duration"
+import * as Effect from "effect/Effect"
+import * as Fiber from "effect/Fiber"
+import { evaluate, type MessageProperties } from "../internal/messageProperties.ts"
+import { pairsOf, type Properties } from "../internal/properties.ts"
+import * as PulsarError from "../PulsarError.ts"
+import type { Fields } from "./pipeline/pendingSend.ts"
+
+type Pairs = NonNullable<Fields["properties"]>
+
+/** An `Exit` if the properties are known already. */
+export type AddedProperties = Effect.Effect<Pairs, PulsarError.PulsarError>
+
+type WithAdded = <A, E, R>(
+  call: (added: AddedProperties) => Effect.Effect<A, E, R>
+) => Effect.Effect<A, E | PulsarError.PulsarError, R>
+
+const merged = (records: ReadonlyArray<Properties>): Pairs =>
+  pairsOf(records.reduce((all, one) => ({ ...all, ...one })))
+
+/** Later options win over earlier ones. Undefined if none is set. `timeout` is for calls whose send timeout has not started yet. */
+export const withAddedProperties = (
+  given: ReadonlyArray<MessageProperties | undefined>,
+  topic: string,
+  timeout: Duration.Duration | undefined
+): WithAdded | undefined => {
+  const options = given.filter((option) => option !== undefined)
+  if (options.length === 0) return undefined
+  if (options.every((option) => typeof option !== "function")) {
+    const fixed = Effect.succeed(merged(options))
+    return (call) => call(fixed)
+  }
+  const all = Effect.forEach(options, (option) => evaluate(option, topic))
+  const late = () =>
+    Effect.fail(new PulsarError.EncodeError({ message: "the function messageProperties took longer than sendTimeout" }))
+  const evaluated = Effect.mapBoth(
+    timeout === undefined ? all : Effect.timeoutOrElse(all, { duration: timeout, orElse: late }),
+    {
+      onSuccess: merged,
+      onFailure: (reason) => PulsarError.make("send", reason, topic)
+    }
+  )
+  return <A, E, R>(call: (added: AddedProperties) => Effect.Effect<A, E, R>) =>
+    Effect.withFiber<A, E | PulsarError.PulsarError, R>(({ context }) => {
+      const fiber = Effect.runForkWith(context)(evaluated)
+      const exit = fiber.pollUnsafe()
+      if (exit !== undefined) return exit._tag === "Success" ? call(exit) : Effect.failCause(exit.cause)
+      return Effect.ensuring(call(Fiber.join(fiber)), Effect.sync(() => fiber.interruptUnsafe()))
+    })
+}
+
+/** The message's own properties win. */
+export const addProperties = (fields: Fields, added: Pairs): Fields => {
+  const own = fields.properties
+  return {
+    ...fields,
+    properties: own === undefined ? added : [...own, ...added.filter(({ key }) => !own.some((it) => it.key === key))]
+  }
+}

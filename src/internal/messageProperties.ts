@@ -1,0 +1,50 @@
+/**
+ * The option `messageProperties` of a client, a producer or an outbox: its rule, and the properties that it gives for one call.
+ */
+import * as Cause from "effect/Cause"
+import * as Effect from "effect/Effect"
+import { EncodeError } from "../PulsarError.ts"
+import * as O from "./options.ts"
+import type { Properties } from "./properties.ts"
+
+/**
+ * Properties for every message: a record, or a function that gets the topic's full name. The function runs once for each call
+ * of `send`, `sendAll` or `sendStream`, with the caller's services. If it fails, that call fails with an `EncodeError`.
+ *
+ * @category models
+ * @since 0.1.0
+ */
+export type MessageProperties =
+  | Readonly<Record<string, string>>
+  | ((topic: string) => Effect.Effect<Readonly<Record<string, string>>, unknown>)
+
+export const messagePropertiesRule = O.or(
+  O.rule(
+    O.properties.allowed,
+    // An Effect is an object too, and its fields are not meant.
+    (value, name, warn) => Effect.isEffect(value) ? undefined : O.properties.read(value, name, warn)
+  ),
+  "a function that returns an Effect of one",
+  (value) => typeof value === "function" ? value as MessageProperties : undefined
+)
+
+const resultRule = O.required(O.properties)
+
+/** Whatever the function does, this gives checked properties or a typed error. */
+export const evaluate = (option: MessageProperties, topic: string): Effect.Effect<Properties, EncodeError> => {
+  if (typeof option !== "function") return Effect.succeed(option)
+  const called = Effect.suspend(() => {
+    const effect = option(topic)
+    return Effect.isEffect(effect) ? effect : Effect.die(new TypeError("the function returned no Effect"))
+  })
+  return Effect.matchCauseEffect(called, {
+    onFailure: (cause) =>
+      Effect.fail(new EncodeError({ message: "the function messageProperties failed", cause: Cause.squash(cause) })),
+    onSuccess: (result) => {
+      const checked = O.read(resultRule, result, "messageProperties()")
+      return checked._tag === "Success"
+        ? Effect.succeed(checked.success)
+        : Effect.fail(new EncodeError({ message: checked.failure }))
+    }
+  })
+}
