@@ -41,7 +41,7 @@ const serve = Effect.fnUntraced(function*(input: Input, quiet: boolean) {
   )
   yield* Output.print([broker.serviceUrl, broker.adminUrl].filter((url) => url !== undefined))
   if (!quiet) {
-    yield* Effect.sync(() => Output.note(`everything is in memory, and gone with this process; end with Ctrl-C`))
+    yield* Output.note("everything is in memory, and gone with this process; end with Ctrl-C")
   }
   return yield* Effect.never
 })

@@ -60,7 +60,7 @@ export const carryOut = Effect.fnUntraced(function*<E, R, R2>(
   if (!yes && !(yield* (yield* Stdio.Stdio).stdinIsTerminal)) {
     return yield* Errors.usage([`this would ${plan.summary}`, ...plan.details, "pass --yes to do it"].join("; "))
   }
-  if (!yes || !(yield* Flags.Quiet)) linesOf("will", plan).forEach(Output.note)
+  if (!yes || !(yield* Flags.Quiet)) yield* Effect.forEach(linesOf("will", plan), Output.note)
   if (!yes && !/^y(es)?$/i.test((yield* ask).trim())) return yield* Errors.failure("nothing was changed")
   yield* act
   // The change is made. A failure now would make a script repeat it.

@@ -83,7 +83,7 @@ const leaveNeeded = Effect.fnUntraced(function*(input: OrphansInput, orphans: Ma
         `${topic} has no messages, and nothing was deleted: check its name, or leave it out if it is empty`
       )
     }
-    if (!quiet) Output.note(`${Output.name}: ${topic}: ${scan.count()} messages looked at`)
+    if (!quiet) yield* Output.note(`${Output.name}: ${topic}: ${scan.count()} messages looked at`)
     if (opened !== undefined) all.push({ topic, scan, stored: opened.stored })
   }
   // What is new since. A message may have moved (retried, given up, sent again) from a topic that wasn't read yet to one

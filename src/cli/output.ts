@@ -6,12 +6,28 @@
  */
 import * as CliOutput from "effect/cli/CliOutput"
 import * as Console from "effect/Console"
+import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Logger from "effect/Logger"
 import * as Fs from "node:fs"
 import * as Errors from "./errors.ts"
 
 export const name = "effect-pulsar"
+
+export interface Streams {
+  /** Succeeds when the operating system has taken every byte: what is acknowledged after that was written. */
+  readonly stdout: (bytes: Uint8Array) => Effect.Effect<void, Errors.Failure>
+  readonly stderr: (text: string) => void
+}
+
+/** The streams of the process, unless the caller of a command gives others. */
+export const Streams = Context.Reference<Streams>("effect-pulsar/cli/Streams", {
+  defaultValue: () => {
+    // The write's callback reports the failure; without a listener the event would end the process.
+    process.stdout.on("error", () => {})
+    return { stdout: isFile() ? writeFile : writeStream, stderr: (text) => void process.stderr.write(text) }
+  }
+})
 
 let status = ""
 
@@ -22,29 +38,31 @@ export const setStatus = (text: string): void => {
   process.stderr.write(`\r\x1b[K${text}`)
 }
 
-/** Writes a line to standard error. */
-export const note = (text: string): void => {
+const writeLine = ({ stderr }: Streams, text: string): void => {
   const shown = status
   if (shown !== "") setStatus("")
-  process.stderr.write(`${Errors.hideSecrets(text)}\n`)
+  stderr(`${Errors.hideSecrets(text)}\n`)
   if (shown !== "") setStatus(shown)
 }
+
+/** Writes a line to standard error. */
+export const note = (text: string): Effect.Effect<void> => Effect.map(Streams, (streams) => writeLine(streams, text))
 
 /** The width of the terminal behind standard error; one that doesn't know says 0. */
 export const columns = (): number => process.stderr.columns || 80
 
 /** Reports a failure: one line, and with `--verbose` its causes. */
-export const report = (failure: Errors.Failure, verbose: boolean): void => {
+export const report = Effect.fnUntraced(function*(failure: Errors.Failure, verbose: boolean) {
   setStatus("")
   if (failure.message === "") return
-  note(`${name}: ${failure.message}`)
-  for (const detail of verbose ? failure.details ?? [] : []) note(`  because of: ${detail}`)
-}
+  yield* note(`${name}: ${failure.message}`)
+  for (const detail of verbose ? failure.details ?? [] : []) yield* note(`  because of: ${detail}`)
+})
 
 /** Warnings of the client, a line each. */
-export const logger: Logger.Logger<unknown, void> = Logger.make(({ logLevel, message }) => {
+export const logger: Logger.Logger<unknown, void> = Logger.make(({ fiber, logLevel, message }) => {
   const text = (Array.isArray(message) ? message : [message]).map(String).filter((part) => part !== "").join(" ")
-  note(`${name}: ${logLevel.toLowerCase()}: ${Errors.oneLine(text)}`)
+  writeLine(fiber.getRef(Streams), `${name}: ${logLevel.toLowerCase()}: ${Errors.oneLine(text)}`)
 })
 
 /**
@@ -56,7 +74,7 @@ export const presenter: CliOutput.Presenter = {
     if (event._tag === "InvalidInvocation") {
       const command = event.commandPath.join(" ")
       const why = Errors.usageMessages(event.errors)
-      return Effect.sync(() => note(Errors.oneLine(`${name}: ${why}; see ${command} --help`)))
+      return note(Errors.oneLine(`${name}: ${why}; see ${command} --help`))
     }
     return event._tag === "Help" && event.reason === "Implicit"
       ? Effect.flatMap(CliOutput.Formatter, (formatter) => Console.error(formatter.formatHelpDoc(event.helpDoc)))
@@ -100,17 +118,7 @@ const writeStream = (bytes: Uint8Array): Effect.Effect<void, Errors.Failure> =>
     process.stdout.write(bytes, (error) => resume(error ? Effect.fail(failed(error)) : Effect.void))
   })
 
-/**
- * A function that writes to standard output and succeeds when the operating system has taken every byte: what is
- * acknowledged after that was written.
- */
-export const stdoutWriter: Effect.Effect<(bytes: Uint8Array) => Effect.Effect<void, Errors.Failure>> = Effect.runSync(
-  Effect.cached(Effect.sync(() => {
-    // The write's callback reports the failure; without a listener the event would end the process.
-    process.stdout.on("error", () => {})
-    return isFile() ? writeFile : writeStream
-  }))
-)
+export const stdoutWriter: Effect.Effect<Streams["stdout"]> = Effect.map(Streams, ({ stdout }) => stdout)
 
 /** Escapes the characters that move a terminal's cursor or turn text around. JSON keeps its meaning. */
 export const escapeControls = (line: string): string => line.replace(/[\p{Cc}\p{Bidi_Control}]/gu, Errors.escaped)

@@ -129,7 +129,7 @@ const follow = (state: Progress.State, sizeOf: () => number) => {
 
 const standardInput = Effect.fnUntraced(function*(quiet: boolean) {
   const stdio = yield* Stdio.Stdio
-  if (!quiet && (yield* stdio.stdinIsTerminal)) Output.note("reading from the terminal; end with Ctrl-D")
+  if (!quiet && (yield* stdio.stdinIsTerminal)) yield* Output.note("reading from the terminal; end with Ctrl-D")
   return Stream.mapError(
     stdio.stdin,
     (error) => Errors.failure(`can't read standard input: ${Errors.whyNot(error)}`, error)

@@ -124,9 +124,9 @@ export const make = Effect.fnUntraced(function*(options: {
     state,
     finish: (done) =>
       visible
-        ? Effect.map(Clock.currentTimeMillis, (now) => {
+        ? Effect.flatMap(Clock.currentTimeMillis, (now) => {
           Output.setStatus("")
-          Output.note(summary(state, done, now))
+          return Output.note(summary(state, done, now))
         })
         : Effect.void
   }

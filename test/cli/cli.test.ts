@@ -14,7 +14,7 @@ import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { freePort } from "../pulsar/ports.ts"
 import { makeTlsFiles } from "../pulsar/tls.ts"
 import { claims } from "./claims.ts"
-import { assertFailure, filesIn, folder, run, runOk, sendDirectly, sha256, start, until } from "./runCli.ts"
+import { assertFailure, begin, filesIn, folder, run, runOk, sendDirectly, sha256, start, until } from "./runCli.ts"
 import { type Broker, suite } from "./suite.ts"
 
 const noOpenssl = spawnSync("openssl", ["version"]).status !== 0
@@ -65,6 +65,24 @@ describe("the command line on the embedded broker", () => {
       assert.match(deleted.toString(), new RegExp(`^deleted\t.*${ClaimCheck.keyOf(unneeded)}\n$`))
       assert.isTrue(yield* store.has(ClaimCheck.keyOf(letter)!))
     }).pipe(Effect.provide(NodeServices.layer)))
+
+  it.live("a process ends by itself, with its exit code and nothing else on its streams", () =>
+    Effect.gen(function*() {
+      const broker = yield* TestBroker.make({ adminPort: 0 })
+      for (const topic of ["t", "dlq"]) broker.createSubscription(topic, "s", "earliest")
+      const env = { PULSAR_URL: broker.serviceUrl, PULSAR_ADMIN_URL: broker.adminUrl! }
+      const child = (...args: Array<string>) => Effect.flatMap(start(args, { env, stdin: "x" }), ({ ended }) => ended)
+      // A resend uses the admin client, a reader, a consumer and a producer.
+      for (
+        const [args, output] of [
+          ["produce dlq -p REAL_TOPIC=t", ""],
+          ["letters resend dlq -y -q", "resent 1 letter\n"]
+        ]
+      ) {
+        assert.deepStrictEqual(yield* child(...args.split(" ")), { code: 0, stdout: Buffer.from(output), stderr: "" })
+      }
+      assertFailure(yield* child("read"), 2, /TOPIC is missing/)
+    }))
 
   it.live("topics that have to be created first: one line", () =>
     Effect.gen(function*() {
@@ -130,7 +148,7 @@ describe("the command line on the embedded broker", () => {
       assertFailure(yield* run([...args, join(dir, "file", "x")]), 1, /can't write.*--output/)
       assertFailure(yield* run([...args, "/proc/nothing"]), 1, /can't write.*--output/)
       // The folder is lost while it waits.
-      const running = yield* start([
+      const running = yield* begin([
         "consume",
         "t",
         "-s",

@@ -17,7 +17,7 @@ import { openReader } from "../../src/cli/reading.ts"
 import { parseDuration, parsePosition, parseSize } from "../../src/cli/values.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { makeTlsFiles } from "../pulsar/tls.ts"
-import { assertFailure, folder, run, runOk, start, until } from "./runCli.ts"
+import { assertFailure, begin, folder, run, runOk, start, until } from "./runCli.ts"
 
 describe("values", () => {
   it("sizes", () => {
@@ -160,7 +160,7 @@ describe("the command", () => {
   it.live("consumes a missing topic with a warning", () =>
     Effect.gen(function*() {
       const broker = yield* TestBroker.make()
-      const running = yield* start(["consume", "t", "-s", "s", "-n1", "--url", broker.serviceUrl])
+      const running = yield* begin(["consume", "t", "-s", "s", "-n1", "--url", broker.serviceUrl])
       yield* Effect.raceFirst(broker.received("FLOW"), running.ended)
       broker.publishRaw("t", {}, "x")
       const { code, stderr, stdout } = yield* running.ended

@@ -12,7 +12,7 @@ import { ClaimCheck, ClaimCheckStore, Codec, Consumer, type Message, Producer, R
 import { caseOf, fromHex } from "../Codec/golden.ts"
 import { clientsOf } from "../PulsarAdmin/real.ts"
 import { eventually, send, tester, texts } from "../PulsarAdmin/suite.ts"
-import { assertFailure, folder, jsonLines, run, runOk, sha256, start, until } from "./runCli.ts"
+import { assertFailure, begin, folder, jsonLines, run, runOk, sha256, until } from "./runCli.ts"
 
 const broker = inject("broker")
 const isFull = process.env["FULL_SIZE"] === "1"
@@ -116,7 +116,7 @@ describe.skipIf("missing" in broker)("operating a real broker", () => {
       assert.strictEqual(yield* read("--from", `${b}`, "-n3"), "bcd")
       assert.strictEqual(yield* read("--from", time.toISOString()), "de")
       assert.strictEqual(yield* read("--last", "1", "--key", "b", "-p", "kind=early"), "b")
-      const following = yield* start(["read", name, "--last", "3", "--follow", "-n4"], { env })
+      const following = yield* begin(["read", name, "--last", "3", "--follow", "-n4"], { env })
       yield* until(() => following.written().endsWith("e\n"))
       yield* send(`${name}-partition-1`, ["f"])
       assert.strictEqual(initials((yield* following.ended).stdout), "cdef")

@@ -1,16 +1,28 @@
 /**
- * The command line as users meet it: a child process, with what it wrote and how it ended.
+ * Runs the command line, and gives what it wrote and how it ended.
+ *
+ * `run` and `begin` stay in the test's process, because Node takes seconds to load the sources. `start` has a child process, for
+ * the tests of signals, pipes, terminals and the end of the process.
  */
+import * as NodeServices from "@effect/platform-node/NodeServices"
 import { assert } from "@effect/vitest"
+import * as ConfigProvider from "effect/ConfigProvider"
+import * as Console from "effect/Console"
 import * as Effect from "effect/Effect"
+import * as Fiber from "effect/Fiber"
 import * as Layer from "effect/Layer"
+import * as Runtime from "effect/Runtime"
 import type * as Scope from "effect/Scope"
+import * as Stdio from "effect/Stdio"
+import * as Stream from "effect/Stream"
 import { type ChildProcess, type ChildProcessWithoutNullStreams, spawn } from "node:child_process"
 import { createHash } from "node:crypto"
 import * as Fs from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { fileURLToPath } from "node:url"
+import { runCommand } from "../../src/cli/commands.ts"
+import { Streams } from "../../src/cli/output.ts"
 import * as Codec from "../../src/Codec.ts"
 import * as NodeTransport from "../../src/NodeTransport.ts"
 import * as Producer from "../../src/Producer.ts"
@@ -26,19 +38,29 @@ export interface Ended {
 }
 
 export interface Running {
-  readonly process: ChildProcess
   /** What was written to standard output by now. */
   readonly written: () => string
   readonly ended: Effect.Effect<Ended>
+}
+
+export interface Child extends Running {
+  readonly process: ChildProcess
   readonly kill: (signal: NodeJS.Signals) => Effect.Effect<void>
 }
 
 export interface Options {
   /** Standard input. Default: none. */
   readonly stdin?: Uint8Array | string | undefined
-  /** Runs it in a terminal of `script`. All output arrives as standard output. */
-  readonly terminal?: boolean | undefined
   readonly env?: Readonly<Record<string, string>> | undefined
+}
+
+interface ChildOptions extends Options {
+  /** Runs it in a terminal of `script`. All output arrives as standard output. */
+  readonly terminal?: boolean
+  /** Leaves standard input to the test. */
+  readonly open?: boolean
+  /** A file to write to. */
+  readonly stdout?: number
 }
 
 const collect = (stream: NodeJS.ReadableStream): Array<Buffer> => {
@@ -47,18 +69,14 @@ const collect = (stream: NodeJS.ReadableStream): Array<Buffer> => {
   return parts
 }
 
-/**
- * Starts it, and with `open` leaves standard input to the test; `stdout` is a file to write to. It is killed when the
- * scope closes before it has ended.
- */
+/** Starts a child process. It is killed when the scope closes before it has ended. */
 export const start = (
   args: ReadonlyArray<string>,
-  options: Options & { readonly open?: boolean; readonly stdout?: number } = {}
-): Effect.Effect<Running, never, Scope.Scope> =>
+  options: ChildOptions = {}
+): Effect.Effect<Child, never, Scope.Scope> =>
   Effect.acquireRelease(
-    Effect.sync((): Running => {
-      const rest = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("PULSAR_")))
-      const env = { NODE_COMPILE_CACHE: join(tmpdir(), "effect-pulsar-compile-cache"), ...rest }
+    Effect.sync((): Child => {
+      const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("PULSAR_")))
       const words = [process.execPath, main, ...args]
       const [program, ...programArgs] = options.terminal
         ? ["script", "-qec", words.map((word) => `'${word}'`).join(" "), "/dev/null"]
@@ -90,9 +108,42 @@ export const start = (
     ({ process: child }) => Effect.sync(() => void (child.exitCode === null && child.kill("SIGKILL")))
   )
 
+/** Bytes in the pieces that a pipe gives. */
+const piped = (bytes: Buffer) =>
+  Stream.unfold(
+    0,
+    (at) => Effect.succeed(at < bytes.length ? [bytes.subarray(at, at + 65_536), at + 65_536] as const : undefined)
+  )
+
+/** Starts it in this process, with none of the test's services. It is interrupted when the scope closes. */
+export const begin = Effect.fnUntraced(function*(args: ReadonlyArray<string>, { env = {}, stdin = "" }: Options = {}) {
+  const stdout: Array<Buffer> = []
+  let stderr = ""
+  const command = runCommand(args).pipe(
+    Effect.provideService(Streams, {
+      stdout: (bytes) => Effect.sync(() => void stdout.push(Buffer.from(bytes))),
+      stderr: (text) => void (stderr += text)
+    }),
+    Effect.provideService(Console.Console, {
+      ...console,
+      log: (text) => void stdout.push(Buffer.from(`${text}\n`)),
+      error: (text) => void (stderr += `${text}\n`)
+    }),
+    Effect.provideService(ConfigProvider.ConfigProvider, ConfigProvider.fromEnv({ env })),
+    Effect.provide(Stdio.layerTest({ stdin: piped(Buffer.from(stdin)) })),
+    Effect.provide(NodeServices.layer),
+    Effect.match({ onSuccess: () => 0, onFailure: Runtime.getErrorExitCode })
+  )
+  const fiber = yield* Effect.acquireRelease(Effect.sync(() => Effect.runFork(command)), Fiber.interrupt)
+  return {
+    written: () => Buffer.concat(stdout).toString(),
+    ended: Effect.map(Fiber.join(fiber), (code): Ended => ({ code, stdout: Buffer.concat(stdout), stderr }))
+  } satisfies Running
+})
+
 /** Runs it to its end. */
 export const run = (args: ReadonlyArray<string>, options?: Options): Effect.Effect<Ended> =>
-  Effect.scoped(Effect.flatMap(start(args, options), ({ ended }) => ended))
+  Effect.scoped(Effect.flatMap(begin(args, options), ({ ended }) => ended))
 
 /** Runs it; what it wrote when it ended well. */
 export const runOk = (args: ReadonlyArray<string>, options?: Options): Effect.Effect<Buffer> =>

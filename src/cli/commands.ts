@@ -1,0 +1,101 @@
+/**
+ * All commands, put together. `main.ts` gives them a process.
+ */
+import * as Cause from "effect/Cause"
+import * as CliConfig from "effect/cli/CliConfig"
+import * as CliOutput from "effect/cli/CliOutput"
+import * as Command from "effect/cli/Command"
+import * as GlobalFlag from "effect/cli/GlobalFlag"
+import * as Effect from "effect/Effect"
+import { readFileSync } from "node:fs"
+import { normalize } from "./argv.ts"
+import { broker } from "./broker.ts"
+import { claim } from "./claim.ts"
+import { consume } from "./consume.ts"
+import * as Errors from "./errors.ts"
+import { Quiet, Verbose } from "./flags.ts"
+import { inspect } from "./inspect.ts"
+import { letters } from "./letters.ts"
+import * as Output from "./output.ts"
+import { policies } from "./policies.ts"
+import { produce } from "./produce.ts"
+import { read } from "./read.ts"
+import { schema } from "./schema.ts"
+import { namespaces, stats, subscriptions, topics } from "./stats.ts"
+import { reset, skip, unsubscribe } from "./subscription.ts"
+import { top } from "./top.ts"
+import { create, deleteTopic, partitions, subscribe, unload } from "./topicChanges.ts"
+import { transactions } from "./transactions.ts"
+
+const { version }: { readonly version: string } = JSON.parse(
+  readFileSync(new URL("../../package.json", import.meta.url), "utf8")
+)
+
+const root = Command.make(Output.name).pipe(
+  Command.withDescription(
+    `Send and receive messages of any size through Apache Pulsar, and look after topics.
+
+The broker is named by --url or PULSAR_URL, its admin API by --admin-url or PULSAR_ADMIN_URL, a token by --token or PULSAR_TOKEN.
+--config reads all of them from Pulsar's client.conf.
+
+Exit codes:
+  0    all is done: sent and confirmed, or received, written and acknowledged
+  1    the broker, the network or a file said no; the one line on standard error tells what to change
+  2    the command line can't be right, or lacks --yes; nothing was changed
+  130  interrupted (Ctrl-C); 143: terminated (SIGTERM). The broker was told goodbye
+  141  the reader of standard output went away`
+  ),
+  Command.withSubcommands([
+    produce,
+    consume,
+    read,
+    namespaces,
+    topics,
+    schema,
+    stats,
+    subscriptions,
+    top,
+    reset,
+    skip,
+    subscribe,
+    unsubscribe,
+    create,
+    partitions,
+    policies,
+    unload,
+    deleteTopic,
+    transactions,
+    letters,
+    inspect,
+    claim,
+    broker
+  ]),
+  Command.withGlobalFlags([Quiet, Verbose]),
+  Command.withExamples([
+    { command: "effect-pulsar broker", description: "Have a broker to try things on" },
+    {
+      command: "effect-pulsar produce greetings --message hello --url pulsar://127.0.0.1:6650",
+      description: "Send a text"
+    },
+    {
+      command: "effect-pulsar read greetings --url pulsar://127.0.0.1:6650",
+      description: "Read it"
+    }
+  ])
+)
+
+/** Runs a command line, and reports its failure. */
+export const runCommand = (argv: ReadonlyArray<string>) =>
+  Command.runWith(root, { version })(normalize(argv)).pipe(
+    Effect.tapCause((cause) => {
+      const error = Cause.squash(cause)
+      // The presenter has shown what was wrong with the command line.
+      return error instanceof Errors.Failure ? Output.report(error, true) : Effect.void
+    }),
+    Effect.catchTag("ShowHelp", () => Effect.fail(new Errors.Failure({ message: "", code: Errors.exitCode.usage }))),
+    Effect.provideService(
+      CliConfig.CliConfig,
+      CliConfig.make({ builtIns: [GlobalFlag.Help, GlobalFlag.Version, GlobalFlag.Completions] })
+    ),
+    Effect.provideService(CliOutput.Presenter, Output.presenter)
+  )
