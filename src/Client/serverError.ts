@@ -1,6 +1,6 @@
 /**
  * What failures mean: the broker's error numbers as reasons of {@link PulsarError}, and one table of which are tried again.
- * Nothing else decides that. `docs/resilience.md` shows it by number, and a test compares the two.
+ * Nothing else decides that. `docs/errors.md` shows it by number, and a test compares the two.
  */
 import { pulsar } from "../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../PulsarError.ts"

@@ -1,5 +1,5 @@
 /**
- * The table of docs/resilience.md is what the code does.
+ * The table of docs/errors.md is what the code does.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { readFileSync } from "node:fs"
@@ -7,12 +7,12 @@ import * as ServerError from "../../src/Client/serverError.ts"
 import { pulsar } from "../../src/Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../../src/PulsarError.ts"
 
-const page = readFileSync(new URL("../../docs/resilience.md", import.meta.url), "utf8")
-const rows = [...page.matchAll(/^\| (\d+) \| (\w+) \| `(\w+)` \| (\w+) \| (\w+) \| (.+) \|$/gm)]
-const others = [...page.matchAll(/^\| (\D[^|]+) \| `(\w+)` \| (again|fails) \| (again|ends) \| .*\|$/gm)]
+const page = readFileSync(new URL("../../docs/errors.md", import.meta.url), "utf8")
+const rows = [...page.matchAll(/^\| (\d+) \| (\w+) \| `(\w+)` \| (\w+) \| (\w+) \|$/gm)]
+const others = [...page.matchAll(/^\| (\D[^|]+) \| `(\w+)` \| (again|fails) \| (again|ends) \|$/gm)]
 
-describe("docs/resilience.md", () => {
-  it("has a row for every error number of the protocol, and a reason for each", () => {
+describe("docs/errors.md", () => {
+  it("has a row for every error number of the protocol", () => {
     assert.deepStrictEqual(
       rows.map(([, code, name]) => [name, Number(code)]),
       Object.entries(pulsar.proto.ServerError)
