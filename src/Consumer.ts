@@ -1,8 +1,6 @@
 /**
- * Consumers: typed, scoped resources that receive from a subscription. Closing the scope sends what is acknowledged and
- * leaves the subscription; what isn't acknowledged goes to others, or comes again.
- *
- * @since 0.1.0
+ * Consumers: typed, scoped resources that receive messages from a subscription. Closing the scope sends the pending
+ * acknowledgements and closes the consumer. The broker then redelivers the unacknowledged messages.
  */
 import type * as Config from "effect/Config"
 import type * as Context from "effect/Context"
@@ -24,136 +22,133 @@ export type { RunBatchesOptions, RunTransactionsOptions } from "./Consumer/optio
 export type {
   /**
    * @category models
-   * @since 0.1.0
    */
   Consumer
 } from "./Consumer/consumer.ts"
 export {
   /**
    * @category models
-   * @since 0.1.0
    */
   type DeadLetterOptions,
   /**
    * @category models
-   * @since 0.1.0
    */
   type Letter,
   /**
    * @category models
-   * @since 0.1.0
    */
   type LetterInfo,
   /**
    * @category getters
-   * @since 0.1.0
    */
   letterInfo,
   /**
    * @category conversions
-   * @since 0.1.0
    */
   sentWith
 } from "./Consumer/deadLetter/policy.ts"
 export type {
   /**
    * @category models
-   * @since 0.1.0
    */
   KeySharedOptions
 } from "./Consumer/keyShared.ts"
 export type {
   /**
    * @category models
-   * @since 0.1.0
    */
   ByteStream,
   /**
    * @category models
-   * @since 0.1.0
    */
   FailureAction,
   /**
    * @category models
-   * @since 0.1.0
    */
   Options,
   /**
    * @category models
-   * @since 0.1.0
    */
   ReceiveBatchOptions,
   /**
    * @category models
-   * @since 0.1.0
    */
   RedeliveryBackoff,
   /**
    * @category models
-   * @since 0.1.0
    */
   RunOptions,
   /**
    * @category models
-   * @since 0.1.0
    */
   StreamOptions,
   /**
    * @category models
-   * @since 0.1.0
    */
   SubscriptionType
 } from "./Consumer/options.ts"
 export type {
   /**
    * @category models
-   * @since 0.1.0
    */
   Destination,
   /**
    * @category models
-   * @since 0.1.0
    */
   Position,
   /**
    * @category models
-   * @since 0.1.0
    */
   TopicMessageId
 } from "./Consumer/position.ts"
 export type {
   /**
    * @category models
-   * @since 0.1.0
    */
   Topics
 } from "./Consumer/topics.ts"
 
 /**
- * The options of either kind; `S` is what they say of `assembly`. One signature for both instead of overloads, of which the
- * compiler would tell one's complaint about the other's options.
+ * The options of a whole-message or a streaming consumer; `S` is the value of `assembly`. With overloads instead of one
+ * signature, the compiler would report errors from the wrong overload.
  */
 type AnyOptions<A, S> = Lenient<Options<A> | StreamOptions> & { readonly assembly?: S | undefined }
 type Made<A, S> = S extends "stream" ? Consumer<ByteStream> : Consumer<A>
 
 /**
- * Makes a consumer. Succeeds when the broker has accepted the subscription (one on each partition); from then on it
- * reconnects by itself. The scope's end closes it.
+ * Creates a consumer. Succeeds when the broker has accepted the subscription on every partition. From then on the
+ * consumer reconnects automatically, until its scope closes.
  *
- * Fails with an `InvalidConfigError`, `TopicNotFoundError`, `AuthorizationError`, `BusyError` (somebody else consumes
- * exclusively), and whatever else keeps the broker from answering within the operation timeout.
+ * Fails with an `InvalidConfigError`, a `TopicNotFoundError`, an `AuthorizationError`, or a `BusyError` if the
+ * Exclusive subscription has another consumer. Connection errors are retried until the client's operation timeout.
+ *
+ * @example Receive one message
+ * ```ts
+ * import { Effect } from "effect"
+ * import { Codec, Consumer, Topic } from "effect-pulsar"
+ *
+ * const receiveOne = Effect.gen(function*() {
+ *   const consumer = yield* Consumer.make({
+ *     topic: Topic.make("orders", { codec: Codec.string }),
+ *     subscription: "billing",
+ *     type: "shared"
+ *   })
+ *   const message = yield* consumer.receive
+ *   yield* Effect.log(message.value)
+ *   yield* consumer.ack(message)
+ * }).pipe(Effect.scoped)
+ * ```
  *
  * @category constructors
- * @since 0.1.0
  */
 export const make = <A, S extends "whole" | "stream" = "whole">(
   options: AnyOptions<A, S>
 ): Effect.Effect<Made<A, S>, PulsarError.PulsarError, PulsarClient | Scope.Scope> =>
-  // The type of the values follows from `assembly`, here as in the type.
+  // The cast is safe: `open` chooses the value type by `assembly`, as `Made` does.
   Effect.map(allOrNothing(open<unknown>(options)), ({ consumer }) => consumer as Made<A, S>)
 
 /**
- * A consumer as a layer for a service of yours.
+ * Creates a layer that provides a consumer as one of your services.
  *
  * **Example** (A consumer as a service)
  *
@@ -169,7 +164,6 @@ export const make = <A, S extends "whole" | "stream" = "whole">(
  * ```
  *
  * @category layers
- * @since 0.1.0
  */
 export const layer = <I, A, S extends "whole" | "stream" = "whole">(
   service: Context.Key<I, Made<A, S>>,
@@ -177,7 +171,7 @@ export const layer = <I, A, S extends "whole" | "stream" = "whole">(
 ): Layer.Layer<I, PulsarError.PulsarError, PulsarClient> => Layer.effect(service, make(options))
 
 /**
- * A consumer as a layer, its options made from Config.
+ * Creates a layer that provides a consumer, with options read from `Config`.
  *
  * **Example** (The subscription from the environment)
  *
@@ -196,7 +190,6 @@ export const layer = <I, A, S extends "whole" | "stream" = "whole">(
  * ```
  *
  * @category layers
- * @since 0.1.0
  */
 export const layerConfig = <I, A, S extends "whole" | "stream" = "whole">(
   service: Context.Key<I, Made<A, S>>,

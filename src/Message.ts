@@ -129,7 +129,7 @@ export class Envelope {
    */
   get messageId(): MessageId {
     // One that is read as it comes grows until it is whole.
-    if (this.id !== undefined && this.received.flow?.isComplete !== false) return this.id
+    if (this.id !== undefined && this.received.streamed?.isComplete !== false) return this.id
     const { batchSize, chunk, entries, partition } = this.received
     const { entryId, ledgerId } = entries[entries.length - 1]
     const id = new MessageId(ledgerId, entryId, partition, this.batchIndex, batchSize, chunk && entries)

@@ -296,7 +296,7 @@ const open = Effect.fnUntraced(function*<A>(
   const maxChunkedMessageSize = options.chunks?.maxChunkedMessageSize ?? ChunkAssembly.defaultConfig.maxTotalSize
 
   const warn = (delivery: Delivery<A>, why: string): void =>
-    void runFork(Effect.logWarning(`${delivery.topic}: message ${delivery.messageId} is passed over: ${why}`))
+    void runFork(Effect.logWarning(`${delivery.topic}: message ${delivery.messageId} is skipped: ${why}`))
 
   /** What is read is done, as far as the broker is concerned. Before a seek it is of no interest any more. */
   const settle = (delivery: Delivery<A>): void => void delivery.received.ack(delivery.batchIndex)
@@ -330,7 +330,7 @@ const open = Effect.fnUntraced(function*<A>(
         // For one that is too large there never is.
         const noRoom = reason === "queue_full" || (reason === "memory_limit" && size <= maxChunkedMessageSize)
         if (noRoom ? onIncomplete !== "ack" : onIncomplete === "redeliver") {
-          void runFork(Effect.logWarning(`${topic}: message ${messageId} is asked for again: ${why}`))
+          void runFork(Effect.logWarning(`${topic}: message ${messageId} will be redelivered: ${why}`))
           receiveQueue.nack(delivery)
         } else {
           warn(delivery, why)

@@ -73,12 +73,12 @@ export interface ChunkOptions {
 const why: Record<FlowLost["reason"], string> = {
   queue_full: "too many chunked messages were pending (chunks.maxPendingChunkedMessages)",
   memory_limit: "the chunks held were too large together (chunks.maxPendingChunkBytes)",
-  expired: "no more came in time (chunks.expireIncompleteAfter)",
+  expired: "no further chunk arrived in time (chunks.expireIncompleteAfter)",
   invalid: "its chunks contradict themselves or each other, or are more than chunks.maxChunks",
-  restarted: "its producer began it anew",
-  epoch: "the consumer subscribed anew, and it comes again",
-  stalled: "the broker stalled, and it was asked for again",
-  settled: "it had come before, and was acknowledged"
+  restarted: "its producer restarted it",
+  epoch: "the consumer resubscribed, and it will be redelivered",
+  stalled: "the broker stalled, and it will be redelivered",
+  settled: "an earlier delivery of it was acknowledged"
 }
 
 /**

@@ -1,7 +1,7 @@
 /**
- * Whether a consumer is the active one of its subscription: the present value, and a Stream of its changes.
+ * Tracks on which partitions a consumer is active, as a current value and as a Stream of changes.
  *
- * Sessions report here. A broker repeats its notices, and only a change of the value is passed on.
+ * Each session reports its partition. A broker may repeat a notification, so only changes are emitted.
  */
 import type * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
@@ -13,14 +13,13 @@ import * as TopicName from "../TopicName.ts"
  * The partitions on which a consumer is active.
  *
  * @category models
- * @since 0.1.0
  */
 export interface ActiveState {
-  /** Whether it is active on any partition. */
+  /** Whether the consumer is active on any partition. */
   readonly isActive: boolean
-  /** The partitions by their numbers; -1 is a topic without partitions. */
+  /** The indexes of the active partitions. A topic without partitions has -1. */
   readonly partitions: ReadonlySet<number>
-  /** The same partitions by their whole names, for a consumer of several topics. */
+  /** The full names of the active partitions, for a consumer of several topics. */
   readonly topics: ReadonlySet<string>
 }
 
@@ -53,7 +52,7 @@ export class Activity {
     for (const queue of this.listeners) Queue.offerUnsafe(queue, this.state)
   }
 
-  /** The consumer is closed: it is passive, and the Streams end. */
+  /** Marks the closed consumer as inactive, and ends the `changes` Streams. */
   close(): void {
     const wasActive = this.topics.size > 0
     this.isClosed = true

@@ -39,7 +39,7 @@ export const brokerPattern = (pattern: string): string => {
   )
   while (beginnings.every((terms) => terms.length > 0)) {
     const texts = beginnings.map((terms) => terms.join(""))
-    // The end is always open: the names of partitions go on behind the topic's name.
+    // The filter ends in `.*`, because a partition's name continues after the topic's name.
     const filter = `.*/(?:${[...new Set(texts)].join("|")}).*`
     if (filter.length <= maxLength) return filter
     const longest = Math.max(...texts.map(({ length }) => length))

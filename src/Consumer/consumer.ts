@@ -1,6 +1,4 @@
-/**
- * A consumer as the application has it. A type only: `open.ts` makes one.
- */
+/** The public interface of a consumer. `open.ts` implements it. */
 import type * as Duration from "effect/Duration"
 import type * as Effect from "effect/Effect"
 import type * as Stream from "effect/Stream"
@@ -14,111 +12,182 @@ import type { ReceiveBatchOptions, RunBatchesOptions, RunOptions, RunTransaction
 import type { Destination, TopicMessageId } from "./position.ts"
 
 /**
+ * Receives and acknowledges the messages of one subscription, with values of type `A`. Create a consumer with
+ * `Consumer.make` or `Consumer.layer`.
+ *
  * @category models
- * @since 0.1.0
  */
 export interface Consumer<out A> {
-  /** The topic's whole name; of several topics their names, with commas; or the pattern. */
+  /** The full topic name. For several topics: their names, separated by commas. For a pattern: the pattern. */
   readonly topic: string
+  /** The subscription name. */
   readonly subscription: string
-  /** Whether it is connected, and since when; on a partitioned topic all of its partitions together. */
+  /** Whether the consumer is connected, and since when. One state covers all partitions. */
   readonly connection: ConnectionState.Connection
   /**
-   * Whether the broker delivers to this consumer: the present state, then each change, until the consumer is closed. A
-   * Failover consumer is active where the broker has chosen it; every other consumer where it is subscribed. This is no
-   * lock: for a moment two consumers may both count as active.
+   * Emits whether the consumer is active: the current state, then each change, until the consumer closes. A Failover
+   * consumer is active on the partitions that the broker has assigned to it. Any other consumer is active wherever it
+   * is subscribed. Don't use this as a lock: two consumers may both be active for a moment.
    */
   readonly active: Stream.Stream<ActiveState>
-  /** The present value of `active`. */
+  /** The current value of `active`. */
   readonly activeState: Effect.Effect<ActiveState>
-  /** Whole, decoded messages, to be acknowledged by whoever takes them. Ends when the topic is terminated and read. */
+  /**
+   * A Stream of complete, decoded messages, which you must acknowledge. It ends after the last message of a terminated
+   * topic.
+   */
   readonly messages: Stream.Stream<Message<A>, PulsarError.PulsarError>
-  /** As `messages`, and also what can't be decoded and (with `deliverIncomplete`) what is incomplete. */
+  /**
+   * Like `messages`, but also emits undecodable messages and, with `deliverIncomplete`, incomplete chunked messages.
+   */
   readonly deliveries: Stream.Stream<Delivery<A>, PulsarError.PulsarError>
-  /** The next message. Waits for it; an interrupted wait takes nothing. */
+  /** Waits for the next message and returns it. An interrupted call consumes no message. */
   readonly receive: Effect.Effect<Message<A>, PulsarError.PulsarError>
   /**
-   * Messages until there are enough of them, or of bytes, or of time; none when none came in that time. The messages of
-   * an interrupted wait stay.
+   * Receives messages until `maxMessages`, `maxBytes` or `maxWait` is reached. The result is empty if no message
+   * arrived in time. An interrupted call leaves its messages in the receiver queue.
+   *
+   * @example Receive and acknowledge a group
+   * ```ts
+   * import { Effect } from "effect"
+   * import type { Consumer } from "effect-pulsar"
+   *
+   * const logBatch = Effect.fn(function*(consumer: Consumer.Consumer<string>) {
+   *   const messages = yield* consumer.receiveBatch({ maxMessages: 50, maxWait: "1 second" })
+   *   yield* Effect.log(messages.map((message) => message.value))
+   *   yield* consumer.ackAll(messages)
+   * })
+   * ```
    */
   readonly receiveBatch: (options?: Lenient<ReceiveBatchOptions>) => Effect.Effect<
     ReadonlyArray<Message<A>>,
     PulsarError.PulsarError
   >
   /**
-   * Handles every message: acknowledges it when the handler succeeds, without waiting for the broker's word; when it
-   * fails or dies, asks for the message again or does what `onFailure` says, logs what becomes of it (a failure that
-   * `onFailure` has judged at the level info, others as a warning, a defect as an error), and counts it (metric
-   * `pulsar_consumer_handler_failures`). Runs until it is interrupted, the consumer is closed, or the topic ends; then it waits
-   * for the handlers that are at work.
+   * Calls the handler for every message. A success acknowledges the message, without waiting for the broker's
+   * confirmation. A failure nacks it, unless `onFailure` chooses another action. A defect always nacks it.
+   *
+   * Failures are counted in `pulsar_consumer_handler_failures`, and logged: as info if `onFailure` is set, otherwise as
+   * a warning. A defect is logged as an error.
+   *
+   * Runs until it is interrupted, the consumer closes, or the topic ends. Then it waits for the running handlers.
+   *
+   * @example Handle messages concurrently, in order per key
+   * ```ts
+   * import { Effect } from "effect"
+   * import type { Consumer } from "effect-pulsar"
+   *
+   * const charge = (orders: Consumer.Consumer<string>) =>
+   *   orders.run((message) => Effect.log(`charging ${message.value}`), { concurrency: 16, ordering: "key" })
+   * ```
    */
   readonly run: <E, R>(
     handler: (message: Message<A>) => Effect.Effect<unknown, E, R>,
     options?: RunOptions<A, E>
   ) => Effect.Effect<void, PulsarError.PulsarError, R>
   /**
-   * Handles messages in groups, for a bulk insert for example. A success acknowledges the group. After a failure the handler is
-   * called again with each half, until the bad messages fail alone, as they would in `run`. So the handler must be atomic, or safe
-   * to repeat.
+   * Calls the handler with groups of messages, for example for a bulk insert. A success acknowledges the group. After a
+   * failure the handler is called again with each half, until the bad messages fail alone, as they would in `run`. So
+   * the handler must be atomic, or safe to repeat.
    *
-   * A timeout, or an error whose `isRetryable` is true, fails the whole group without halving. A message becomes a dead letter
-   * only after it has failed alone.
+   * A timeout, or an error whose `isRetryable` is true, fails the whole group without halving. A message becomes a dead
+   * letter only after it has failed alone.
+   *
+   * @example Insert messages in bulk
+   * ```ts
+   * import type { Effect } from "effect"
+   * import type { Consumer } from "effect-pulsar"
+   *
+   * const store = (orders: Consumer.Consumer<string>, insert: (rows: Array<string>) => Effect.Effect<void, Error>) =>
+   *   orders.runBatches((messages) => insert(messages.map((message) => message.value)), { maxMessages: 500 })
+   * ```
    */
   readonly runBatches: <E, R>(
     handler: (messages: ReadonlyArray<Message<A>>) => Effect.Effect<unknown, E, R>,
     options?: Lenient<RunBatchesOptions<A, E>>
   ) => Effect.Effect<void, PulsarError.PulsarError, R>
   /**
-   * Handles every message exactly once, as far as Pulsar topics are concerned. The handler gets several messages in a
-   * transaction. When it succeeds, its sends commit together with the acknowledgements of all these messages. Otherwise
-   * the transaction aborts, and the messages come again after `nackDelay`. The handler may run more than once for a message.
+   * Calls the handler with groups of messages, each group in a transaction. When the handler succeeds, its sends commit
+   * together with the acknowledgements of the group. Otherwise the transaction aborts, and the messages are redelivered
+   * after `nackDelay`. So the effect on Pulsar topics happens exactly once, but the handler may run more than once for
+   * a message.
    *
-   * Runs until it is interrupted, the consumer is closed, or the topic ends. Fails with a `NotAllowedError` on a cluster
+   * Runs until it is interrupted, the consumer closes, or the topic ends. Fails with a `NotAllowedError` on a cluster
    * without transactions.
+   *
+   * @example Consume and produce exactly once
+   * ```ts
+   * import type { Consumer, Producer } from "effect-pulsar"
+   *
+   * const bill = (orders: Consumer.Consumer<string>, invoices: Producer.Producer<string>) =>
+   *   orders.runTransactions((messages) => invoices.sendAll(messages.map(({ value }) => `invoice for ${value}`)))
+   * ```
    */
   readonly runTransactions: <E, R>(
     handler: (messages: ReadonlyArray<Message<A>>) => Effect.Effect<unknown, E, R>,
     options?: Lenient<RunTransactionsOptions>
   ) => Effect.Effect<void, PulsarError.PulsarError, R>
   /**
-   * The message is done: the broker will not deliver it again to this subscription, unless it crashes before it has
-   * written that down.
+   * Acknowledges a message, given as itself or by its id. The broker does not redeliver it to this subscription, unless
+   * the broker crashes before it has stored the acknowledgement. An id refers to the consumer's main topic, so
+   * acknowledge a message of the retry topic with the message itself.
    *
-   * Also by id, for instance one that was stored. Fails with a `NotAllowedError` where an id can't say which entries
-   * are meant: of a chunked message that came from bytes (it knows two of its chunks), of a message of a batch without
-   * `batchIndexAck`, of another partition, of one of several topics without saying which; and for a message that another
-   * consumer received. Ids are of the topic: a message of the retry topic is settled by itself, its id would name nothing.
+   * Fails with a `NotAllowedError` for:
+   *
+   * - a message that another consumer received
+   * - the deserialized id of a chunked message, which names only the first and the last chunk
+   * - the id of a message in a batch, without `batchIndexAck`
+   * - the id of a partition that this consumer doesn't read
+   * - an id without its topic, if the consumer reads several topics
    */
   readonly ack: (
     message: Envelope | MessageId.MessageId | TopicMessageId
   ) => Effect.Effect<void, PulsarError.PulsarError>
-  /** As `ack`, for each of them. When one of them can't be acknowledged, none is. */
+  /** Acknowledges several messages, like `ack`. If any message is refused, none is acknowledged. */
   readonly ackAll: (
     messages: Iterable<Envelope | MessageId.MessageId | TopicMessageId>
   ) => Effect.Effect<void, PulsarError.PulsarError>
   /**
-   * This message and all before it on its partition are done. For Exclusive and Failover; the others fail with a
-   * `NotAllowedError`, because there nobody knows who got the ones before. It takes along what was asked for again.
+   * Acknowledges this message and all earlier messages of its partition, including nacked ones. Needs an Exclusive or
+   * Failover subscription. The other types fail with a `NotAllowedError`, because earlier messages may be with other
+   * consumers.
    */
   readonly ackCumulative: (
     message: Envelope | MessageId.MessageId | TopicMessageId
   ) => Effect.Effect<void, PulsarError.PulsarError>
   /**
-   * The message is wanted again, after `nackDelay` or `nackBackoff`; a chunked one whole, one of a batch with its batch.
-   * Acknowledging it before then calls it off. On Exclusive and Failover all comes again that isn't acknowledged. By id
-   * as for `ack`.
+   * Requests redelivery of a message after `nackDelay` or `nackBackoff`. An `ack` before then cancels the request. The
+   * broker redelivers all chunks of a message, and the whole of a batch. On Exclusive and Failover it redelivers all
+   * unacknowledged messages. Accepts an id, like `ack`.
    */
   readonly nack: (
     message: Envelope | MessageId.MessageId | TopicMessageId
   ) => Effect.Effect<void, PulsarError.PulsarError>
   /**
-   * The message is wanted again after `delay`: it is written to the retry topic, with `properties` added, and then
-   * acknowledged. When it was retried `maxRedeliverCount` times it goes to the dead letter topic instead. The consumer
-   * receives it from there like any other. Delays are kept to about a second.
+   * Schedules a message to be consumed again after `delay`. Writes it to the retry topic, with `properties` added, and
+   * then acknowledges it. The consumer also receives from the retry topic. Delays are accurate to about a second. After
+   * `maxRedeliverCount` retries the message goes to the dead letter topic instead.
    *
-   * Succeeds when the broker has stored it. When that fails the message is as it was, to be settled by you. Fails with a
-   * `NotAllowedError` without `deadLetter.retryTopic`, for a message that is acknowledged or asked for again already, and
-   * for what arrived of a chunked one that isn't whole.
+   * Succeeds when the broker has stored the retry message. After a failure you must still acknowledge or nack the
+   * message. Fails with a `NotAllowedError` without `deadLetter.retryTopic`, for a message that is already acknowledged
+   * or nacked, and for an incomplete chunked message.
+   *
+   * @example Retry a message after 30 seconds
+   * ```ts
+   * import { Effect } from "effect"
+   * import { Codec, Consumer, Topic } from "effect-pulsar"
+   *
+   * const retryLater = Effect.gen(function*() {
+   *   const consumer = yield* Consumer.make({
+   *     topic: Topic.make("orders", { codec: Codec.string }),
+   *     subscription: "billing",
+   *     type: "shared",
+   *     deadLetter: { maxRedeliverCount: 3, retryTopic: true }
+   *   })
+   *   const message = yield* consumer.receive
+   *   yield* consumer.reconsumeLater(message, "30 seconds")
+   * }).pipe(Effect.scoped)
+   * ```
    */
   readonly reconsumeLater: (
     message: Envelope,
@@ -126,63 +195,76 @@ export interface Consumer<out A> {
     properties?: Readonly<Record<string, string>>
   ) => Effect.Effect<void, PulsarError.PulsarError>
   /**
-   * The message can't be handled: it is written to the dead letter topic, with `properties` added, and then
-   * acknowledged. Succeeds and fails as `reconsumeLater`; needs `deadLetter`.
+   * Writes a message to the dead letter topic, with `properties` added, and then acknowledges it. Needs the option
+   * `deadLetter`. Succeeds and fails like `reconsumeLater`, but also accepts an incomplete chunked message.
    */
   readonly deadLetter: (
     message: Envelope,
     properties?: Readonly<Record<string, string>>
   ) => Effect.Effect<void, PulsarError.PulsarError>
   /**
-   * Asks at once for everything that this consumer has received and not acknowledged, what waits to be received
-   * included. Between connections there is nothing to ask for: all of it comes with the next one.
+   * Requests immediate redelivery of all unacknowledged messages of this consumer, including those in the receiver
+   * queue. Does nothing while the consumer is disconnected, because the reconnect redelivers them.
    */
   readonly redeliverUnacknowledged: Effect.Effect<void, PulsarError.PulsarError>
   /**
-   * Asks the broker for nothing more, until `resume`. What it was asked for before still comes; what has come can be
-   * received.
+   * Stops granting permits to the broker, until `resume`. Messages for earlier permits still arrive, and queued
+   * messages can still be received.
    */
   readonly pause: Effect.Effect<void>
+  /** Grants permits to the broker again, after `pause` or `startPaused`. */
   readonly resume: Effect.Effect<void>
   /**
-   * Moves the subscription to another position: behind a message (or to it, `inclusive`), to what was published at a
-   * time or later, or to an end of the topic. On a topic with partitions an end or a time moves all of them, a message id
-   * its own partition; a function is asked for the position of each, `undefined` leaves one where it is. With several
-   * topics an id needs its topic.
+   * Moves the subscription to another position: after a message id (with `inclusive`: to that message), to the first
+   * message published at or after a time, or to an end of the topic. An end or a time moves all partitions, and a
+   * message id moves only its own. A function gives the position of each partition, or `undefined` to leave it
+   * unchanged. With several topics an id needs its topic.
    *
-   * Done when messages come from there. None from before comes out once this is called, and those that were received
-   * before can't be acknowledged any more: it does nothing. Other consumers of the subscription are moved as well, except
-   * that one message of a batch, or between the chunks of another, is found by this one only. One seek at a time, others
-   * wait for it.
+   * Succeeds when the broker delivers from the new position. From the call on, no message of the old position is
+   * delivered. After the seek, acknowledging such a message does nothing. Concurrent seeks run one at a time.
    *
-   * Fails with an `InvalidConfigError` for a position that means nothing here, a `TimeoutError`, or what the broker says;
-   * the consumer goes on from where it was then, except for partitions that have been moved.
+   * The seek also moves the other consumers of the subscription. They may get a few earlier messages, if the position
+   * is inside a batch or between the chunks of another message.
+   *
+   * Fails with an `InvalidConfigError` for an invalid position, a `TimeoutError`, or the broker's error. The consumer
+   * then continues at its old position, except on partitions that have already moved.
+   *
+   * @example Replay the last hour
+   * ```ts
+   * import { Effect } from "effect"
+   * import type { Consumer } from "effect-pulsar"
+   *
+   * const replayLastHour = Effect.fn(function*(consumer: Consumer.Consumer<string>) {
+   *   yield* consumer.seek({ ago: "1 hour" })
+   *   return yield* consumer.receive
+   * })
+   * ```
    */
   readonly seek: (
     to: Destination,
     options?: { readonly inclusive?: boolean | undefined }
   ) => Effect.Effect<void, PulsarError.PulsarError>
   /**
-   * The last message of the topic, or of each partition, as the broker has it now: of a chunked one the last chunk, which
-   * equals the message's id. Of an empty topic the entry is -1 (2^64-1).
+   * Gets the id of the last message of each topic or partition from the broker. For a chunked message this is the id of
+   * its last chunk, which equals the message's id. For an empty topic the entry id is -1 (2^64-1).
    */
   readonly lastMessageIds: Effect.Effect<ReadonlyArray<TopicMessageId>, PulsarError.PulsarError>
-  /** Bytes that have come and that nobody has received yet, metadata included. */
+  /** The bytes in the receiver queue, metadata included. */
   readonly queuedBytes: Effect.Effect<number>
-  /** The permit account of each partition, and of the retry topic. */
+  /** The flow control state of each partition, and of the retry topic. */
   readonly permits: Effect.Effect<ReadonlyArray<PermitAccount>>
-  /** Sends gathered acknowledgements now. */
+  /** Sends the grouped acknowledgements now, without waiting for `ackGrouping.maxDelay`. */
   readonly flushAcks: Effect.Effect<void>
   /**
-   * Removes the subscription from the broker. The consumer is closed then.
+   * Deletes the subscription on the broker, and closes the consumer.
    *
-   * Fails with a `ConnectionError` when it isn't connected to all partitions at the moment; nothing is changed then. When
-   * the broker refuses on one of several partitions, those before it are done and read no more: call it again for the rest.
+   * Fails with a `ConnectionError`, and changes nothing, unless all partitions are connected. If the broker refuses on
+   * one partition, the earlier partitions stay unsubscribed: call `unsubscribe` again for the rest.
    */
   readonly unsubscribe: Effect.Effect<void, PulsarError.PulsarError>
   /**
-   * As `unsubscribe`. With `force` the broker removes the subscription although other consumers use it. Those consumers
-   * reconnect, and so create a new subscription of the same name. Pulsar 2.10 ignores `force`.
+   * Like `unsubscribe`, with options. With `force` the broker deletes the subscription although other consumers use it.
+   * Those consumers reconnect, and so create a new subscription of the same name. Pulsar 2.10 ignores `force`.
    */
   readonly unsubscribeWith: (
     options: { readonly force?: boolean | undefined }
@@ -190,25 +272,26 @@ export interface Consumer<out A> {
 }
 
 /**
- * How much the broker may send to a consumer on one topic or partition.
+ * The flow control state of a consumer on one topic or partition: its permits and its queued messages.
  *
  * @category models
- * @since 0.1.0
  */
 export interface PermitAccount {
-  /** The full name, with `-partition-n` on a partitioned topic. */
+  /** The full topic name, with `-partition-n` on a partitioned topic. */
   readonly topic: string
-  /** -1 on a topic without partitions. */
+  /** The partition index, or -1 on a topic without partitions. */
   readonly partition: number
   /**
-   * Permits that are granted and not spent: the broker's `availablePermits`, once nothing is in flight. Negative after a batch that
-   * was larger than the rest, and 0 without a connection.
+   * The permits that are granted and unused. Equals the broker's `availablePermits` when nothing is in flight. Negative
+   * after a batch with more messages than permits, and 0 without a connection.
    */
   readonly available: number
-  /** Messages that have arrived and that the application has not taken. */
+  /** The number of messages that have arrived and that the application has not yet received. */
   readonly queued: number
+  /** The bytes of the queued messages, metadata included. */
   readonly queuedBytes: number
-  /** This partition's share of the option. */
+  /** This partition's share of the option `receiverQueueSize`. */
   readonly receiverQueueSize: number
+  /** Whether the consumer is paused, and so grants no permits. */
   readonly isPaused: boolean
 }

@@ -1,7 +1,7 @@
 /**
- * From a message's bytes to its value: by which codec, or as a stream.
+ * Chooses how a payload becomes a value: by the codec of its topic, or as a byte stream.
  *
- * The bytes are whole, decrypted and decompressed here. A failure is returned; the receive queue decides what follows.
+ * The payload is already assembled, decrypted and decompressed. `delivery.ts` decides what a decoding failure leads to.
  */
 import type * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
@@ -18,7 +18,7 @@ import * as DeadLetter from "./deadLetter/policy.ts"
 import type { Decode } from "./prepareDelivery.ts"
 import * as Topics from "./topics.ts"
 
-/** A payload that is here in one piece, as a stream. */
+/** Wraps a complete payload in a Stream. */
 export const asByteStream = ({ payload }: Message<never>): Exit.Exit<any> =>
   Exit.succeed(payload === null ? Stream.empty : Stream.succeed(payload))
 
@@ -27,7 +27,7 @@ const fetched = new WeakMap<Message<unknown>, number>()
 /** The bytes that the codec has fetched for a message, beside its payload. */
 export const fetchedBytesOf = (message: Message<unknown>): number => fetched.get(message) ?? 0
 
-/** The key and the version are looked up only for a codec that reads them. */
+/** The codec's context. It reads the message's key and schema version only on demand. */
 class MessageContext implements DecodeContext, CountsFetched {
   readonly schema: SchemaInfo | undefined
   readonly #message: Message<never>
@@ -62,9 +62,9 @@ const decoderWith = <A>(codec: Topic.Readable<A>["codec"], services: Context.Con
   return (message) => {
     const { received } = message
     const { schemas } = received.session
-    // The session's buffer has kept the message until the answer was there.
+    // The session buffer held the message until its schema lookup had finished.
     const { error, schema } = schemas.sourceOf(received).answer!
-    // A tombstone must delete its key, whatever became of its schema.
+    // A tombstone must delete its key even if its schema is unavailable.
     if (error !== undefined) {
       return message.payload === null
         ? Effect.mapErrorEager(decode(message), () => error)
@@ -82,7 +82,7 @@ const decoderWith = <A>(codec: Topic.Readable<A>["codec"], services: Context.Con
   }
 }
 
-/** Each topic's messages are read by its own codec; on the retry topic by that of the topic where they were before. */
+/** Decodes each message with the codec of its topic. A retry message uses the codec of its original topic. */
 export const decoderOf = <A>(codecs: Topics.Selection<A>["codecs"], context: Context.Context<never>) => {
   const decoders = new Map(Array.from(codecs, ([topic, codec]) => [topic, decoderWith(codec, context)]))
   const [first] = decoders.values()

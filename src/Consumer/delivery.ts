@@ -32,9 +32,9 @@ interface Settings extends Pick<Checked, "receiverQueueSize" | "maxUncompressedS
 }
 
 interface TakeOptions {
-  /** Whether a message is to be taken alone. */
+  /** Whether a message must be taken from the queue alone. */
   readonly isApart?: ((message: Envelope) => boolean) | undefined
-  /** Whether an empty queue is the end for this taker. */
+  /** Whether the receiver should end, instead of wait, when the queue is empty. */
   readonly isOver?: (() => boolean) | undefined
 }
 
@@ -46,10 +46,10 @@ interface Deps<out A> {
   readonly runFork: (effect: Effect.Effect<void>) => unknown
 }
 
-/** The queue, as far as settling a message needs it. */
+/** The receiver queue's methods that are needed to settle a message. */
 export type Returns = Pick<ReceiveQueue<unknown>, "find" | "nack" | "putBack">
 
-/** The decompressed bytes that are taken at once, but for a single message that is larger. */
+/** The most decompressed bytes to take from the queue at once. A single message may be larger. */
 const maxTakenBytes = 8 * 1024 * 1024
 
 export class ReceiveQueue<A> implements MessageHolder {
@@ -59,19 +59,19 @@ export class ReceiveQueue<A> implements MessageHolder {
   readonly next: Taking<Message<A>>
   /** Takes the next message and delivers it. */
   readonly receive: Taking<Message<A>>
-  /** The unsettled messages of each Stream that runs. */
+  /** The unsettled messages of each running Stream. */
   readonly streams = new Set<UnsettledMessages>()
   /**
-   * Streams keep ending with so many messages, and any of them may be the cause. The next Streams emit that many one at a time,
-   * so that only the bad one times out.
+   * How many messages the next Streams emit one at a time. Set when Streams keep ending with the same unsettled
+   * messages, so that only the message at fault reaches the ack timeout.
    */
   suspects = 0
   private takenEntries = 0
   /** The messages at the front of the queue that were put back. */
   private readonly returned = new MessageIndex()
-  /** The messages that ended Streams could not keep, so that only the broker has them. */
+  /** The unsettled messages that ended Streams dropped at their memory limit. The broker must redeliver them. */
   private overflows: ReadonlyArray<Overflow> = []
-  /** The preparation that `poll` could not wait for. The next taker goes on with it. */
+  /** The asynchronous decoding that `poll` started and could not wait for. The next receiver continues it. */
   private begun: { readonly message: Undecoded; readonly rest: Effect.Effect<Delivery<A> | undefined> } | undefined
   /** Messages that a reader acknowledged and then could not return, because it was interrupted. */
   private readonly unseen = new WeakSet<Envelope>()
@@ -88,7 +88,7 @@ export class ReceiveQueue<A> implements MessageHolder {
 
   // ---- taking --------------------------------------------------------------------------------------------------
 
-  /** Takes the next message if that needs no waiting. It stops before a message that `accepts` turns down. */
+  /** Takes the next message if that needs no waiting. Leaves it queued if `accepts` returns false. */
   poll(accepts?: (message: Envelope) => boolean): Message<A> | undefined {
     const { queue } = this.deps
     while (!queue.isEmpty && this.overflows.length === 0 && accepts?.(queue.peek()!) !== false) {
@@ -108,8 +108,8 @@ export class ReceiveQueue<A> implements MessageHolder {
   }
 
   /**
-   * Takes the next messages, and gives what `keep` makes of them. It takes more when `keep` makes nothing of them. A taker
-   * that is interrupted has taken none.
+   * Takes the next messages and returns the result of `keep`. While that is undefined, it takes more. An interrupted
+   * call puts its messages back.
    */
   take<B>(
     max: number,
@@ -139,8 +139,8 @@ export class ReceiveQueue<A> implements MessageHolder {
   }
 
   /**
-   * Takes queued messages, few at a time if they are large. It stops after a message whose value has to be waited for, and returns
-   * that wait: a fetched value may be large, which its message doesn't tell.
+   * Takes queued messages, fewer if they are large. Stops after a message that decodes asynchronously, and returns that
+   * effect: a value that the codec fetches may be much larger than its payload.
    */
   private takeInto(
     taken: Array<Delivery<A>>,
@@ -164,15 +164,15 @@ export class ReceiveQueue<A> implements MessageHolder {
     return undefined
   }
 
-  /** A message has left the queue. False when nobody is to get it. */
+  /** Records that a message has left the queue. Returns false if it must not be delivered. */
   private takeOne(message: Undecoded): boolean {
     const { received } = message
-    // The first message that was not put back shows that no such message is left.
+    // Put-back messages come first, so any other message shows that none of them is left.
     if (!this.returned.isEmpty && !this.returned.delete(message)) this.returned.clear()
     received.takenAs ||= ++this.takenEntries
     received.session.onTaken(message)
     if (raise(message, Event.take) !== "handOut") return this.unseen.has(message)
-    if (received.flow?.isLost === true || this.deps.letters?.joins(message) === true) return false
+    if (received.streamed?.isLost === true || this.deps.letters?.attachIfInFlight(message) === true) return false
     return !this.redeliverIfSpent(message)
   }
 
@@ -184,7 +184,7 @@ export class ReceiveQueue<A> implements MessageHolder {
       : prepare(message, this.deps.decode, this.settings.maxUncompressedSize)
   }
 
-  /** With a queue of zero it is a waiting receiver that lets the broker send. */
+  /** Waits for the queue to change. With `receiverQueueSize` 0, each waiting receiver grants one permit. */
   private afterChange<B>(look: () => Taking<B>): Taking<B> {
     const { changed } = this.deps.queue
     if (this.settings.receiverQueueSize > 0) return Effect.flatMap(changed, look)
@@ -211,12 +211,12 @@ export class ReceiveQueue<A> implements MessageHolder {
   /** Gives a held message to the application. False when it was settled meanwhile, or is being redelivered. */
   readonly deliver = (message: Envelope): boolean => {
     const { letters } = this.deps
-    if (letters?.joins(message) === true || raise(message, Event.deliver) === undefined) return false
+    if (letters?.attachIfInFlight(message) === true || raise(message, Event.deliver) === undefined) return false
     letters?.onDelivered(message)
     return true
   }
 
-  /** Delivers the messages, and applies the options to the rest. */
+  /** Delivers the decoded messages, and applies `onUndecodable` or `onIncomplete` to the rest. */
   readonly deliverWhole = (deliveries: Array<Delivery<A>>): Array<Message<A>> =>
     this.wholeOnly(deliveries).filter(this.deliver)
 
@@ -226,7 +226,7 @@ export class ReceiveQueue<A> implements MessageHolder {
     return deliveries.filter(this.deliver)
   }
 
-  /** Applies the options to what isn't a message. */
+  /** Returns the decoded messages, and applies `onUndecodable` or `onIncomplete` to the rest. */
   readonly wholeOnly = (deliveries: Array<Delivery<A>>): Array<Message<A>> => {
     if (deliveries.every(isMessage)) return deliveries
     for (const delivery of deliveries) if (delivery._tag !== "Message") this.skip(delivery)
@@ -238,7 +238,7 @@ export class ReceiveQueue<A> implements MessageHolder {
     const [reason, choice, why] = delivery._tag === "Undecodable"
       ? ["undecodable", this.settings.onUndecodable, delivery.error.message] as const
       : ["incomplete", this.settings.onIncomplete, `incomplete: ${delivery.reason}`] as const
-    runFork(Effect.logWarning(`${delivery.topic}: message ${delivery.messageId} is passed over: ${why}`))
+    runFork(Effect.logWarning(`${delivery.topic}: message ${delivery.messageId} is skipped: ${why}`))
     if (choice === "ack") delivery.received.ack(delivery.batchIndex)
     else if (choice !== "deadLetter" || letters?.write(delivery, reason) !== true) this.nack(delivery)
   }
@@ -250,9 +250,12 @@ export class ReceiveQueue<A> implements MessageHolder {
     if (this.deps.letters?.deadLetterIfExhausted(message) !== true) raise(message, Event.nack)
   }
 
-  /** Bytes that were streamed or transferred are gone, and only the broker can deliver them again. True when that is the case. */
+  /**
+   * Nacks a message whose payload was streamed or transferred, because only the broker still has those bytes. Returns
+   * true if it did.
+   */
   redeliverIfSpent(message: Envelope): boolean {
-    const isSpent = message.received.flow?.isBegun === true || isTransferred(message.payload)
+    const isSpent = message.received.streamed?.isBegun === true || isTransferred(message.payload)
     if (isSpent) raise(message, Event.nack)
     return isSpent
   }
@@ -262,7 +265,7 @@ export class ReceiveQueue<A> implements MessageHolder {
     this.requeue(
       messages
         .filter((message) => raise(message, Event.putBack) === "requeue" || this.isUnseen(message))
-        // A new object, because the application may keep or freeze the one that it had.
+        // Queue a new message object, because the application may keep or freeze the old one.
         .map((message) =>
           message._tag === "Incomplete" || this.unseen.has(message) ? message as Undecoded : message.undecoded()
         )
@@ -276,7 +279,7 @@ export class ReceiveQueue<A> implements MessageHolder {
   }
 
   private isUnseen(message: Envelope): boolean {
-    return this.unseen.has(message) && !message.received.session.comesAgain(message.received)
+    return this.unseen.has(message) && !message.received.session.willBeRedelivered(message.received)
   }
 
   private requeue(messages: ReadonlyArray<Undecoded>): void {
@@ -288,7 +291,7 @@ export class ReceiveQueue<A> implements MessageHolder {
     this.deps.queue.putBack(messages)
   }
 
-  /** A Stream has ended: its unsettled messages go to the next taker. */
+  /** Puts the unsettled messages of an ended Stream back, for the next receiver. */
   onStreamEnded(unsettled: UnsettledMessages): void {
     this.streams.delete(unsettled)
     const messages = unsettled.all.filter((message) => !this.redeliverIfSpent(message))
@@ -299,7 +302,7 @@ export class ReceiveQueue<A> implements MessageHolder {
       this.putBack([oldest])
     }
     if (unsettled.overflows.size === 0) return
-    // They are requested when somebody takes again. Until then the application may still acknowledge them.
+    // Request redelivery of the overflow only at the next receive. Until then the application may still acknowledge it.
     this.overflows = [...this.overflows, ...unsettled.overflows.values()]
     this.deps.queue.wakeTakers()
   }
@@ -319,5 +322,5 @@ export class ReceiveQueue<A> implements MessageHolder {
 const isMessage = <A>(delivery: Delivery<A>): delivery is Message<A> => delivery._tag === "Message"
 
 /** A message of a batch is decompressed already, and the bytes of a streamed message come later. */
-const sizeOnceTaken = ({ payload, received: { batchSize, flow, metadata } }: Envelope): number =>
-  Math.max(payload?.length ?? 0, batchSize > 0 || flow !== undefined ? 0 : metadata[0].uncompressedSize)
+const sizeOnceTaken = ({ payload, received: { batchSize, streamed, metadata } }: Envelope): number =>
+  Math.max(payload?.length ?? 0, batchSize > 0 || streamed !== undefined ? 0 : metadata[0].uncompressedSize)

@@ -1,8 +1,9 @@
 /**
- * Gathers a group of messages for `receiveBatch`, `runBatches` and `runTransactions`: until there are enough messages or bytes,
- * or the time is over.
+ * Collects a group of messages for `receiveBatch`, `runBatches` and `runTransactions`, up to a limit of messages, bytes
+ * or time.
  *
- * The messages are held, not delivered. However the gathering ends, a message is in the group or back at the front of the queue.
+ * The messages are held, not yet delivered. However collecting ends, each message is in the group or back at the front
+ * of the queue.
  */
 import * as Cause from "effect/Cause"
 import * as Clock from "effect/Clock"
@@ -27,7 +28,7 @@ export interface Rules extends Limits {
   readonly waitsForFirst: boolean
   /** Whether the messages of a batch stay together, also beyond the limits. */
   readonly keepsBatches?: boolean | undefined
-  /** Held while the group is gathered. */
+  /** The lock to hold while a group is collected. */
   readonly lock?: Semaphore.Semaphore | undefined
   /** Whether two messages must not share a group. With `next` undefined: whether any further message must not. */
   readonly isApart?: ((first: Envelope, next: Envelope | undefined) => boolean) | undefined
@@ -47,12 +48,12 @@ class Group<A> {
     this.rules = rules
   }
 
-  /** Whether the message has to join, because the group has begun its batch. */
+  /** Whether the message must be added, because the group already has a part of its batch. */
   needs(next: Envelope | undefined): boolean {
     return this.rules.keepsBatches === true && next !== undefined && next.received === this.messages.at(-1)?.received
   }
 
-  /** Whether this message may join. With undefined: whether it is worth waiting for one. */
+  /** Whether the group accepts this message. For undefined: whether it has capacity for any further message. */
   readonly accepts = (next: Envelope | undefined): boolean => {
     const { messages, rules } = this
     if (messages.length === 0 || this.needs(next)) return true
@@ -60,7 +61,7 @@ class Group<A> {
       this.bytes + (next?.payload?.length ?? 0) <= rules.maxBytes && rules.isApart?.(messages[0], next) !== true
   }
 
-  /** False when the message, now that it is decompressed, doesn't fit after all. */
+  /** Adds a message. Returns false if it doesn't fit at its decompressed size. */
   add(message: Message<A>, fetchedBytes: number): boolean {
     if (!this.accepts(message)) {
       this.isClosed = true
@@ -72,7 +73,10 @@ class Group<A> {
   }
 }
 
-/** Gathers a group, and gives what `finish` makes of it. At the end of the topic the last group comes first. */
+/**
+ * Collects a group and returns the result of `finish`. The last group of a terminated topic is returned before the end
+ * is reported.
+ */
 export const gather = <A, B>(
   from: ReceiveQueue<A>,
   queue: MessageQueue,
@@ -84,7 +88,7 @@ export const gather = <A, B>(
     const { messages } = group
     let until = rules.waitsForFirst ? undefined : monotonicMillis(clock) + rules.maxWaitMillis
 
-    /** Even without any time there is one try, which is what lets the broker send to a queue of zero. */
+    /** Try once even with `maxWait` 0. With `receiverQueueSize` 0, only a try grants the broker a permit. */
     let hasTried = false
 
     const add = (message: Message<A>, fetchedBytes: number): void => {

@@ -1,24 +1,27 @@
 /**
- * How the keys of a Key_Shared subscription are spread over its consumers: what the option says, as the broker is told.
- * Pure. What only the broker can know, whether the ranges of another consumer overlap, it says when it is asked.
+ * Checks the `keyShared` option and converts it for the SUBSCRIBE command. Pure. Only the broker can check whether the
+ * hash ranges overlap those of another consumer.
  */
 import * as Result from "effect/Result"
 import { type KeySharedMetaInput, pulsar } from "../Protocol/PulsarApiGenerated.js"
 
-/** Slots that the hashes of keys are cut into: murmur3 of the ordering key, or of the key, modulo this. */
+/** The size of the Key_Shared hash space. A key's slot is its murmur3 hash modulo this number. */
 export const slots = 65_536
 
+/** How a Key_Shared subscription distributes keys among its consumers. */
 export interface KeySharedOptions {
   /**
-   * The keys that this consumer gets, as ranges of their hashes: each from its first to its last slot, both included,
-   * 0 to 65535. A slot is murmur3 (32 bits, seed 0, the sign bit dropped) of the ordering key or else the key, modulo
-   * 65536. All consumers of the subscription name their ranges then; messages in a range that nobody has wait until
-   * somebody names it. Default: the broker spreads the keys over the consumers that are there.
+   * The hash ranges of the keys that this consumer gets (sticky mode). Each range gives its first and last slot, from 0
+   * to 65535. A key's slot is murmur3 (32 bits, seed 0, without the sign bit) of the ordering key, or else the key,
+   * modulo 65536.
+   *
+   * All consumers of the subscription must then set ranges. Messages outside all ranges wait until a consumer claims
+   * them. Default: the broker splits the keys among the connected consumers.
    */
   readonly ranges?: ReadonlyArray<readonly [first: number, last: number]> | undefined
   /**
-   * Whether messages of a key may come out of order when consumers come and go. Otherwise a new consumer gets nothing of
-   * a key until the one that had it has settled what it got. Default false.
+   * Whether the messages of a key may be delivered out of order when consumers join or leave. Default false: a new
+   * consumer gets a key only after the previous consumer has settled its messages of that key.
    */
   readonly allowOutOfOrder?: boolean | undefined
 }

@@ -1,8 +1,8 @@
 /**
  * Finds messages that the client holds, by their id. Mutable, without an Effect runtime.
  *
- * Most programs never settle by id and never see a second copy. So a message gets its key only at the first lookup after it
- * was added, and a message that comes and goes alone costs one assignment.
+ * Most programs never settle by id and never see a duplicate. So a message is indexed only at the first lookup after it
+ * was added. Adding and removing a single message costs one assignment each.
  */
 import type { Envelope } from "../Message.ts"
 import { keyOf, type MessageId } from "../MessageId.ts"
@@ -15,7 +15,7 @@ export const idKeyOf = (topic: string, id: MessageId): string =>
 export const messageKeyOf = ({ batchIndex, received }: Envelope): string =>
   `${received.topic} ${keyOf(received.entries[0])}:${Math.max(0, batchIndex)}`
 
-/** A part of a consumer that holds messages, and has to hear when one of them is settled by its id. */
+/** A part of a consumer that holds messages. Settling by id searches these holders for the message. */
 export interface MessageHolder {
   /** The deliveries with this key, oldest first. */
   find(key: string): ReadonlyArray<Envelope>

@@ -1,9 +1,10 @@
 /**
- * `consumer.messages` and `consumer.deliveries`. Each run of such a Stream keeps its unsettled messages, which go back to the
- * queue however the Stream ends.
+ * `consumer.messages` and `consumer.deliveries`. Each run of such a Stream tracks its unsettled messages, which go back
+ * to the queue however the Stream ends.
  *
- * A broker announces the end of a terminated topic only when everything is acknowledged. A Stream whose application
- * acknowledges after its end would wait for ever, so a Stream that holds the whole backlog asks.
+ * A broker announces the end of a terminated topic only when everything is acknowledged. An application that
+ * acknowledges after the Stream's end would wait for ever. So a Stream that has emitted the whole backlog checks for
+ * termination itself.
  */
 import * as Arr from "effect/Array"
 import * as Effect from "effect/Effect"
@@ -26,19 +27,21 @@ interface Deps {
   readonly settings: Pick<Checked, "ackTimeoutOf">
 }
 
-/** The pause between two looks for the end doubles from the first to the longest. */
+/** The pause between two checks for the end of the topic doubles, from the first value to the longest. */
 const firstPauseMillis = 1000
 const longestPauseMillis = 60_000
-/** How often a Stream looks whether the suspect that it has emitted is settled. Its ack timeout ends the wait. */
+/** How often a Stream checks whether a suspected poison message is settled. The message's ack timeout ends the wait. */
 const lookAtSuspectMillis = 10
 
 export const messageStreams =
   <A>(receiveQueue: ReceiveQueue<A>, deps: Deps) =>
   <B extends Delivery<A>>(deliver: (deliveries: Array<Delivery<A>>) => Array<B>): Stream.Stream<B, PulsarError> => {
     const { letters, queue, sessions, settings } = deps
-    // A last delivery is emitted alone: a message that nobody has seen must not become a dead letter.
+    // A message on its last delivery is emitted alone, so that a message the application never saw can't become a dead
+    // letter.
     const isApart = letters === undefined ? undefined : (message: Envelope) => letters.isLast(message)
-    // With an ack timeout one by one: the time of a message must not begin while it waits for those before it.
+    // With an ack timeout, emit messages singly. Otherwise a message's timeout would run while earlier ones are
+    // handled.
     const most = settings.ackTimeoutOf === undefined ? receiveQueue.most : 1
     const keep = (deliveries: Array<Delivery<A>>) => {
       const delivered = deliver(deliveries)
@@ -61,7 +64,8 @@ export const messageStreams =
       const pull: Taking<Arr.NonEmptyArray<B>> = Effect.suspend(() => {
         if (suspect !== undefined) {
           if (stateOf(suspect) === State.delivered) return Effect.delay(pull, lookAtSuspectMillis)
-          // A Stream that settles whole groups would make each suspect time out.
+          // Stop emitting singly after a timeout. If the application acknowledges in groups, every single message would
+          // time out.
           if (stateOf(suspect) === State.redelivering) receiveQueue.suspects = 0
           suspect = undefined
         }
@@ -77,7 +81,7 @@ export const messageStreams =
             }
             return Effect.succeed(delivered)
           }
-          // An operator's fiber has outlived the Stream.
+          // An operator's fiber has pulled after the Stream ended.
           receiveQueue.putBack(delivered)
           return Effect.interrupt
         })

@@ -10,11 +10,11 @@ import { type Meter, metered } from "../internal/meter.ts"
 import type { ConsumerSession } from "./session/session.ts"
 
 const received = Metric.counter("pulsar_consumer_received", {
-  description: "Messages that have come from the broker, each time",
+  description: "Messages received from the broker, redeliveries included",
   incremental: true
 })
 const redelivered = Metric.counter("pulsar_consumer_redelivered", {
-  description: "Of these, messages that had been delivered before",
+  description: "Received messages that had been delivered before",
   incremental: true
 })
 const acknowledged = Metric.counter("pulsar_consumer_acknowledged", {
@@ -22,18 +22,18 @@ const acknowledged = Metric.counter("pulsar_consumer_acknowledged", {
   incremental: true
 })
 const nacked = Metric.counter("pulsar_consumer_nacked", {
-  description: "Messages that were asked for again; those of a batch count as one",
+  description: "Messages that were nacked; those of a batch count as one",
   incremental: true
 })
 const timedOut = Metric.counter("pulsar_consumer_ack_timeouts", {
-  description: "Messages that were asked for again because of the ack timeout",
+  description: "Messages that were redelivered because of the ack timeout",
   incremental: true
 })
 const queued = Metric.gauge("pulsar_consumer_queued_messages", {
-  description: "Messages that have come and wait for the application"
+  description: "Messages in the receiver queue"
 })
 const queuedBytes = Metric.gauge("pulsar_consumer_queued_bytes", {
-  description: "Bytes of messages that have come and wait for the application, metadata included"
+  description: "Bytes in the receiver queue, metadata included"
 })
 const permits = Metric.gauge("pulsar_consumer_permits", {
   description: "Messages that the broker may send now"
@@ -42,7 +42,7 @@ const disconnected = Metric.gauge("pulsar_consumer_disconnected", {
   description: "Topics, or partitions of them, that are not subscribed at the moment"
 })
 const handlers = Metric.gauge("pulsar_consumer_handlers", {
-  description: "Messages whose handler is at work"
+  description: "Messages whose handler is running"
 })
 const handlerFailures = Metric.counter("pulsar_consumer_handler_failures", {
   description: "Messages whose handler failed, died or was interrupted",
@@ -54,11 +54,11 @@ const letters = Metric.counter("pulsar_consumer_letters", {
 })
 const handlerBoundaries = [1, 2, 5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10_000, 30_000, 60_000, 300_000]
 const handlerSeconds = Metric.histogram("pulsar_consumer_handler_duration_seconds", {
-  description: "How long handlers took, whatever came of it",
+  description: "How long handlers took, whatever their outcome",
   boundaries: handlerBoundaries.map((millis) => millis / 1000)
 })
 const handlerMillis = Metric.histogram("pulsar_consumer_handler_millis", {
-  description: "How long handlers took, whatever came of it, in milliseconds",
+  description: "How long handlers took, whatever their outcome, in milliseconds",
   boundaries: handlerBoundaries
 })
 const assembling = Metric.gauge("pulsar_consumer_assembling_messages", {
@@ -71,7 +71,7 @@ const assemblingAge = Metric.gauge("pulsar_consumer_assembling_age_seconds", {
   description: "The age of the oldest chunked message that waits"
 })
 const completed = Metric.counter("pulsar_consumer_assemblies_completed", {
-  description: "Chunked messages that became whole",
+  description: "Chunked messages that were assembled",
   incremental: true
 })
 const givenUp = Metric.counter("pulsar_consumer_assemblies_given_up", {
@@ -103,7 +103,13 @@ const meterChunks = (meter: Meter, session: ConsumerSession): void => {
 }
 
 /** Shows a session to the inspector, until the scope closes. */
-export const inspect = (session: ConsumerSession, name: string, atWork: () => number, activity: Activity, id: number) =>
+export const inspect = (
+  session: ConsumerSession,
+  name: string,
+  countHandlers: () => number,
+  activity: Activity,
+  id: number
+) =>
   Effect.suspend(() => {
     const { buffer, settings: { topic }, stats, subscription } = session
     stats.onIncident = (text) => activity.record(topic, `${name}: ${text}`)
@@ -116,19 +122,19 @@ export const inspect = (session: ConsumerSession, name: string, atWork: () => nu
       queued: buffer.permits.accountUnsafe.queued,
       queuedBytes: buffer.permits.accountUnsafe.queuedBytes,
       unacknowledged: Number.isNaN(stats.unsettled) ? null : stats.unsettled,
-      handlers: atWork(),
+      handlers: countHandlers(),
       received: stats.received,
       redelivered: stats.redelivered,
       assemblies: assembliesOf(session)
     }))
   })
 
-/** Shows what a consumer does on one topic or partition, until the scope closes. */
+/** Registers the metrics of one topic or partition of a consumer, until the scope closes. */
 export const register = (
   session: ConsumerSession,
   name: string,
   /** How many of the session's messages are being handled. */
-  atWork: () => number
+  countHandlers: () => number
 ): Effect.Effect<void, never, Scope.Scope> =>
   metered({ topic: session.settings.baseTopic, subscription: name }, (meter) => {
     const { buffer, subscription, stats } = session
@@ -141,7 +147,7 @@ export const register = (
     meter.gauge(queuedBytes, () => buffer.permits.accountUnsafe.queuedBytes)
     meter.gauge(permits, () => Math.max(0, buffer.permits.accountUnsafe.available))
     meter.gauge(disconnected, () => subscription.connection === undefined ? 1 : 0)
-    meter.gauge(handlers, atWork)
+    meter.gauge(handlers, countHandlers)
     meter.counters(handlerFailures, "kind", stats.handlerFailures)
     meter.counters(letters, "outcome", stats.letters)
     stats.onHandled = meter.duration(handlerSeconds, handlerMillis)

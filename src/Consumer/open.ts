@@ -1,8 +1,8 @@
 /**
- * Opens a consumer: its options checked, a session on each partition, and what the application calls put together of
- * them. The order in which it is closed is made here.
+ * Opens a consumer: checks its options, opens a session per partition, and builds the public interface. This file also
+ * sets the order of shutdown.
  *
- * What a session does is its own; what is received goes through `delivery.ts`, what is settled through `settlement.ts`.
+ * Received messages go through `delivery.ts`. Acknowledgements and nacks go through `settlement.ts`.
  */
 import * as Cause from "effect/Cause"
 import * as Clock from "effect/Clock"
@@ -40,13 +40,13 @@ import { type Checked, settingsOf } from "./settings.ts"
 import { Settlement } from "./settlement.ts"
 import * as Topics from "./topics.ts"
 
-/** A consumer, and what a reader needs of it. */
+/** A consumer, and the internals that a reader builds on. */
 export interface Opened<A> {
   readonly consumer: Consumer<A>
   readonly sessions: ReadonlyArray<ConsumerSession>
   readonly queue: MessageQueue
   readonly receiveQueue: ReceiveQueue<A>
-  /** Until when all of it is to be made. */
+  /** The deadline for creating the consumer or reader. */
   readonly deadline: Supervisor.Deadline
 }
 
@@ -138,9 +138,9 @@ export const open = Effect.fnUntraced(function*<A>(
     queue
   })
   yield* sessions.openAll(parts)
-  // Before the sessions are closed: what is written until then can still be acknowledged.
+  // Close the dead letter writer before the sessions, so that its last messages can still be acknowledged.
   if (letters !== undefined) yield* Effect.addFinalizer(() => letters.close)
-  /** Queued messages come again; a waiting receiver learns that they won't come here. */
+  /** Waiting receivers fail with `AlreadyClosedError`. The broker redelivers the queued messages. */
   const shut = Effect.sync(() => {
     sessions.isClosed = true
     activity.close()
@@ -148,7 +148,7 @@ export const open = Effect.fnUntraced(function*<A>(
   })
   yield* Effect.addFinalizer(() => shut)
   yield* follow(sessions, options.partitionUpdateInterval)
-  // Before the queue is shut: handlers that are at work can still acknowledge.
+  // Stop the handler loops before the queue is shut, so that running handlers can still acknowledge.
   yield* Effect.addFinalizer(() => runs.close)
 
   const settlement = new Settlement({ ...settings, topic, type: options.type, hasSeveral, isOfRetry }, {
@@ -193,7 +193,7 @@ export const open = Effect.fnUntraced(function*<A>(
   return { consumer, sessions: sessions.all, queue, receiveQueue, deadline }
 })
 
-/** The option that doesn't go with so many partitions, as a sentence for the user. */
+/** The error text for an option that can't be used with several partitions, if there is one. */
 const unfitForParts = (
   { receiverQueueSize, start }: Checked,
   partitions: number,
@@ -216,7 +216,7 @@ const sessionCallsOf = (
 ) => ({
   redeliverUnacknowledged: Effect.suspend(() => {
     if (sessions.isClosed) return Effect.fail(closedError("redeliverUnacknowledged", topic))
-    // What came often enough is written first, or it would come once more.
+    // Dead-letter the messages at `maxRedeliverCount` first, or they would be delivered once more.
     return Effect.map(letters?.deadLetterAllDelivered ?? Effect.void, () => {
       for (const session of sessions.all) session.redeliverUnacknowledged()
     })
@@ -241,11 +241,11 @@ const sessionCallsOf = (
 const unsubscribe = (sessions: Sessions, shut: Effect.Effect<void>, topic: string, force: boolean) =>
   Effect.suspend(() => {
     if (sessions.isClosed) return Effect.fail(closedError("unsubscribe", topic))
-    // Sessions that have left did so in an attempt that failed on another.
-    const left = sessions.all.filter(({ subscription }) => !subscription.life.isClosed)
-    // All or none, as far as that can be known before.
-    const away = left.find(({ subscription }) => subscription.connection === undefined)
-    return away === undefined
-      ? Effect.andThen(Effect.forEach(left, (session) => session.unsubscribe(force), { discard: true }), shut)
-      : away.unsubscribe(force)
+    // Closed sessions were unsubscribed by an earlier call that failed on another partition.
+    const remaining = sessions.all.filter(({ subscription }) => !subscription.life.isClosed)
+    // If any partition is disconnected, fail before unsubscribing the others.
+    const disconnected = remaining.find(({ subscription }) => subscription.connection === undefined)
+    return disconnected === undefined
+      ? Effect.andThen(Effect.forEach(remaining, (session) => session.unsubscribe(force), { discard: true }), shut)
+      : disconnected.unsubscribe(force)
   })

@@ -32,19 +32,19 @@ import * as Topics from "./topics.ts"
 
 const earliest = pulsar.proto.CommandSubscribe.InitialPosition.Earliest
 
-/** The settings of a reader, beside the options of a consumer. */
+/** The settings that a reader has in addition to the options of a consumer. */
 export interface Reading {
-  /** The subscription's name in metrics; its real name may be another one each time. */
+  /** The subscription name for metrics. The real name may differ for each reader. */
   readonly name: string
-  /** Where the partitions begin; a time is where they are to be moved to. */
+  /** The start position of each partition. A publish time needs a seek after subscribing. */
   readonly startOf: (
     partitions: ReadonlyArray<{ readonly topic: string; readonly partition: number }>
   ) => Result.Result<ReadonlyArray<TopicPosition.TopicPosition | TopicPosition.PublishTime>, string>
-  /** Where a partition begins that was added meanwhile. */
+  /** The start position of a partition that is added later. */
   readonly startOfNew: (
     partition: { readonly topic: string; readonly partition: number }
   ) => TopicPosition.TopicPosition
-  /** Something arrived, whatever became of it. */
+  /** Called after each socket read that had entries, even if none became a message. */
   readonly onRead: () => void
 }
 
@@ -52,7 +52,7 @@ export interface Reading {
 interface Shared {
   readonly settings: Checked
   readonly selection: Topics.Selection<unknown>
-  /** The partitions that are there at first, without those of the retry topic. */
+  /** The initial partitions, without those of the retry topic. */
   readonly main: ReadonlyArray<Topics.Part>
   readonly isOfRetry: (part: Topics.Part) => boolean
   readonly deadline: Supervisor.Deadline
@@ -65,7 +65,7 @@ interface Shared {
   readonly runs: Pick<Runs<unknown>, "countHandlers">
 }
 
-/** Gives the function that opens a session, paused, for the lifetime of its scope. */
+/** Returns the function that opens a paused session for the lifetime of its scope. */
 export const sessionOpener = Effect.fnUntraced(
   function*(options: CheckedOptions, reading: Reading | undefined, shared: Shared) {
     const { assembler, board, deadline, emit, isOfRetry, letters, main, queue, runs, selection, settings } = shared
@@ -84,7 +84,7 @@ export const sessionOpener = Effect.fnUntraced(
       if (reading === undefined) return settings.start
       if (isLate) return reading.startOfNew(part)
       const start = starts!.success[main.indexOf(part)]
-      // Until it is moved to its time, no place is too early.
+      // Until the seek to the publish time, the session starts at the earliest message.
       return start._tag === "Place" ? start : TopicPosition.everything
     }
     return (part: Topics.Part, { isLate, onEnded, ...share }: Opening) =>
@@ -110,15 +110,15 @@ export const sessionOpener = Effect.fnUntraced(
           startPaused: true,
           isReader: reading !== undefined,
           reuseBuffers: settings.streaming && options.reuseBuffers,
-          // The versions of a retry topic are those of its letters, in any order; no reader is compared with them.
+          // A retry topic has the schema versions of its messages in any order, so skip the compatibility check there.
           schema: isNeeded && (schema === undefined || isOfRetry(part)) ? autoConsume : schema,
           subscribe: {
             ...own.subscribe,
             // Brokers refuse the flag on a non-persistent topic, and a table view always sets it.
             ...(isPersistent ? undefined : { readCompacted: false }),
-            // All of it is new.
+            // Read a partition or topic that was added later from its first message.
             ...(isLate ? { initialPosition: earliest } : undefined),
-            // A topic that was deleted must not come back for being consumed.
+            // Subscribing must not recreate a deleted topic.
             ...((pattern === undefined && mayCreate(part)) || isOfRetry(part)
               ? undefined
               : { forceTopicCreation: false })
@@ -155,7 +155,7 @@ export const sessionOpener = Effect.fnUntraced(
             backoff: internals.backoff,
             deadline: isLate ? undefined : deadline,
             operationTimeout: internals.operationTimeout,
-            // The others go on; that it is away is to be seen in the consumer's connection.
+            // Keep retrying while the other topics continue. The consumer's `connection` reports the failure.
             isFinal: hasSeveral || isLate ? ({ reason }) => reason._tag === "AlreadyClosedError" : undefined,
             life: session.subscription.life,
             open: (connection, time) => session.subscription.attach(connection, time),
@@ -167,15 +167,15 @@ export const sessionOpener = Effect.fnUntraced(
           })
         yield* Effect.catchIf(
           supervise(isLate),
-          // Listed, and deleted before it was subscribed to; the next list is without it.
+          // The topic was deleted between the listing and the subscribe. The next listing removes its session.
           ({ reason }) => pattern !== undefined && reason._tag === "TopicNotFoundError",
           () => supervise(true)
         )
         yield* Effect.addFinalizer(() => session.close)
         const name = reading?.name ?? options.subscription
-        const atWork = () => runs.countHandlers(session)
-        yield* Metrics.register(session, name, atWork)
-        yield* Metrics.inspect(session, name, atWork, internals.activity, internals.activity.idOf(shared))
+        const countHandlers = () => runs.countHandlers(session)
+        yield* Metrics.register(session, name, countHandlers)
+        yield* Metrics.inspect(session, name, countHandlers, internals.activity, internals.activity.idOf(shared))
         return session
       })
   }

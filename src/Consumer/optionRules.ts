@@ -91,7 +91,7 @@ export const consumerRules = O.struct<Options<unknown> | StreamOptions>()({
   ackReceipt: off,
   nackDelay: O.duration,
   nackBackoff: backoffRules,
-  // 0 is the other clients' word for never.
+  // As in other Pulsar clients, 0 turns the ack timeout off.
   ackTimeout: O.durationWhere("0 for never, or a duration of at least 1 second", (ms) => ms === 0 || ms >= 1000),
   ackTimeoutBackoff: backoffRules,
   deadLetter: deadLetterRules,

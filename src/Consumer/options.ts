@@ -14,50 +14,47 @@ import type { KeySharedOptions } from "./keyShared.ts"
 import type { Topics } from "./topics.ts"
 
 /**
- * The way in which a subscription spreads its messages:
+ * How a subscription distributes its messages:
  *
- * - `"exclusive"`: one consumer gets all, a second one is refused.
- * - `"failover"`: one consumer gets all (of a partition), the next one takes over when it leaves.
- * - `"shared"`: each message goes to one of the consumers; no order.
- * - `"keyShared"`: as shared, but the messages of a key go to the same consumer, in order.
+ * - `"exclusive"`: one consumer gets all messages, and a second consumer is refused.
+ * - `"failover"`: one consumer gets all messages of a partition, and another takes over when it disconnects.
+ * - `"shared"`: each message goes to one of the consumers, in no particular order.
+ * - `"keyShared"`: the messages of a key go to the same consumer, in order.
  *
  * @category models
- * @since 0.1.0
  */
 export type SubscriptionType = "exclusive" | "failover" | "shared" | "keyShared"
 
 /**
- * A wait that grows with the count of deliveries: `min`, `min * multiplier`, `min * multiplier ** 2`, ..., and at most
+ * A delay that grows with the redelivery count: `min`, `min * multiplier`, `min * multiplier ** 2` and so on, up to
  * `max`.
  *
  * @category models
- * @since 0.1.0
  */
 export interface RedeliveryBackoff {
+  /** The delay before the first redelivery. */
   readonly min: Duration.Input
+  /** The longest delay. At least `min`. */
   readonly max: Duration.Input
-  /** At least 1. Default 2. */
+  /** The factor by which each redelivery lengthens the delay. At least 1. Default 2. */
   readonly multiplier?: number | undefined
 }
 
 /**
- * A message's bytes, array by array, to be read once.
+ * The payload of a message as a Stream of byte arrays. It can be read only once.
  *
- * It ends well when all bytes were read, and only then is it known that they are the whole message: an
- * `IncompleteError` before that says that what was read is to be thrown away. Whoever leaves it early on purpose
- * (`Stream.take`) has seen enough, the message is still his to acknowledge; who breaks off by a failure or an interruption
- * gets the message again.
+ * The payload is known to be complete only when the Stream ends. If it fails with an `IncompleteError`, discard the
+ * bytes read so far. If you stop early on purpose, as with `Stream.take`, you must still acknowledge the message. If
+ * the read ends in a failure or an interruption, the message is redelivered.
  *
  * @category models
- * @since 0.1.0
  */
 export type ByteStream = Stream.Stream<Uint8Array, PulsarError.PulsarError>
 
 /**
- * The options of a consumer whose messages' values are streams of bytes.
+ * The options of a streaming consumer, which delivers each payload as a {@link ByteStream}.
  *
  * @category models
- * @since 0.1.0
  */
 export interface StreamOptions extends
   Omit<
@@ -66,78 +63,96 @@ export interface StreamOptions extends
   >
 {
   /**
-   * A chunked message is handed out when its first chunk has come, and read while the others are on their way: memory
-   * stays at a few chunks (`maxReceiveBytes`, here 8 MiB by default), whatever its size. It is acknowledged as a whole:
-   * an `ack` in the middle takes effect when the last chunk has come, a `nack` asks for all of it again.
+   * Delivers a chunked message when its first chunk arrives, so you can read it while the other chunks are in flight.
+   * Memory use stays within `maxReceiveBytes` (here 8 MiB by default), whatever the message size. An `ack` takes effect
+   * when the last chunk has arrived. A `nack` redelivers all chunks.
    *
-   * A message that is compressed, or stays encrypted, can't be read in parts; it is put together first, within the limits
-   * of `chunks`, and so are messages of one entry. What `sendStream` sends is never compressed.
+   * An unchunked or compressed message, or one that stays encrypted, can't be read in parts. It is assembled first,
+   * within the limits of `chunks`. `sendStream` never compresses.
    *
-   * The topic's codec has to be `Codec.bytes`.
+   * The topic's codec must be `Codec.bytes`.
    */
   readonly assembly: "stream"
   /**
-   * `true`: the arrays of a stream are good until the next one is asked for, and their memory is used again then. That
-   * keeps a program that writes them away at once, to a file or a socket, at its smallest; whatever keeps them
-   * (`Stream.runCollect`, `Stream.buffer`) must copy them first. Default false: each is the application's own.
+   * Whether a {@link ByteStream} reuses the memory of each array once you pull the next. That minimizes memory use if
+   * you write each array at once to a file or socket. Copy the arrays before you keep them, as `Stream.runCollect` and
+   * `Stream.buffer` do. Default false: each array is a copy.
    */
   readonly reuseBuffers?: boolean | undefined
 }
 
 /**
+ * The options of `Consumer.make`. Only `topic` and `subscription` are required.
+ *
  * @category models
- * @since 0.1.0
  */
 export interface Options<A> {
   /**
-   * One topic, several, or all that match a pattern (`Topic.matching`). Each message is decoded by its own topic's codec,
-   * and says where it is from (`topic`). When one of several topics can't be subscribed to, no consumer is made; later
-   * the others go on, and `connection` tells of it.
+   * The topic, a list of topics, or a pattern (`Topic.matching`). Each message is decoded by the codec of its topic,
+   * which `message.topic` names. If subscribing to any topic fails, creating the consumer fails. If a topic fails
+   * later, the others continue, and `connection` reports the failure.
    */
   readonly topic: Topics<A>
-  /** How a chunked message is handed out: when it is whole. For the other way see {@link StreamOptions}. */
+  /**
+   * Default `"whole"`: a chunked message is delivered when all its chunks have arrived. For streaming see
+   * {@link StreamOptions}.
+   */
   readonly assembly?: "whole" | undefined
+  /** The subscription name. The broker creates the subscription if it doesn't exist. */
   readonly subscription: string
-  /** Default `"exclusive"`. */
+  /** The subscription type. Default `"exclusive"`. */
   readonly type?: SubscriptionType | undefined
-  /** Where a subscription that is new begins. Default `"latest"`: behind the messages that are there. */
+  /** Where a new subscription starts. Default `"latest"`: after the stored messages. */
   readonly initialPosition?: "earliest" | "latest" | undefined
   /**
-   * `false`: the broker remembers nothing of this subscription once its consumer is gone, and acknowledging only keeps
-   * this consumer's own account. Default true.
+   * Whether the broker stores the subscription's position. A non-durable subscription is removed with its last
+   * consumer, and its acknowledgements matter only until then. Default true.
    */
   readonly durable?: boolean | undefined
-  /** `false`: a missing topic is a `TopicNotFoundError`, even where the broker would create it. Default true. */
+  /**
+   * Whether the broker may create a missing topic. With `false` a missing topic is a `TopicNotFoundError`. Default
+   * true.
+   */
   readonly createTopic?: boolean | undefined
-  /** With `durable: false`: begin behind this message. */
+  /** Starts the subscription after this message. Needs `durable: false`. Default: at `initialPosition`. */
   readonly startAfter?: MessageId.MessageId | undefined
-  /** For Key_Shared: how its keys are spread over the consumers. All of a subscription must agree on it. */
+  /**
+   * How a Key_Shared subscription distributes keys. All its consumers must use the same mode. Default: the broker
+   * splits the keys automatically.
+   */
   readonly keyShared?: KeySharedOptions | undefined
   /**
-   * `true`: brokers copy the subscription's position to the other clusters of a geo-replicated namespace. Needs a durable
-   * subscription. `false` doesn't switch it off for a subscription that has it. Default false.
+   * Whether brokers copy the subscription's position to the other clusters of a geo-replicated namespace. Needs a
+   * durable subscription. `false` doesn't turn off a replication that is already on. Default false.
    */
   readonly replicateSubscription?: boolean | undefined
   /**
-   * Shown in the broker's statistics. Failover deals out partitions in the order of these names. On a topic without
-   * partitions their order decides nothing: use `priorityLevel` to prefer a consumer. Default: the host's name and the process id.
+   * The consumer's name in the broker's statistics. Failover assigns partitions in the order of these names. On a topic
+   * without partitions the order has no effect: use `priorityLevel` to prefer a consumer. Default: the host name and
+   * the process id.
    */
   readonly consumerName?: string | undefined
-  /** Another name for `consumerName`. */
+  /** An alias of `consumerName`. */
   readonly name?: string | undefined
-  /** Consumers of a lower number get the messages first. Default 0. */
+  /** The consumer's priority. The broker prefers consumers with a lower number. Default 0. */
   readonly priorityLevel?: number | undefined
-  /** Read the compacted topic: only the last message of each key. For Exclusive and Failover. Default false. */
+  /**
+   * Whether to read the compacted topic, which has only the last message of each key. Needs Exclusive or Failover.
+   * Default false.
+   */
   readonly readCompacted?: boolean | undefined
   /**
-   * Messages that the broker may send ahead of a partition, over all partitions at most 50,000. Default 1000. With 0 it
-   * sends one when somebody waits for it, and none ahead: for messages that take long to handle. Then batches of more
-   * than one message can't be consumed, nor several partitions or topics.
+   * The most messages that the broker may send ahead, per partition. All partitions together get at most 50,000.
+   * Default 1000.
+   *
+   * With 0 the broker sends a message only while a receiver waits, which suits slow handlers. That works only on a
+   * single topic or partition, and without batches of several messages.
    */
   readonly receiverQueueSize?: number | undefined
   /**
-   * Bytes of messages, metadata included, that may wait here, not yet taken by the application, over all partitions; the
-   * broker is asked for no more than what is likely to fit, but for one entry a partition. 0: any number. Default 64 MiB.
+   * The most bytes in the receiver queue, for all partitions together, metadata included. The consumer grants only the
+   * permits that are likely to fit, but each partition may exceed its share by one entry. 0 means no limit. Default 64
+   * MiB.
    */
   readonly maxReceiveBytes?: number | undefined
   /**
@@ -145,70 +160,75 @@ export interface Options<A> {
    * A larger message is undecodable, and no memory is allocated for it. Default 2 GiB, the most that the protocol allows.
    */
   readonly maxUncompressedSize?: number | undefined
-  /** Begin as if `pause` had been called. Default false. */
+  /** Whether the consumer starts as if `pause` had been called. Default false. */
   readonly startPaused?: boolean | undefined
-  /** How acknowledgements are gathered into one command. Default up to 1000 of them or for 100 milliseconds. */
+  /**
+   * How acknowledgements are grouped into one command. By default a group is sent at 1000 acknowledgements, or after
+   * 100 milliseconds.
+   */
   readonly ackGrouping?: {
+    /** The most acknowledgements in a group. Default 1000. */
     readonly maxMessages?: number | undefined
-    /** 0: each is sent at once. */
+    /** How long an acknowledgement may wait for its group. With 0 each is sent at once. Default 100 milliseconds. */
     readonly maxDelay?: Duration.Input | undefined
   } | undefined
   /**
-   * Whether messages of a batch are acknowledged one by one, so that after a reconnect, or a `nack` of one of them, the
-   * acknowledged ones don't come again. Needs `acknowledgmentAtBatchIndexLevelEnabled` on the broker, which otherwise
-   * ignores it. Default false: a batch is acknowledged when all its messages are, and comes again as a whole.
+   * Whether the messages of a batch are acknowledged individually. The broker then leaves the acknowledged messages out
+   * when it redelivers the batch. Needs `acknowledgmentAtBatchIndexLevelEnabled` on the broker, and has no effect
+   * without it. Default false: a batch is acknowledged when all its messages are, and is otherwise redelivered whole.
    */
   readonly batchIndexAck?: boolean | undefined
   /**
-   * Whether `ack`, `ackAll` and `ackCumulative` wait until the broker has confirmed. They fail with a `TimeoutError`
-   * when it hasn't within the operation timeout of the client; then acknowledge again. Acknowledgements are still
-   * gathered (`ackGrouping`), so one after the other takes its `maxDelay` each. Default false: they succeed when they are
-   * noted. Either way they are kept until the broker has confirmed them, and told again after a reconnect.
+   * Whether `ack`, `ackAll` and `ackCumulative` wait for the broker's confirmation. Without one they fail with a
+   * `TimeoutError` after the client's operation timeout; then acknowledge again. `ackGrouping` still applies, so each
+   * of several sequential calls takes `maxDelay`. Default false: the calls succeed at once.
+   *
+   * With either value, the consumer resends unconfirmed acknowledgements after a reconnect.
    */
   readonly ackReceipt?: boolean | undefined
-  /** From a negative acknowledgement to asking for the message again. Default 1 minute. */
+  /** The delay between a `nack` and the redelivery request. Default 1 minute. */
   readonly nackDelay?: Duration.Input | undefined
   /**
-   * Instead of `nackDelay`: a delay that grows with the message's `redeliveryCount`. Only Shared and Key_Shared
-   * subscriptions count; on the others it stays at `min`.
+   * Replaces `nackDelay` with a delay that grows with the message's `redeliveryCount`. Brokers count redeliveries only
+   * on Shared and Key_Shared; on the other types the delay stays at `min`. Default: none.
    */
   readonly nackBackoff?: RedeliveryBackoff | undefined
   /**
-   * A message that isn't acknowledged (or asked for again) this long after it was handed over is asked for again. At
-   * least 1 second. Rounded up by at most a tenth, and never by more than a second. Default, and 0: never.
+   * How long a delivered message may stay without an `ack` or `nack` before it is redelivered. At least 1 second. It is
+   * rounded up by at most a tenth, and by at most a second. Default 0: no timeout.
    */
   readonly ackTimeout?: Duration.Input | undefined
-  /** Waits longer than `ackTimeout`, by this much: it grows with the message's `redeliveryCount`. */
+  /** A delay that is added to `ackTimeout` and grows with the message's `redeliveryCount`. Default: none. */
   readonly ackTimeoutBackoff?: RedeliveryBackoff | undefined
-  /** The fate of messages that can't be handled. Default: they come again, for ever. */
+  /** The dead letter and retry policy. Default: none, so a failing message is redelivered without limit. */
   readonly deadLetter?: DeadLetter.DeadLetterOptions | undefined
   /**
-   * What `messages`, `receive` and `run` do with a message that the codec can't decode: ask for it again (`"nack"`, the
-   * default, as the next version of this program may be able to), acknowledge it, or write it to the dead letter topic
-   * (needs `deadLetter`). In any case a warning is logged. `deliveries` hands it out instead.
+   * What `messages`, `receive` and `run` do with a message that the codec can't decode: nack it, acknowledge it, or
+   * write it to the dead letter topic (needs `deadLetter`). Each case logs a warning. `deliveries` emits the message
+   * instead. Default `"nack"`, because a later version of your program may be able to decode it.
    */
   readonly onUndecodable?: "nack" | "ack" | "deadLetter" | undefined
   /**
-   * How encrypted messages are decrypted. Default: not at all; `deliveries` hands them out as `Undecodable`, and
-   * `onUndecodable` says what everything else does with them.
+   * The keys and the policy for decrypting messages. Default: none. An encrypted message is then `Undecodable`, see
+   * `onUndecodable`.
    */
   readonly encryption?: Encryption.ConsumerOptions | undefined
-  /** How chunked messages are put together. */
+  /** The limits and policies for assembling chunked messages. Each has a default. */
   readonly chunks?: ChunkAssembler.ChunkOptions | undefined
   /**
-   * Whether the buffer of an acknowledged chunked message takes a later message. That saves CPU time and memory. But after
-   * its acknowledgement a message's `payload` shows other bytes, and so does a value that is a view of it, as with
-   * `Codec.bytes`. Default false.
+   * Whether the buffer of an acknowledged chunked message is reused for a later message. That saves CPU time and
+   * memory. But the acknowledged message's `payload` is then overwritten, and so is a value that shares its memory, as
+   * with `Codec.bytes`. Default false.
    */
   readonly poolMessages?: boolean | undefined
   /**
-   * Whether incomplete chunked messages are handed out by `deliveries`, to be settled by the application. Default
-   * false: `chunks.onIncomplete` settles them.
+   * Whether `deliveries` emits incomplete chunked messages, which you must then acknowledge or nack. Default false:
+   * `chunks.onIncomplete` decides what happens to them.
    */
   readonly deliverIncomplete?: boolean | undefined
   /**
-   * How often is looked for new partitions of a topic that has some, and for topics that match a pattern, which are then
-   * read from their beginning; `Duration.infinity`: never. Default 1 minute.
+   * How often the consumer checks for new partitions, and for new topics that match its pattern. It reads those from
+   * their first message. `Duration.infinity` turns the check off. Default 1 minute.
    */
   readonly partitionUpdateInterval?: Duration.Input | undefined
   /**
@@ -216,62 +236,71 @@ export interface Options<A> {
    * acknowledgements. Its producers of dead letters and retries get their own too. Default false.
    */
   readonly dedicatedConnection?: boolean | undefined
-  /** Whether `run` handles each message in a span, a child of the one it was sent in. Default: what the client says. */
+  /**
+   * Whether `run` handles each message in a span, as a child of the producer's span. Default: the client's `tracing`
+   * option.
+   */
   readonly tracing?: boolean | undefined
-  /** Shown in the broker's statistics. */
+  /** The consumer's metadata, which the broker's statistics show. Default: none. */
   readonly properties?: Readonly<Record<string, string>> | undefined
-  /** Kept with the subscription when this consumer creates it. */
+  /** Properties that the broker stores with the subscription, if this consumer creates it. Default: none. */
   readonly subscriptionProperties?: Readonly<Record<string, string>> | undefined
 }
 
 /**
- * When `receiveBatch` has enough.
+ * The limits of `receiveBatch`, which returns at the first limit that it reaches.
  *
  * @category models
- * @since 0.1.0
  */
 export interface ReceiveBatchOptions {
-  /** Default 100. */
+  /** The most messages to return. Default 100. */
   readonly maxMessages?: number | undefined
-  /** The bytes of their payloads; one message may be larger. Default 10 MiB. */
+  /** The most payload bytes to return. A single message may be larger. Default 10 MiB. */
   readonly maxBytes?: number | undefined
-  /** From the call on. Default 100 milliseconds. */
+  /** The longest wait, counted from the call. Default 100 milliseconds. */
   readonly maxWait?: Duration.Input | undefined
 }
 
 /**
- * The fate of a message whose handler failed: `"nack"` asks for it again, after `nackDelay` or `nackBackoff`; `"ack"`
- * is done with it; `"deadLetter"` writes it to the dead letter topic; `{ reconsumeLater }` writes it to the retry topic,
- * to come again after that time. The last two need the option `deadLetter` of the consumer. Without it, or when they
- * can't be done, an error is logged and the message is asked for again.
+ * What to do with a message whose handler has failed:
+ *
+ * - `"nack"` requests redelivery after `nackDelay` or `nackBackoff`.
+ * - `"ack"` acknowledges the message.
+ * - `"deadLetter"` writes it to the dead letter topic.
+ * - `{ reconsumeLater }` writes it to the retry topic, to be delivered after that delay.
+ *
+ * The last two need the consumer's option `deadLetter`. Without it, or if the write fails, the consumer logs an error
+ * and nacks the message.
  *
  * @category models
- * @since 0.1.0
  */
 export type FailureAction = "nack" | "ack" | "deadLetter" | { readonly reconsumeLater: Duration.Input }
 
 /**
+ * The options of `consumer.run`.
+ *
  * @category models
- * @since 0.1.0
  */
 export interface RunOptions<in A, in E> {
-  /** Messages that are handled at the same time. Default 1. */
+  /** The most handlers that run at the same time. Default 1. */
   readonly concurrency?: number | undefined
   /**
-   * What is handled one at a time, in the order it was received, when `concurrency` is above 1: the messages of a key
-   * (`orderingKey`, else `key`; those without one in any order), those of a partition, or nothing (`"none"`, the
-   * default). Up to half of `receiverQueueSize` wait here for others of their key or partition. A message that is asked
-   * for again comes later than those that were behind it.
+   * Which messages are handled one at a time, in order, when `concurrency` is above 1. `"key"` orders the messages with
+   * the same `orderingKey`, or else `key`; messages without a key have no order. `"partition"` orders those of a
+   * partition. Default `"none"`.
+   *
+   * Up to half of `receiverQueueSize` messages may wait for their turn. A nacked message is redelivered after the
+   * messages that followed it.
    */
   readonly ordering?: "key" | "partition" | "none" | undefined
   /**
-   * The action for a message whose handler failed with this error. Default `"nack"`. A handler that dies, or whose
-   * failure this can't judge because it dies itself, is answered by `"nack"`.
+   * Chooses the action for a message whose handler has failed with this error. Default `"nack"`. If the handler dies or
+   * this function throws, the message is nacked.
    */
   readonly onFailure?: ((error: E, message: Message<A>) => FailureAction) | undefined
   /**
-   * How long handlers that are at work may go on when `run` is interrupted or the consumer closed; then they are
-   * interrupted, and their messages come again. 0: at once. Default 10 seconds.
+   * How long running handlers may continue after `run` is interrupted or the consumer closes. After that they are
+   * interrupted, and their messages are redelivered. Default 10 seconds.
    */
   readonly drainTimeout?: Duration.Input | undefined
 }
@@ -280,20 +309,20 @@ export interface RunOptions<in A, in E> {
  * The options of `consumer.runBatches`.
  *
  * @category models
- * @since 0.1.0
  */
 export interface RunBatchesOptions<in A, in E> extends Pick<RunOptions<A, E>, "drainTimeout"> {
   /** The most messages in one call of the handler. Default 100. */
   readonly maxMessages?: number | undefined
   /** The most bytes of payload in one call. A single message may be larger. Default 10 MiB. */
   readonly maxBytes?: number | undefined
-  /** How long the first message waits for others. Default 100 milliseconds. */
+  /** How long the first message of a group waits for more messages. Default 100 milliseconds. */
   readonly maxWait?: Duration.Input | undefined
-  /** The number of calls at the same time. Above 1 there is no order. Default 1. */
+  /** The most handler calls at the same time. Above 1, groups are handled in no particular order. Default 1. */
   readonly concurrency?: number | undefined
   /**
-   * The action for a message that has failed, as in `run`. Default `"nack"`. After a timeout or a retryable error it is called for
-   * each message of the group. A message that it would acknowledge or dead-letter then is first tried alone.
+   * Chooses the action for a failed message, as in `run`. Default `"nack"`. After a timeout or a retryable error it is
+   * called for each message of the group. If it then chooses to acknowledge or dead-letter a message, that message is
+   * first tried alone.
    */
   readonly onFailure?: ((error: E, message: Message<A>) => FailureAction) | undefined
 }
@@ -302,16 +331,18 @@ export interface RunBatchesOptions<in A, in E> extends Pick<RunOptions<A, E>, "d
  * The options of `consumer.runTransactions`.
  *
  * @category models
- * @since 0.1.0
  */
 export interface RunTransactionsOptions {
-  /** A transaction takes no further entry once it has so many messages. Only `batchIndexAck` lets it cut a batch. Default 500. */
+  /**
+   * The most messages in one transaction. Without `batchIndexAck` a batch is never split, and may exceed this limit.
+   * Default 500.
+   */
   readonly maxMessages?: number | undefined
-  /** The same limit for the bytes of the payloads. Default 10 MiB. */
+  /** The most payload bytes in one transaction. A single message or an unsplit batch may be larger. Default 10 MiB. */
   readonly maxBytes?: number | undefined
-  /** How long the first message waits for others. Default 100 milliseconds. */
+  /** How long the first message of a transaction waits for more messages. Default 100 milliseconds. */
   readonly maxWait?: Duration.Input | undefined
-  /** The number of transactions at the same time. Above 1 the output has no order. Default 1. */
+  /** The most transactions at the same time. Above 1, the output is in no particular order. Default 1. */
   readonly concurrency?: number | undefined
   /** The time limit of one handler call; see `Transaction.Options`. Default 1 minute. */
   readonly timeout?: Duration.Input | undefined

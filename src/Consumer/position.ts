@@ -1,10 +1,10 @@
 /**
- * Places on a topic: what a position that somebody names means to the broker, and what has to be dropped because the
- * broker can begin at an entry only. Pure.
+ * Converts a user's position into the entry at which the broker starts, and the messages that the client must drop.
+ * Pure.
  *
- * The broker begins with an entry, that one included. A message may lie within an entry (a batch) or over several (its
- * chunks, with others' in between). So a place is an entry to begin with, and a message up to which everything that comes
- * is dropped.
+ * The broker can start only at an entry. A message may be a part of an entry (a batch), or span several (chunks, with
+ * other messages between them). So a `TopicPosition` has a first entry, and a message id up to which everything is
+ * dropped.
  */
 import * as Duration from "effect/Duration"
 import * as Result from "effect/Result"
@@ -14,10 +14,10 @@ import type { MessageIdDataInput } from "../Protocol/PulsarApiGenerated.js"
 import * as Uint64 from "../Protocol/uint64.ts"
 
 /**
- * A position on a topic: one of its ends, a message, a time (a `Date`, milliseconds since 1970, or so long ago).
+ * A position on a topic: one of its ends, a message id, or a publish time. A time is a `Date`, milliseconds since 1970,
+ * or `{ ago: duration }`.
  *
  * @category models
- * @since 0.1.0
  */
 export type Position =
   | "earliest"
@@ -28,28 +28,30 @@ export type Position =
   | { readonly ago: Duration.Input }
 
 /**
- * A message id, and the topic (with its partition) that it is of: what `message.topic` and `message.messageId` say.
+ * A message id with its topic. A received message has both fields.
  *
  * @category models
- * @since 0.1.0
  */
 export interface TopicMessageId {
+  /** The full topic name, with `-partition-n` on a partitioned topic. */
   readonly topic: string
+  /** The id of a message on that topic. */
   readonly messageId: MessageId.MessageId
 }
 
 /**
- * Where each partition goes: all to one position, or each to its own.
+ * The target of a seek: one position for all partitions, a message id with its topic, or a function that gives the
+ * position of each partition.
  *
  * @category models
- * @since 0.1.0
  */
 export type Destination =
   | Position
   | TopicMessageId
   | ((partition: {
+    /** The full topic name, with `-partition-n` on a partitioned topic. */
     readonly topic: string
-    /** -1 on a topic without partitions. */
+    /** The partition index, or -1 on a topic without partitions. */
     readonly partition: number
   }) => Position | undefined)
 
@@ -57,11 +59,11 @@ export interface TopicPosition {
   readonly _tag: "Place"
   /** The first entry that the broker is to send; or one of the topic's ends. */
   readonly from: MessageId.EntryId
-  /** Messages are dropped up to here, this included. One of the topic's ends: nothing is. */
+  /** Messages up to and including this id are dropped. With `earliest` or `latest` none are. */
   readonly after: MessageId.MessageId
 }
 
-/** The first message that was published then, or later. */
+/** The position of the first message published at or after a time. */
 export interface PublishTime {
   readonly _tag: "Time"
   readonly millis: number
@@ -69,57 +71,57 @@ export interface PublishTime {
 
 const signed = (value: bigint): bigint => BigInt.asIntN(64, value)
 
-/** Whether it is an end of the topic (`MessageId.earliest`, `MessageId.latest`), not a place on it. */
+/** Whether the id is `MessageId.earliest` or `MessageId.latest`, and so names no entry. */
 export const isEnd = ({ ledgerId }: MessageId.EntryId): boolean =>
   ledgerId >= MessageId.latest.ledgerId || ledgerId < 0n
 
-/** The complaint about a message id as a position on a non-persistent topic, whose messages all have the same id. */
+/** The error text for a message id as a position on a non-persistent topic, where all messages have the same id. */
 export const unfitFor = (topic: string, position: TopicPosition | PublishTime | undefined): string | undefined =>
   topic.startsWith("non-persistent:") && position?._tag === "Place" && !isEnd(position.after)
     ? `${topic} stores no messages, so a message id names no position on it`
     : undefined
 
-/** The entry behind one, if it is of the same ledger. */
+/** The next entry in the same ledger. */
 export const next = ({ entryId, ledgerId }: MessageId.EntryId): MessageId.EntryId => ({
   ledgerId,
   entryId: entryId + 1n
 })
 
-/** The entry to go on with, when everything up to this message is done. */
-export const behind = (id: MessageId.MessageId): MessageId.EntryId =>
+/** The entry at which reading continues after this message: its own entry if its batch has more messages. */
+export const entryAfter = (id: MessageId.MessageId): MessageId.EntryId =>
   isEnd(id) || (id.batchIndex >= 0 && id.batchIndex !== id.batchSize - 1) ? id : next(id)
 
-/** The place right before a message. */
+/** The id just before a message. */
 const justBefore = ({ batchIndex, batchSize, entryId, ledgerId, partition }: MessageId.MessageId) =>
   batchIndex > 0
     ? new MessageId.MessageId(ledgerId, entryId, partition, batchIndex - 1, batchSize)
     : new MessageId.MessageId(ledgerId, entryId - 1n, partition)
 
-/** Whether the chunks are known to lie in neighbouring entries: nothing of another message is between them. */
-const isInOnePiece = ({ chunks }: MessageId.MessageId): boolean =>
+/** Whether the chunks are known to be consecutive entries, with no other message between them. */
+const isContiguous = ({ chunks }: MessageId.MessageId): boolean =>
   chunks !== undefined &&
   chunks.every((entry, i) =>
     i === 0 || (entry.ledgerId === chunks[i - 1].ledgerId && entry.entryId === chunks[i - 1].entryId + 1n)
   )
 
 /**
- * The place at a message, or behind it. Of a chunked message that begins with its first chunk; also when it begins
- * behind it, unless it is known that no other message has its chunks in between.
+ * The position at a message, or after it. For a chunked message the broker starts at the first chunk. It does so even
+ * for the position after the message, if other messages may have chunks in between.
  */
 export const ofMessage = (id: MessageId.MessageId, inclusive: boolean): TopicPosition => {
   if (isEnd(id)) return { _tag: "Place", from: id, after: id }
   const entryId = signed(id.entryId)
-  // The last message of a topic that is empty is entry -1.
+  // An empty topic reports entry -1 as its last message.
   const real = entryId < 0n ? new MessageId.MessageId(id.ledgerId, entryId, id.partition) : id
   const after = inclusive && entryId >= 0n ? justBefore(real) : real
-  const from = real.firstChunk === undefined || (!inclusive && isInOnePiece(real)) ? behind(after) : real.firstChunk
+  const from = real.firstChunk === undefined || (!inclusive && isContiguous(real)) ? entryAfter(after) : real.firstChunk
   return { _tag: "Place", from, after }
 }
 
-/** In front of everything. */
+/** The position before the first message of a topic. */
 export const everything: TopicPosition = ofMessage(MessageId.earliest, true)
 
-/** The meaning of a position, or why it means nothing. */
+/** Converts a user's position. The failure is an error text. */
 export const resolve = (
   position: Position,
   inclusive: boolean,
@@ -151,10 +153,12 @@ const millisOf = (position: unknown, now: number): number => {
 const describe = (position: unknown): string =>
   typeof position === "object" && position !== null ? JSON.stringify(position) : String(position)
 
-/** The id that SUBSCRIBE names. */
+/** The start id for the SUBSCRIBE command. */
 export const toStart = (from: MessageId.EntryId): MessageIdDataInput => MessageId.entryToProto(from)
 
-/** The id that SEEK names: within a batch also which of its messages are left, for brokers that know. */
+/**
+ * The id for the SEEK command. Inside a batch it has an ack set of the remaining messages, for brokers that support it.
+ */
 export const toSeek = ({ after, from }: TopicPosition): MessageIdDataInput => {
   const id = MessageId.entryToProto(from)
   if (after.batchIndex < 0 || MessageId.compareEntries(after, from) !== 0) return id

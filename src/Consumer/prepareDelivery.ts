@@ -1,7 +1,7 @@
 /**
- * Makes a taken message ready for the application: decompresses it and runs the codec.
+ * Prepares a message from the queue for the application: decompresses it and runs the codec.
  *
- * A message that has no value yet, or gets none, is spared by cumulative acknowledgements until it is delivered.
+ * Cumulative acknowledgements skip a message that is still being decoded, or is undecodable, until it is delivered.
  */
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
@@ -59,9 +59,9 @@ const decompress = <A>(message: Message<never>, payload: Uint8Array, decode: Dec
 }
 
 const valueOf = <A>(message: Message<never>, decode: Decode<A>): Prepared<A> => {
-  const { flow, metadata } = message.received
-  // Only a streaming consumer's messages have one, and A is ByteStream there.
-  if (flow !== undefined) return withValue(message, flow.stream as A)
+  const { streamed, metadata } = message.received
+  // Only a streaming consumer has streamed messages, and its `A` is `ByteStream`.
+  if (streamed !== undefined) return withValue(message, streamed.stream as A)
   if (metadata[0].encryptionKeys.length > 0) return spared(message).undecodable(encryptedError(message))
   const decoded = decode(message)
   const exit = immediateExit(decoded)

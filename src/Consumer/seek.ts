@@ -1,8 +1,8 @@
 /**
- * Seeking, and asking for the end of a topic: which sessions a position means, and the requests. A request waits for a
- * connection, is made again when that is lost, and ends within the client's operation timeout.
+ * Implements `seek` and `lastMessageIds`. A request waits for a connection, is resent after a connection loss, and ends
+ * within the client's operation timeout.
  *
- * The fate of messages that came before a seek is the session's to decide.
+ * The session decides what happens to the messages that arrived before a seek.
  */
 import * as Clock from "effect/Clock"
 import * as Duration from "effect/Duration"
@@ -27,7 +27,7 @@ import { ConsumerSession } from "./session/session.ts"
 import { Sessions } from "./sessions.ts"
 import * as Topics from "./topics.ts"
 
-/** A session, as far as a move needs it. */
+/** The fields of a session that `movesOf` reads. */
 interface Partition {
   readonly history?: ConsumerSession["history"]
   readonly settings: { readonly topic: string; readonly partition: number }
@@ -49,7 +49,7 @@ export const movesOf = <S extends Partition>(
   destination: Destination,
   inclusive: boolean,
   now: number,
-  /** Whether an id says what it is of only with its topic. */
+  /** Whether the consumer has several topics, so that an id needs its topic. */
   hasSeveral: boolean = new Set(sessions.map(({ settings }) => TopicName.baseOf(settings.topic))).size > 1
 ): Result.Result<ReadonlyArray<Move<S>>, string> => {
   let positions: ReadonlyArray<TopicPosition.Position | undefined>
@@ -68,11 +68,13 @@ export const movesOf = <S extends Partition>(
     return Result.fail(Topics.withoutTopic(destination))
   } else if (MessageId.isMessageId(destination) && !TopicPosition.isEnd(destination) && sessions.length > 1) {
     if (destination.partition < 0) {
-      return Result.fail(`message id ${destination} doesn't say which of the ${sessions.length} partitions it is of`)
+      return Result.fail(
+        `message id ${destination} doesn't say which of the ${sessions.length} partitions it belongs to`
+      )
     }
     positions = sessions.map(({ settings }) => settings.partition === destination.partition ? destination : undefined)
     if (positions.every((position) => position === undefined)) {
-      return Result.fail(`message id ${destination} is of a partition that is not consumed here`)
+      return Result.fail(`message id ${destination} belongs to a partition that is not consumed here`)
     }
   } else {
     positions = sessions.map(() => destination)
@@ -83,10 +85,12 @@ export const movesOf = <S extends Partition>(
     if (position === undefined) continue
     const { partition, topic } = sessions[i].settings
     if (MessageId.isMessageId(position) && isOther(position, partition)) {
-      return Result.fail(`message id ${position} is of another partition than ${topic}`)
+      return Result.fail(`message id ${position} belongs to another partition than ${topic}`)
     }
     if (MessageId.isMessageId(position) && sessions[i].history?.isForeignId(position) === true) {
-      return Result.fail(`message id ${position} is of another cluster; seek to the message's publish time`)
+      return Result.fail(
+        `message id ${position} names a message of another cluster; seek to the message's publish time`
+      )
     }
     const to = TopicPosition.resolve(position, inclusive, now)
     if (to._tag === "Failure") return Result.fail(to.failure)
@@ -100,16 +104,16 @@ export const movesOf = <S extends Partition>(
 const isOfTopic = (destination: Destination): destination is TopicMessageId =>
   typeof destination === "object" && destination !== null && "topic" in destination
 
-/** Errors of a session say what was wanted of it. */
+/** Relabels a session's error with the operation that the user called. */
 const named = (operation: string, topic: string) => (error: PulsarError.PulsarError): PulsarError.PulsarError =>
   error.operation === operation ? error : PulsarError.make(operation, error.reason, topic)
 
-/** How soon after an error it shows that the broker was about to let the topic go. */
+/** A server error counts as part of a topic unload if the broker closes the consumer within this time. */
 const graceMillis = 500
 
 /**
- * Asks on the session's connection; on the next one when that is lost without an answer. A broker that is about to let
- * the topic go answers with all kinds of errors: when the session ends along with one, it is asked again, too.
+ * Sends a request on the session's connection, and resends it if that is lost before the answer. A broker that is
+ * unloading the topic answers with all kinds of errors, so an error followed by a disconnect is retried too.
  */
 const ask = <A>(
   session: ConsumerSession,
@@ -120,7 +124,7 @@ const ask = <A>(
     return Effect.catch(request(connection), (error) => {
       const { _tag } = error.reason
       const again = _tag === "ConnectionError"
-        // Not yet noticed by the session, it would be asked on again and again.
+        // Yield until the session has noticed the loss, or the retry would spin on the lost connection.
         ? Effect.as(Effect.yieldNow, connection.lost !== undefined)
         : _tag === "ServerError" || _tag === "ServiceNotReadyError"
         ? Effect.raceFirst(isLost, Effect.as(Effect.sleep(graceMillis), false))
@@ -145,10 +149,10 @@ export const last = (
   )
 
 /**
- * Whether the subscription stands where it stood, and isn't known to belong there. A broker can lose a seek that it
- * has confirmed, as 4.0.8 now and then does with a reader's. A second seek to the same place does no harm.
+ * Whether the subscription is still at its old position, and that isn't known to be the target. A broker can lose a
+ * seek that it has confirmed, as 4.0.8 sometimes does for a reader. Repeating the seek does no harm.
  */
-const mayBeForgotten = (
+const mayHaveLostSeek = (
   to: TopicPosition.TopicPosition | TopicPosition.PublishTime,
   { last, mark }: Last,
   now: MessageId.EntryId | undefined
@@ -166,10 +170,10 @@ const mayBeForgotten = (
 }
 
 /**
- * Moves the session to another place. Done when it is subscribed again and the broker delivers from there. What was set
- * aside is handed over again when it fails.
+ * Moves the session to another position. Succeeds when it has resubscribed there. After a failure the messages that
+ * were set aside are delivered.
  *
- * A SEEK whose connection is lost may have been carried out or not: it is sent again, which does no harm.
+ * A SEEK whose connection is lost may or may not have taken effect. It is resent, which does no harm.
  */
 export const seek = (
   session: ConsumerSession,
@@ -187,7 +191,7 @@ export const seek = (
     session.flushAcks()
     const before = yield* Effect.option(ask(session, (connection) => subscription.last(connection)))
     yield* move
-    if (before._tag === "None" || !mayBeForgotten(to, before.value, subscription.markAtStart)) return
+    if (before._tag === "None" || !mayHaveLostSeek(to, before.value, subscription.markAtStart)) return
     session.buffer.setAside()
     yield* move
   }).pipe(
@@ -201,7 +205,7 @@ export const seekCallsOf = Effect.fnUntraced(
     const { internals } = yield* PulsarClient
     const clock = yield* Clock.Clock
 
-    /** A topic that was deleted meanwhile is no failure. */
+    /** Ignore the error of a topic that was deleted during the request. */
     const unlessGone = <B>(session: ConsumerSession, asked: Effect.Effect<B, PulsarError.PulsarError>) =>
       Effect.catchIf(asked, () => !sessions.isClosed && !sessions.all.includes(session), () => Effect.undefined)
 
@@ -216,13 +220,15 @@ export const seekCallsOf = Effect.fnUntraced(
           if (moves._tag === "Failure") return Effect.fail(PulsarError.invalidConfig("seek", moves.failure, topic))
           if (sessions.isOver) return Effect.fail(terminatedError("seek", topic))
           const limit = internals.operationTimeout
-          // All at once: an old message of one partition must not come out while another is on its way.
+          // Stop delivery on all partitions first. Otherwise one could deliver an old message while another is seeking.
           for (const { session } of moves.success) session.buffer.setAside()
           return Effect.forEach(
             moves.success,
             ({ session, to }) => unlessGone(session, seek(session, to, limit)),
             { concurrency: "unbounded", discard: true }
-          ).pipe(Effect.onError(() => Effect.sync(() => moves.success.forEach(({ session }) => session.buffer.stay()))))
+          ).pipe(Effect.onError(() =>
+            Effect.sync(() => moves.success.forEach(({ session }) => session.buffer.restoreSetAside()))
+          ))
         }
       ).pipe(seeking.withPermit)
 

@@ -1,8 +1,8 @@
 /**
- * The sessions of a consumer, one on each partition of its topics: which there are to be, and those that are there. The first
- * are opened all or none; others come beside those that work, and some go. They share the room in the consumer's queue.
+ * The sessions of a consumer, one per partition of its topics. The initial sessions are opened all or none. Later ones
+ * are added and removed as partitions and topics change. All share the capacity of the receiver queue.
  *
- * This file looks into no session, and is given the function that opens one.
+ * `openSession.ts` supplies the function that opens a session.
  */
 import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
@@ -21,7 +21,7 @@ import type { Part } from "./topics.ts"
 
 interface Wanted {
   readonly mayCreate: (part: Topics.Part) => boolean
-  /** The name of all of it in errors and logs. */
+  /** The name of the whole topic selection, for errors and logs. */
   readonly name: string
   readonly named: ReadonlyArray<Topics.Part>
   readonly pattern: Topics.Pattern | undefined
@@ -29,13 +29,13 @@ interface Wanted {
 
 export interface Found {
   readonly parts: ReadonlyArray<Topics.Part>
-  /** Keeps the sessions what they should be. */
+  /** Watches for added and deleted partitions and topics, and updates the sessions. */
   readonly follow: (sessions: Sessions, interval: Duration.Duration) => Effect.Effect<void, never, Scope.Scope>
 }
 
 /**
- * Finds out what a consumer is to be subscribed to: the partitions of the topics that are named, and the topics that
- * match. First all of it at once, or an error; then what comes and goes, for as long as the consumer is there.
+ * Finds the partitions of the named topics, and the topics that match the pattern. Fails if any lookup fails. The
+ * result's `follow` tracks later changes.
  */
 export const find = Effect.fnUntraced(function*(
   { mayCreate, name, named, pattern }: Wanted,
@@ -43,7 +43,7 @@ export const find = Effect.fnUntraced(function*(
   deadline: Supervisor.Deadline
 ): Effect.fn.Return<Found, PulsarError.PulsarError> {
   const { lookup, outages } = internals
-  // A partition that is named alone needs no question.
+  // An explicitly named partition needs no metadata lookup.
   const countOf = (part: Topics.Part) =>
     part.partition >= 0
       ? Effect.succeed(0)
@@ -75,7 +75,7 @@ export const find = Effect.fnUntraced(function*(
       }), { discard: true })
   if (pattern === undefined) return { parts, follow: followNamed }
 
-  // What is listed are partitions, where there are any.
+  // The broker lists a partitioned topic as its partitions.
   const list = yield* Supervisor.retryCreate(name, lookup.topics(pattern), deadline, internals)
   const matching = Topics.changes(pattern, [], list.topics).added
   if (matching.length === 0) yield* Effect.logWarning(`${name}: no topic matches yet`)
@@ -101,11 +101,11 @@ export const find = Effect.fnUntraced(function*(
   }
 })
 
-/** A session's share of the room in the queue. */
+/** A session's share of the receiver queue's capacity. */
 export type Share = Pick<Settings, "receiverQueueSize" | "maxReceiveBytes">
 
 export interface Opening extends Share {
-  /** Others are there already: nobody waits for it, and it tries for as long as it takes. */
+  /** Whether the session is added to a running consumer. It then subscribes in the background, without a deadline. */
   readonly isLate: boolean
   /** Called when the session has received everything on its topic. */
   readonly onEnded: () => void
@@ -114,11 +114,11 @@ export interface Opening extends Share {
 interface Options {
   readonly limits: Share
   readonly startPaused: boolean
-  /** More may come when all have ended. */
+  /** Whether new topics may appear after all current ones have ended, as with a pattern. */
   readonly isEndless: boolean
-  /** They all live in it. */
+  /** The parent scope of all sessions. */
   readonly scope: Scope.Closeable
-  /** Opens one, paused. */
+  /** Opens a paused session. */
   readonly open: (
     part: Part,
     opening: Opening
@@ -132,13 +132,13 @@ const maxQueueOverPartitions = 50_000
 const openedAtOnce = 500
 
 export class Sessions {
-  /** The sessions that are there now; always the same array. */
+  /** The current sessions. The array is updated in place. */
   readonly all: Array<ConsumerSession> = []
   /** The consumer takes no calls any more. */
   isClosed = false
   private readonly options: Options
   private readonly scopes = new Map<ConsumerSession, Scope.Closeable>()
-  /** Also those that are gone, as long as somebody has a message of theirs. */
+  /** All sessions, including removed ones whose messages the application still holds. */
   private readonly known = new WeakSet<object>()
   private isPaused: boolean
 
@@ -147,21 +147,22 @@ export class Sessions {
     this.isPaused = options.startPaused
   }
 
-  /** The sessions without the retry topic's: what waits there is none of the topics' history, and ids are of the topics. */
+  /** The sessions without those of the retry topic. Seeks and message ids refer only to the main topics. */
   get ofTopics(): ReadonlyArray<ConsumerSession> {
     return this.all.filter(({ settings }) => !this.options.isOfRetry(settings))
   }
 
-  /** Whether a session is one of them, or was. */
+  /** Whether a session belongs, or once belonged, to this consumer. */
   readonly has = (session: unknown): session is ConsumerSession => this.known.has(session as object)
 
-  /** Opens the first of them, all or none. */
+  /** Opens the initial sessions, all or none. */
   openAll(parts: ReadonlyArray<Part>): Effect.Effect<void, PulsarError.PulsarError> {
     const opening = { ...this.shareOf(parts.length), isLate: false, onEnded: this.onEnded }
     return Effect.forEach(parts, (part) => this.open(part, opening), { concurrency: openedAtOnce }).pipe(
       Effect.map((sessions) => {
         this.all.push(...sessions)
-        // None sends before all are there: what it had sent would come again, counted, if another one fails.
+        // Grant permits only after all partitions have subscribed. Otherwise one failure raises the redelivery counts
+        // on the others.
         if (!this.isPaused) this.resume()
         this.onEnded()
       }),
@@ -169,7 +170,7 @@ export class Sessions {
     )
   }
 
-  /** Opens one beside the others. It is one of them at once, connected or not. */
+  /** Adds a session to the running consumer, without waiting until it has subscribed. */
   add(part: Part): Effect.Effect<void, PulsarError.PulsarError> {
     return Effect.map(
       Effect.suspend(() =>
@@ -183,7 +184,7 @@ export class Sessions {
     )
   }
 
-  /** The topic isn't consumed any more. */
+  /** Closes the session of a topic, and drops its queued messages. */
   remove(topic: string): Effect.Effect<void> {
     return Effect.suspend(() => {
       const at = this.all.findIndex(({ settings }) => settings.topic === topic)
@@ -197,7 +198,7 @@ export class Sessions {
     })
   }
 
-  /** Takes the sessions of a deleted topic off their broker. Their supervisors find out the rest. */
+  /** Disconnects the sessions of a deleted topic. Their supervisors then try to resubscribe. */
   leaveDeleted(topic: string, error: PulsarError.PulsarError): void {
     for (const { settings, subscription: { life } } of this.all) {
       if (settings.baseTopic !== topic || life.connection === undefined) continue
@@ -232,11 +233,11 @@ export class Sessions {
     for (const session of this.all) session.buffer.permits.raise({ _tag: "Resumed" })
   }
 
-  /** One of them has received everything. */
+  /** Called when a session has reached the end of its terminated topic. */
   readonly onEnded = (): void => {
     const { endError, ofTopics } = this
     if (endError === undefined) return this.isOver ? this.options.queue.end() : undefined
-    // A migrated topic fails when all its partitions are read. Other topics go on, as they do beside a deleted one.
+    // A migrated topic fails when all its partitions are read. The consumer's other topics continue.
     const unread = new Set(ofTopics.flatMap(({ ended, settings }) => ended ? [] : [settings.baseTopic]))
     for (const { endError, settings, subscription } of ofTopics) {
       if (endError !== undefined && !unread.has(settings.baseTopic)) subscription.life.fail(endError)
@@ -244,12 +245,12 @@ export class Sessions {
     if (this.canEnd && unread.size === 0) this.options.queue.fail(endError)
   }
 
-  /** Why the end of the topics is a failure. */
+  /** The error with which a terminated topic has ended, for example after a migration. */
   get endError(): PulsarError.PulsarError | undefined {
     return this.all.find(({ endError }) => endError !== undefined)?.endError
   }
 
-  /** Whether the end of its topics is the consumer's end. */
+  /** Whether the consumer ends when all its topics have ended. */
   get canEnd(): boolean {
     return !this.options.isEndless
   }
@@ -266,7 +267,8 @@ export class Sessions {
   private shareOf(count: number): Share {
     const { maxReceiveBytes, receiverQueueSize } = this.options.limits
     return {
-      // Beside a partition that was added later there is one ahead: none of them knows what the others send to who waits.
+      // A queue size of 0 becomes 1 when a partition is added, because sessions can't share a waiting receiver's
+      // permit.
       receiverQueueSize: receiverQueueSize === 0 && count === 1
         ? 0
         : Math.max(1, Math.min(receiverQueueSize, Math.floor(maxQueueOverPartitions / count))),

@@ -1,6 +1,6 @@
 /**
- * From a consumer's checked options to the settings of its sessions, or to the options that don't go together.
- * It asks no broker and makes nothing.
+ * Derives the session settings from a consumer's checked options, and rejects options that conflict. It sends no
+ * request and opens nothing.
  */
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
@@ -20,18 +20,18 @@ import type { CheckedOptions } from "./optionRules.ts"
 import * as TopicPosition from "./position.ts"
 import type * as Topics from "./topics.ts"
 
-/** Milliseconds for a redelivery count. */
+/** The delay in milliseconds for a redelivery count. */
 export type DelayOf = (redeliveryCount: number) => number
 
 type Backoff = NonNullable<CheckedOptions["nackBackoff"]>
 
-/** Or what is wrong with it, the option's name first. */
+/** Converts a backoff option into a delay function. The failure is an error text that names the option. */
 export const resolveBackoff = (option: string, { max, min, multiplier }: Backoff): Result.Result<DelayOf, string> => {
   const [shortest, longest] = [Duration.toMillis(min), Duration.toMillis(max)]
   if (longest < shortest) {
     return Result.fail(`${option} goes from ${shortest} to ${longest} ms; max must be at least min`)
   }
-  // 0 times infinity, far out, is no number.
+  // The power overflows to Infinity at high counts, and 0 * Infinity is NaN.
   return Result.succeed((count) =>
     shortest === 0 ? 0 : Math.floor(Math.min(longest, shortest * multiplier ** Math.max(0, count)))
   )
@@ -52,45 +52,45 @@ export interface DecryptionSettings {
 export interface Settings {
   readonly topic: string
   readonly baseTopic: string
-  /** -1 on a topic without partitions. */
+  /** The partition index, or -1 on a topic without partitions. */
   readonly partition: number
   readonly consumerId: number
-  /** Whether the topic keeps anything. Messages that aren't kept can't be asked for again. */
+  /** Whether the topic stores messages. A non-persistent topic can't redeliver. */
   readonly isPersistent: boolean
   readonly receiverQueueSize: number
-  /** Bytes that may be queued, 0: any number. */
+  /** The most bytes in the receiver queue. 0 means no limit. */
   readonly maxReceiveBytes: number
   readonly startPaused: boolean
-  /** One consumer gets everything (Exclusive, Failover): the broker can only redeliver all. */
+  /** Whether the subscription is Exclusive or Failover. There the broker can only redeliver all messages at once. */
   readonly singleActive: boolean
   readonly durable: boolean
-  /** It is a reader's: what was handed over is settled, and never comes again. */
+  /** Whether the session belongs to a reader, whose delivered messages count as acknowledged and are never repeated. */
   readonly isReader: boolean
-  /** Where a subscription that isn't durable begins; undefined: where `initialPosition` says. */
+  /** Where a non-durable subscription starts. Undefined: at `initialPosition`. */
   readonly start: TopicPosition.TopicPosition | undefined
-  /** The fields that are the same each time the consumer subscribes. */
+  /** The fields of the SUBSCRIBE command that never change. */
   readonly subscribe: Omit<CommandSubscribeInput, "topic" | "consumerId" | "requestId">
   readonly schema?: Schema | undefined
   readonly nackDelayOf: DelayOf
-  /** From handing a message over to asking for it again when it isn't settled. */
+  /** The ack timeout for a redelivery count. Undefined without `ackTimeout`. */
   readonly ackTimeoutOf: DelayOf | undefined
   /** Whether messages of a batch are acknowledged one by one. */
   readonly batchIndexAck: boolean
   /** How long the broker may take to confirm acknowledgements, in milliseconds. */
   readonly receiptMillis: number
-  /** Whether the application waits for that. */
+  /** Whether `ack` waits for the broker's confirmation. */
   readonly awaitReceipts: boolean
   readonly ackGroupMillis: number
   readonly ackGroupSize: number
   /** Incomplete chunked messages go to the dead letter topic, and not to the application. */
   readonly writesIncomplete: boolean
-  /** Chunked messages are handed out as they come. */
+  /** Whether chunked messages are delivered as streams, from their first chunk on. */
   readonly streaming: boolean
-  /** With `streaming`: what the application reads is good only until it reads on. */
+  /** With `streaming`: whether an array is valid only until the application pulls the next one. */
   readonly reuseBuffers: boolean
-  /** The buffer of a whole chunked message is good only until its acknowledgement. */
+  /** Whether the buffer of a chunked message is reused after its acknowledgement. */
   readonly poolMessages: boolean
-  /** Bytes that may be queued beyond `maxReceiveBytes` while a reader waits for what lies behind them. */
+  /** The bytes that may be queued beyond `maxReceiveBytes` while a streamed message waits for its next chunk. */
   readonly spareBytes: number
   /** How encrypted messages are decrypted; undefined: they stay as they are. */
   readonly decryption: DecryptionSettings | undefined
@@ -106,8 +106,8 @@ const subTypes = {
 }
 
 /**
- * How the retry topic is subscribed to: its messages are delayed, which brokers do on Shared and Key_Shared
- * subscriptions only, and none that waits there may be passed over.
+ * The settings for the retry topic. Brokers delay messages only on Shared and Key_Shared subscriptions. The
+ * subscription starts at the earliest message, so that no waiting retry is skipped.
  */
 export const retrySettings = (settings: Pick<Checked, "singleActive" | "subscribe">) => ({
   singleActive: false,
@@ -140,7 +140,7 @@ interface Resolved extends Checked {
   readonly policy: DeadLetter.Policy | undefined
 }
 
-/** How long a message may stay unsettled, or what is wrong with the options. */
+/** Converts `ackTimeout` and `ackTimeoutBackoff` into a delay function, or into an error text. */
 const timeoutOf = ({ ackTimeout = Duration.zero, ackTimeoutBackoff }: CheckedOptions): DelayOf | undefined | string => {
   const millis = Duration.toMillis(ackTimeout)
   if (millis === 0) return ackTimeoutBackoff === undefined ? undefined : "ackTimeoutBackoff needs ackTimeout"
@@ -148,7 +148,7 @@ const timeoutOf = ({ ackTimeout = Duration.zero, ackTimeoutBackoff }: CheckedOpt
   return more._tag === "Failure" ? more.failure : (count) => millis + more.success(count)
 }
 
-/** The settings, or the options that don't go together. */
+/** Derives the session settings. Fails for options that conflict. */
 export const settingsOf = <A>(
   options: CheckedOptions,
   selection: Topics.Selection<A>,
@@ -183,7 +183,7 @@ export const settingsOf = <A>(
   }
   if (streaming && !durable) return invalid("assembly is \"stream\", which needs a durable subscription")
   if (streaming && options.deadLetter !== undefined) {
-    return invalid("deadLetter needs assembly: \"whole\"; of a message that came as a stream the bytes are gone")
+    return invalid("deadLetter needs assembly: \"whole\"; the consumer doesn't keep the bytes of a streamed message")
   }
   if (streaming && options.deliverIncomplete) {
     return invalid("deliverIncomplete needs assembly: \"whole\"; a stream that isn't complete fails instead")
@@ -216,7 +216,7 @@ export const settingsOf = <A>(
     policy: policy?.success,
     receiverQueueSize: options.receiverQueueSize,
     maxReceiveBytes: options.maxReceiveBytes ?? (streaming ? 8 : 64) * 1024 * 1024,
-    // A stream may be acknowledged before it is read.
+    // No pooling for streams: a streamed message may be acknowledged before it is read.
     poolMessages: options.poolMessages && !streaming,
     startPaused: options.startPaused,
     streaming,
@@ -250,5 +250,5 @@ export const settingsOf = <A>(
   })
 }
 
-/** Tells an operator whose log to read. Deno would ask for a permission to give the host's name. */
+/** The default consumer name, which identifies the process. On Deno the host name would need a permission. */
 const processName = (): string => `${"Deno" in globalThis ? "deno" : hostname()}-${process.pid}`

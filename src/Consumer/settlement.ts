@@ -1,8 +1,8 @@
 /**
- * Settles what the application names, by message or by id: finds the session that it came from, refuses what can't be
- * meant, settles all or none, and waits for receipts where they are asked for.
+ * Implements the consumer's acknowledgement, nack and dead letter calls. Each call finds the session of every message
+ * or id, settles all or none, and waits for ack receipts if the consumer uses them.
  *
- * An id stands for its message wherever the client holds that message. Otherwise the session tells the broker the id alone.
+ * If the client holds the message of an id, it settles that message. Otherwise the session sends the id alone.
  */
 import * as Deferred from "effect/Deferred"
 import type * as Duration from "effect/Duration"
@@ -33,7 +33,7 @@ interface Settings extends Pick<Checked, "singleActive" | "streaming"> {
   /** The topic that errors name. */
   readonly topic: string
   readonly type: SubscriptionType | undefined
-  /** Whether an id says what it is of only with its topic. */
+  /** Whether the consumer has several topics, so that an id needs its topic. */
   readonly hasSeveral: boolean
   readonly isOfRetry: (part: { readonly baseTopic: string }) => boolean
 }
@@ -48,7 +48,7 @@ interface Deps {
 }
 
 type Settled = Effect.Effect<void, PulsarError.PulsarError>
-/** A message, or an id, with its topic or without. */
+/** The argument of `ack` and `nack`: a message, an id, or an id with its topic. */
 type Named = Envelope | TopicMessageId | MessageId.MessageId
 
 export class Settlement {
@@ -114,21 +114,21 @@ export class Settlement {
     )
 
   readonly deadLetter = (message: Envelope, properties?: Readonly<Record<string, string>>): Settled =>
-    this.post("deadLetter", message, (letters) => letters.deadLetter(message, recordOf(properties)))
+    this.writeLetter("deadLetter", message, (letters) => letters.deadLetter(message, recordOf(properties)))
 
   readonly reconsumeLater = (
     message: Envelope,
     delay: Duration.Input,
     properties?: Readonly<Record<string, string>>
   ): Settled =>
-    this.post("reconsumeLater", message, (letters) => {
+    this.writeLetter("reconsumeLater", message, (letters) => {
       const duration = O.read(O.required(O.timeLeft), delay, "delay")
       return duration._tag === "Failure"
         ? Effect.fail(PulsarError.invalidConfig("reconsumeLater", duration.failure, this.settings.topic))
         : letters.reconsumeLater(message, wholeMillis(duration.success), recordOf(properties))
     })
 
-  /** Notes acknowledgements for the commit, all or none. One step: the transaction can't end in between. */
+  /** Adds acknowledgements to a transaction, all or none. Synchronous, so the transaction can't end in between. */
   private ackIn(transaction: OpenTransaction, all: ReadonlyArray<Named>): Settled {
     const sessions = this.sessionsIn(transaction, "ack", all)
     if (Effect.isEffect(sessions)) return sessions
@@ -172,8 +172,8 @@ export class Settlement {
       : undefined
   }
 
-  /** A letter that the caller waits for. */
-  private post(
+  /** Writes a dead letter or retry message, and waits until the broker has stored it. */
+  private writeLetter(
     operation: "deadLetter" | "reconsumeLater",
     message: Envelope,
     write: (letters: Letters) => Settled
@@ -235,7 +235,7 @@ export class Settlement {
     })
   }
 
-  /** The deliveries that an id stands for, as far as the client holds them. On a non-persistent topic all ids are equal. */
+  /** The deliveries with this id that the client holds. None on a non-persistent topic, where all ids are equal. */
   private messagesOf(session: ConsumerSession, id: MessageId.MessageId): ReadonlyArray<Envelope> {
     const { letters, receiveQueue, running } = this.deps
     const { isPersistent, topic } = session.settings
@@ -266,7 +266,7 @@ export class Settlement {
     const found = ofTopics.find(({ settings }) =>
       settings.partition === id.partition && (isAlone || settings.topic === named.topic)
     )
-    return found ?? `${id} is not of a ${isAlone ? "partition" : "topic"} that this consumer reads`
+    return found ?? `${id} does not belong to a ${isAlone ? "partition" : "topic"} that this consumer reads`
   }
 
   private notAllowed(operation: string, message: string): Settled {
@@ -286,7 +286,7 @@ const isForeign = ({ history }: ConsumerSession, named: Named): boolean =>
 const unfitForTransaction = (session: ConsumerSession, named: Named): string | undefined => {
   if (!session.settings.durable) return `only a durable subscription can take part in a transaction; ${useOutside}`
   if (!isMessage(named)) return session.unfitForAck(idOf(named))
-  return named.received.flow?.isComplete === false
+  return named.received.streamed?.isComplete === false
     ? "chunks of this message are still to come; in a transaction read its stream to the end first"
     : undefined
 }

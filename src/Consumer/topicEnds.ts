@@ -1,8 +1,8 @@
 /**
- * The ends of a reader's partitions: the last message of each, and whether the reader is through with it.
+ * The last message of each of a reader's partitions, and whether the reader has reached it.
  *
- * An old broker may name a marker as the last message, for example the commit of a transaction. No consumer gets a marker.
- * The broker acknowledges the marker itself, so the subscription's mark shows that the end is reached.
+ * An old broker may report a marker as the last message, for example a transaction commit. No consumer receives a
+ * marker. The broker acknowledges it itself, so the mark-delete position shows that the end is reached.
  */
 import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
@@ -17,9 +17,9 @@ import type { ConsumerSession } from "./session/session.ts"
 
 export interface TopicEnd extends Last {
   readonly session: ConsumerSession
-  /** The session's switches of clusters before the answer. */
+  /** The session's count of cluster switches when the broker answered. */
   readonly switches: number
-  /** The session's epoch for which the mark holds. Undefined while the broker may have moved the mark. */
+  /** The session epoch in which `mark` is valid. Undefined while the broker may have skipped entries. */
   readonly epoch: number | undefined
 }
 
@@ -41,7 +41,7 @@ export const askForEnds = (
 const askForEnd = (session: ConsumerSession, limit: Duration.Duration): Effect.Effect<TopicEnd, PulsarError> => {
   if (mayEndInMarker(session)) session.advanceMark()
   return Effect.flatMap(Seek.last(session, limit), (end) => {
-    // The answer has made the reader go back, and only the new subscription knows what is left.
+    // The answer made the reader resubscribe for skipped entries, so ask again on the new subscription.
     if (session.subscription.connection === undefined) return askForEnd(session, limit)
     const epoch = session.hasGap ? undefined : session.epoch
     return Effect.succeed({ ...end, session, switches: session.history.switches, epoch })
@@ -52,17 +52,20 @@ const askForEnd = (session: ConsumerSession, limit: Duration.Duration): Effect.E
 const isAhead = ({ epoch, last, mark, session }: TopicEnd): boolean =>
   epoch !== session.epoch || mark === undefined || TopicPosition.isEnd(mark) ||
   MessageId.compareEntries({ ...mark, entryId: BigInt.asIntN(64, mark.entryId) }, last) < 0 ||
-  // Compacted messages may lie in front of the topic's first ledger.
+  // Compacted messages may be older than the topic's first ledger.
   (!MessageId.isEntry(mark) && session.subscription.readsCompacted)
 
-/** Whether nothing is left to read up to this end. After a reconnect the mark may be past messages that wait here. */
+/**
+ * Whether nothing is left to read up to this end. After a reconnect the mark-delete position may be past queued
+ * messages.
+ */
 export const isReached = (end: TopicEnd, isQueueEmpty: boolean): boolean => {
   const { last, session } = end
   return session.isPast(last, isQueueEmpty) ||
     (isQueueEmpty && !isAhead(end) && session.buffer.isEmpty && session.reader.isIdle && !session.wantsUpTo(last))
 }
 
-/** The ends that a stream still waits for, by newer answers. The last message may have been deleted meanwhile. */
+/** Updates the ends that a Stream waits for from newer answers, because the last message may have been deleted. */
 export const remainingEnds = (
   awaited: ReadonlyArray<TopicEnd>,
   now: ReadonlyArray<TopicEnd>
@@ -78,6 +81,6 @@ export const remainingEnds = (
 const slowly = Schedule.spaced("5 seconds")
 const soon = Schedule.min([Schedule.exponential("20 millis"), slowly])
 
-/** When a reader that waits for its end asks again. */
+/** The schedule on which a waiting reader requests the last message id again. */
 export const askAgain = (sessions: ReadonlyArray<ConsumerSession>): Schedule.Schedule<unknown> =>
   sessions.some(mayEndInMarker) ? soon : slowly

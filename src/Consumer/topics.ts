@@ -1,7 +1,7 @@
 /**
- * The topics of a consumer: those that its options name, or those of a namespace whose names match a pattern. Pure.
+ * Parses a consumer's `topic` option: a list of topics, or a pattern within a namespace. Pure.
  *
- * It asks no broker. How many partitions a topic has, and which topics there are, is for others to find out.
+ * `sessions.ts` looks up the partitions and the matching topics.
  */
 import * as Equal from "effect/Equal"
 import * as Result from "effect/Result"
@@ -15,36 +15,36 @@ type Codec<A> = Topic.Readable<A>["codec"]
 
 /** A topic, or one partition of it. */
 export interface Part {
-  /** The partitions that its topic had when it was found. Absent for a partition that was named or listed. */
+  /** The topic's partition count at its lookup. Absent for a partition that was named or listed. */
   readonly partitions?: number
   readonly topic: string
   readonly baseTopic: string
-  /** -1 when the name names none. */
+  /** The partition index, or -1 for a name without `-partition-n`. */
   readonly partition: number
 }
 
-/** Which topics match. */
+/** A compiled topic pattern. */
 export interface Pattern {
   readonly namespace: string
   readonly isPersistent: boolean
-  /** The expression by which a broker may filter. It lets through at least what matches. */
+  /** The regular expression for the broker's filter. It accepts at least all matching topics. */
   readonly expression: string
   readonly matches: (topic: string) => boolean
 }
 
 export interface Selection<out A> {
-  /** The name of all of it in errors and in `Consumer.topic`. */
+  /** The name of the whole selection, for errors and `Consumer.topic`. */
   readonly name: string
   /** The topics that are named; none with a pattern. */
   readonly named: ReadonlyArray<Part>
   readonly pattern: Pattern | undefined
   /** Whether there is, or may be, more than one topic. */
   readonly hasSeveral: boolean
-  /** How messages are read, by their topic; a pattern has one for all. */
+  /** The codec of each topic. A pattern has one codec for all topics. */
   readonly codecs: ReadonlyMap<string, Codec<A>>
 }
 
-/** The values of the option `topic`. */
+/** The values of the option `topic`: a topic, a list of topics, or a pattern. */
 export type Topics<A> = Topic.Readable<A> | ReadonlyArray<Topic.Readable<A>> | Topic.Pattern<A>
 
 /** Checks names and patterns. The failure is a sentence for the user. */
@@ -56,7 +56,7 @@ export const resolve = <A>(topics: Topics<A>): Result.Result<Selection<A>, strin
       (pattern) => ({ name, named: [], pattern, hasSeveral: true, codecs: new Map([[name, codec]]) })
     )
   }
-  // Named twice it is consumed once.
+  // A topic that is listed twice is consumed once.
   const named = new Map<string, Part>()
   const codecs = new Map<string, Codec<A>>()
   for (const topic of isList(topics) ? topics : [topics]) {
@@ -87,14 +87,14 @@ const isPattern = <A>(topics: Topics<A>): topics is Topic.Pattern<A> =>
 const isList = <A>(topics: Exclude<Topics<A>, Topic.Pattern<A>>): topics is ReadonlyArray<Topic.Readable<A>> =>
   Array.isArray(topics)
 
-/** The topic or partition of a whole name. */
+/** Splits a full topic name into its base topic and partition. */
 export const partOf = (topic: string): Part => ({
   topic,
   baseTopic: TopicName.baseOf(topic),
   partition: TopicName.partitionIn(topic)
 })
 
-/** Which topics have come and which are gone, of those that match. */
+/** The matching topics that were added and removed between two listings. */
 export const changes = (
   { matches }: Pattern,
   before: ReadonlyArray<string>,
@@ -107,7 +107,7 @@ export const changes = (
   return { added: now.filter(notIn(before)), removed: before.filter(notIn(now)) }
 }
 
-/** So many partitions of a topic. */
+/** `count` partitions of a topic, from index `first` on. */
 export const partitionsOf = ({ baseTopic }: Part, first: number, count: number): ReadonlyArray<Part> =>
   Array.from({ length: count }, (_, i) => partOf(TopicName.partitionOf(baseTopic, first + i)))
 
@@ -119,7 +119,7 @@ const systemTopic = /^__(?:change_events$|transaction_buffer_snapshot)|__transac
 
 const compile = (pattern: string): Result.Result<Pattern, string> => {
   const invalid = (why: string) => Result.fail(`${JSON.stringify(pattern)} can't be a pattern for topics: ${why}`)
-  // The whole name has to match; whoever says so gets what he says.
+  // A pattern always matches the whole name, so a leading `^` is redundant.
   const name = TopicName.parse(pattern.replace(/^\^/, ""))
   if (name._tag === "Failure") return invalid("write persistent://tenant/namespace/pattern, or just pattern")
   const { namespace, persistent, tenant, topic } = name.success
@@ -142,10 +142,7 @@ const compile = (pattern: string): Result.Result<Pattern, string> => {
   })
 }
 
-/**
- * The schema of a topic's messages. On a topic that isn't named, as the retry topic, are those of all: what they have in
- * common.
- */
+/** The schema of a topic's codec. For an unlisted topic, such as the retry topic: the schema that all codecs share. */
 export const schemaOf = ({ codecs }: Selection<unknown>, baseTopic: string): SchemaInfo.SchemaInfo | undefined => {
   const codec = codecs.get(baseTopic)
   return commonSchema(codec === undefined ? codecs.values() : [codec])
@@ -157,12 +154,12 @@ export const needsSchema = ({ codecs }: Pick<Selection<unknown>, "codecs">, base
   return (codec === undefined ? [...codecs.values()] : [codec]).some((it) => it.needsSchema === true)
 }
 
-/** The schema that all of these have, if they have one. */
+/** The schema that all these codecs share, if any. */
 export const commonSchema = (codecs: Iterable<Codec<unknown>>): SchemaInfo.SchemaInfo | undefined => {
   const [first, ...others] = Array.from(codecs, ({ schemaInfo }) => schemaInfo)
   return others.every((schemaInfo) => Equal.equals(schemaInfo, first)) ? first : undefined
 }
 
-/** The complaint about an id alone, where there are several topics. */
+/** The error text for a message id without its topic, on a consumer of several topics. */
 export const withoutTopic = (id: MessageId): string =>
-  `message id ${id} doesn't say which of several topics it is of; write { topic, messageId }`
+  `message id ${id} doesn't say which of several topics it belongs to; write { topic, messageId }`

@@ -1,6 +1,6 @@
 /**
- * The spans in which loops handle messages. The span that a loop is called in is never their parent, because it lives as long as
- * the consumer.
+ * The tracing spans around handler calls. The span in which `run` is called is never their parent, because it lasts as
+ * long as the consumer.
  */
 import * as Effect from "effect/Effect"
 import * as Tracer from "effect/Tracer"
@@ -8,10 +8,10 @@ import type { Envelope } from "../Message.ts"
 import * as TopicName from "../TopicName.ts"
 import { attributesOf, parentOf, withErrorType } from "../Tracing.ts"
 
-/** What a consumer's spans say about it. */
+/** The consumer's attributes for its spans. */
 export interface TraceContext {
   readonly subscription: string
-  /** Of the cluster in use. */
+  /** The service URL of the current cluster. */
   readonly serviceUrl: () => string
 }
 
@@ -34,7 +34,7 @@ const inSpan = <A, E, R>(
   )
 }
 
-/** Handles a message in a child of the span that it was sent in. */
+/** Runs a message's handler in a child of the producer's span. */
 export const traceHandler = <A, E, R>(
   message: Envelope,
   context: TraceContext,

@@ -1,8 +1,8 @@
 /**
- * One transaction's acknowledgements on one session. They are noted during the work, written just before the commit, and
- * count in the consumer once the commit is known.
+ * One transaction's acknowledgements on one session. They are collected during the transaction, sent just before the
+ * commit, and applied in the consumer after the commit.
  *
- * They are never grouped with plain acknowledgements and never written twice: a second ACK conflicts with the first.
+ * They are never grouped with plain acknowledgements and never resent: a second ACK conflicts with the first.
  */
 import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
@@ -23,12 +23,12 @@ import { Event } from "./session/messageState.ts"
 import type { ConsumerSession } from "./session/session.ts"
 import { slices } from "./session/subscription.ts"
 
-/** The noted messages of one entry, or one chunked message. */
+/** The messages of one entry, or one chunked message, that the transaction acknowledges. */
 interface Note {
-  /** The id of the first message that was noted. */
+  /** The id of the first message that was added. */
   readonly id: MessageId.MessageId
   readonly messages: Map<number, Envelope | MessageId.MessageId>
-  /** Absent while all of them were named by id. */
+  /** The delivered entry. Undefined while all its messages were given by id. */
   received: DeliveredEntry | undefined
   answer: "accepted" | "conflict" | undefined
 }
@@ -94,7 +94,7 @@ export class TransactionAcks implements AckParticipant {
     return this.lastNote = note
   }
 
-  /** The notes that no seek has made void. */
+  /** The acknowledgements that no seek has invalidated. */
   private get valid(): ReadonlyArray<Note> {
     return [...this.notes.values()].filter(({ received }) => received === undefined || !this.session.isVoid(received))
   }
@@ -120,9 +120,11 @@ export class TransactionAcks implements AckParticipant {
   readonly write: Effect.Effect<void, PulsarError> = Effect.suspend(() => {
     const { connection, isSeeking, life } = this.session.subscription
     if (connection === undefined) return Effect.andThen(life.ready, this.write)
-    if (isSeeking) return Effect.sync(() => this.transaction.doom("disconnected", `${this.topic} is being sought`))
+    if (isSeeking) {
+      return Effect.sync(() => this.transaction.doom("disconnected", `${this.topic} has a seek in progress`))
+    }
     if (!this.transaction.mayWrite) return Effect.sync(() => this.transaction.doom("timeout", "its time is over"))
-    // The broker can see a conflict only with what it was told.
+    // Flush the plain acknowledgements first, or the broker can't detect a conflict with them.
     this.session.flushAcks()
     return this.answers = this.send(connection)
   })
@@ -130,8 +132,9 @@ export class TransactionAcks implements AckParticipant {
   readonly quiet: Effect.Effect<void> = Effect.suspend(() => this.answers ?? Effect.void)
 
   /**
-   * Shared and Key_Shared get one command a note. Their broker takes all entries of a command from the consumer before it
-   * looks for a conflict. After a conflict the other entries of that command would reach nobody until the topic is unloaded.
+   * Sends the acknowledgements. Shared and Key_Shared get one command per entry or chunked message. Their broker
+   * removes all entries of a command from the consumer before it checks for a conflict. After a conflict the other
+   * entries would not be delivered until the topic is unloaded.
    */
   private send(connection: Connection): Effect.Effect<void> {
     const { session: { settings: { consumerId, singleActive }, subscription }, topic, transaction, valid } = this
@@ -179,7 +182,7 @@ export class TransactionAcks implements AckParticipant {
   private onAnswer(notes: ReadonlyArray<Note>, exit: Exit.Exit<unknown, PulsarError>): void {
     const error = Exit.findErrorOption(exit)
     if (error._tag === "Some") {
-      // TransactionConflict has this reason. Every other cause of it is refused before a command is written.
+      // A `NotAllowedError` here means TransactionConflict. Its other causes are rejected before the command is sent.
       if (error.value.reason._tag !== "NotAllowedError") return this.transaction.doomBy(error.value)
       this.doomForConflict(
         `a message is acknowledged already, or held by another transaction (${error.value.reason.message})`
@@ -216,11 +219,15 @@ export class TransactionAcks implements AckParticipant {
     }
   }
 
-  /** The broker delivers written entries again by itself, when this transaction or the conflicting one aborts. */
+  /**
+   * Prepares for redelivery after an abort. The broker redelivers the entries itself when this transaction, or the
+   * conflicting one, aborts.
+   */
   private giveBack(): void {
     const answered = this.valid.filter(({ answer }) => answer !== undefined)
     for (const note of answered) {
-      // A conflict may concern a part of a batch only. The broker ignores the request for an entry that is done or held.
+      // A conflict may concern only a part of a batch, so nack it. The broker ignores that for an acknowledged or
+      // pending entry.
       if (note.answer === "conflict") this.session.negativeAcknowledgeId(note.id)
       note.received?.onRedelivered()
     }

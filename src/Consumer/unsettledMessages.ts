@@ -13,7 +13,7 @@ import { isUnsettled } from "./session/messageState.ts"
 const maxMessages = 10_000
 const maxBytes = 32 * 1024 * 1024
 
-/** The messages of one session that were beyond the limits. */
+/** Counts one session's unsettled messages that were dropped at the memory limits. */
 export class Overflow {
   private unsettledEntries = 0
   private last: DeliveredEntry
@@ -36,10 +36,10 @@ export class Overflow {
     return this.last.session
   }
 
-  /** Whether one of them may be unsettled, and would not come again without a request. */
+  /** Whether a dropped message may be unsettled, and needs a redelivery request. */
   get needsRedelivery(): boolean {
     const { last, session } = this
-    return this.unsettledEntries > 0 && !session.comesAgain(last) && !session.isCoveredCumulatively(last)
+    return this.unsettledEntries > 0 && !session.willBeRedelivered(last) && !session.isCoveredCumulatively(last)
   }
 }
 
@@ -47,7 +47,7 @@ export class UnsettledMessages implements MessageHolder {
   readonly overflows = new Map<Session, Overflow>()
   /** The number of arrays emitted so far. */
   pulls = 0
-  /** Oldest first. Those from `lastFrom` on are of the last pull. */
+  /** The emitted messages, oldest first. Those from `lastFrom` on belong to the last pull. */
   private messages: Array<Delivery<unknown>> = []
   private lastFrom = 0
   /** The size of the buffers that the messages before `lastFrom` keep in memory. */
@@ -66,7 +66,9 @@ export class UnsettledMessages implements MessageHolder {
     return this.index.find(key)
   }
 
-  /** Lets go of settled messages, and of the values of the others. The cost per message doesn't grow with their number. */
+  /**
+   * Releases the settled messages, and the decoded values of the others. The cost per message is constant on average.
+   */
   shrink(): void {
     const { messages } = this
     for (; this.lastFrom < messages.length; this.lastFrom++) {

@@ -17,14 +17,14 @@ const ack = (ackGuard: CumulativeAckGuard, ...own: ReadonlyArray<number>) => {
 describe("CumulativeAckGuard", () => {
   it("without anything held, all up to the entry", () => {
     const ackGuard = new CumulativeAckGuard()
-    ackGuard.passed([entry(1)])
+    ackGuard.onDelivered([entry(1)])
     assert.deepStrictEqual(ack(ackGuard, 3), { upTo: entry(3), entries: [] })
   })
 
   it("what is held is left out; what was handed over behind it is named one by one, once", () => {
     const ackGuard = new CumulativeAckGuard()
     ackGuard.hold([entry(2)])
-    for (const id of [3, 4, 5]) ackGuard.passed([entry(id)])
+    for (const id of [3, 4, 5]) ackGuard.onDelivered([entry(id)])
     assert.deepStrictEqual(ack(ackGuard, 1), { upTo: entry(1), entries: [] })
     assert.deepStrictEqual(ack(ackGuard, 4), { upTo: entry(1), entries: [entry(3), entry(4)] })
     assert.deepStrictEqual(ack(ackGuard, 5), { upTo: entry(1), entries: [entry(5)] })
@@ -36,10 +36,10 @@ describe("CumulativeAckGuard", () => {
     for (const end of ["settled", "acknowledged"]) {
       const ackGuard = new CumulativeAckGuard()
       ackGuard.hold([entry(0)])
-      ackGuard.passed([entry(1)])
+      ackGuard.onDelivered([entry(1)])
       ackGuard.hold([entry(2)])
       ackGuard.release([entry(2), entry(0)])
-      ackGuard.passed([entry(2), entry(0)])
+      ackGuard.onDelivered([entry(2), entry(0)])
       assert.deepStrictEqual(ack(ackGuard, 1), { upTo: entry(-1), entries: [entry(1)] })
       if (end === "settled") ackGuard.settled([entry(2), entry(0)])
       assert.deepStrictEqual(ack(ackGuard, 3), { upTo: entry(3), entries: [] })
@@ -51,10 +51,10 @@ describe("CumulativeAckGuard", () => {
     const ackGuard = new CumulativeAckGuard()
     for (let id = 0; id < 4000; id += 4) {
       ackGuard.release([entry(id), entry(id + 2)])
-      ackGuard.passed([entry(id), entry(id + 2)])
+      ackGuard.onDelivered([entry(id), entry(id + 2)])
     }
     ackGuard.release([entry(4000), entry(4002)])
-    ackGuard.passed([entry(4003)])
+    ackGuard.onDelivered([entry(4003)])
     assert.deepStrictEqual(ack(ackGuard, 4003).upTo, entry(-1))
     ackGuard.settled([entry(0), entry(2)])
     assert.deepStrictEqual(ack(ackGuard, 4003), { upTo: entry(4003), entries: [] })
@@ -98,7 +98,7 @@ describe("CumulativeAckGuard", () => {
         if (isWhole) {
           const isHidden = hidden.includes(message)
           if (chunks.length > 1 && !isHidden) ackGuard.release(chunks)
-          ackGuard.passed(chunks)
+          ackGuard.onDelivered(chunks)
           if (isHidden) ackGuard.hold(chunks)
           if (isHidden && shown.includes(message)) ackGuard.release(chunks)
           if (!isHidden || shown.includes(message)) handedOver.push(chunks)

@@ -108,10 +108,10 @@ describe("the policy", () => {
   it("past the count: after max + 1 deliveries, the first of which counts 0; never without a count", () => {
     const counts = [0, 1, 2, 3, 4]
     assert.deepStrictEqual(
-      counts.filter((count) => DeadLetter.isPast(policyOf({ maxRedeliverCount: 2 }), count)),
+      counts.filter((count) => DeadLetter.isExhausted(policyOf({ maxRedeliverCount: 2 }), count)),
       [2, 3, 4]
     )
-    assert.deepStrictEqual(counts.filter((count) => DeadLetter.isPast(policyOf({}), count)), [])
+    assert.deepStrictEqual(counts.filter((count) => DeadLetter.isExhausted(policyOf({}), count)), [])
   })
 })
 

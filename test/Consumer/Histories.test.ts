@@ -99,7 +99,7 @@ describe("hostile histories", () => {
             return consumer.ack(message)
           })
           /** These are to come again; acknowledgements from before mean nothing any more. */
-          const beginAnew = (values: ReadonlyArray<string>) => {
+          const resubscribe = (values: ReadonlyArray<string>) => {
             for (const value of values) owed.add(value)
             held = []
             acked.clear()
@@ -127,11 +127,11 @@ describe("hostile histories", () => {
               const seeking = yield* Effect.forkChild(consumer.seek("earliest"), { startImmediately: true })
               yield* TestClock.adjust("5 seconds")
               yield* Fiber.join(seeking)
-              beginAnew(sent)
+              resubscribe(sent)
             }),
             leave: Effect.fnUntraced(function*() {
               yield* Scope.close(scope, Exit.void)
-              beginAnew(held.map(({ value }) => value))
+              resubscribe(held.map(({ value }) => value))
               ;({ consumer, scope } = yield* join)
             })
           })

@@ -307,7 +307,7 @@ describe("a failed allocation", () => {
           yield* Effect.addFinalizer(() => Effect.sync(() => vi.restoreAllMocks()))
           const consumer = yield* log.within(Consumer.make({ ...from, nackDelay: 10 }))
           assert.lengthOf((yield* consumer.receive).value, size)
-          assert.match(log.lines.join(), /is asked for again: there is no memory for it.*PulsarError/)
+          assert.match(log.lines.join(), /will be redelivered: there is no memory for it.*PulsarError/)
         })
       ))
   }

@@ -26,8 +26,8 @@ class Permits {
   resume = () => this.raise({ _tag: "Resumed" })
   receiver = () => this.raise({ _tag: "Receivers", change: 1 })
   receiverGone = () => this.raise({ _tag: "Receivers", change: -1 })
-  hungry = () => this.raise({ _tag: "HungryReaders", change: 1 })
-  fed = () => this.raise({ _tag: "HungryReaders", change: -1 })
+  hungry = () => this.raise({ _tag: "WaitingReaders", change: 1 })
+  fed = () => this.raise({ _tag: "WaitingReaders", change: -1 })
 }
 
 describe("FlowControl", () => {
@@ -40,7 +40,7 @@ describe("FlowControl", () => {
         Schema.Struct({ send: int(1, 30), bytes: int(0, 100) }),
         Schema.Struct({ take: int(1, 40) }),
         Schema.Struct({
-          other: Schema.Literals(["Paused", "Resumed", "Nudged", "Opened", "Receivers", "HungryReaders"])
+          other: Schema.Literals(["Paused", "Resumed", "Nudged", "Opened", "Receivers", "WaitingReaders"])
         })
       ])).check(Schema.isMinLength(30))
     },

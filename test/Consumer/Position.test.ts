@@ -164,7 +164,7 @@ describe("Cursor", () => {
       }
       const subscribe = () => {
         const held = [...pending.values()].flat()
-        const first = cursor.again(
+        const first = cursor.resumeFrom(
           queue.map((item) => ({ messageId: item.id, received: item })),
           held.length === 0 ? undefined : Ids.firstOf(held)
         )!

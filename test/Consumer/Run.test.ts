@@ -76,10 +76,10 @@ describe("what becomes of a message", () => {
       yield* settle
       const text = (entry: number) => `${topicName}: the handler failed on message 1:${entry}:-1`
       assert.deepStrictEqual(lines, [
-        `Warn: ${text(0)}; it is asked for again; "no"`,
+        `Warn: ${text(0)}; it will be redelivered; "no"`,
         `Error: ${text(1)} Error: bug`,
         `Error: ${text(2)} InterruptError: All fibers interrupted without error`,
-        `Warn: ${text(3)}; it is asked for again; "no"`
+        `Warn: ${text(3)}; it will be redelivered; "no"`
       ])
       const counts = (yield* Metric.snapshot)
         .filter(({ attributes, id }) =>
@@ -116,8 +116,8 @@ describe("what becomes of a message", () => {
       assert.deepStrictEqual(told, [
         "it is acknowledged; Error: ack",
         "it goes to the dead letter topic; Error: deadLetter",
-        "it is put off; Error: later",
-        "it is asked for again; Error: nack",
+        "it goes to the retry topic; Error: later",
+        "it will be redelivered; Error: nack",
         "it was acknowledged before; Error: settled",
         "it goes to the dead letter topic; Error: nack",
         "it goes to the dead letter topic; Error: later"

@@ -107,7 +107,7 @@ describe("runBatches", () => {
       const { calls, log } = yield* start("abcd", () => Effect.timeout(Effect.never, 100))
       assert.deepStrictEqual(calls, ["abcd"])
       assert.lengthOf(log.lines, 1)
-      assert.include(log.lines[0], "and 3 more; it is asked for again")
+      assert.include(log.lines[0], "and 3 more; it will be redelivered")
     }))
 
   it.effect("tries a last delivery alone, so an outage that ends makes no dead letter of its neighbours", () =>

@@ -79,12 +79,12 @@ describe("StallWatch", () => {
     const watch = new StallWatch(100)
     assert.strictEqual(watch.begin(), 100)
     assert.strictEqual(watch.begin(), undefined)
-    assert.deepStrictEqual(watch.look(true), { next: 100, stalledSince: undefined })
-    assert.deepStrictEqual(watch.look(true), { next: 200, stalledSince: 100 })
-    assert.deepStrictEqual(watch.look(true), { next: 400, stalledSince: 200 })
-    watch.heard()
-    assert.deepStrictEqual(watch.look(true), { next: 100, stalledSince: undefined })
-    assert.deepStrictEqual(watch.look(false), { next: undefined, stalledSince: undefined })
+    assert.deepStrictEqual(watch.check(true), { next: 100, stalledSince: undefined })
+    assert.deepStrictEqual(watch.check(true), { next: 200, stalledSince: 100 })
+    assert.deepStrictEqual(watch.check(true), { next: 400, stalledSince: 200 })
+    watch.onEntry()
+    assert.deepStrictEqual(watch.check(true), { next: 100, stalledSince: undefined })
+    assert.deepStrictEqual(watch.check(false), { next: undefined, stalledSince: undefined })
     assert.strictEqual(watch.begin(), 100)
     assert.strictEqual(new StallWatch(Infinity).begin(), undefined)
   })
@@ -97,7 +97,7 @@ describe("StallWatch", () => {
     let quietFor = 0
     for (const event of events) {
       if (event === "heard") {
-        watch.heard()
+        watch.onEntry()
         quietFor = 0
       } else if (event === "begin") {
         const next = watch.begin()
@@ -105,7 +105,7 @@ describe("StallWatch", () => {
         due ??= next
       } else if (due !== undefined) {
         quietFor += due
-        const { next, stalledSince } = watch.look(event === "look")
+        const { next, stalledSince } = watch.check(event === "look")
         assert.strictEqual(next === undefined, event === "empty")
         if (stalledSince !== undefined) assert.isAtLeast(quietFor, stalledSince)
         due = next

@@ -35,7 +35,7 @@ export const recordingSession = () => {
     isCovered,
     isCoveredCumulatively: isCovered,
     mayRepeat: () => session.epoch > 0,
-    comesAgain: ({ epoch }) => epoch !== session.epoch,
+    willBeRedelivered: ({ epoch }) => epoch !== session.epoch,
     isVoid: ({ epoch }) => epoch < session.movedAt,
     isBeforeReset: () => false,
     onTaken: () => {},

@@ -145,7 +145,7 @@ export class AssemblyStep<M> {
     return false
   }
 
-  /** Chunks that were taken for copies may be the equal beginning of a twin. Their bytes are gone, so they are asked for again. */
+  /** Chunks that were taken for copies may be the equal beginning of a twin. Their bytes are gone, so they will be redelivered. */
   private noticeTwin(key: string, chunk: Chunk<M>): void {
     const past = Memory.get(this.past, key)
     if (past?.finished === undefined) return

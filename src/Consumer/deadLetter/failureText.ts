@@ -1,14 +1,14 @@
 /**
- * The words that a dead letter keeps of an error. Pure.
+ * Extracts the error text that a dead letter stores in its properties. Pure.
  *
- * Properties are never encrypted, and more people read them than payloads. So only the tag and the message are taken, and the
- * message loses the parts that look like data or credentials.
+ * Properties are never encrypted, and more people read them than payloads. So only the error's tag and message are
+ * stored, without the parts that look like data or credentials.
  */
 import { Buffer } from "node:buffer"
 
 const maxTagLength = 100
 export const maxMessageLength = 500
-/** A text of this length that the payload has too counts as a quotation. */
+/** Error text that matches this many characters of the payload counts as a quotation, and is hidden. */
 const quotationLength = 16
 const minPayloadLength = 6
 const searchedBytes = 64 * 1024

@@ -1,11 +1,11 @@
 /**
- * Messages that a consumer gives up on: the decisions about dead letters and retry letters. Pure.
+ * Decides the topics and properties of dead letters and retry messages. Pure. The code calls both "letters".
  *
- * A dead letter is the message as it was sent (its bytes, key, ordering key, event time and properties) on another
- * topic, with properties that say where it came from. Names and texts are those of the Java client, so that letters of
- * both can be read by both. A message from the retry topic keeps its first origin.
+ * A letter has the original payload, key, ordering key, event time and properties. Added properties name its origin, in
+ * the Java client's format, so both clients can read each other's letters. A message from the retry topic keeps its
+ * first origin.
  *
- * It does not produce, acknowledge or count anything: that is `writer.ts`.
+ * `writer.ts` sends the letters and acknowledges the originals.
  */
 import * as Result from "effect/Result"
 import type * as Encryption from "../../Encryption.ts"
@@ -17,37 +17,36 @@ import { writerSchemaProperty } from "../session/writerSchemas.ts"
 import * as FailureText from "./failureText.ts"
 
 /**
- * Where messages go that can't be handled, and when.
+ * When a consumer writes failing messages to a dead letter or retry topic, and which topics those are.
  *
  * @category models
- * @since 0.1.0
  */
 export interface DeadLetterOptions {
   /**
-   * How often a message may come again, at least 1. When it is asked for once more than that (by `nack`, by the ack timeout, by
-   * `redeliverUnacknowledged`), it is written to the dead letter topic instead, and acknowledged. Brokers count on
-   * Shared and Key_Shared subscriptions only; on the others only with `retryTopic`. Default: never by a count.
+   * The most redeliveries of a message, at least 1. After that a `nack`, an ack timeout or `redeliverUnacknowledged`
+   * writes the message to the dead letter topic, and acknowledges it. Brokers count redeliveries only on Shared and
+   * Key_Shared; the other types need `retryTopic`. Default: no limit.
    */
   readonly maxRedeliverCount?: number | undefined
   /**
-   * The dead letter topic. Default `<topic>-<subscription>-DLQ`. Of several topics each has its own; with a `retryTopic`
-   * they share that of the first. A pattern has no default.
+   * The dead letter topic. Default `<topic>-<subscription>-DLQ`, one for each topic of the consumer. With a
+   * `retryTopic`, all topics share the default of the first. A consumer with a pattern must set this option.
    */
   readonly topic?: string | undefined
   /**
-   * The topic for `reconsumeLater`, to which the consumer then subscribes as well; `true` is
-   * `<topic>-<subscription>-RETRY`, of several topics after the first. Needs `maxRedeliverCount`. Default: none.
+   * The topic for `reconsumeLater`, to which the consumer also subscribes. `true` means `<topic>-<subscription>-RETRY`,
+   * named after the consumer's first topic. Needs `maxRedeliverCount`. Default: none.
    */
   readonly retryTopic?: string | true | undefined
   /**
-   * A subscription that is made on the dead letter topic before the first letter is written. Without any, and without
-   * retention, the broker deletes letters at once. Default: none, and a warning with the first letter that says so;
-   * `false`: none, and no warning, since somebody has seen to it.
+   * A subscription to create on the dead letter topic before the first write. Without a subscription or retention, the
+   * broker deletes dead letters. Default: none, and the first dead letter logs a warning. `false` turns that warning
+   * off.
    */
   readonly initialSubscription?: string | false | undefined
   /**
-   * How dead letters and retry letters are encrypted, all of them. Without it a message that came encrypted is never
-   * written to another topic, where it would be in plain text: it is asked for again, and the failure is told.
+   * How all dead letters and retry messages are encrypted. Default: none. A message that arrived encrypted is then
+   * never written to these topics in plain text: the consumer reports an error, and the message stays unacknowledged.
    */
   readonly encryption?: Encryption.ProducerOptions | undefined
   /**
@@ -60,21 +59,21 @@ export interface DeadLetterOptions {
 
 /** {@link DeadLetterOptions}, checked, with the names filled in. */
 export interface Policy {
-  /** `Infinity`: no count leads to the dead letter topic. */
+  /** `Infinity` means that no redelivery count leads to a dead letter. */
   readonly maxRedeliverCount: number
-  /** Undefined: each topic has its own. See {@link topicFor}. */
+  /** The dead letter topic. Undefined if each source topic has its own, see {@link topicFor}. */
   readonly topic: string | undefined
   readonly retryTopic: string | undefined
   readonly initialSubscription: string | false | undefined
   readonly encryption: Encryption.ProducerOptions | undefined
   readonly errorMessage?: DeadLetterOptions["errorMessage"]
-  /** The source's. */
+  /** The subscription on the source topic. */
   readonly subscription: string
 }
 
 /** The subscription that a policy is for. */
 export interface Source {
-  /** Without `-partition-n`; none when they are given by a pattern. */
+  /** The source topics, without `-partition-n`. Empty for a pattern. */
   readonly topics: ReadonlyArray<string>
   readonly isConsumed: (topic: string) => boolean
   readonly subscription: string
@@ -83,12 +82,17 @@ export interface Source {
   readonly durable: boolean
 }
 
-/** A letter as it is sent, apart from the payload. */
+/** The fields of a dead letter or retry message, apart from its payload. They can be passed to a producer's `send`. */
 export interface Letter {
+  /** The key of the original message. */
   readonly key?: string | Uint8Array | undefined
+  /** Whether the original message has an explicit null key. */
   readonly nullKey?: boolean | undefined
+  /** The ordering key of the original message. */
   readonly orderingKey?: Uint8Array | undefined
+  /** The event time of the original message, in milliseconds since 1970. */
   readonly eventTime?: number | undefined
+  /** The properties to send. */
   readonly properties: Readonly<Record<string, string>>
 }
 
@@ -103,7 +107,7 @@ export const property = {
   delayTime: "DELAY_TIME"
 } as const
 
-/** The names of properties that tell of an incomplete chunked message; no other client writes such letters. */
+/** The properties that describe an incomplete chunked message in a dead letter. No other client writes them. */
 export const incompleteProperty = {
   reason: "INCOMPLETE_REASON",
   uuid: "INCOMPLETE_UUID",
@@ -129,30 +133,31 @@ const added: ReadonlySet<string> = new Set([
 ])
 
 /**
- * The origin of a letter, and why it was written. Letters of other clients have no reason and no error.
+ * The origin of a dead letter or retry message, and why it was written. Other clients write no reason and no error.
  *
  * @category models
- * @since 0.1.0
  */
 export interface LetterInfo {
+  /** The topic of the original message, without `-partition-n`. */
   readonly topic: string | undefined
+  /** The subscription that received the original message. */
   readonly subscription: string | undefined
+  /** The id of the original message, as text. */
   readonly messageId: string | undefined
-  /** One of `Telemetry.LetterReason`. */
+  /** Why the message became a dead letter: a value of `Telemetry.LetterReason`. */
   readonly reason: string | undefined
   /** The failure of the last attempt. */
   readonly error: { readonly tag: string; readonly message: string | undefined } | undefined
-  /** How often the message was put off with `reconsumeLater`. */
+  /** How often the message was retried with `reconsumeLater`. */
   readonly retries: number
-  /** The payload is only a part of a chunked message. */
+  /** Whether the payload is only a part of a chunked message. */
   readonly isIncomplete: boolean
 }
 
 /**
- * Reads the properties that a dead letter or retry letter has beside those of its message.
+ * Reads the origin and the failure from the properties of a dead letter or retry message.
  *
  * @category getters
- * @since 0.1.0
  */
 export const letterInfo = ({ properties }: Pick<Envelope, "properties">): LetterInfo => ({
   topic: properties[property.realTopic],
@@ -168,14 +173,14 @@ export const letterInfo = ({ properties }: Pick<Envelope, "properties">): Letter
 
 const errorMessageOf = ({ encryption, errorMessage }: Policy, message: Envelope, error: unknown): string => {
   if (errorMessage === false) return ""
-  // A function that throws must not keep the letter from being written.
+  // A throwing `errorMessage` function must not prevent the dead letter.
   if (errorMessage !== undefined) {
     return Result.getOrElse(Result.try(() => FailureText.bounded(errorMessage(error))), () => "")
   }
   return encryption === undefined ? FailureText.messageOf(error, message.payload) : ""
 }
 
-/** The properties that say why. `error` is undefined when no failure is known. */
+/** The properties that give a dead letter's reason and error. `error` is undefined when no failure is known. */
 export const failureProperties = (
   policy: Policy,
   message: Envelope,
@@ -191,11 +196,10 @@ export const failureProperties = (
 }
 
 /**
- * The fields that a message was sent with, to send it again by: options of a producer's `send`. Of a dead letter or a retry letter what
- * its first message had, without the properties that tell where a letter comes from and how often it was retried.
+ * Returns a message's key, ordering key, event time and properties as options for a producer's `send`. For a dead
+ * letter or retry message it leaves out the properties that the consumer added about origin, retries and failure.
  *
  * @category conversions
- * @since 0.1.0
  */
 export const sentWith = (message: Envelope): Letter => ({
   key: message.sentKey,
@@ -227,7 +231,7 @@ export const resolve = (options: DeadLetterOptions, source: Source): Result.Resu
     if (given === undefined && topics.length === 0) {
       return Result.fail(`deadLetter.${option} has no default with a pattern; name a topic that doesn't match it`)
     }
-    // Where one of them isn't persistent, its default wouldn't be.
+    // If any topic is non-persistent, check its default name, which is then rejected as non-persistent.
     const first = topics.find((topic) => topic.startsWith("non-persistent:")) ?? topics[0]
     const parsed = TopicName.parse(given ?? defaultName(first, subscription, suffix))
     if (parsed._tag === "Failure") return Result.fail(`deadLetter.${option}: ${parsed.failure}`)
@@ -263,10 +267,11 @@ export const topicFor = ({ subscription, topic }: Policy, messageTopic: string):
 
 const defaultName = (topic: string, subscription: string, suffix: string): string => `${topic}-${subscription}${suffix}`
 
-/** Whether a message that is wanted again has come often enough: after `maxRedeliverCount` + 1 deliveries. */
-export const isPast = (policy: Policy, redeliveryCount: number): boolean => redeliveryCount >= policy.maxRedeliverCount
+/** Whether a message has used up its redeliveries, which takes `maxRedeliverCount` + 1 deliveries. */
+export const isExhausted = (policy: Policy, redeliveryCount: number): boolean =>
+  redeliveryCount >= policy.maxRedeliverCount
 
-/** Why a message can't become this kind of letter. */
+/** Why the message can't be written to the dead letter or retry topic. Undefined if it can. */
 export const obstacle = (
   policy: Policy,
   message: Envelope,
@@ -274,8 +279,8 @@ export const obstacle = (
 ): string | undefined => {
   const { encryption, isComplete, isReady, payload, received } = message
   if (!isComplete && (kind === "later" || kind === "reconsumed")) {
-    return "it is what arrived of a chunked message, and would come again as if it were whole; nack asks for its chunks, " +
-      "deadLetter keeps what there is, ack is done with it"
+    return "it is an incomplete chunked message, and a retry would look complete; nack redelivers its chunks, " +
+      "deadLetter stores them, ack drops them"
   }
   const isCompressed = received.metadata[0].compression !== 0 && received.batchSize === 0 && !isReady &&
     payload !== null
@@ -285,13 +290,16 @@ export const obstacle = (
   if (encryption === undefined) return undefined
   if (encryption.isEncrypted) return "it is encrypted, and without the keys that it came with nobody could read it"
   return policy.encryption === undefined
-    ? "it came encrypted, and its letter would be in plain text; set deadLetter.encryption"
+    ? "it arrived encrypted, and would be written in plain text; set deadLetter.encryption"
     : undefined
 }
 
 const ofOrigin: ReadonlySet<string> = new Set(Object.values(property))
 
-/** The properties that a letter keeps. An origin and a retry count hold only on the consumer's own retry topic. */
+/**
+ * The original properties that a dead letter or retry message keeps. An origin and a retry count are kept only from the
+ * consumer's own retry topic.
+ */
 const inherited = (policy: Policy, message: Envelope): Readonly<Record<string, string>> => {
   const isRetry = TopicName.baseOf(message.topic) === policy.retryTopic
   return Object.fromEntries(
@@ -299,7 +307,7 @@ const inherited = (policy: Policy, message: Envelope): Readonly<Record<string, s
   )
 }
 
-/** The letter of a message: its fields, and where it came from. */
+/** Builds the fields of a dead letter or retry message, with the properties that name its origin. */
 const letterOf = (policy: Policy, message: Envelope, properties: Readonly<Record<string, string>>): Letter => {
   const id = message.messageId.toString()
   return {
@@ -338,7 +346,7 @@ const incompleteProperties = (message: Envelope): Record<string, string> => {
   }
 }
 
-/** `0-3,5` for 0, 1, 2, 3, 5. */
+/** Formats chunk ids as ranges: `0-3,5` for 0, 1, 2, 3, 5. */
 const ranges = (ids: ReadonlyArray<number>): string => {
   const parts: Array<{ readonly first: number; last: number }> = []
   for (const id of ids) {
@@ -350,8 +358,8 @@ const ranges = (ids: ReadonlyArray<number>): string => {
 }
 
 /**
- * The letter of a message that is wanted later, and where it goes: to the retry topic, or, when it was retried
- * `maxRedeliverCount` times, to the dead letter topic.
+ * Builds the retry message for `reconsumeLater`. After `maxRedeliverCount` retries it sets `isDead`, for the dead
+ * letter topic.
  */
 export const retryLetter = (
   policy: Policy,

@@ -1,7 +1,7 @@
 /**
- * The schema that a letter is sent with: its writer's, so that the next reader can resolve the bytes.
+ * Chooses the schema of a dead letter or retry message: the original writer's, so that the next reader can decode it.
  *
- * No schema holds a letter back. Where the schema is gone or refused, the letter goes out as plain bytes.
+ * If that schema is deleted or refused, the message is written as plain bytes.
  */
 import * as Effect from "effect/Effect"
 import * as Codec from "../../Codec.ts"
@@ -14,15 +14,15 @@ import { SchemaVersion } from "../session/schemaCache.ts"
 import { writerSchemaProperty } from "../session/writerSchemas.ts"
 
 export interface LetterSchema {
-  /** Letters with the same key share a producer. */
+  /** Dead letters and retry messages with the same schema key share a producer. */
   readonly key: string
   readonly info: Effect.Effect<SchemaInfo | undefined, PulsarError>
-  /** Names the schema on its own topic, for a letter whose topic refuses the schema. */
+  /** The schema's version and source topic. Sent as a property if the dead letter or retry topic refuses the schema. */
   readonly reference?: string | undefined
 }
 
 interface Codecs {
-  /** Letters of several topics meet on one topic. */
+  /** Whether several source topics share one dead letter topic. */
   readonly isShared: boolean
   readonly needsSchema: boolean
   readonly schemaFor: (letterTopic: string) => SchemaInfo | undefined
@@ -41,7 +41,7 @@ export const schemaOfLetter = (
   const reference = `${source.version} ${source.topic}`
   const known = needsSchema ? source.answer?.schema : undefined
   return {
-    // A version can come to name another schema, also on another cluster.
+    // A version number may later name another schema, for example on another cluster.
     key: `${reference} ${known === undefined ? message.received.switchesBefore : identityOf(known)}`,
     info: Effect.catchIf(
       message.schema,

@@ -1,15 +1,16 @@
 /**
- * Writes dead letters and retry letters: the Effect shell around `policy.ts`, one a consumer.
+ * Writes the dead letters and retry messages ("letters") of one consumer, as `policy.ts` decides.
  *
- * The letter is written first, and its message is acknowledged after the receipt. So the message is always on one of the two
- * topics, and on both only when something breaks in between. Meanwhile the message is in a `deadLettering` state. Other messages
- * wait for nothing of this.
+ * The letter is written first, and the original is acknowledged after the send receipt. So the message is always on one
+ * of the two topics, and on both only after a failure in between. Meanwhile the original is in a `deadLettering` state,
+ * and other messages continue.
  *
- * Only a message that the application got becomes a dead letter by its count. The broker also counts what a lost connection
- * brings back, and nobody may have seen that.
+ * The redelivery count dead-letters a message only after the application has received it. The broker also counts
+ * redeliveries after a lost connection, which the application may never have seen.
  *
  * **Memory.** At most {@link maxLetters} letters with {@link maxLetterBytes} are in flight, and further messages are
- * redelivered instead. A message on its last delivery is kept until it is settled, because an ack timeout or an id brings no bytes.
+ * redelivered instead. A message on its last delivery is kept until it is settled, because an ack timeout or a nack by
+ * id needs its payload.
  */
 import * as Clock from "effect/Clock"
 import * as Deferred from "effect/Deferred"
@@ -45,21 +46,21 @@ import * as DeadLetter from "./policy.ts"
 import type { Letter } from "./policy.ts"
 import { type LetterSchema, produceWithSchema, schemaOfLetter } from "./schemas.ts"
 
-/** A letter on its way. */
-export interface Posted extends Letter {
-  /** Milliseconds since 1970. */
+/** The send options of a dead letter or retry message. */
+export interface OutgoingLetter extends Letter {
+  /** The delivery time of a retry message, in milliseconds since 1970. */
   readonly deliverAt?: number | undefined
 }
 
-/** A producer as far as letters need it. */
+/** The part of a producer that writing dead letters needs. */
 export interface LetterProducer {
-  readonly send: (payload: Uint8Array | null, letter: Posted) => Effect.Effect<unknown, PulsarError.PulsarError>
+  readonly send: (payload: Uint8Array | null, letter: OutgoingLetter) => Effect.Effect<unknown, PulsarError.PulsarError>
 }
 
 export interface LetterTopicDeps {
   readonly clock: Clock.Clock
   readonly backoff: Backoff.Backoff
-  /** The producer lives in it. */
+  /** The scope of the topic's producers. */
   readonly scope: Scope.Scope
   readonly produce: (
     schema: SchemaInfo | undefined,
@@ -67,30 +68,30 @@ export interface LetterTopicDeps {
   ) => Effect.Effect<LetterProducer, PulsarError.PulsarError, Scope.Scope>
 }
 
-/** A producer in the making, or made. */
+/** A producer that is ready or still being created. */
 interface Attempt {
   readonly key: string
   readonly producer: Deferred.Deferred<LetterProducer, PulsarError.PulsarError>
   readonly scope: Scope.Closeable
 }
 
-/** A topic's schema seldom changes. For one more the producer is closed that was used least recently. */
+/** The most producers per dead letter or retry topic, one per schema. Beyond that the least recently used is closed. */
 const maxProducers = 8
-/** The pause grows up to this. */
+/** The longest backoff after a producer has failed. */
 const maxPauseMillis = 5_000
 
 /** Faults of a single message, which say nothing about the producer. */
 const ofTheMessage: ReadonlySet<Reason["_tag"]> = new Set(["MessageTooLargeError", "InvalidConfigError", "EncodeError"])
 
 /**
- * A topic that letters go to. Its producer is made for the first letter, shared by all of them, and made anew for the
- * next one after it has failed for good. There is one for each schema that the letters have, since a producer has one;
- * after a failure there is a pause, in which letters without a producer fail with the same error at once.
+ * A dead letter or retry topic, with one producer per schema. A producer is created on first use, and again after it
+ * has failed for good. During the backoff after such a failure, a send that needs a new producer fails at once with the
+ * same error.
  */
 export class LetterTopic {
   readonly topic: string
   private readonly deps: LetterTopicDeps
-  /** By their schema, the one that was used last at the end. */
+  /** The producers by schema key, least recently used first. */
   private readonly attempts = new Map<string, Attempt>()
   private failure: PulsarError.PulsarError | undefined
   private failures = 0
@@ -101,13 +102,17 @@ export class LetterTopic {
     this.deps = deps
   }
 
-  /** For how long letters without a producer fail at once from now on, in milliseconds. */
+  /** The remaining backoff after a producer's failure, in milliseconds. */
   get pause(): number {
     return Math.max(0, this.pausedUntil - monotonicMillis(this.deps.clock))
   }
 
   /** Succeeds with the broker's receipt for the letter. */
-  send(payload: Uint8Array | null, letter: Posted, schema: LetterSchema): Effect.Effect<void, PulsarError.PulsarError> {
+  send(
+    payload: Uint8Array | null,
+    letter: OutgoingLetter,
+    schema: LetterSchema
+  ): Effect.Effect<void, PulsarError.PulsarError> {
     return Effect.suspend(() => {
       if (!this.attempts.has(schema.key) && this.failure !== undefined && this.pause > 0) {
         return Effect.fail(this.failure)
@@ -133,7 +138,10 @@ export class LetterTopic {
     })
   }
 
-  /** Made in a fiber of its own: who asked for it first may go away, and others wait for it too. */
+  /**
+   * Gets or creates the producer for a schema. It is created in its own fiber, because the first caller may be
+   * interrupted while others wait.
+   */
   private readonly open = Effect.fnUntraced(
     { self: this },
     function*(this: LetterTopic, { info, key, reference }: LetterSchema) {
@@ -162,7 +170,7 @@ export class LetterTopic {
     }
   )
 
-  /** This producer is of no use any more. Nobody waits until it is closed on the broker. */
+  /** Discards a producer, and closes it in the background. A failure starts the backoff. */
   private drop(attempt: Attempt, exit: Exit.Exit<unknown, PulsarError.PulsarError>): Effect.Effect<void> {
     return Effect.gen({ self: this }, function*() {
       if (this.attempts.get(attempt.key) !== attempt) return
@@ -180,20 +188,20 @@ export class LetterTopic {
   }
 }
 
-/** The messages whose letters may be under way because they came too often. */
+/** The most dead letters and retry messages that the consumer writes in the background at the same time. */
 export const maxLetters = 10_000
-/** Their payload bytes; a single message may be larger. */
+/** The most payload bytes of dead letters and retry messages in flight. A single message may be larger. */
 export const maxLetterBytes = 64 * 1024 * 1024
-/** How long the consumer's end waits for letters that are under way, and then for their producers. */
+/** How long closing the consumer waits for dead letters in flight, and then again for their producers. */
 const closeMillis = 5_000
-/** So many messages that may be settled by now are looked through when one is added. */
+/** The number of remembered last deliveries at which settled ones are first swept out. */
 const sweepFrom = 64
 
 export interface Deps extends Omit<LetterTopicDeps, "produce" | "scope"> {
-  /** The letters' own scope: `close` closes it. */
+  /** The scope of the dead letter and retry producers. `close` closes it. */
   readonly scope: Scope.Closeable
   readonly policy: DeadLetter.Policy
-  /** Whether the letters of several topics go to the same one. */
+  /** Whether several source topics share one dead letter topic. */
   readonly isShared: boolean
   /** Whether a codec reads by the writer's schema. */
   readonly needsSchema: boolean
@@ -205,9 +213,9 @@ export interface Deps extends Omit<LetterTopicDeps, "produce" | "scope"> {
   readonly produce: (topic: string, initialSubscription: string | undefined) => LetterTopicDeps["produce"]
 }
 
-/** A letter and where it goes. */
-type Posting =
-  & { readonly target: LetterTopic; readonly letter: Posted }
+/** A dead letter or retry message, with its target topic. */
+type AddressedLetter =
+  & { readonly target: LetterTopic; readonly letter: OutgoingLetter }
   & (
     | { readonly kind: LetterReason }
     | { readonly kind: "later"; readonly times: number; readonly delayMillis: number }
@@ -215,11 +223,11 @@ type Posting =
 
 const noRetryTopic = "there is no retry topic; set deadLetter.retryTopic to true, or to a name"
 
-/** The complaint about a letter for which the consumer has no topic. */
+/** The error text for `deadLetter` or `reconsumeLater` on a consumer without that topic. */
 export const missingTopicFor = (operation: "deadLetter" | "reconsumeLater"): string =>
   operation === "deadLetter" ? "there is no dead letter topic; set the option deadLetter" : noRetryTopic
 
-/** A letter in flight, and all received copies of its message. */
+/** A dead letter or retry message in flight, and all received copies of its original. */
 interface InFlight {
   readonly copies: Array<Envelope>
   readonly ended: Deferred.Deferred<void>
@@ -227,18 +235,18 @@ interface InFlight {
 
 export class Letters {
   private readonly deps: Deps
-  /** By topic. */
+  /** The dead letter topics, by name. */
   private readonly dead = new Map<string, LetterTopic>()
   private readonly later: LetterTopic | undefined
-  /** The dead letter topics that have a letter of ours. */
+  /** The dead letter topics that this consumer has written to. */
   private readonly begun = new Set<string>()
   private readonly inFlight = new Map<string, InFlight>()
   private bytes = 0
-  /** Letters that nobody waits for. */
+  /** The fibers that write dead letters and retry messages in the background. */
   private readonly writing = new Set<Fiber.Fiber<void>>()
-  /** Messages that are asked for again when the pause of their topic is over. */
+  /** The fibers that nack a message after a failed write, once the target topic's backoff is over. */
   private readonly pausing = new Set<Fiber.Fiber<void>>()
-  /** Messages that were handed over for the last time, by their last entry. */
+  /** The messages on their last delivery, keyed by their last entry. */
   private readonly last = new Map<string, DeliveredEntry>()
   /** The last error of each message whose handler has failed. */
   private readonly errors = new WeakMap<Envelope, unknown>()
@@ -253,7 +261,7 @@ export class Letters {
       : new LetterTopic(retryTopic, { ...deps, produce: deps.produce(retryTopic, undefined) })
   }
 
-  /** Where the message goes when it is given up. */
+  /** The dead letter topic for a message. */
   private deadFor(message: Envelope): LetterTopic {
     const { deps } = this
     const topic = DeadLetter.topicFor(deps.policy, message.topic)
@@ -268,9 +276,9 @@ export class Letters {
     return target
   }
 
-  /** Whether the message comes for the last time: asked for once more, it is dead. */
+  /** Whether the message is on its last delivery, so that another nack dead-letters it. */
   isLast(message: Envelope): boolean {
-    return DeadLetter.isPast(this.deps.policy, message.redeliveryCount)
+    return DeadLetter.isExhausted(this.deps.policy, message.redeliveryCount)
   }
 
   /** Keeps an error for the dead letter that the message may get. */
@@ -293,7 +301,7 @@ export class Letters {
     return this.last.size
   }
 
-  /** The message of an id, if it is on its last delivery. */
+  /** The message with this id, if it is on its last delivery. */
   find(topic: string, id: MessageId): Envelope | undefined {
     return keptOf(this.last.get(keyOf(topic, id)))?.get(id.batchIndex)
   }
@@ -301,10 +309,10 @@ export class Letters {
   /** Writes the dead letter of a message that is nacked after its last delivery. False when it is to be redelivered. */
   deadLetterIfExhausted(message: Envelope): boolean {
     if (stateOf(message) === State.void) return false
-    return this.joins(message) || (this.isLast(message) && this.write(message, "redelivered"))
+    return this.attachIfInFlight(message) || (this.isLast(message) && this.write(message, "redelivered"))
   }
 
-  /** Writes the dead letters of an entry's last deliveries that the application has and has not settled. */
+  /** Dead-letters an entry's messages that are on their last delivery, delivered and unsettled. */
   deadLetterDelivered(received: DeliveredEntry, error?: unknown): void {
     for (const message of [...keptOf(received)?.values() ?? []]) {
       if (stateOf(message) !== State.delivered) continue
@@ -313,13 +321,13 @@ export class Letters {
     }
   }
 
-  /** The same for all entries. Waits until each letter is stored or has failed. */
+  /** Dead-letters all delivered, unsettled messages on their last delivery. Waits until each write has ended. */
   readonly deadLetterAllDelivered: Effect.Effect<void> = Effect.suspend(() => {
     for (const received of this.last.values()) this.deadLetterDelivered(received)
     return Effect.forEach([...this.writing], Fiber.await, { discard: true })
   })
 
-  /** Waits for the letters in flight whose messages share a batch with one of these messages. */
+  /** Waits for the dead letter and retry writes of messages that share a batch with one of these messages. */
   awaitNeighbours(messages: ReadonlyArray<Envelope>): Effect.Effect<void> {
     return Effect.suspend(() => {
       if (this.inFlight.size === 0) return Effect.void
@@ -330,8 +338,8 @@ export class Letters {
   }
 
   /**
-   * Writes a dead letter, while nobody waits. False when that can't be tried now: the message is as it was. True: it
-   * is acknowledged when the letter is written, and asked for again when it can't be.
+   * Writes a dead letter in the background. The message is acknowledged after the write, and redelivered if the write
+   * fails. Returns false, with the message unchanged, if the write can't start.
    */
   write(message: Envelope, reason: LetterReason): boolean {
     return this.background(message, {
@@ -341,7 +349,7 @@ export class Letters {
     })
   }
 
-  /** Why this can't be done with any message. */
+  /** The error text for an `onFailure` action that this consumer can never apply. */
   unfit(action: "deadLetter" | { readonly reconsumeLater: Duration.Input }): string | undefined {
     if (action === "deadLetter") return undefined
     if (this.later === undefined) return noRetryTopic
@@ -354,15 +362,18 @@ export class Letters {
     return action === "deadLetter" || DeadLetter.retryLetter(this.deps.policy, message, 0).isDead
   }
 
-  /** Writes the letter that `onFailure` has chosen, as `write` does. */
-  follow(message: Envelope, action: "deadLetter" | { readonly reconsumeLater: Duration.Input }): boolean {
+  /** Writes the dead letter or retry message that `onFailure` has chosen, in the background like `write`. */
+  applyAction(message: Envelope, action: "deadLetter" | { readonly reconsumeLater: Duration.Input }): boolean {
     if (action === "deadLetter") return this.write(message, "requested")
-    const posting = this.laterOf(message, wholeMillis(Duration.fromInputUnsafe(action.reconsumeLater)))
-    return posting !== undefined && this.background(message, posting)
+    const addressed = this.laterOf(message, wholeMillis(Duration.fromInputUnsafe(action.reconsumeLater)))
+    return addressed !== undefined && this.background(message, addressed)
   }
 
-  /** Whether the message's letter is in flight already. This copy then shares its fate. */
-  joins(message: Envelope): boolean {
+  /**
+   * If a dead letter or retry write of the same message is in flight, attaches this copy to it and returns true. The
+   * copy is then settled with that write.
+   */
+  attachIfInFlight(message: Envelope): boolean {
     if (this.inFlight.size === 0) return false
     const letter = this.inFlight.get(copiesKeyOf(message))
     if (letter === undefined) return false
@@ -370,20 +381,20 @@ export class Letters {
     return true
   }
 
-  private background(message: Envelope, posting: Posting): boolean {
+  private background(message: Envelope, addressed: AddressedLetter): boolean {
     if (this.isClosed) return false
-    if (this.joins(message)) return true
+    if (this.attachIfInFlight(message)) return true
     const size = sizeOf(message)
     if (step(stateOf(message), Event.giveUp).action === "writeLetter") {
-      const obstacle = DeadLetter.obstacle(this.deps.policy, message, posting.kind) ?? this.whyFull(size)
+      const obstacle = DeadLetter.obstacle(this.deps.policy, message, addressed.kind) ?? this.whyFull(size)
       if (obstacle !== undefined) {
         const reason = new PulsarError.NotAllowedError({ message: obstacle })
-        this.deps.runFork(this.failed(message, posting, PulsarError.make("send", reason, posting.target.topic)))
+        this.deps.runFork(this.failed(message, addressed, PulsarError.make("send", reason, addressed.target.topic)))
         return false
       }
     }
     if (raise(message, Event.giveUp) !== "writeLetter") return true
-    // The limit counts payloads, so a letter must not keep its batch or its value in memory.
+    // The byte limit counts payloads, so a pending write must not keep the whole batch or the decoded value in memory.
     const compacted = message.compacted()
     const end = this.begin(compacted)
     this.bytes += size
@@ -392,10 +403,10 @@ export class Letters {
         this.bytes -= size
         end(isStored)
       })
-    const written = Effect.matchEffect(this.post(compacted, posting, this.errorOf(message)), {
+    const written = Effect.matchEffect(this.sendLetter(compacted, addressed, this.errorOf(message)), {
       onSuccess: () => endWith(true),
-      // A message that came again at once would fail again while its letter topic pauses.
-      onFailure: () => Effect.sync(() => this.runIn(this.pausing, delayed(endWith(false), posting.target.pause)))
+      // Delay the redelivery until the target topic's backoff is over. Before that the write would fail again.
+      onFailure: () => Effect.sync(() => this.runIn(this.pausing, delayed(endWith(false), addressed.target.pause)))
     })
     this.runIn(this.writing, written)
     return true
@@ -407,7 +418,10 @@ export class Letters {
     fiber.addObserver(() => fibers.delete(fiber))
   }
 
-  /** Registers a letter in flight. The returned call settles all copies of its message, and gives the first one's receipt. */
+  /**
+   * Registers a write in flight. The returned function settles all copies of the message, and returns the first copy's
+   * ack receipt.
+   */
   private begin(message: Envelope): (isStored: boolean) => Receipt | undefined {
     const key = copiesKeyOf(message)
     const letter: InFlight = { copies: [message], ended: Deferred.makeUnsafe() }
@@ -445,7 +459,7 @@ export class Letters {
     }))
   }
 
-  /** Writes the retry letter of a message, or its dead letter, and acknowledges the message. */
+  /** Writes a message to the retry topic, or after its last retry to the dead letter topic, and acknowledges it. */
   reconsumeLater(
     message: Envelope,
     delayMillis: number,
@@ -458,7 +472,7 @@ export class Letters {
     message: Envelope,
     delayMillis: number,
     properties?: Readonly<Record<string, string>>
-  ): Posting | undefined {
+  ): AddressedLetter | undefined {
     const { deps, later } = this
     if (later === undefined) return undefined
     const { isDead, letter, times } = DeadLetter.retryLetter(deps.policy, message, delayMillis, properties)
@@ -467,28 +481,31 @@ export class Letters {
     return { target: later, kind: "later", letter: { ...letter, deliverAt }, times, delayMillis }
   }
 
-  /** A letter that somebody waits for: when it fails, the message is theirs again. In a transaction they acknowledge it. */
+  /**
+   * Writes a dead letter or retry message while the caller waits. After a failure the caller must settle the message.
+   * In a transaction the caller also acknowledges it.
+   */
   private settle(
     operation: string,
     message: Envelope,
-    postingOf: () => Posting | undefined
+    addressedOf: () => AddressedLetter | undefined
   ): Effect.Effect<void, PulsarError.PulsarError> {
     return Effect.withFiber((fiber) => {
-      const posting = postingOf()
-      if (posting === undefined) return refused(operation, noRetryTopic, message)
-      const obstacle = DeadLetter.obstacle(this.deps.policy, message, posting.kind)
+      const addressed = addressedOf()
+      if (addressed === undefined) return refused(operation, noRetryTopic, message)
+      const obstacle = DeadLetter.obstacle(this.deps.policy, message, addressed.kind)
       if (obstacle !== undefined) return refused(operation, obstacle, message)
       const isInTransaction = fiber.getRef(CurrentTransaction) !== undefined
       const event = isInTransaction ? Event.deadLetterInTransaction : Event.deadLetter
       if (this.inFlight.has(copiesKeyOf(message)) || raise(message, event) !== "writeLetter") {
         return refused(
           operation,
-          `message ${message.messageId} is acknowledged, asked for again or on its way to another topic already`,
+          `message ${message.messageId} is already acknowledged, nacked or being written to another topic`,
           message
         )
       }
       message.received.reuseBuffer = undefined
-      const written = this.post(message, posting, this.errorOf(message))
+      const written = this.sendLetter(message, addressed, this.errorOf(message))
       if (isInTransaction) return written
       const end = this.begin(message)
       let receipt: Receipt | undefined
@@ -499,11 +516,15 @@ export class Letters {
     })
   }
 
-  /** Writes a letter, and reports how that went. `error` is why its message failed, if that is known. */
-  private post(message: Envelope, posting: Posting, error: unknown): Effect.Effect<void, PulsarError.PulsarError> {
-    const { kind, target } = posting
+  /** Sends a dead letter or retry message, and reports the outcome. `error` is the handler's failure, if known. */
+  private sendLetter(
+    message: Envelope,
+    addressed: AddressedLetter,
+    error: unknown
+  ): Effect.Effect<void, PulsarError.PulsarError> {
+    const { kind, target } = addressed
     const why = kind === "later" ? undefined : DeadLetter.failureProperties(this.deps.policy, message, kind, error)
-    const letter = { ...posting.letter, properties: { ...why, ...posting.letter.properties } }
+    const letter = { ...addressed.letter, properties: { ...why, ...addressed.letter.properties } }
     return Effect.matchEffect(target.send(message.payload, letter, schemaOfLetter(message, target.topic, this.deps)), {
       onSuccess: () =>
         Effect.suspend(() => {
@@ -513,7 +534,7 @@ export class Letters {
             kind === "later"
               ? {
                 _tag: "ConsumerReconsumedLater",
-                measurements: { size, times: posting.times, delay_ms: posting.delayMillis },
+                measurements: { size, times: addressed.times, delay_ms: addressed.delayMillis },
                 attributes
               }
               : {
@@ -527,11 +548,11 @@ export class Letters {
             ? this.count(message, "reconsumed_later")
             : Effect.andThen(this.count(message, "dead_lettered"), this.warnOfLoss(target.topic))
         }).pipe(Transaction.afterCommit),
-      onFailure: (error) => Effect.andThen(this.failed(message, posting, error), Effect.fail(error))
+      onFailure: (error) => Effect.andThen(this.failed(message, addressed, error), Effect.fail(error))
     })
   }
 
-  /** Nobody but the application knows whether a topic keeps what is written to it. */
+  /** Warns once per dead letter topic that it may lack a subscription and retention, which the consumer can't check. */
   private warnOfLoss(topic: string): Effect.Effect<void> {
     if (this.begun.has(topic)) return Effect.void
     this.begun.add(topic)
@@ -543,7 +564,7 @@ export class Letters {
 
   private failed(
     message: Envelope,
-    { kind, target }: Posting,
+    { kind, target }: AddressedLetter,
     error: PulsarError.PulsarError
   ): Effect.Effect<void> {
     return Effect.suspend(() => {
@@ -576,7 +597,7 @@ export class Letters {
     return Effect.sync(() => received.session.stats.letters[outcome]++)
   }
 
-  /** Waits a while for letters that are under way, and gives up the others; their messages come again. */
+  /** Waits up to `closeMillis` for the writes in flight, and interrupts the rest. Their messages are redelivered. */
   readonly close: Effect.Effect<void> = Effect.suspend(() => {
     this.isClosed = true
     for (const fiber of this.pausing) fiber.interruptUnsafe()
@@ -600,7 +621,7 @@ const keptOf = (received: DeliveredEntry | undefined) =>
 const keyOf = (topic: string, { entryId, ledgerId }: EntryId, batchIndex?: number): string =>
   `${topic} ${ledgerId}:${entryId}${batchIndex === undefined ? "" : `:${batchIndex}`}`
 
-/** A duration as a delay. */
+/** Rounds a delay up to whole milliseconds. */
 export const wholeMillis = (duration: Duration.Duration): number => Math.max(0, Math.ceil(Duration.toMillis(duration)))
 
 const sizeOf = (message: Envelope): number => message.payload?.length ?? 0
@@ -608,7 +629,7 @@ const sizeOf = (message: Envelope): number => message.payload?.length ?? 0
 const refused = (operation: string, message: string, { topic }: Envelope) =>
   Effect.fail(PulsarError.make(operation, new PulsarError.NotAllowedError({ message }), topic))
 
-/** The letters of a consumer. */
+/** Creates a consumer's writer of dead letters and retry messages. */
 export const openLetters = Effect.fnUntraced(function*(
   policy: DeadLetter.Policy,
   { codecs, hasSeveral }: Topics.Selection<unknown>,
@@ -616,7 +637,7 @@ export const openLetters = Effect.fnUntraced(function*(
   emit: ((event: TelemetryEvent) => void) | undefined
 ) {
   const client = yield* PulsarClient
-  // A scope of their own, so that letters under way aren't torn off when the consumer's begins to close.
+  // A separate scope, so that writes in flight can finish while the consumer's scope is closing.
   const scope = yield* Effect.acquireRelease(Scope.make(), Scope.close)
   const [source] = codecs.keys()
   const owner = [hasSeveral ? "topics" : source, policy.subscription, options.consumerName ?? options.name].filter(
@@ -629,7 +650,7 @@ export const openLetters = Effect.fnUntraced(function*(
       name: `${owner}-${randomUUID().slice(0, 8)}-${name === policy.retryTopic ? "RETRY" : "DLQ"}`,
       sending: "chunk",
       initialSubscription,
-      // The context of the message goes with its letter.
+      // No new span: the dead letter keeps the trace context of the original message.
       tracing: false,
       encryption: policy.encryption,
       dedicatedConnection: options.dedicatedConnection

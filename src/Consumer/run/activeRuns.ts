@@ -29,7 +29,7 @@ import { transactionJobs } from "./transactionLoop.ts"
 import { Turn } from "./turn.ts"
 import { type Jobs, type Loop, type PoolSettings, type Work, WorkerPool } from "./workerPool.ts"
 
-/** The time that an interrupted handler gets to tidy up before the consumer is closed under it. */
+/** How long an interrupted handler may clean up before the consumer closes anyway. */
 const graceMillis = 1000
 
 interface Deps<A> {

@@ -39,7 +39,8 @@ export const batchJobs = <A, E, R>(
     const { cause } = exit
     if (messages.length === 1) return yield* Effect.as(calls.fail(messages[0], cause), [])
     const open = new Set(hold(deps, messages))
-    // A transaction or a letter that the handler has left behind may give its message back, and nobody would take it.
+    // Nack the messages that the handler left in a transaction or dead letter write. Otherwise a failure there would
+    // strand them.
     for (const message of messages) if (!open.has(message)) raise(message, Event.nack)
     if (open.size === 0) {
       return yield* Effect.as(calls.report(messages, cause, Effect.logWarning(failedOn(messages), cause)), [])
@@ -62,14 +63,14 @@ export const batchJobs = <A, E, R>(
     deps,
     {
       ...limits,
-      // Any failure makes a dead letter of a last delivery, also an outage or an ack timeout.
+      // Handle a message on its last delivery alone: any failure dead-letters it, even an outage or an ack timeout.
       isApart: letters && ((first, next) => letters.isLast(first) || (next !== undefined && letters.isLast(next)))
     },
     (messages) => Effect.flatMap(attempt(messages), (failed) => halve(failed, attempt))
   )
 }
 
-/** Whether a failure is a timeout, or says of itself that a later try may work. */
+/** Whether a failure is a timeout, or has `isRetryable` set. */
 const isTransient = (cause: Cause.Cause<unknown>): boolean => {
   const error = Cause.findErrorOption(cause)
   // A getter of the application's error may throw.

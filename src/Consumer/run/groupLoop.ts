@@ -15,11 +15,11 @@ export type Group<A> = ReadonlyArray<Message<A>>
 
 export interface GroupDeps<A> extends LoopDeps<A> {
   readonly queue: MessageQueue
-  /** Lets one loop of the consumer gather at a time, so that two don't split a batch between them. */
+  /** Lets only one loop of the consumer collect a group at a time, so that two loops don't split a batch. */
   readonly gathering: Semaphore.Semaphore
 }
 
-/** A gathered group, and those of its messages that did not have to wait for a running copy. */
+/** A collected group. `started` has the messages that need not wait for the handler of an earlier delivery. */
 export interface GroupJob<A> {
   readonly gathered: Group<A>
   started: Group<A> | undefined
@@ -43,7 +43,8 @@ export const groupJobs = <A, R>(
     laneOf: () => undefined,
     firstOf: ({ gathered }) => gathered[0],
     handler: (goOn) => (job) => {
-      // A message from before a reconnect must not make its copy wait: the later messages would overtake that copy.
+      // Leave out messages from before a reconnect. Their redelivery would wait for them, and later messages would
+      // overtake it.
       job.started = hold(deps, job.gathered).filter((message) => running.start(message))
       return Effect.flatMap(handle(job.started), goOn)
     },

@@ -1,5 +1,5 @@
 /**
- * What every loop does around a call of the application's handler: its time, its span, and what follows from its failure.
+ * Wraps each call of the application's handler: measures it, traces it, and settles its messages after a failure.
  *
  * A message is settled before its failure is logged, because printing the application's error may fail too.
  */
@@ -26,12 +26,15 @@ export interface LoopDeps<A> {
   readonly letters: Letters | undefined
   /** Undefined without tracing. */
   readonly tracing: TraceContext | undefined
-  /** Milliseconds that only grow. */
+  /** The monotonic time in milliseconds. */
   readonly now: () => number
   readonly turn: Turn
 }
 
-/** Plain JavaScript may return anything. Run as an effect, that would end the worker's fiber without its finalizers. */
+/**
+ * Turns a handler result that is no Effect into a defect. Running such a value would end the worker's fiber without its
+ * finalizers.
+ */
 export const effectOf = <A, E, R>(returned: Effect.Effect<A, E, R>): Effect.Effect<A, E, R> =>
   isEffect(returned) ? returned : Effect.die(
     new TypeError(
@@ -81,11 +84,14 @@ export class HandlerCalls<A, E> {
     return this.deps.tracing ? traceGroup(messages, this.deps.tracing, work) : work
   }
 
-  /** Ends the event loop's turn if its time is over. */
+  /** Yields to the event loop if the handlers have used up their time slice. */
   readonly pause: Effect.Effect<void> = Effect.suspend(() => this.deps.turn.isOver ? this.nextTurn : Effect.void)
   private readonly nextTurn: Effect.Effect<void> = Effect.andThen(Effect.yieldNow, this.pause)
 
-  /** The action for a failed message, or the bug of the handler or of `onFailure`. A bug is not for a policy to judge. */
+  /**
+   * Chooses the action for a failed message. A defect in the handler or in `onFailure` is returned instead, and gets no
+   * action.
+   */
   choose(message: Message<A>, cause: Cause.Cause<E>): Result.Result<FailureAction, Cause.Cause<unknown>> {
     const error = Cause.findErrorOption(cause)
     if (error._tag === "None") return Result.fail(cause)
@@ -93,7 +99,7 @@ export class HandlerCalls<A, E> {
     return Result.mapError(Result.try(() => onFailure(error.value, message)), Cause.die)
   }
 
-  /** Whether an action gives a message up for good. */
+  /** Whether an action ends a message's retries, by acknowledging or dead-lettering it. */
   isFinal(message: Envelope, action: FailureAction): boolean {
     const { letters } = this.deps
     if (action === "ack" || action === "nack") return action === "ack"
@@ -105,7 +111,7 @@ export class HandlerCalls<A, E> {
     return this.failAll([[message, this.choose(message, cause)]], cause)
   }
 
-  /** The same for the messages of one call, each with its choice. They share a log line. */
+  /** Settles the messages of one failed call, each by its own action, and logs one line for all. */
   failAll(
     choices: ReadonlyArray<readonly [Message<A>, ReturnType<HandlerCalls<A, E>["choose"]>]>,
     cause: Cause.Cause<E>
@@ -118,9 +124,9 @@ export class HandlerCalls<A, E> {
     const bug = choices.map(([, choice]) => choice).find(Result.isFailure)
     if (bug !== undefined) return this.reportBug(messages, bug.failure)
     const wrong = wrongs.find((it) => it !== undefined)
-    // A failure that the application has thought of is no news.
+    // A failure that `onFailure` handles is expected, so it is logged as info.
     const level = wrong !== undefined ? "Error" : this.onFailure === undefined ? "Warn" : "Info"
-    const fate = fateOf(choices[0][0], Result.getOrElse(choices[0][1], () => "nack"), this.deps.letters)
+    const fate = describeOutcome(choices[0][0], Result.getOrElse(choices[0][1], () => "nack"), this.deps.letters)
     const line = Effect.suspend(() =>
       Effect.logWithLevel(level)(
         [failedOn(messages), fate, wrong, Formatter.format(Cause.squash(cause)).split("\n", 1)[0]]
@@ -137,7 +143,7 @@ export class HandlerCalls<A, E> {
     messages[0]?.received.session.stats.onIncident?.(`a handler failed with ${tagOf(error)}`)
   }
 
-  /** Takes an action. Returns why it can't be taken with any message, and the message is then redelivered. */
+  /** Applies an action to a message. For an invalid action it nacks the message, and returns an error text. */
   private settle(message: Envelope, action: FailureAction): string | undefined {
     const { letters, receiveQueue } = this.deps
     const { batchIndex, received } = message
@@ -145,7 +151,7 @@ export class HandlerCalls<A, E> {
     if (action === "ack") return void received.ack(batchIndex, Event.handled)
     const wrong = action === "nack" ? undefined : this.unfit(action)
     if (action === "nack" || wrong !== undefined) receiveQueue.nack(message)
-    else if (!letters!.follow(message, action)) received.raise(batchIndex, Event.nack)
+    else if (!letters!.applyAction(message, action)) received.raise(batchIndex, Event.nack)
     return wrong
   }
 
@@ -182,8 +188,8 @@ export class HandlerCalls<A, E> {
 export const failedOn = ([{ messageId, topic }, ...others]: ReadonlyArray<Envelope>): string =>
   `${topic}: the handler failed on message ${messageId}${others.length === 0 ? "" : ` and ${others.length} more`}`
 
-/** What has become of a failed message, in words. */
-const fateOf = (message: Envelope, action: FailureAction, letters: Letters | undefined): string => {
+/** Describes, for the log, what has happened to a failed message. */
+const describeOutcome = (message: Envelope, action: FailureAction, letters: Letters | undefined): string => {
   switch (stateOf(message)) {
     case State.void:
       return message.received.session.history.isForeign(message.received.epoch)
@@ -193,9 +199,9 @@ const fateOf = (message: Envelope, action: FailureAction, letters: Letters | und
       return action === "ack" ? "it is acknowledged" : "it was acknowledged before"
     case State.deadLetteringDetached:
       return typeof action === "object" && letters?.unfit(action) === undefined && !letters!.isFinal(message, action)
-        ? "it is put off"
+        ? "it goes to the retry topic"
         : "it goes to the dead letter topic"
     default:
-      return "it is asked for again"
+      return "it will be redelivered"
   }
 }

@@ -1,9 +1,9 @@
 /**
- * The order in which a loop handles what it has taken. Mutable, without an Effect runtime.
+ * Decides in which order a loop handles its messages. Mutable, without an Effect runtime.
  *
- * Messages of one lane (a key, a partition) are handled one at a time, in the order of their arrival, while other lanes go on.
- * A message without a lane waits for nobody. The number of waiting messages has a limit, because a slow key would otherwise
- * draw the whole topic into memory.
+ * The messages of one lane (a key or a partition) are handled one at a time, in order of arrival, while other lanes
+ * continue. A message without a lane never waits. The number of waiting messages is limited, because a slow key would
+ * otherwise pull the whole topic into memory.
  */
 import { Fifo } from "../../internal/fifo.ts"
 
@@ -33,13 +33,13 @@ export class HandlerOrder<A> {
     this.ready.push(item)
   }
 
-  /** A message to handle now, until it is `done`. */
+  /** Returns the next message that may be handled. Call `done` when its handler has ended. */
   start(): A | undefined {
     if (this.ready.length > 0) this.running++
     return this.ready.shift()
   }
 
-  /** A started message is over, so the next one of its lane may start. */
+  /** Marks a message as handled, so that the next message of its key or partition may start. */
   done(item: A): void {
     this.running--
     const lane = this.laneOf(item)
@@ -53,7 +53,7 @@ export class HandlerOrder<A> {
     }
   }
 
-  /** Whether another message should be taken: a ready one comes first, and no more may wait than the limit. */
+  /** Whether to take another message from the queue: only if none is ready, and fewer than `maxWaiting` wait. */
   get wantsMore(): boolean {
     return this.ready.length === 0 && this.waiting < this.maxWaiting
   }
@@ -67,7 +67,7 @@ export class HandlerOrder<A> {
     return this.ready.length === 0 && this.waiting === 0 && this.running === 0
   }
 
-  /** Takes out all that was not started. */
+  /** Removes and returns the messages that have not started. */
   clear(): ReadonlyArray<A> {
     const left = this.ready.clear()
     for (const behind of this.lanes.values()) for (const item of behind.clear()) left.push(item)

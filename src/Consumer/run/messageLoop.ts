@@ -54,7 +54,8 @@ export const messageJobs = <A, E, R>(
           received.ack(batchIndex, Event.handled)
           return goOn()
         },
-        // An interruption of `run` itself doesn't come here. One that the handler ends with is a failure like others.
+        // This sees a handler that interrupts itself, which counts as a failure. It doesn't see an interruption of
+        // `run`.
         onFailure: (cause: Cause.Cause<E>) => Effect.flatMap(calls.fail(end(), cause), goOn)
       }
       const handle = Effect.matchCauseEffect(call, outcomes)

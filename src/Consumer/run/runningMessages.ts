@@ -1,8 +1,8 @@
 /**
- * The messages that the loops of a consumer are handling. Mutable, without an Effect runtime.
+ * The messages whose handlers are running on a consumer. Mutable, without an Effect runtime.
  *
- * A copy of such a message waits for it, because there is mostly nothing left to do afterwards. Nobody waits for a handler that
- * has passed its ack timeout.
+ * A redelivered copy of such a message waits for the handler, which usually acknowledges both. A copy doesn't wait for
+ * a handler that has passed its ack timeout.
  */
 import type { Envelope, Message } from "../../Message.ts"
 import { type MessageHolder, MessageIndex, messageKeyOf } from "../messageIndex.ts"
@@ -23,7 +23,8 @@ export class RunningMessages<A> implements MessageHolder {
       return true
     }
     this.parked.set(twin, message)
-    // The ack timeout of the twin may have ended with its connection. That of the copy shows when the handler hangs.
+    // Start the copy's ack timeout. A reconnect may have stopped the original's, and a hung handler must still time
+    // out.
     raise(message, Event.deliver)
     return false
   }

@@ -34,11 +34,11 @@ interface Setback {
   readonly cause: Cause.Cause<unknown>
 }
 
-/** So many failed entries are remembered. The oldest is forgotten first. */
+/** The most failed entries to remember. The oldest is forgotten first. */
 const maxSuspects = 10_000
-/** The pause before a transaction that follows two setbacks, or one that could not begin. */
+/** The pause before the next transaction, after two failures or a failure to begin. */
 const pauseMillis = 1000
-/** After so many transactions that the cluster has broken off, the messages are nacked, so that later ones can pass. */
+/** After this many aborts by the cluster, the messages are nacked, so that later messages can proceed. */
 const maxBrokenOff = 5
 
 export const transactionJobs = <A, R>(
@@ -66,7 +66,10 @@ class TransactionLoop<A, R> {
     this.calls = new HandlerCalls(deps)
   }
 
-  /** Such an entry gets a transaction of its own, so that a bad message doesn't fail the same neighbours again. */
+  /**
+   * Whether the message's entry has failed before. It then gets its own transaction, so that it can't fail other
+   * entries again.
+   */
   hasFailedBefore({ received }: Envelope): boolean {
     return received.redeliveryCount > 0 || (this.suspects.size > 0 && this.suspects.has(entryKeyOf(received)))
   }
@@ -76,7 +79,7 @@ class TransactionLoop<A, R> {
     const cause = yield* this.commit(group, [])
     if (cause === undefined) return
     const messages = hold(this.deps, group)
-    if (messages.length === 0) return yield* this.reportFailure(group, cause, "they come again")
+    if (messages.length === 0) return yield* this.reportFailure(group, cause, "they will be redelivered")
     const isLast = messages.every((message) => letters?.isLast(message))
     const commitsHalves = batchIndexAck && messages.length > 1 && this.hasFailedBefore(messages[0])
     if (!isLast && !commitsHalves) return yield* this.redeliver(messages, cause)
@@ -87,7 +90,7 @@ class TransactionLoop<A, R> {
     if (bad.length > 0) yield* this.reportFailure(bad, cause, "they go to the dead letter topic")
     const again = yield* this.commit(messages, bad)
     if (again === undefined) return
-    // The others have passed their trials, so they get no dead letter.
+    // The other messages passed their trial runs, so they are redelivered and not dead-lettered.
     for (const message of bad) this.deps.receiveQueue.nack(message)
     const others = hold(this.deps, messages)
     if (others.length > 0) yield* this.redeliver(others, again)
@@ -108,8 +111,8 @@ class TransactionLoop<A, R> {
   }
 
   /**
-   * Handles a group and commits, with dead letters in place of the handler for its `bad` messages. A setback that the handler is
-   * not to blame for is tried again here, which keeps the order. Otherwise its cause is returned, and the messages stay held.
+   * Handles a group and commits. The `bad` messages are dead-lettered instead of handled. A failure outside the handler
+   * is retried here, which keeps the order. A failure of the handler is returned, and the messages stay held.
    */
   private readonly commit = Effect.fnUntraced({ self: this }, function*(
     this: TransactionLoop<A, R>,
@@ -131,7 +134,8 @@ class TransactionLoop<A, R> {
       if (step === "begin" && isPulsarError(error) && isFinal(error)) return yield* error
       if (step === "handler" && isHandlersFault(setback)) return cause
       messages = yield* this.committable(tried)
-      // Somebody else has done a part of them, or the handler has nacked a part of a batch. That is no failure.
+      // Some messages were acknowledged elsewhere, or the handler nacked a part of a batch. Retry the rest without
+      // counting a failure.
       if (step === "commit" && messages.length < tried.length && isRefusal(error)) {
         yield* Effect.logDebug(cause)
         continue
@@ -139,7 +143,7 @@ class TransactionLoop<A, R> {
       if (isHandlersFault(setback)) return cause
       if (step === "letters" || isRefusal(error) || (step !== "begin" && ++brokenOff > maxBrokenOff)) {
         for (const message of messages) raise(message, Event.nack)
-        yield* this.log(tried, cause, "they are asked for again")
+        yield* this.log(tried, cause, "they will be redelivered")
         return undefined
       }
       yield* this.log(tried, cause, "they are tried again")
@@ -201,7 +205,7 @@ class TransactionLoop<A, R> {
   ) {
     const { batchIndexAck, letters, topic } = this.deps
     if (letters !== undefined) yield* letters.awaitNeighbours(group)
-    const messages = hold(this.deps, group).filter((message) => letters?.joins(message) !== true)
+    const messages = hold(this.deps, group).filter((message) => letters?.attachIfInFlight(message) !== true)
     if (batchIndexAck) return messages
     const stranded = [...Map.groupBy(messages, ({ received }) => received)]
       .flatMap(([received, own]) => own.length < countUnacknowledged(received) ? own : [])
@@ -228,7 +232,7 @@ class TransactionLoop<A, R> {
     const isBatchTooSlow = kindOf(Cause.squash(cause)) === "timeout" && batchSize > 1 && !this.deps.batchIndexAck
     const advice = `; a batch of ${batchSize} messages can't be cut, and must be handled within the timeout of ` +
       `${this.deps.timeoutMillis} ms: raise timeout, send smaller batches, or set batchIndexAck`
-    return this.reportFailure(messages, cause, `they are asked for again${isBatchTooSlow ? advice : ""}`)
+    return this.reportFailure(messages, cause, `they will be redelivered${isBatchTooSlow ? advice : ""}`)
   }
 
   private reportFailure(messages: Group<A>, cause: Cause.Cause<unknown>, fate: string): Effect.Effect<void> {
@@ -246,7 +250,7 @@ class TransactionLoop<A, R> {
 
 const trialPassed = "the trial has passed"
 
-/** The same text for all copies of an entry. */
+/** A key that all deliveries of an entry share. */
 const entryKeyOf = ({ entries, topic }: DeliveredEntry): string => `${topic} ${keyOf(entries.at(-1)!)}`
 
 const countUnacknowledged = (received: DeliveredEntry): number => {
@@ -266,7 +270,7 @@ const isRefusal = (error: unknown): boolean =>
 
 const isBrokenOff = (error: unknown): boolean => kindOf(error) === "disconnected" || kindOf(error) === "broker"
 
-/** A handler may wrap the error of a send, so the transaction is asked whether the cluster has broken it off. */
+/** A handler may wrap the error of a send, so check the transaction itself for an abort by the cluster. */
 const blameClusterFirst = (cause: Cause.Cause<unknown>): Effect.Effect<never, unknown> =>
   Effect.flatMap(
     CurrentTransaction,
@@ -283,6 +287,9 @@ const isHandlersFault = ({ cause, step }: Setback): boolean => {
 
 const isOfSend = ({ operation }: PulsarError): boolean => operation === "send"
 
-/** The consumer has connected before, so refused credentials may pass, as they may at its reconnects. */
+/**
+ * Whether an error ends the loop. Authentication errors don't: the consumer has connected before, so they may be
+ * temporary.
+ */
 const isFinal = (error: PulsarError): boolean =>
   !error.isRetryable && error.reason._tag !== "AuthenticationError" && error.reason._tag !== "CertificateError"

@@ -18,7 +18,7 @@ export class Turn {
     this.dispatcher = dispatcher
   }
 
-  /** A handler starts or ends at this time. */
+  /** Records the time at which a handler starts or ends. */
   note(now: number): void {
     if (this.beganAt === undefined) {
       this.beganAt = now

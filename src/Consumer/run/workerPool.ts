@@ -23,7 +23,7 @@ import type { Turn } from "./turn.ts"
 /** A worker's remaining work. Its failure ends the whole loop. */
 export type Work<R> = Effect.Effect<void, PulsarError, R>
 
-/** What makes one kind of loop. */
+/** The operations in which `run`, `runBatches` and `runTransactions` differ. */
 export interface Jobs<J, R> {
   readonly next: Taking<J>
   /** The next job, if it needs no waiting. */
@@ -37,14 +37,14 @@ export interface Jobs<J, R> {
   readonly end: (job: J) => void
   /** The shutdown has interrupted the job's handler. */
   readonly onInterrupted: (job: J) => void
-  /** The job's handler has taken its worker's fiber down. */
+  /** Called when the job's handler has crashed its worker's fiber. */
   readonly onCrashed: (job: J, cause: Cause.Cause<unknown>) => Effect.Effect<void>
   readonly putBack: (jobs: ReadonlyArray<J>) => void
 }
 
 export interface PoolSettings {
   readonly concurrency: number
-  /** The jobs that may wait for others of their lane. */
+  /** The most jobs that may wait for an earlier job of their key or partition. */
   readonly maxWaiting: number
   /** How long handlers may go on at shutdown. */
   readonly drainMillis: number
@@ -59,7 +59,7 @@ export interface PoolSettings {
 export interface Loop {
   /** One message for each running handler. */
   readonly running: ReadonlyArray<Envelope>
-  /** Takes nothing more. Done when the handlers are, or their time is over. */
+  /** Stops taking messages. Completes when the handlers have ended or their time is over. */
   readonly stop: Effect.Effect<void>
 }
 
@@ -76,7 +76,7 @@ export class WorkerPool<J, R> implements Loop {
   private readonly idle = new Fifo<Deferred.Deferred<void>>()
   private readonly stopped = Deferred.makeUnsafe<void>()
   private readonly finished = Deferred.makeUnsafe<void>()
-  /** Why nothing more is taken. */
+  /** Why the pool has stopped taking jobs. Undefined while it runs. */
   private end: Exit.Exit<void, PulsarError> | undefined
   private taker: Fiber.Fiber<unknown, unknown> | undefined
   private hasBegun = false
@@ -116,7 +116,9 @@ export class WorkerPool<J, R> implements Loop {
     else this.jobs.putBack([job])
   }
 
-  /** After the end of the topic the taken jobs are still handled. After a failure they go back. */
+  /**
+   * Ends the pool. At the end of the topic, taken jobs are still handled. After a failure they go back to the queue.
+   */
   private finish(exit: Exit.Exit<void, PulsarError>): void {
     if (this.end === undefined || Exit.isSuccess(this.end)) this.end = exit
     if (Exit.isFailure(exit)) this.stopTaking()
@@ -139,7 +141,10 @@ export class WorkerPool<J, R> implements Loop {
     return Deferred.await(work)
   }
 
-  /** Idle workers wake when the current one waits. So handlers start in the order of their jobs, and none within another. */
+  /**
+   * Wakes idle workers once the current worker suspends. So handlers start in job order, and never inside another
+   * handler.
+   */
   private scheduleWake(): void {
     if (this.isWakeScheduled || this.idle.length === 0) return
     this.isWakeScheduled = true
@@ -173,7 +178,10 @@ export class WorkerPool<J, R> implements Loop {
     this.scheduleWake()
   }
 
-  /** A worker's loop. It becomes the taker in the step that decides so, because other workers run between two steps. */
+  /**
+   * A worker's loop. Checking and setting `taker` happen in one synchronous step, because other workers run between
+   * steps.
+   */
   private work(slot: Slot<J>): Work<R> {
     const { jobs, order, settings: { turn } } = this
     return Effect.withFiber((fiber) => {
@@ -210,8 +218,8 @@ export class WorkerPool<J, R> implements Loop {
   }
 
   /**
-   * One worker, in one fiber after the other. A value that is no effect, somewhere in a handler's effect, ends the fiber at
-   * once and runs no finalizer. So its job is settled here.
+   * Runs one worker, and restarts it after a crash. A non-Effect value inside a handler's effect ends the fiber without
+   * running finalizers, so the job is settled here.
    */
   private worker(slot: Slot<J>): Effect.Effect<void, never, R> {
     return Effect.forkChild(this.work(slot), { startImmediately: true }).pipe(
@@ -228,7 +236,7 @@ export class WorkerPool<J, R> implements Loop {
           this.jobs.putBack([job])
           this.release(slot)
         }
-        // One worker less would go unnoticed until none is left.
+        // End the whole pool. Otherwise lost workers would go unnoticed until none is left.
         return Effect.sync(() => this.finish(exit))
       })
     )

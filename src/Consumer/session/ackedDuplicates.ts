@@ -1,22 +1,21 @@
 /**
- * Acknowledged entries that may come all the same, because the broker had sent them again by then. Mutable, one a session,
- * without an Effect runtime.
+ * Remembers acknowledged entries that the broker may already be redelivering, so that the duplicates are dropped.
+ * Mutable, one per session, without an Effect runtime.
  *
- * Three things make a broker send again what the application has in hand: a reconnect, an ack timeout, and asking for
- * something else on a subscription where one consumer gets all. An acknowledgement counts for the message, whichever of
- * its copies is acknowledged, so the others are dropped here. Of a batch that counts for each message.
+ * The broker redelivers a message that the application still holds after a reconnect, an ack timeout, or any nack on
+ * Exclusive or Failover. Acknowledging one copy counts for all copies, also for each message of a batch.
  *
- * The broker is told all of it before it delivers to a new subscription. So this is forgotten then, and what comes again
- * later, because an operator or another consumer has moved the subscription, is handed over. Of a topic that keeps
- * nothing it knows nothing: there nothing comes again, and all entries have one id.
+ * A new subscribe sends all acknowledgements before the first permit, and then clears this record. So messages are
+ * delivered again after an operator or another consumer has reset the subscription. Nothing is recorded for a
+ * non-persistent topic, which never redelivers and gives all entries one id.
  */
 import { compareEntries, type EntryId, further, keyOf } from "../../MessageId.ts"
 import * as EntrySet from "../../MessageId/entrySet.ts"
 
-/** Which messages of a batch are acknowledged. Its copies have it in common. */
+/** Which messages of a batch are acknowledged. All deliveries of the batch share this record. */
 export interface Acked {
   left: number
-  /** 1 for each message that is. */
+  /** One byte per message of the batch: 1 if it is acknowledged. */
   readonly done: Uint8Array
   /**
    * The messages that count as done only because the last delivery left them out. The broker also leaves out messages that
@@ -34,20 +33,20 @@ export interface Marks {
 export const covers = (upTo: EntryId | undefined, entry: EntryId): boolean =>
   upTo !== undefined && compareEntries(entry, upTo) <= 0
 
-/** So many runs of neighbouring entries are remembered; those in front are forgotten first, and may come twice. */
+/** The most ranges of consecutive entries to remember. The earliest are forgotten first, and may be delivered twice. */
 const maxRuns = 4000
-/** So many batches of which some messages are acknowledged. */
+/** The most partly acknowledged batches to remember. */
 const maxBatches = 10_000
 
 export class AckedDuplicates {
   /** Grows whenever `isDone` or `mayRepeat` becomes true for another entry. */
   revision = 0
   private readonly isPersistent: boolean
-  /** Everything up to here had come before the last fresh start. */
+  /** The furthest entry that arrived before the current epoch. */
   private before: EntryId | undefined
-  /** Asked for again since. */
+  /** The entries whose redelivery was requested since the last subscribe. */
   private asked = EntrySet.empty
-  /** The acknowledged entries: all up to a place, and entries behind it. */
+  /** All entries up to `upTo` are acknowledged, and so are the later ones in `done`. */
   private upTo: EntryId | undefined
   private done = EntrySet.empty
   private readonly batches = new Map<string, { readonly entry: EntryId; readonly acked: Acked }>()
@@ -58,41 +57,44 @@ export class AckedDuplicates {
     this.isPersistent = isPersistent
   }
 
-  /** Whether an entry can have come before, or come again. */
+  /** Whether an entry may have been delivered before, or may be redelivered. */
   mayRepeat(entry: EntryId): boolean {
     return this.isPersistent &&
       ((this.before !== undefined && compareEntries(entry, this.before) <= 0) ||
         (this.asked.size > 0 && EntrySet.has(this.asked, entry)))
   }
 
-  /** Whether it is acknowledged, as far as that is remembered. */
+  /** Whether the entry is remembered as acknowledged. */
   isDone(entry: EntryId): boolean {
     return covers(this.upTo, entry) || (this.done.size > 0 && EntrySet.has(this.done, entry))
   }
 
-  /** What is known to be acknowledged now. It stays true for the deliveries so far, also when `subscribe` forgets it. */
+  /**
+   * A snapshot of the acknowledged entries. It stays valid for earlier deliveries after `subscribe` has cleared the
+   * record.
+   */
   get marks(): Marks {
     return { upTo: this.upTo, done: this.done }
   }
 
-  /** The broker is asked for these again. */
+  /** Records that redelivery of these entries was requested. */
   onAsked(entries: ReadonlyArray<EntryId>): void {
     this.revision++
     this.asked = EntrySet.atMost(EntrySet.addAll(this.asked, entries), maxRuns)
   }
 
-  /** These are acknowledged, all that there are of a message. */
+  /** Records the acknowledgement of all entries of one message. */
   onDone(entries: ReadonlyArray<EntryId>): void {
     if (entries.length > 0 && this.mayRepeat(entries[0])) this.remember(entries)
   }
 
-  /** So is everything up to a place, and entries behind it. */
+  /** Records a cumulative acknowledgement, and single entries after it. */
   onDoneUpTo(upTo: EntryId, entries: ReadonlyArray<EntryId>): void {
     if (!this.isPersistent) return
     this.upTo = further(this.upTo, upTo)
     this.remember(entries)
     this.done = EntrySet.without(this.done, EntrySet.upTo(this.done, this.upTo))
-    // The oldest come first, or nearly so.
+    // The map is roughly in entry order, so stop at the first later batch.
     for (const [key, { entry }] of this.batches) {
       if (compareEntries(entry, this.upTo) > 0) break
       this.batches.delete(key)
@@ -116,7 +118,7 @@ export class AckedDuplicates {
     return acked
   }
 
-  /** A batch is delivered again, and this delivery says anew which messages are left out. */
+  /** Forgets which messages the batch's last delivery left out, because the new delivery has its own ack set. */
   onBatchArrived(entry: EntryId): void {
     const acked = this.batches.size === 0 ? undefined : this.batches.get(keyOf(entry))?.acked
     if (acked?.skipped === undefined) return
@@ -124,7 +126,7 @@ export class AckedDuplicates {
     for (const index of acked.skipped.splice(0)) acked.done[index] = 0
   }
 
-  /** All of a batch is acknowledged. */
+  /** Forgets a batch that is fully acknowledged. */
   onBatchDone(entry: EntryId): void {
     this.batches.delete(keyOf(entry))
   }
@@ -133,20 +135,25 @@ export class AckedDuplicates {
     for (const [key, { acked }] of this.batches) if (acked.left < acked.done.length) this.halfDoneAtClose.add(key)
   }
 
-  /** Unacknowledged entries up to here come again. */
+  /** Starts a new epoch, in which the unacknowledged entries up to `furthest` are redelivered. */
   forgetEpoch(furthest: EntryId | undefined): void {
     this.revision++
     if (furthest !== undefined) this.before = further(this.before, furthest)
   }
 
-  /** The broker is told everything before it delivers anything. Single messages of batches it can't be told. */
+  /**
+   * Clears the record for a new subscribe, which sends all acknowledgements first. Partly acknowledged batches stay,
+   * because the broker may not know of them.
+   */
   subscribe(): void {
     this.upTo = undefined
     this.done = EntrySet.empty
     this.asked = EntrySet.empty
   }
 
-  /** Somebody else may have moved the subscription back. The copies of a batch that the application has start from nothing too. */
+  /**
+   * Forgets all acknowledgements, also within held batches, because the subscription may have been reset from outside.
+   */
   onReset(): void {
     this.subscribe()
     for (const { acked } of this.batches.values()) {
@@ -155,7 +162,7 @@ export class AckedDuplicates {
     }
   }
 
-  /** The subscription was moved: everything is to be read again. */
+  /** Forgets everything after a seek. */
   void(): void {
     this.subscribe()
     this.before = undefined
@@ -165,7 +172,7 @@ export class AckedDuplicates {
 
 export const newBatch = (size: number): Acked => ({ left: size, done: new Uint8Array(size) })
 
-/** Acknowledges a message of a batch. False when it was already. */
+/** Marks a message of a batch as acknowledged. Returns false if it already was. */
 export const mark = (acked: Acked, batchIndex: number): boolean => {
   if (acked.done[batchIndex] === 1) return false
   acked.done[batchIndex] = 1

@@ -1,9 +1,8 @@
 /**
- * Tells the broker what is acknowledged: gathers it, sends it in groups, and keeps it until the broker has confirmed it.
- * What a lost connection, or a topic that is unloaded, leaves unconfirmed goes again, so an acknowledgement is not lost
- * on its way, whether or not the application waits for receipts.
+ * Sends a session's acknowledgements in groups, and keeps them until the broker has confirmed them. Unconfirmed ones
+ * are resent after a lost connection or a topic unload, with or without `ackReceipt`.
  *
- * It doesn't decide whether a message may still be acknowledged, and it asks for no message again: the session does.
+ * The session decides whether a message may still be acknowledged, and requests redeliveries.
  */
 import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
@@ -31,7 +30,9 @@ import { type Acks, type Part, UnconfirmedAcks } from "./unconfirmedAcks.ts"
 interface Deps {
   readonly timers: Timers
   readonly runFork: RunFork
-  /** Behind a SEEK acknowledgements would be applied to the new place: whoever seeks calls `flush` afterwards. */
+  /**
+   * No acknowledgement is sent during a seek, as it would apply to the new position. The session flushes afterwards.
+   */
   readonly subscription: Subscription
   readonly redelivery: Redelivery
   readonly cursor: Cursor
@@ -47,7 +48,7 @@ export class Acknowledgements {
   private isStopped = false
   /** The acknowledgements that are being added are those of a committed transaction. */
   private isCommitted = false
-  /** The log has told of missing confirmations, and none has come since. */
+  /** Whether missing confirmations were logged since the last confirmation. */
   private hasWarned = false
   /** Unanswered flushes, each with the function that makes the connection forget it. */
   private readonly asked = new Map<Acks<Receipt>, () => void>()
@@ -58,27 +59,27 @@ export class Acknowledgements {
     this.unconfirmed = new UnconfirmedAcks(settings.ackGroupSize, () => Deferred.makeUnsafe(), settings.isPersistent)
   }
 
-  /** The entries that a cumulative acknowledgement must spare, since the last fresh start. */
+  /** Tracks the entries of this epoch that a cumulative acknowledgement must not cover. */
   get ackGuard(): CumulativeAckGuard {
     return this.unconfirmed.ackGuard
   }
 
-  /** Acknowledged entries that may come all the same. */
+  /** The acknowledged entries that the broker may still redeliver. */
   get duplicates(): AckedDuplicates {
     return this.unconfirmed.duplicates
   }
 
-  /** The receipts that the application waits for, of what was told and is not answered. */
+  /** The ack receipts that the application waits for, of acknowledgements that are sent and unconfirmed. */
   get awaited(): ReadonlyArray<Receipt> {
     return this.settings.awaitReceipts ? this.unconfirmed.unconfirmed : []
   }
 
-  /** The broker delivers anew what it wasn't told, of all that had come up to `furthest`. */
+  /** Starts a new epoch, in which the broker redelivers the unacknowledged entries up to `furthest`. */
   forgetEpoch(furthest: MessageId.EntryId | undefined): void {
     this.unconfirmed.forgetEpoch(furthest)
   }
 
-  /** There is a new subscription to tell: what was told and not answered goes again. */
+  /** Queues the unconfirmed acknowledgements again, for a new subscribe. */
   requeue(): void {
     this.unconfirmed.requeue()
     this.forgetAnswers()
@@ -89,13 +90,15 @@ export class Acknowledgements {
     this.unconfirmed.onReset(isCertain)
   }
 
-  /** The subscription was moved: what waits to be told says nothing any more, and nobody waits for it. */
+  /**
+   * Drops the pending acknowledgements after a seek or a cluster switch, and completes their receipts with `outcome`.
+   */
   void(outcome: Exit.Exit<void, PulsarError.PulsarError> = Exit.void): void {
     for (const receipt of this.unconfirmed.void()) resolve(receipt, outcome)
     this.forgetAnswers()
   }
 
-  /** The consumer is closed: nothing is sent by itself any more, and those who wait for receipts learn why. */
+  /** Stops sending because the consumer is closed. Pending receipts fail with `AlreadyClosedError`. */
   stop(): void {
     this.isStopped = true
     const error = PulsarError.make(
@@ -108,27 +111,27 @@ export class Acknowledgements {
   }
 
   /**
-   * Why an id alone doesn't say what to acknowledge. Half of a message acknowledged would be a message lost, and an
-   * acknowledgement that does nothing a message that comes again for ever.
+   * Why this id alone can't be acknowledged. Acknowledging only some chunks would lose the message. An acknowledgement
+   * that the broker ignores would leave it redelivered for ever.
    */
   unfitForAck(id: MessageId.MessageId): string | undefined {
     const { batchIndex, batchSize } = id
-    if (isHalfKnown(id)) return `${id} came from bytes: ${halfKnown}; acknowledge with the message itself`
+    if (isHalfKnown(id)) return `${id} was deserialized: ${halfKnown}; acknowledge with the message itself`
     if (batchIndex < 0 || batchSize === 1 || (this.settings.batchIndexAck && batchSize > 0)) return undefined
     return `${id} is one message of a batch, and without batchIndexAck the broker acknowledges whole batches only; ` +
       "acknowledge with the message itself"
   }
 
-  /** Acknowledges the message with an id, or its place in its batch. */
+  /** Acknowledges the message with this id, which may be one message of a batch. */
   acknowledgeId(id: MessageId.MessageId): Receipt | undefined {
     const { batchIndex, batchSize, chunks } = id
     if (batchIndex >= 0 && batchSize > 1) return this.acknowledgeInBatch(id, batchIndex)
     const entries = entriesOf(id)
-    this.stopWanting(chunks ?? entries)
+    this.cancelRedelivery(chunks ?? entries)
     return this.addEntries(entries)
   }
 
-  /** Acknowledges everything up to an id. Of a chunked message the last chunk's, which every id of it has. */
+  /** Acknowledges cumulatively up to an id. For a chunked message that is its last chunk, which every id includes. */
   acknowledgeUpToId(id: MessageId.MessageId): Receipt | undefined {
     const { batchIndex, batchSize } = id
     const isWhole = batchIndex < 0 || batchIndex + 1 >= batchSize
@@ -147,18 +150,18 @@ export class Acknowledgements {
         : undefined
     }
     this.duplicates.onBatchDone(id)
-    this.stopWanting([id])
+    this.cancelRedelivery([id])
     return this.addEntries([id])
   }
 
-  /** A message is acknowledged, however that was said: nothing asks for it again. */
-  stopWanting(entries: ReadonlyArray<EntryId>): void {
+  /** Cancels the pending redelivery and the ack timeout of an acknowledged message. */
+  cancelRedelivery(entries: ReadonlyArray<EntryId>): void {
     this.deps.redelivery.onAcknowledged(entries)
     this.deps.cursor.done(entries)
   }
 
-  /** Runs acknowledgements that the broker has already: they count here only. */
-  withoutTelling(acknowledge: () => void): void {
+  /** Applies the acknowledgements of a committed transaction locally. The broker already has them. */
+  applyCommitted(acknowledge: () => void): void {
     this.isCommitted = true
     acknowledge()
     this.isCommitted = false
@@ -182,7 +185,7 @@ export class Acknowledgements {
     return this.schedule()
   }
 
-  /** Acknowledges everything up to an entry, but for what is held back; see `UnconfirmedAcks.addUpTo`. */
+  /** Acknowledges cumulatively up to an entry, except for undelivered entries; see `UnconfirmedAcks.addUpTo`. */
   addUpTo(
     entry: MessageId.EntryId,
     own: ReadonlyArray<MessageId.EntryId>,
@@ -191,11 +194,11 @@ export class Acknowledgements {
     const { entries, upTo } = this.unconfirmed.addUpTo(entry, own, ackGuard)
     this.deps.redelivery.onAcknowledgedUpTo(upTo)
     this.deps.cursor.doneUpTo(upTo)
-    for (const one of entries) this.stopWanting([one])
+    for (const one of entries) this.cancelRedelivery([one])
     return this.schedule()
   }
 
-  /** Tells the broker at once that these can't be read, and why. */
+  /** Acknowledges unreadable entries at once, with a validation error. */
   refuseEntries(entries: ReadonlyArray<MessageId.EntryId>, validationError: number): void {
     const { connection } = this.deps.subscription
     if (connection === undefined) return
@@ -220,11 +223,14 @@ export class Acknowledgements {
     return now
   }
 
-  /** Sends what is acknowledged. Without a connection it waits for the next one, and goes before the first FLOW. */
+  /**
+   * Sends the pending acknowledgements. Without a connection they wait, and are sent before the next connection's first
+   * FLOW.
+   */
   flush(): void {
     const { connection, isSeeking } = this.deps.subscription
     if (connection === undefined || isSeeking) return
-    // The receipt's time is also the time after which they are sent again.
+    // Always start a receipt, because its timeout also triggers the resend.
     if (this.unconfirmed.lacksReceipt) this.unconfirmed.receipt(this.beginGroup)
     const acks = this.unconfirmed.take()
     if (acks === undefined) return
@@ -238,7 +244,7 @@ export class Acknowledgements {
     let exit: Exit.Exit<void, PulsarError.PulsarError> = Exit.void
     const onAnswer = (answer: Exit.Exit<unknown, PulsarError.PulsarError>) => {
       if (Exit.isFailure(answer)) exit = answer
-      // What a lost connection leaves goes again with the next one.
+      // After a lost connection the acknowledgements stay unconfirmed, and are resent on the next one.
       if (--unanswered > 0 || connection.lost !== undefined) return
       if (Exit.isSuccess(exit)) this.deps.continuity.onConfirmed(acks.upTo, acks.entries)
       this.onAnswered(acks, exit)
@@ -247,7 +253,7 @@ export class Acknowledgements {
     this.asked.set(acks, () => ids.forEach((id) => connection.forget(id)))
   }
 
-  /** Requests that nobody waits for any more don't stay in the connection's table. */
+  /** Removes the requests whose answers no longer matter from the connection's table. */
   private forgetAnswers(): void {
     for (const [acks, forget] of this.asked) {
       if (this.unconfirmed.isUnanswered(acks)) continue
@@ -260,7 +266,8 @@ export class Acknowledgements {
     this.asked.delete(acks)
     if (!this.unconfirmed.isUnanswered(acks)) return
     const error = Option.getOrUndefined(Exit.findErrorOption(exit))
-    // A refusal may pass, as while a topic is unloaded. Then they go again when their time is over, or after a reconnect.
+    // Other errors may be temporary, as during a topic unload. Those acknowledgements are resent after their timeout or
+    // a reconnect.
     if (error === undefined || error.reason._tag === "NotAllowedError") this.unconfirmed.answered(acks)
     if (error === undefined) this.hasWarned = false
     else this.warnUnconfirmed(error)
@@ -294,7 +301,7 @@ export class Acknowledgements {
     if (since !== undefined) this.deps.timers.setAt("ackReceipt", since + limit)
   }
 
-  /** The commands of one flush; they are made when their request ids are known, if they need any. */
+  /** The ACK commands of one flush, as functions of their optional request id. */
   private ackCommands(
     connection: Connection,
     { entries, parts, upTo }: Acks<Receipt>
@@ -319,6 +326,6 @@ export class Acknowledgements {
   }
 }
 
-export const halfKnown = "it knows the first and the last chunk of its message only"
+export const halfKnown = "it names only the first and the last chunk of its message"
 export const isHalfKnown = ({ chunks, firstChunk }: MessageId.MessageId): boolean =>
   firstChunk !== undefined && chunks === undefined

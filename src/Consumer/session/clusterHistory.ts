@@ -1,15 +1,16 @@
 /**
- * The cluster that each message of a session came from. Mutable, without an Effect runtime.
+ * Records which cluster each message of a session came from. Mutable, without an Effect runtime.
  *
- * An id of one cluster may name another message on the next cluster, so nothing of an earlier cluster may be settled. A
- * message tells its cluster by its epoch. An id alone tells it by its ledger.
+ * An id of one cluster may name another message on the next cluster, so no message of an earlier cluster may be
+ * settled. A message's cluster follows from its epoch. For a bare id it follows from the ledger.
  */
 import type { MessageId } from "../../MessageId.ts"
 
-export const ofAnotherCluster = "the message is of another cluster: the client has switched since it came, and the " +
-  "message comes again if this cluster has it"
+export const ofAnotherCluster =
+  "this is a message of another cluster: the client has switched since it arrived, and the " +
+  "message is redelivered if this cluster has it"
 
-/** So many ledgers are remembered of each cluster. A ledger lasts ten minutes or more. */
+/** The most ledgers to remember per cluster. A ledger lasts ten minutes or more. */
 const maxLedgers = 1000
 
 export class ClusterHistory {
@@ -50,7 +51,7 @@ export class ClusterHistory {
     if (this.ledgers.size > maxLedgers) this.ledgers.delete(this.ledgers.values().next().value!)
   }
 
-  /** The id of a message was made. */
+  /** Remembers an id of the current cluster whose ledger number also occurred on another cluster. */
   onNamed(id: MessageId, epoch: number): void {
     if (this.isForeignId(id) && !this.isForeign(epoch)) this.ownIds.add(id)
   }

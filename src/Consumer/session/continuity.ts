@@ -1,15 +1,18 @@
 /**
- * The rule for what a session may keep over a reconnect. Mutable, one a session, without an Effect runtime.
+ * Decides whether a session's message ids are still valid after a reconnect. Mutable, one per session, without an
+ * Effect runtime.
  *
- * A session remembers ids: its position, its acknowledgements, the messages in the application's hands. They are true only for the
- * same topic and the same cursor, and a broker names neither. So after each subscribe, before anything is acknowledged or
- * delivered, the session asks for the topic's last message and the subscription's mark. This file judges the answer, and
- * `session.ts` forgets what the verdict says. docs/architecture.md has the table.
+ * A session remembers its position, its acknowledgements and the application's messages by id. These ids are valid only
+ * for the same topic and the same cursor, and a broker identifies neither. So after each subscribe the session first
+ * requests the last message id and the mark-delete position ("mark"). This file judges the answer, and `session.ts`
+ * acts on the verdict. docs/architecture.md has the table.
  */
 import { before, comparePositions, type EntryId, isEntry, type MessageId } from "../../MessageId.ts"
 import { isEnd } from "../position.ts"
 
-/** The last message of a topic, and the last entry up to which the subscription has acknowledged everything. */
+/**
+ * The broker's answer to GET_LAST_MESSAGE_ID: the topic's last message, and the subscription's mark-delete position.
+ */
 export interface Last {
   readonly last: MessageId
   readonly mark: EntryId | undefined
@@ -17,18 +20,21 @@ export interface Last {
 
 export type Verdict =
   | "same"
-  /** The subscription may have been reset. A reset that doesn't move the mark back looks like an unload on one broker. */
+  /**
+   * The subscription may have been reset. A reset that doesn't move the mark-delete position back looks like a topic
+   * unload.
+   */
   | "maybeReset"
   /** The broker has lost acknowledgements that it had confirmed. */
   | "reset"
-  /** The broker may no longer store the entries at which a non-durable session wanted to go on. */
+  /** The broker may have deleted the entries at which a non-durable session wanted to resume. */
   | "trimmed"
   /** The topic lacks entries that it had, so ids mean other messages now. */
   | "otherTopic"
 
 /** A subscribe that has succeeded. */
 export interface Subscribed {
-  /** Undefined when the broker could not answer. */
+  /** The last message id and the mark-delete position. Undefined when the broker could not answer. */
   readonly answer: Last | undefined
   /** The entry that a non-durable session asked to begin with. */
   readonly from: EntryId | undefined
@@ -46,9 +52,11 @@ export class Continuity {
   private readonly isReader: boolean
   /** The furthest entry that the topic is known to have had. */
   private reach: EntryId | undefined
-  /** A durable subscription's mark is here or further. Of a non-durable one this is the mark at its last subscribe. */
+  /** Durable: a lower bound of the mark-delete position. Non-durable: that position at the last subscribe. */
   private mark: EntryId | undefined
-  /** The broker that has closed the consumer. A reset does that, and leaves the topic where it is. */
+  /**
+   * The broker that closed the consumer. A subscription reset closes consumers and leaves the topic on the same broker.
+   */
   private closedOn: string | undefined
 
   constructor({ durable, isReader }: { readonly durable: boolean; readonly isReader: boolean }) {
@@ -56,7 +64,7 @@ export class Continuity {
     this.isReader = isReader
   }
 
-  /** The session itself goes to another position or cluster. */
+  /** Forgets the known positions, because the session itself seeks or switches clusters. */
   forget(): void {
     this.reach = this.mark = this.closedOn = undefined
   }
@@ -70,7 +78,10 @@ export class Continuity {
     if (this.durable && mark !== undefined) this.mark = later(this.mark, mark)
   }
 
-  /** The broker has confirmed these acknowledgements. Only entries in their order count, so the real mark may be further. */
+  /**
+   * Advances the known mark-delete position by confirmed acknowledgements. Only consecutive entries count, so the real
+   * position may be further.
+   */
   onConfirmed(upTo: EntryId | undefined, entries: ReadonlyArray<EntryId>): void {
     const mark = upTo === undefined ? this.mark : later(this.mark, upTo)
     if (!this.durable || mark === undefined) return
@@ -97,7 +108,7 @@ export class Continuity {
     const known = this.mark
     if (answer?.mark === undefined) return this.durable ? "maybeReset" : known === undefined ? "same" : "trimmed"
     const { last, mark } = answer
-    // A trimmed topic has no last message, but its mark shows how far it goes.
+    // A trimmed topic has no last message, but the mark-delete position shows where it ends.
     const end = later(last, mark)
     const endsEarly = this.reach !== undefined && !isEnd(end) && isBefore(end, this.reach)
     if ((endsEarly && !this.mayHideEnd(last, mark, subscribed)) || this.lacksPosition(mark, from)) return "otherTopic"
@@ -110,10 +121,12 @@ export class Continuity {
 
   /** Whether the same topic can seem to end before an entry that it had. */
   private mayHideEnd(last: EntryId, mark: EntryId, { from, isLastCompacted }: Subscribed): boolean {
-    // Compaction may remove the last messages. Then the mark decides: the same topic still has the session's position.
+    // Compaction may remove the last messages. Then it is the same topic if the mark-delete position has not moved
+    // back.
     const position = this.durable ? this.mark : from && !isEnd(from) ? before(from) : undefined
     if (isLastCompacted && (position === undefined || !isBefore(mark, position))) return true
-    // A reset to the earliest message of a wholly trimmed topic puts the mark before its last ledger (seen on 4.0.8).
+    // A reset to the earliest message of a fully trimmed topic puts the mark-delete position before its last ledger
+    // (seen on 4.0.8).
     return !isEntry(last) && mark.ledgerId === this.reach?.ledgerId && (this.durable || this.closedOn !== undefined)
   }
 

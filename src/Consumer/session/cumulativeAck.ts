@@ -1,54 +1,56 @@
 /**
- * The guard that keeps a cumulative acknowledgement from taking more with it than the application meant. Mutable, one for each
- * fresh start of a session, without an Effect runtime.
+ * Keeps a cumulative acknowledgement from covering messages that the application never received. Mutable, one per
+ * session epoch, without an Effect runtime.
  *
- * "All up to this message" means messages that the application was handed. On the topic there is more in front of it:
- * chunks of a message that isn't whole yet, or that ends behind it, and what was passed over and is wanted again.
- * Acknowledging those would lose them. So all is acknowledged up to the first of them, and from there on only what was
- * handed over, entry by entry.
+ * Before the acknowledged message there may be "held" entries: chunks of a message that is unfinished or ends later,
+ * and skipped messages that await redelivery. Acknowledging those would lose them. So the cumulative ACK stops before
+ * the first held entry, and the delivered entries after it are acknowledged individually.
  *
- * A message that was received before the last fresh start is acknowledged by what was known then: of what has come since,
- * nobody knows yet whether the application will get it, and what it had got by then it means.
+ * A message from an earlier epoch is acknowledged through that epoch's guard, which knows what had been delivered by
+ * then.
  */
 import { before, compareEntries as compare, type EntryId, firstOf, keyOf, lastOf } from "../../MessageId.ts"
 import * as EntrySet from "../../MessageId/entrySet.ts"
 
-/** A delivered entry of which the application has not got every message. */
+/** An entry with messages that the application has not received. */
 export interface Delivered {
   readonly entries: ReadonlyArray<EntryId>
   readonly stale: ReadonlyArray<EntryId>
   readonly batchSize: number
-  /** Acknowledges the messages of a batch that are not spared. */
-  takeAlong(): void
+  /** Acknowledges the batch's messages, except the undelivered ones. */
+  ackDeliveredMessages(): void
 }
 
-/** So many messages with others between their chunks are known each by itself. */
-const maxWide = 1000
+/** The most interleaved chunked messages to track individually. */
+const maxInterleaved = 1000
 
 export class CumulativeAckGuard {
-  /** Entries that have arrived, and of which the application has no message. */
+  /** The entries that have arrived but were not delivered as a message. */
   private readonly held = EntrySet.makeMutable()
   /** The batch indexes of the messages that were taken and not delivered. */
   private readonly spared = new WeakMap<Delivered, Set<number>>()
-  /** Held batches whose delivered messages the next cumulative acknowledgement takes along, by their entry. */
+  /** The partly delivered batches, by entry. The next cumulative acknowledgement covers their delivered messages. */
   private readonly batches = new Map<string, Delivered>()
-  /** Messages with others between their chunks, by their last entry: all of one is acknowledged, or nothing. */
-  private readonly wide = new Map<string, EntrySet.EntrySet>()
-  /** The furthest entry of those. */
+  /**
+   * The chunked messages that are interleaved with other entries, by last entry. Each is acknowledged whole or not at
+   * all.
+   */
+  private readonly interleaved = new Map<string, EntrySet.EntrySet>()
+  /** The furthest entry of any interleaved chunked message. */
   private end: EntryId | undefined
   /** The entries that were delivered after the first held one. None of them is held. */
-  private passedBy = EntrySet.makeMutable()
+  private deliveredAfterHeld = EntrySet.makeMutable()
   private latest: ReadonlyArray<EntryId> | undefined
 
-  /** Whether there is nothing but messages, one behind the other. */
+  /** Whether no entry is held and no chunked message is interleaved. */
   get isIdle(): boolean {
-    return this.held.size === 0 && this.wide.size === 0
+    return this.held.size === 0 && this.interleaved.size === 0
   }
 
-  /** These have come, and are no message for the application; or not yet. */
+  /** Protects entries that have arrived but are not, or not yet, a message for the application. */
   hold(entries: ReadonlyArray<EntryId>): void {
     EntrySet.addInPlace(this.held, entries)
-    EntrySet.removeInPlace(this.passedBy, entries)
+    EntrySet.removeInPlace(this.deliveredAfterHeld, entries)
   }
 
   /** A taken message is not delivered, or not yet: it is undecodable, incomplete, or waits for its value. */
@@ -62,65 +64,68 @@ export class CumulativeAckGuard {
     return this.held.size > 0 && this.spared.get(received)?.has(batchIndex) === true
   }
 
-  /** A message is delivered, after all if it was spared. */
+  /** Ends the protection of a message, because it is now delivered. */
   unspare(received: Delivered, batchIndex: number): void {
     const spared = this.held.size === 0 ? undefined : this.spared.get(received)
     if (spared?.delete(batchIndex) !== true) return
     if (spared.size > 0) return void this.batches.set(keyOf(received.entries[0]), received)
     const entries = [...received.entries, ...received.stale]
     this.release(entries)
-    this.notePassed(entries)
+    this.noteDelivered(entries)
   }
 
-  /** These are a message, which the application gets in its turn. */
+  /** Ends the protection of chunks that are now assembled into a queued message. */
   release(entries: ReadonlyArray<EntryId>): void {
     const all = EntrySet.fromEntries(entries)
     this.unhold(entries)
     if (all.runs.length > 1) {
       const last = lastOf(entries)
-      this.wide.set(keyOf(last), all)
+      this.interleaved.set(keyOf(last), all)
       if (this.end === undefined || compare(this.end, last) < 0) this.end = last
-      if (this.wide.size > maxWide) this.forgetOne()
+      if (this.interleaved.size > maxInterleaved) this.forgetOne()
     }
     this.tidy()
   }
 
-  /** The oldest one is never taken along from now on: it may come again, and isn't lost. */
+  /**
+   * Stops tracking the oldest interleaved message, and holds its chunks for good. It may be redelivered, but is never
+   * lost.
+   */
   private forgetOne(): void {
-    for (const [key, all] of this.wide) {
-      this.wide.delete(key)
+    for (const [key, all] of this.interleaved) {
+      this.interleaved.delete(key)
       return this.hold(EntrySet.toArray(all))
     }
   }
 
-  /** The end of the message that was handed over last. */
+  /** The last entry of the most recently delivered message. */
   get reach(): EntryId | undefined {
     return this.latest && lastOf(this.latest)
   }
 
-  /** Whether everything up to an entry was handed over, or is held. */
+  /** Whether all entries up to this one were delivered or are held. */
   reaches(entry: EntryId): boolean {
     const { reach } = this
     return reach !== undefined && compare(entry, reach) <= 0
   }
 
-  /** A message in these entries is handed over. */
-  passed(entries: ReadonlyArray<EntryId>): void {
+  /** Records the delivery of the message in these entries. */
+  onDelivered(entries: ReadonlyArray<EntryId>): void {
     this.latest = entries
-    this.notePassed(entries)
+    this.noteDelivered(entries)
   }
 
-  private notePassed(entries: ReadonlyArray<EntryId>): void {
+  private noteDelivered(entries: ReadonlyArray<EntryId>): void {
     if (this.isIdle) return
     if (this.held.size === 0 && compare(this.end!, lastOf(entries)) < 0) return
-    EntrySet.addInPlace(this.passedBy, entries.filter((entry) => !EntrySet.has(this.held, entry)))
+    EntrySet.addInPlace(this.deliveredAfterHeld, entries.filter((entry) => !EntrySet.has(this.held, entry)))
   }
 
-  /** These are acknowledged, all that there are of a message. */
+  /** Records that all entries of a message are acknowledged. */
   settled(entries: ReadonlyArray<EntryId>): void {
     if (this.isIdle || entries.length === 0) return
     this.unhold(entries)
-    if (this.wide.size > 0) this.wide.delete(keyOf(lastOf(entries)))
+    if (this.interleaved.size > 0) this.interleaved.delete(keyOf(lastOf(entries)))
     this.tidy()
   }
 
@@ -131,15 +136,15 @@ export class CumulativeAckGuard {
 
   /** Forgets the delivered entries that no held entry precedes. */
   private tidy(): void {
-    if (this.passedBy.size === 0 || this.held.size > 0) return
-    this.passedBy = EntrySet.makeMutable(
-      this.wide.size === 0 ? EntrySet.empty : EntrySet.upTo(this.passedBy, this.end!)
+    if (this.deliveredAfterHeld.size === 0 || this.held.size > 0) return
+    this.deliveredAfterHeld = EntrySet.makeMutable(
+      this.interleaved.size === 0 ? EntrySet.empty : EntrySet.upTo(this.deliveredAfterHeld, this.end!)
     )
   }
 
   /**
-   * The ids to send to acknowledge all messages up to `entry`: everything up to a place, and single entries behind it. `own`
-   * are all entries of the message that is named.
+   * Splits a cumulative acknowledgement of `entry` into a safe cumulative position and individual entries after it.
+   * `own` has all entries of the acknowledged message.
    */
   acknowledge(
     entry: EntryId,
@@ -149,22 +154,22 @@ export class CumulativeAckGuard {
     for (const [key, batch] of this.batches) {
       if (compare(batch.entries[0], entry) > 0) continue
       this.batches.delete(key)
-      batch.takeAlong()
+      batch.ackDeliveredMessages()
     }
     // The chunks of messages that begin before `entry` and end after it.
     let straddling = EntrySet.empty
-    for (const [key, all] of this.wide) {
-      if (EntrySet.upTo(all, entry).size === all.size) this.wide.delete(key)
+    for (const [key, all] of this.interleaved) {
+      if (EntrySet.upTo(all, entry).size === all.size) this.interleaved.delete(key)
       else if (compare(EntrySet.first(all)!, entry) <= 0) straddling = EntrySet.union(straddling, all)
     }
     const firsts = [EntrySet.first(this.held), EntrySet.first(straddling)].filter((first) => first !== undefined)
     const first = firsts.length === 0 ? undefined : firstOf(firsts)
     const upTo = first === undefined || compare(entry, first) < 0 ? entry : before(first)
     const done = EntrySet.union(
-      EntrySet.without(EntrySet.upTo(this.passedBy, entry), straddling),
+      EntrySet.without(EntrySet.upTo(this.deliveredAfterHeld, entry), straddling),
       EntrySet.fromEntries(own)
     )
-    if (this.passedBy.size > 0) EntrySet.removeInPlace(this.passedBy, EntrySet.toArray(done))
+    if (this.deliveredAfterHeld.size > 0) EntrySet.removeInPlace(this.deliveredAfterHeld, EntrySet.toArray(done))
     this.tidy()
     return { upTo, entries: EntrySet.toArray(EntrySet.without(done, EntrySet.upTo(done, upTo))) }
   }

@@ -1,12 +1,12 @@
 /**
- * Where a session stands on its topic. Mutable, one a session, without an Effect runtime.
+ * A session's position on its topic. Mutable, one per session, without an Effect runtime.
  *
- * A subscription without a cursor on the broker has it here: everything up to `taken` was handed over, and after a
- * reconnect it goes on behind that. A durable subscription has its cursor on the broker; here is only what is to be
- * dropped after a seek that went into the middle of an entry.
+ * For a non-durable subscription this is the only lasting cursor: all messages up to `taken` were delivered, and a
+ * reconnect resumes after them. For a durable subscription it only records which messages to drop after a seek into a
+ * batch or between chunks.
  *
- * Where a subscription is shared, others' messages may come from anywhere on the topic. There it is known entry by entry
- * what was handed over, not by a place.
+ * On Shared and Key_Shared, redeliveries arrive from anywhere on the topic. There the delivered entries are tracked
+ * individually.
  */
 import {
   compareEntries,
@@ -23,60 +23,65 @@ import {
 import * as EntrySet from "../../MessageId/entrySet.ts"
 import * as TopicPosition from "../position.ts"
 
-/** A message that was received, not handed over, and is forgotten: it comes again. */
+/** A queued message that was dropped before delivery, and must be read again. */
 export interface Forgotten {
   readonly messageId: MessageId
   readonly received: { readonly entries: ReadonlyArray<EntryId> }
 }
 
-/** Entries are missing between two that came. */
+/** A gap in the ids of two entries that arrived one after the other. */
 export interface Gap {
-  /** Undefined when none had come yet. */
+  /** The entry before the gap. Undefined if none had arrived. */
   readonly before: EntryId | undefined
   readonly first: EntryId
 }
 
-/** So many runs of neighbouring entries are known of those that were handed over where others get messages, too. */
+/** The most ranges of delivered entries to remember on a Shared or Key_Shared subscription. */
 const maxRuns = 4000
 
 export class Cursor {
-  /** A gap that may be the broker's fault. Nothing after it is handed over, and a new subscription begins before it. */
+  /**
+   * A gap that the broker may have caused by skipping. Later entries are held back, and a resubscribe starts before it.
+   */
   gap: Gap | undefined
   /** Whether the session began with the first message of the topic. */
   isFromEarliest = false
-  /** Everything up to here was handed over, or lies before the start. */
+  /** All messages up to this id were delivered, or are before the start position. */
   private taken: MessageId | undefined
-  /** Where the session at the broker begins, this entry included. */
+  /** The first entry of the current subscription on the broker. */
   private from: EntryId | undefined
-  /** Nothing up to here is ever handed over. */
+  /** The start position. Messages up to this id are never delivered. */
   private start: MessageId | undefined
-  /** Messages up to here were handed over before, but for what was wanted again. */
+  /**
+   * Messages up to this id were delivered before the resubscribe. They are dropped unless their redelivery was
+   * requested.
+   */
   private dropped: MessageId | undefined
-  /** The entry that came last from there: everything up to it waits, is held, is wanted again, or is done. */
+  /** The furthest entry that has arrived since the last subscribe. */
   private arrived: EntryId | undefined
-  /** Asked for again, and not handed over yet: what is behind them may have been. */
+  /** The entries that await redelivery. Later entries may already have been delivered. */
   private readonly wanted = new Map<string, EntryId>()
-  /** The entries that a reader wanted at its last subscribe, and that have not come since. */
+  /** The entries that a reader awaited at its last subscribe, and that have not arrived since. */
   private readonly outstanding = new Set<string>()
   /**
-   * Chunks that a reader was handed while something in front of them was wanted. They are told to the broker when it
-   * begins in front of them: sent again they could push out what is wanted, each time.
+   * The chunks that a reader received while an earlier entry awaited redelivery. They are acknowledged after a
+   * resubscribe. Otherwise the broker would resend them, and they could evict the awaited message each time.
    */
-  private readonly behindWanted = new Map<string, EntryId>()
+  private readonly deliveredAfterWanted = new Map<string, EntryId>()
   private readonly isReader: boolean
   private readonly isShared: boolean
-  /** On a shared subscription: what was handed over, and what of it before the session went on. */
-  private handed = EntrySet.empty
-  private handedBefore = EntrySet.empty
+  /** On Shared and Key_Shared: the delivered entries, and those among them from before the last resubscribe. */
+  private delivered = EntrySet.empty
+  private deliveredBefore = EntrySet.empty
 
-  /** A reader is handed nothing twice, in whatever order it comes. A consumer may ask for what it was handed. */
+  /** A reader never gets a message twice, in whatever order it arrives. A consumer may request redelivery. */
   constructor(start: TopicPosition.TopicPosition | undefined, isReader = false, isShared = false) {
     this.isReader = isReader
     this.isShared = isShared
     this.moveTo(start)
   }
 
-  /** Everything begins anew, at this place; undefined: wherever the broker says, until {@link pin} tells. */
+  /** Resets the cursor to a position. Undefined leaves the position to the broker, until {@link pin} is called. */
   moveTo(place: TopicPosition.TopicPosition | undefined): void {
     this.taken = place?.after
     this.start = place?.after
@@ -84,104 +89,110 @@ export class Cursor {
     this.from = place?.from
     this.isFromEarliest = place !== undefined && compareEntries(place.from, earliest) === 0
     this.arrived = this.gap = undefined
-    this.handed = this.handedBefore = EntrySet.empty
+    this.delivered = this.deliveredBefore = EntrySet.empty
     this.wanted.clear()
     this.outstanding.clear()
-    this.behindWanted.clear()
+    this.deliveredAfterWanted.clear()
   }
 
-  /** The session is at a time, whose position only the broker knows. Should it forget that, the session begins with too much. */
+  /**
+   * Resets the cursor after a seek to a time, whose position only the broker knows. If the broker loses it, the session
+   * restarts at the earliest message.
+   */
   moveToTime(): void {
     this.moveTo(TopicPosition.everything)
     this.isFromEarliest = false
   }
 
-  /** Whether it is known where the session stands. An end of the topic is another place tomorrow. */
+  /** Whether the position is a real message id. `earliest` and `latest` are not, because they move over time. */
   get isPinned(): boolean {
     return this.taken !== undefined && !TopicPosition.isEnd(this.taken)
   }
 
-  /** The broker says where the session stands. */
+  /** Sets the position to the mark-delete position that the broker has reported. */
   pin({ entryId, ledgerId }: EntryId): void {
     this.moveTo(TopicPosition.ofMessage(new MessageId(ledgerId, entryId), false))
   }
 
-  /** Everything behind this entry is wanted again, handed over or not; but nothing from before the start. */
+  /** Rewinds to redeliver all entries after the mark-delete position, but none before the start position. */
   goBack(mark: EntryId): void {
     const { start } = this
-    // The mark says nothing of compacted messages, which may lie before the first stored ledger.
+    // The mark-delete position ignores compacted messages, which may be older than the first stored ledger.
     if (this.isFromEarliest && !isEntry(mark)) return this.moveTo(TopicPosition.everything)
-    // A mark that is no place on the topic.
+    // The mark-delete position is `earliest` or `latest`, and names no entry.
     if (TopicPosition.isEnd(mark)) return
     this.pin(mark)
     if (start === undefined || TopicPosition.isEnd(start) || compareEntries(start, this.start!) < 0) return
     this.start = this.taken = this.dropped = start
   }
 
-  /** Whether a message that came, in these entries, is to be dropped. */
+  /** Whether to drop the message in these entries, because it is before the start or was already delivered. */
   isDropped(entries: ReadonlyArray<EntryId>, batchIndex: number): boolean {
     const last = entries.length === 1 ? entries[0] : lastOf(entries)
     return isUpTo(last, batchIndex, this.start) ||
       (isUpTo(last, batchIndex, this.dropped) && !this.isWanted(entries))
   }
 
-  /** On a shared subscription: whether an entry was handed over before the session went on, and isn't wanted again. */
-  isHanded(entry: EntryId): boolean {
-    return EntrySet.has(this.handedBefore, entry) && !this.isWanted([entry])
+  /** On Shared and Key_Shared: whether an entry was delivered before the last resubscribe, and awaits no redelivery. */
+  wasDelivered(entry: EntryId): boolean {
+    return EntrySet.has(this.deliveredBefore, entry) && !this.isWanted([entry])
   }
 
-  /** Whether one of these lies in front of where the session at the broker began: there it can't be asked for. */
-  isBehind(entries: ReadonlyArray<EntryId>): boolean {
+  /**
+   * Whether one of these entries is before the current subscription's start, so that the broker can't redeliver it
+   * there.
+   */
+  isBeforeStart(entries: ReadonlyArray<EntryId>): boolean {
     const { from } = this
     return from !== undefined && !TopicPosition.isEnd(from) && entries.some((entry) => compareEntries(entry, from) < 0)
   }
 
-  /** The wanted entries that lie there. */
-  get wantedBehind(): ReadonlyArray<EntryId> {
-    return [...this.wanted.values()].filter((entry) => this.isBehind([entry]))
+  /** The entries that await redelivery and are before the current subscription's start. */
+  get wantedBeforeStart(): ReadonlyArray<EntryId> {
+    return [...this.wanted.values()].filter((entry) => this.isBeforeStart([entry]))
   }
 
   private isWanted(entries: ReadonlyArray<EntryId>): boolean {
     return this.wanted.size > 0 && entries.some((entry) => this.wanted.has(keyOf(entry)))
   }
 
-  /** Whether something up to this message was asked for again and is still to come. */
+  /** Whether an entry up to this message still awaits redelivery. */
   wantsUpTo(last: MessageId): boolean {
     if (this.wanted.size === 0) return false
     for (const entry of this.wanted.values()) if (compareEntries(entry, last) <= 0 && !this.isGone(entry)) return true
     return false
   }
 
-  /** Whether the broker has left out a wanted entry. Then it is trimmed or compacted away. */
+  /** Whether the broker has skipped an entry that awaits redelivery. The entry was then trimmed or compacted away. */
   private isGone(entry: EntryId): boolean {
     const { arrived, gap } = this
     return gap === undefined && arrived !== undefined && compareEntries(entry, arrived) < 0 &&
       this.outstanding.has(keyOf(entry))
   }
 
-  /** Entries of a message that was given up, or could not be decrypted, are asked for again. */
+  /** Records that these entries await redelivery. */
   want(entries: ReadonlyArray<EntryId>): void {
     for (const entry of entries) {
       this.wanted.set(keyOf(entry), entry)
-      this.behindWanted.delete(keyOf(entry))
+      this.deliveredAfterWanted.delete(keyOf(entry))
     }
   }
 
-  /** A message is done with, whether or not it was asked for again. */
+  /** Records that these entries no longer await redelivery. */
   done(entries: ReadonlyArray<EntryId>): void {
     if (this.wanted.size === 0) return
     for (const entry of entries) this.wanted.delete(keyOf(entry))
-    if (this.wanted.size === 0) this.behindWanted.clear()
+    if (this.wanted.size === 0) this.deliveredAfterWanted.clear()
   }
 
-  /** So is everything up to here. */
+  /** Records that no entry up to `end` awaits redelivery. */
   doneUpTo(end: EntryId): void {
     this.done([...this.wanted.values()].filter((entry) => compareEntries(entry, end) <= 0))
   }
 
-  /** Entries that the broker need not send, though it begins in front of them. */
+  /** The delivered chunks to acknowledge after a resubscribe, so that the broker doesn't resend them. */
   get settled(): ReadonlyArray<EntryId> {
-    return [...this.behindWanted.values()]
+    return [...this.deliveredAfterWanted.values()]
   }
 
   onArrived(entry: EntryId): void {
@@ -189,12 +200,12 @@ export class Cursor {
     if (this.outstanding.size > 0) this.outstanding.delete(keyOf(entry))
   }
 
-  /** The furthest entry that has come from where the session stands. */
+  /** The furthest entry that has arrived since the last subscribe. */
   get furthest(): EntryId | undefined {
     return this.arrived
   }
 
-  /** Whether messages up to this entry were handed over, or lie before the start. */
+  /** Whether the messages up to this entry were delivered, or are before the start position. */
   hasTaken(entry: EntryId): boolean {
     return this.taken !== undefined && comparePositions(entry, this.taken) <= 0
   }
@@ -202,25 +213,25 @@ export class Cursor {
   onTaken(id: MessageId): void {
     if (this.isReader && this.wanted.size > 0) {
       for (const entry of id.chunks ?? []) {
-        if (!this.wanted.has(keyOf(entry))) this.behindWanted.set(keyOf(entry), entry)
+        if (!this.wanted.has(keyOf(entry))) this.deliveredAfterWanted.set(keyOf(entry), entry)
       }
     }
     if (this.isReader && isUpTo(id, id.batchIndex, this.taken)) return
     this.taken = id
-    // A batch counts as handed over with its last message.
+    // A batch counts as delivered with its last message.
     if (!this.isShared || id.batchIndex + 1 < id.batchSize) return
-    this.handed = EntrySet.atMost(EntrySet.addAll(this.handed, id.chunks ?? [id]), maxRuns)
+    this.delivered = EntrySet.atMost(EntrySet.addAll(this.delivered, id.chunks ?? [id]), maxRuns)
   }
 
-  /** A message that was taken waits again: nobody has seen it. */
+  /** Undoes `onTaken` for a message that is back in the receiver queue. */
   onPutBack(id: MessageId): void {
-    if (this.isShared) this.handed = EntrySet.without(this.handed, EntrySet.fromEntries(id.chunks ?? [id]))
+    if (this.isShared) this.delivered = EntrySet.without(this.delivered, EntrySet.fromEntries(id.chunks ?? [id]))
     if (isUpTo(id, id.batchIndex, this.taken) && !this.isWanted(id.chunks ?? [id])) {
       this.taken = TopicPosition.ofMessage(id, true).after
     }
   }
 
-  /** Whether there is nothing left up to this message. `isIdle`: nothing that came waits, in part or whole. */
+  /** Whether nothing is left to deliver up to this message. `isIdle` means that no message or chunk is buffered. */
   isPast(last: MessageId, isIdle: boolean): boolean {
     if (this.wantsUpTo(last)) return false
     if (!isEntry(last) || isUpTo(last, last.batchIndex, this.taken)) return true
@@ -228,13 +239,13 @@ export class Cursor {
   }
 
   /**
-   * Where a subscription without a cursor on the broker goes on: behind what was handed over, but not behind an entry
-   * that was forgotten, or is held in part. What lies between the two was handed over and comes again; it is dropped.
-   * Undefined when it begins where its options say.
+   * The entry at which a non-durable subscription resumes: after the delivered messages, but no later than any entry
+   * that is still needed. Delivered messages that arrive again are dropped. Undefined means the start position of the
+   * options.
    */
-  again(forgotten: ReadonlyArray<Forgotten>, held: EntryId | undefined): EntryId | undefined {
+  resumeFrom(forgotten: ReadonlyArray<Forgotten>, held: EntryId | undefined): EntryId | undefined {
     this.done([...this.wanted.values()].filter((entry) => this.isGone(entry)))
-    // An incomplete message is queued when it is given up. The messages after it may have been handed over by then.
+    // An incomplete message is queued only when it is given up. Later messages may have been delivered by then.
     for (const { messageId, received } of this.isReader ? forgotten : []) {
       if (isUpTo(messageId, messageId.batchIndex, this.taken)) this.want(received.entries)
     }
@@ -245,12 +256,12 @@ export class Cursor {
       this.taken = TopicPosition.ofMessage(first.messageId, true).after
     }
     const { taken } = this
-    if (this.isShared) this.handedBefore = this.handed
+    if (this.isShared) this.deliveredBefore = this.delivered
     else this.dropped = taken
     const candidates = forgotten.map(({ received }) => firstOf(received.entries))
     for (const entry of this.wanted.values()) candidates.push(entry)
     if (held !== undefined) candidates.push(held)
-    // Not behind what was taken: what had come in front of it may have been forgotten, and not come since.
+    // Resume from `arrived`, not from `taken`: an earlier entry may have been dropped and not yet redelivered.
     if (this.arrived !== undefined) candidates.push(TopicPosition.next(this.arrived))
     else if (this.from !== undefined) candidates.push(this.from)
     this.from = candidates.sort(comparePositions)[0]

@@ -1,16 +1,12 @@
 /**
- * Decryption in front of a consumer session: encrypted entries come in, decrypted ones go on, in their order.
+ * Decrypts a session's entries, in their order of arrival. Mutable, one per session.
  *
- * A plain class with mutable fields, driven by calls. With its data key at hand an entry goes on at once. Otherwise it
- * waits, and everything behind it, until the key source has answered or its time is up; its permits stay spent, so the
- * broker sends no more than the window. Data keys are kept: the source is asked once for each. A failure is remembered for
- * a moment only, so that the key that comes later is found, and a backlog doesn't ask for each of its entries.
+ * An entry whose data key is cached passes at once. Otherwise it waits, with all later entries, until the key source
+ * answers or times out. Waiting entries keep their permits, which limits how many the broker sends. A failed key
+ * request is cached briefly, so a backlog doesn't repeat it per entry, and a key added later is still found.
  *
- * Each chunk is decrypted on its own, before anything is put together. Of a chunked message whose first chunk can't be
- * decrypted none of the others is let through, whatever has become of the key meanwhile: they would be the tail of
- * nothing.
- *
- * Decryption looks into no message: batches and chunks are the entry reader's.
+ * Each chunk is decrypted separately, before assembly. If the first chunk of a message fails, its other chunks fail
+ * too, even if the key has become available.
  */
 import * as Effect from "effect/Effect"
 import type * as Fiber from "effect/Fiber"
@@ -37,7 +33,7 @@ import type { SessionBuffer } from "./sessionBuffer.ts"
 import type { Subscription } from "./subscription.ts"
 import type { RunFork, Timers } from "./timers.ts"
 
-/** An entry whose permits are spent. */
+/** An entry that has arrived and has used its permits. */
 export interface Arrived {
   readonly command: CommandMessage
   readonly entry: EntryId
@@ -46,16 +42,16 @@ export interface Arrived {
   readonly brokerEntryMetadata: BrokerEntryMetadata | undefined
   readonly checksum: number | undefined
   readonly cost: number
-  /** The entry's weight while it is here, in bytes. */
+  /** The bytes that the entry counts against `maxReceiveBytes`. */
   readonly weight: number
 }
 
-/** The entry reader, as far as entries go back to it. */
+/** The entry reader's methods that receive entries after decryption. */
 interface Reader {
-  /** An entry goes on, decrypted or as it came. */
+  /** Processes an entry, whether decrypted or unchanged. */
   onEntry(arrived: Arrived): void
-  /** An entry isn't handed over, and is wanted again. */
-  askAgain(arrived: Arrived): void
+  /** Requests later redelivery of an entry that could not be decrypted. */
+  redeliverLater(arrived: Arrived): void
 }
 
 interface Deps {
@@ -65,7 +61,7 @@ interface Deps {
   readonly reader: Reader
   readonly acks: Acknowledgements
   readonly subscription: Subscription
-  /** The buffer counts the entries that wait here, and offers those that go on after their read. */
+  /** Counts the bytes of waiting entries, and queues the messages that are decrypted after their socket read. */
   readonly buffer: SessionBuffer
 }
 
@@ -74,20 +70,20 @@ interface Failed {
   readonly until: number
 }
 
-/** Data keys that are remembered. A producer has one at a time. */
+/** The most data keys to cache. A producer uses one at a time. */
 const maxKnown = 1000
-/** A failure counts for so long, in milliseconds. */
+/** How long a failed key request is cached, in milliseconds. */
 export const failureMillis = 1000
-/** Data keys that are asked for at the same time. */
+/** The most concurrent requests for data keys. */
 const maxAsking = 16
-/** Chunked messages that are remembered because their first chunk was not let through. */
+/** The most chunked messages to remember whose first chunk could not be decrypted. */
 const maxBroken = 1000
 
 export class Decryption {
   private readonly settings: Settings
   private readonly deps: Deps
   private readonly waiting = new Fifo<Arrived>()
-  /** By the encrypted data key, the one used last at the end. */
+  /** The decrypted data keys, by the hash of their encrypted form, least recently used first. */
   private readonly known = new Map<string, EncryptionContext.Found>()
   private readonly failures = new Map<string, Failed>()
   private readonly asking = new Map<string, Fiber.Fiber<void>>()
@@ -98,25 +94,25 @@ export class Decryption {
     this.deps = deps
   }
 
-  /** Whether entries wait, and those that come have to wait behind them. */
+  /** Whether entries wait for a data key, so that new entries must queue after them. */
   get isHolding(): boolean {
     return this.waiting.length > 0
   }
 
-  /** The first entry that waits. */
+  /** The first entry that waits for a data key. */
   get first(): EntryId | undefined {
     return this.waiting.peek()?.entry
   }
 
   decryptEntry(arrived: Arrived): void {
-    const way = this.isHolding ? undefined : this.wayOf(arrived)
-    if (way !== undefined) return way()
+    const action = this.isHolding ? undefined : this.actionFor(arrived)
+    if (action !== undefined) return action()
     this.waiting.push(arrived)
     this.deps.buffer.permits.hold(arrived.weight)
-    this.prepare(arrived.metadata.encryptionKeys)
+    this.requestKey(arrived.metadata.encryptionKeys)
   }
 
-  /** Forgets what waits, and gives it. What is being asked for may still be of use. */
+  /** Drops and returns the waiting entries. Running key requests continue, as their results stay useful. */
   forgetEpoch(): ReadonlyArray<Arrived> {
     this.broken.clear()
     return this.waiting.clear()
@@ -128,8 +124,8 @@ export class Decryption {
     this.asking.clear()
   }
 
-  /** How an entry goes on. Undefined when its data key has to be waited for. */
-  private wayOf(arrived: Arrived): (() => void) | undefined {
+  /** Returns the function that processes an entry. Undefined while the entry's data key is pending. */
+  private actionFor(arrived: Arrived): (() => void) | undefined {
     const { deps } = this
     const { metadata } = arrived
     if (metadata.encryptionKeys.length === 0) return () => deps.reader.onEntry(arrived)
@@ -162,7 +158,7 @@ export class Decryption {
       this.deps.subscription.recycle(payload)
     } else if (Result.isFailure(plain)) {
       if (isHead) remember(this.broken, messageOf(metadata), plain.failure, maxBroken)
-      // What came before it of the same message is decrypted: one half of each would be of no use to anybody.
+      // Never deliver a later chunk encrypted: the earlier chunks are decrypted, and the mix would be useless.
       this.fail(arrived, plain.failure, isTail && onFailure === "consume" ? "fail" : onFailure)
     }
   }
@@ -187,10 +183,10 @@ export class Decryption {
         error: error.message
       }
     })
-    // A key that is missing is told of where it was asked for, once for all that wait for it.
+    // A missing key is logged once, where it is requested, and not for each entry.
     if (error.kind === "payload") this.warn(`entry ${entry.ledgerId}:${entry.entryId}: ${error.message}`, action)
     if (action === "consume") return this.letThrough(arrived, error)
-    if (action === "fail") return deps.reader.askAgain(arrived)
+    if (action === "fail") return deps.reader.redeliverLater(arrived)
     deps.acks.refuseEntries([entry], pulsar.proto.CommandAck.ValidationError.DecryptionError)
     deps.buffer.permits.giveBack(arrived.cost)
   }
@@ -215,8 +211,8 @@ export class Decryption {
     return failed !== undefined && this.deps.timers.now < failed.until ? Result.fail(failed.error) : undefined
   }
 
-  /** Asks for a data key that isn't known, unless that is done already, or too much of it. */
-  private prepare(keys: ReadonlyArray<EncryptionKeys>): void {
+  /** Requests an unknown data key, unless that request is running or `maxAsking` is reached. */
+  private requestKey(keys: ReadonlyArray<EncryptionKeys>): void {
     const { decryption } = this.settings
     if (decryption === undefined || keys.length === 0 || this.find(keys) !== undefined) return
     const id = idOf(keys)
@@ -242,20 +238,20 @@ export class Decryption {
           this.drain()
         })
     )
-    // Never before the caller is done.
+    // Yield first, so that the result never arrives inside this call.
     this.asking.set(id, this.deps.runFork(Effect.andThen(Effect.yieldNow, asked)))
   }
 
   private drain(): void {
     for (let next = this.waiting.peek(); next !== undefined; next = this.waiting.peek()) {
-      const way = this.wayOf(next)
-      if (way === undefined) {
-        this.prepare(next.metadata.encryptionKeys)
+      const action = this.actionFor(next)
+      if (action === undefined) {
+        this.requestKey(next.metadata.encryptionKeys)
         break
       }
       this.waiting.shift()
       this.deps.buffer.permits.hold(-next.weight)
-      way()
+      action()
     }
     this.deps.buffer.onReadEnd()
   }
@@ -264,19 +260,22 @@ export class Decryption {
 const messageOf = ({ producerName, uuid }: MessageMetadata): string => `${producerName} ${uuid}`
 
 const outcome: Record<OnDecryptionFailure, string> = {
-  fail: "what needs it is asked for again later",
-  discard: "what needs it is acknowledged and lost",
-  consume: "what needs it is handed over encrypted"
+  fail: "the affected messages will be redelivered",
+  discard: "the affected messages are acknowledged and lost",
+  consume: "the affected messages are delivered encrypted"
 }
 
-/** Adds to a map that forgets its oldest. */
+/** Adds a value to a bounded map, and evicts the oldest. */
 const remember = <A>(map: Map<string, A>, id: string, value: A, most: number): void => {
   map.delete(id)
   map.set(id, value)
   if (map.size > most) map.delete(map.keys().next().value!)
 }
 
-/** One text for one data key and its recipients, of one length, whatever is in their names. */
+/**
+ * A fixed-length cache key for an encrypted data key and its recipients. Length prefixes keep different names from
+ * colliding.
+ */
 const idOf = (keys: ReadonlyArray<EncryptionKeys>): string => {
   const hash = createHash("sha256")
   const add = (text: string) => hash.update(`${text.length}:`).update(text)

@@ -1,13 +1,11 @@
 /**
- * Messages, each at its time. Mutable, without an Effect runtime or a clock: the time is passed in.
+ * A queue of messages by due time. Mutable, without an Effect runtime or a clock: the time is passed in.
  *
- * A message stands here with all its entries, under the one that lies furthest back on the topic. Messages that wait
- * equally long stand in one line, in the order they came, so that the first of each line is all there is to look at:
- * no sorting, and to take one out costs the same however many there are. There are few lines, since a delay is one of
- * the options or one of a backoff's few steps.
+ * A message is stored with all its entries, and keyed by the last one. Messages with the same delay share a FIFO list,
+ * so nothing is sorted and removal takes constant time. There are few lists, because each delay is an option value or a
+ * backoff step.
  *
- * A time is rounded up, by at most a tenth of the delay: what becomes due at nearly the same time is due together,
- * and never early.
+ * A due time is rounded up by at most a tenth of the delay. So messages become due in groups, and never early.
  */
 import { compareEntries, type EntryId, lastOf } from "../../MessageId.ts"
 
@@ -17,14 +15,14 @@ export interface Slot<out A> {
   readonly value: A
 }
 
-interface Place<out A> extends Slot<A> {
+interface Scheduled<out A> extends Slot<A> {
   readonly key: EntryId
   readonly delay: number
 }
 
 interface Ledger<A> {
-  readonly places: Map<bigint, Place<A>>
-  /** No entry id in `places` is lower. */
+  readonly items: Map<bigint, Scheduled<A>>
+  /** No entry id in `items` is lower. */
   lowest: bigint
 }
 
@@ -32,7 +30,7 @@ export class DelayQueue<A> {
   /** How much a time may be rounded up at most, in milliseconds. */
   private readonly maxRounding: number
   private readonly ledgers = new Map<bigint, Ledger<A>>()
-  private readonly lines = new Map<number, Set<Place<A>>>()
+  private readonly listsByDelay = new Map<number, Set<Scheduled<A>>>()
   private count = 0
 
   constructor(maxRounding: number) {
@@ -43,12 +41,12 @@ export class DelayQueue<A> {
     return this.count
   }
 
-  /** The message whose last entry this is. */
+  /** Finds a message by its last entry. */
   get(key: EntryId): Slot<A> | undefined {
-    return this.ledgers.get(key.ledgerId)?.places.get(key.entryId)
+    return this.ledgers.get(key.ledgerId)?.items.get(key.entryId)
   }
 
-  /** Puts a message in, or anew. Returns when it is due. */
+  /** Adds or replaces a message. Returns its due time. */
   add(entries: ReadonlyArray<EntryId>, now: number, delay: number, value: A): number {
     const step = Math.max(1, Math.min(this.maxRounding, Math.floor(delay / 10)))
     const due = Math.ceil((now + delay) / step) * step
@@ -56,51 +54,54 @@ export class DelayQueue<A> {
     return due
   }
 
-  private put(place: Place<A>): void {
-    const { delay, key } = place
+  private put(item: Scheduled<A>): void {
+    const { delay, key } = item
     this.remove(key)
     let ledger = this.ledgers.get(key.ledgerId)
-    if (ledger === undefined) this.ledgers.set(key.ledgerId, ledger = { places: new Map(), lowest: key.entryId })
-    ledger.places.set(key.entryId, place)
+    if (ledger === undefined) this.ledgers.set(key.ledgerId, ledger = { items: new Map(), lowest: key.entryId })
+    ledger.items.set(key.entryId, item)
     if (key.entryId < ledger.lowest) ledger.lowest = key.entryId
-    let line = this.lines.get(delay)
-    if (line === undefined) this.lines.set(delay, line = new Set())
-    line.add(place)
+    let list = this.listsByDelay.get(delay)
+    if (list === undefined) this.listsByDelay.set(delay, list = new Set())
+    list.add(item)
     this.count++
   }
 
-  /** Whether the message whose last entry this is was in. */
+  /** Removes a message by its last entry. Returns false if it was absent. */
   remove(key: EntryId): boolean {
-    const ledger = this.ledgers.get(key.ledgerId)?.places
-    const place = ledger?.get(key.entryId)
-    if (ledger === undefined || place === undefined) return false
+    const ledger = this.ledgers.get(key.ledgerId)?.items
+    const item = ledger?.get(key.entryId)
+    if (ledger === undefined || item === undefined) return false
     ledger.delete(key.entryId)
     if (ledger.size === 0) this.ledgers.delete(key.ledgerId)
-    const line = this.lines.get(place.delay)!
-    line.delete(place)
-    if (line.size === 0) this.lines.delete(place.delay)
+    const list = this.listsByDelay.get(item.delay)!
+    list.delete(item)
+    if (list.size === 0) this.listsByDelay.delete(item.delay)
     this.count--
     return true
   }
 
-  /** Takes out every message that ends at or before this entry. Rising entries cost no more than the ids between them. */
+  /**
+   * Removes every message that ends at or before this entry. For ascending calls the cost is at most the number of ids
+   * between them.
+   */
   removeUpTo(entry: EntryId): void {
     for (const [ledgerId, ledger] of this.ledgers) {
       if (ledgerId > entry.ledgerId) continue
-      if (ledgerId === entry.ledgerId && entry.entryId - ledger.lowest < ledger.places.size) {
+      if (ledgerId === entry.ledgerId && entry.entryId - ledger.lowest < ledger.items.size) {
         for (; ledger.lowest <= entry.entryId; ledger.lowest++) this.remove({ ledgerId, entryId: ledger.lowest })
         continue
       }
-      for (const { key } of ledger.places.values()) if (compareEntries(key, entry) <= 0) this.remove(key)
+      for (const { key } of ledger.items.values()) if (compareEntries(key, entry) <= 0) this.remove(key)
       ledger.lowest = entry.entryId + 1n
     }
   }
 
-  /** When the next one is due; undefined when there is none. */
+  /** The earliest due time. Undefined when the queue is empty. */
   get nextDue(): number | undefined {
     let next: number | undefined
-    for (const line of this.lines.values()) {
-      for (const { due } of line) {
+    for (const list of this.listsByDelay.values()) {
+      for (const { due } of list) {
         if (next === undefined || due < next) next = due
         break
       }
@@ -108,14 +109,14 @@ export class DelayQueue<A> {
     return next
   }
 
-  /** Takes out everything that is due. */
+  /** Removes and returns the messages that are due. */
   takeDue(now: number): ReadonlyArray<Slot<A>> {
     const taken: Array<Slot<A>> = []
-    for (const line of this.lines.values()) {
-      for (const place of line) {
-        if (place.due > now) break
-        taken.push(place)
-        this.remove(place.key)
+    for (const list of this.listsByDelay.values()) {
+      for (const item of list) {
+        if (item.due > now) break
+        taken.push(item)
+        this.remove(item.key)
       }
     }
     return taken
@@ -123,7 +124,7 @@ export class DelayQueue<A> {
 
   clear(): void {
     this.ledgers.clear()
-    this.lines.clear()
+    this.listsByDelay.clear()
     this.count = 0
   }
 }

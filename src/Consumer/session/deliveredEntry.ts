@@ -22,7 +22,7 @@ import type { SchemaSource, WriterSchemas } from "./writerSchemas.ts"
 /** Done when the broker has confirmed an acknowledgement, for a consumer that asks for that. */
 export type Receipt = Deferred.Deferred<void, PulsarError>
 
-/** A 64-bit word of an ack set, as it travels. */
+/** A 64-bit word of an ack set, in its wire format. */
 export interface Word {
   readonly low: number
   readonly high: number
@@ -38,11 +38,14 @@ export interface EntryMessage {
   heldBytes: number
 }
 
-/** The session that received an entry, as far as its messages need it. */
+/** The session's methods that a delivered entry calls. */
 export interface Session {
-  /** The count of fresh starts: what was received before the last one comes again. */
+  /**
+   * The number of restarts (subscribes and redeliver-all requests). The broker redelivers the messages of earlier
+   * epochs.
+   */
   readonly epoch: number
-  /** Grows whenever `isVoid`, `isCovered`, `comesAgain` or `mayRepeat` may have a new answer for some entry. */
+  /** Grows whenever `isVoid`, `isCovered`, `willBeRedelivered` or `mayRepeat` may have a new answer for some entry. */
   readonly revision: number
   readonly stats: ReceiveStats
   readonly history: ClusterHistory
@@ -66,7 +69,7 @@ export interface Session {
   /** Whether the entry may have been received before. */
   mayRepeat(received: DeliveredEntry): boolean
   /** Whether the broker redelivers the entry without a request. */
-  comesAgain(received: DeliveredEntry): boolean
+  willBeRedelivered(received: DeliveredEntry): boolean
   /** Whether a seek has moved the subscription since the entry was received. */
   isVoid(received: DeliveredEntry): boolean
   /** Whether somebody else may have moved the subscription back since the entry was received. */
@@ -83,10 +86,10 @@ export interface Session {
   onUnread(received: DeliveredEntry, error: CompressionError): void
 }
 
-/** Older copies of a message's chunks, by its id. They are settled with it. */
+/** The entries of duplicate chunks, by the id of their message. They are settled with the message. */
 const staleOf = new WeakMap<MessageId, ReadonlyArray<EntryId>>()
 
-/** All entries of the message with an id, as far as it knows. */
+/** All known entries of the message with this id, duplicate chunks included. */
 export const entriesOf = (id: MessageId): ReadonlyArray<EntryId> => {
   const entries = id.chunks ?? [id]
   const stale = staleOf.get(id)
@@ -96,34 +99,37 @@ export const entriesOf = (id: MessageId): ReadonlyArray<EntryId> => {
 export class DeliveredEntry {
   readonly session: Session
   readonly topic: string
-  /** -1 on a topic without partitions. */
+  /** The partition index, or -1 on a topic without partitions. */
   readonly partition: number
-  /** The session's count of fresh starts when this was received. */
+  /** The session's epoch when the entry was received. */
   readonly epoch: number
-  /** The entry, or every chunk's in order. */
+  /** The entry's id, or the ids of all chunks in order. */
   entries: ReadonlyArray<EntryId>
-  /** Older copies of its chunks: settled with it. */
+  /** The entries of duplicate chunks, which are settled with the message. */
   stale: ReadonlyArray<EntryId>
   /** The entry's metadata, or each chunk's. */
   metadata: ReadonlyArray<MessageMetadata>
   readonly brokerEntryMetadata: BrokerEntryMetadata | undefined
-  /** The writer's schema, once somebody has looked for it. */
+  /** The writer's schema, set at the first lookup. */
   schemaSource: SchemaSource | undefined
   redeliveryCount: number
   chunk: ChunkInfo | undefined
-  /** Its bytes, when they are handed out as they come; its entries are those that have come. */
-  readonly flow: StreamedMessage | undefined
-  /** When the first of its chunks arrived. */
+  /** The payload of a streamed message. `entries` then has only the chunks that have arrived so far. */
+  readonly streamed: StreamedMessage | undefined
+  /** The arrival time of the message's first chunk. */
   readonly firstArrival: number
-  /** 0 when it isn't a batch. */
+  /** The number of messages in the batch, or 0 if the entry is no batch. */
   readonly batchSize: number
-  /** The entries that may not be acknowledged along with it. Absent where there is no cumulative acknowledgement. */
+  /**
+   * Protects undelivered entries from a cumulative acknowledgement. Absent where the consumer has no cumulative
+   * acknowledgement.
+   */
   readonly ackGuard: CumulativeAckGuard | undefined
   /** Frees a pooled buffer at the acknowledgement. Unset as soon as somebody besides the first taker may read the bytes. */
   reuseBuffer: (() => void) | undefined
-  /** Its place, from 1, among the consumer's entries that have left the receiver queue. 0 until then. */
+  /** The order, from 1, in which this entry left the receiver queue. 0 while it is queued. */
   takenAs = 0
-  /** Called when the last of its messages is settled. */
+  /** Called when the entry's last message is settled. */
   onSettled: (() => void) | undefined
   /**
    * The state of each message of a batch. A single message has `state`, which saves the array. The array is empty until the first
@@ -133,7 +139,7 @@ export class DeliveredEntry {
   private state: State = State.queued
   /** The number of unsettled messages among those that were queued. */
   private unsettled = 0
-  /** The acknowledged messages of a batch, as the broker is to be told. All copies of the batch share them. */
+  /** The acknowledged messages of a batch, for its ack set. All deliveries of the batch share this record. */
   private acked: Acked | undefined
   /** One request brings the whole entry back. A second one would only raise its redelivery count. */
   private isRedeliveryRequested = false
@@ -152,7 +158,7 @@ export class DeliveredEntry {
     readonly brokerEntryMetadata?: BrokerEntryMetadata | undefined
     readonly redeliveryCount: number
     readonly chunk?: ChunkInfo | undefined
-    readonly flow?: StreamedMessage | undefined
+    readonly streamed?: StreamedMessage | undefined
     readonly firstArrival?: number | undefined
     readonly batchSize: number
     readonly ackGuard?: CumulativeAckGuard | undefined
@@ -167,27 +173,29 @@ export class DeliveredEntry {
     this.brokerEntryMetadata = fields.brokerEntryMetadata
     this.redeliveryCount = fields.redeliveryCount
     this.chunk = fields.chunk
-    this.flow = fields.flow
+    this.streamed = fields.streamed
     this.firstArrival = fields.firstArrival ?? 0
     this.batchSize = fields.batchSize
     this.ackGuard = fields.ackGuard
     if (fields.batchSize > 1) this.states = noStates
   }
 
-  /** More of it has come: what there is now. */
+  /** Updates a streamed message after another chunk has arrived. */
   arrived(
     parts: Pick<DeliveredEntry, "entries" | "stale" | "metadata" | "redeliveryCount" | "chunk">
   ): void {
     Object.assign(this, parts)
   }
 
-  /** An id was made of it: settling by that id settles all of it. */
+  /** Registers the message's id, so that settling by that id also settles its duplicate chunks. */
   named(id: MessageId): void {
     this.session.history.onNamed(id, this.epoch)
     if (this.stale.length > 0) staleOf.set(id, this.stale)
   }
 
-  /** The switches of clusters before it came. Equal ids name the same entry only where this is equal too. */
+  /**
+   * The number of cluster switches before the entry arrived. Equal ids name the same entry only if this is equal too.
+   */
   get switchesBefore(): number {
     return this.session.history.switchesBefore(this.epoch)
   }
@@ -198,7 +206,7 @@ export class DeliveredEntry {
 
   // ---- states and events ---------------------------------------------------------------------------------------
 
-  /** The state of a message, after the events that the session has seen since the last look. */
+  /** The state of a message, after applying any seek, reconnect or cumulative acknowledgement since the last call. */
   stateOf(batchIndex: number): State {
     const state = this.storedState(batchIndex)
     if (isFinal(state)) return state
@@ -206,7 +214,10 @@ export class DeliveredEntry {
     return event === undefined ? state : this.enter(batchIndex, state, step(state, event).next)
   }
 
-  /** Raises an event that acknowledges nothing. Returns the action, of which the caller takes those that need the message. */
+  /**
+   * Raises an event that acknowledges nothing. Starts an ack timeout or a redelivery itself, and returns the action for
+   * the caller to do the rest.
+   */
   raise(batchIndex: number, event: Exclude<Event, AckEvent>): Action | undefined {
     const action = this.transition(batchIndex, event)
     if (action === "startAckTimeout") this.session.startAckTimeout(this)
@@ -231,13 +242,13 @@ export class DeliveredEntry {
     this.session.stats.unsettled = NaN
     if (this.states === undefined) this.cover(batchIndex)
     else this.coverUpTo(batchIndex)
-    // A batch that isn't done keeps its entry: everything before it is acknowledged.
+    // For a partly acknowledged batch, the cumulative acknowledgement stops at the previous entry.
     const receipt = this.session.acknowledgeUpTo(this.isWhole ? lastOf(this.entries) : before(this.entries[0]), this)
     return this.isWhole ? receipt : this.session.acknowledgePart(this) ?? receipt
   }
 
-  /** A later message is acknowledged cumulatively, and so are the messages of this batch that the application got. */
-  takeAlong(): void {
+  /** Acknowledges this batch's delivered messages, because a later message was acknowledged cumulatively. */
+  ackDeliveredMessages(): void {
     this.coverUpTo(this.batchSize - 1)
     this.session.acknowledgePart(this)
   }
@@ -260,7 +271,7 @@ export class DeliveredEntry {
     for (const index of this.indexes) this.transition(index, Event.entryRedelivered)
   }
 
-  /** Whether the ack timeout stands still, because a redelivery would hit a message that the client itself holds back. */
+  /** Whether the ack timeout is suspended, because the client itself holds back a message of the entry. */
   get isTimeoutSuspended(): boolean {
     return this.indexes.some((index) => this.stateOf(index) === State.held || isClaimed(this.stateOf(index)))
   }
@@ -279,7 +290,7 @@ export class DeliveredEntry {
     if (revision === this.upToDateAt) return this.acked?.done[batchIndex] === 1 ? Event.covered : undefined
     if (session.isVoid(this)) return Event.seek
     if (this.isAcked(batchIndex) || session.isCovered(this)) return Event.covered
-    if (session.comesAgain(this)) return Event.newEpoch
+    if (session.willBeRedelivered(this)) return Event.newEpoch
     this.upToDateAt = revision
     return undefined
   }
@@ -320,7 +331,8 @@ export class DeliveredEntry {
     if (this.unsettled === 0) this.onSettled?.()
   }
 
-  // ---- what the broker is told -----------------------------------------------------------------------------------
+  // ---- acknowledgement state for the broker
+  // ------------------------------------------------------------------------
 
   /** Whether this message of a batch is acknowledged by itself, through any copy of the batch. */
   isAcked(batchIndex: number): boolean {
@@ -329,7 +341,7 @@ export class DeliveredEntry {
     return this.acked?.done[batchIndex] === 1
   }
 
-  /** Whether every message is acknowledged by itself. */
+  /** Whether every message of the entry is individually acknowledged. */
   private get isWhole(): boolean {
     return this.states === undefined ? this.state === State.acknowledged : this.acked?.left === 0
   }
@@ -343,7 +355,7 @@ export class DeliveredEntry {
     return this.acked?.skipped !== undefined
   }
 
-  /** The messages of the batch that are left, a bit each. */
+  /** The batch's ack set, with a 1 bit for each unacknowledged message. */
   get ackSet(): ReadonlyArray<Word> {
     return ackSetOf(this.batchSize, (index) => !this.isAcked(index))
   }
@@ -393,7 +405,7 @@ export const raise = ({ batchIndex, received }: EntryMessage, event: Exclude<Eve
 export const allOf = ({ entries, stale }: Pick<DeliveredEntry, "entries" | "stale">): ReadonlyArray<EntryId> =>
   stale.length > 0 ? [...entries, ...stale] : entries
 
-/** The set whose bits are 1 where `isLeft` says so. */
+/** Builds an ack set, with a 1 bit for each index that `isLeft` accepts. */
 export const ackSetOf = (size: number, isLeft: (index: number) => boolean): ReadonlyArray<Word> => {
   const words: Array<Word> = []
   for (let start = 0; start < size; start += 64) {

@@ -1,9 +1,9 @@
 /**
- * The time that counts against a chunked message whose chunks are awaited: it stands still while the broker may not send
- * them. A consumer that is paused, or that takes its time, would otherwise give up messages that are on the topic whole.
+ * The clock for the expiry of incomplete chunked messages. It stops while the broker has no permits. Otherwise a paused
+ * or slow consumer would give up messages that are complete on the topic.
  */
 export class DeliveryClock {
-  /** Milliseconds that only grow. */
+  /** The monotonic time in milliseconds. */
   private readonly clock: () => number
   private stoppedAt: number | undefined
   private stoodStill = 0
@@ -12,18 +12,18 @@ export class DeliveryClock {
     this.clock = clock
   }
 
-  /** In milliseconds. */
+  /** The time in milliseconds, without the periods in which the broker had no permits. */
   now(): number {
     return (this.stoppedAt ?? this.clock()) - this.stoodStill
   }
 
-  /** The broker has no permits left. */
+  /** Stops the clock, because the broker has no permits left. */
   stop(): void {
     this.stoppedAt ??= this.clock()
   }
 
-  /** It has permits again. */
-  goOn(): void {
+  /** Restarts the clock, because the broker has permits again. */
+  start(): void {
     if (this.stoppedAt === undefined) return
     this.stoodStill += this.clock() - this.stoppedAt
     this.stoppedAt = undefined

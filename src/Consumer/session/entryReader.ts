@@ -1,9 +1,8 @@
 /**
- * The entries of one session, on their way to the buffer: an entry is checked, decrypted, and becomes a message, the
- * messages of a batch, or a chunk that waits for the others. What is no message for the application is settled here, or
- * wanted again.
+ * Turns a session's entries into messages. An entry is verified and decrypted, and becomes a message, the messages of a
+ * batch, or a chunk to assemble. An entry that yields no message is acknowledged or redelivered here.
  *
- * It knows no subscription, and nothing of a message that the application has; that is the session's.
+ * The session is responsible for subscribing, and for the messages that the application holds.
  */
 import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
@@ -47,7 +46,7 @@ import { StreamedMessages } from "./streamingAssembly.ts"
 import type { Subscription } from "./subscription.ts"
 import type { RunFork, Timers } from "./timers.ts"
 
-/** The permits spent for an entry that isn't read; of a damaged one what the metadata says is a guess. */
+/** The permits that an unread entry has used. For a corrupt entry this is a guess from unverified metadata. */
 export const costOfUnread = (command: CommandMessage, body: Uint8Array | undefined): number => {
   const unverified = Frame.decodeEntry(body, false)
   return costOf(command, unverified._tag === "Success" ? unverified.success.metadata : undefined)
@@ -69,8 +68,8 @@ const ones = (word: number): number => {
 }
 
 /**
- * The messages of a batch that are still wanted. All others are skipped in `received`; but what is dropped only if that
- * settles it.
+ * The batch indexes to deliver. Acknowledged and compacted messages are marked as skipped in `received`. Messages that
+ * the cursor drops are marked only if `settlesDropped` is true.
  */
 const wantedIndexesOf = (
   { ackSet }: CommandMessage,
@@ -79,7 +78,7 @@ const wantedIndexesOf = (
   isDropped: (batchIndex: number) => boolean,
   settlesDropped: boolean
 ): ReadonlyArray<number> => {
-  // A set bit is a message that isn't acknowledged; no set at all means none is.
+  // A set bit is an unacknowledged message. An empty ack set means that all are unacknowledged.
   const indexes: Array<number> = []
   for (let i = 0; i < received.batchSize; i++) {
     const word = ackSet.length === 0 ? undefined : ackSet[i >> 6]
@@ -92,13 +91,13 @@ const wantedIndexesOf = (
   return indexes
 }
 
-/** The session, as far as its reader calls it. */
+/** The session's methods that the entry reader calls. */
 export interface ReadingSession extends Session {
-  /** Asks for these entries again, at once. */
+  /** Requests immediate redelivery of these entries. */
   redeliver(entries: ReadonlyArray<MessageId.EntryId>): void
   /** Subscribes again from an entry before the session's start. */
   readFrom(entry: MessageId.EntryId): void
-  /** The session can't go on with what comes. */
+  /** Fails the session, because it can't consume the entries that arrive. */
   fail(error: PulsarError.PulsarError): void
 }
 
@@ -114,7 +113,7 @@ interface Deps {
   readonly assembler: ChunkAssembler.ChunkAssembler<MessageMetadata>
   readonly timers: Timers
   readonly runFork: RunFork
-  /** Where the events of chunk assembly and decryption go, when somebody listens. */
+  /** Receives the telemetry events of chunk assembly and decryption. Undefined without a listener. */
   readonly emit: ((event: ConsumerChunkEvent | ConsumerDecryptionFailed) => void) | undefined
   readonly letters: Letters | undefined
 }
@@ -124,7 +123,7 @@ interface Deps {
  * message of this size ends the turn. Smaller turns would slow the connection down in a busy process.
  */
 const yieldAfterBytes = 4 * 1024 * 1024
-const notDecompressed = "could not be decompressed, and is asked for again"
+const notDecompressed = "could not be decompressed, and will be redelivered"
 const validation = pulsar.proto.CommandAck.ValidationError
 const shared = pulsar.proto.CommandSubscribe.SubType.Shared
 
@@ -132,15 +131,15 @@ export class EntryReader {
   private readonly settings: Settings
   private readonly deps: Deps
   private readonly decryption: Decryption
-  /** Messages that are read as they come. */
+  /** The chunked messages that the application reads as streams. */
   private readonly streamed: StreamedMessages
   private readonly source: ConsumerSource
   private stepUnsafe: ChunkAssembler.Step<MessageMetadata> = () => []
-  /** On Shared subscriptions, where the broker can lose its way in a chunked message. */
+  /** Detects a broker that stalls within a chunked message. Only on Shared subscriptions. */
   private readonly stalls: StallWatch | undefined
-  /** The first entry that came and was no message yet; since then there has always been one. */
+  /** On a non-durable subscription: the earliest entry not yet part of a message, since assembly was last idle. */
   private heldFrom: MessageId.EntryId | undefined
-  /** Entries were asked for again of which the application has seen nothing, and have not come: they are held, though by the broker. */
+  /** Whether undelivered entries await redelivery. They count as held until the next epoch. */
   private isWaitingForChunks = false
   private readonly spare: SpareBuffers | undefined
   private hasSeenChunk = false
@@ -164,7 +163,7 @@ export class EntryReader {
     if (settings.subscribe.subType === shared) this.stalls = new StallWatch(deps.assembler.options.stallTimeout)
   }
 
-  /** The assembly of chunked messages, with its sweep, for the lifetime of the scope. */
+  /** Registers the session with the chunk assembler and its expiry sweep, until the scope closes. */
   readonly assemble: Effect.Effect<void, never, Scope.Scope> = Effect.suspend(() =>
     Effect.map(
       this.deps.assembler.join(this.settings.topic, (outputs) => {
@@ -179,14 +178,14 @@ export class EntryReader {
 
   onMessage(command: CommandMessage, body: Uint8Array | undefined): void {
     const { acks, buffer, cursor, subscription } = this.deps
-    if (subscription.isOutdated(command)) return this.passOver(command, body)
+    if (subscription.isOutdated(command)) return this.skipEntry(command, body)
     const entry = MessageId.entryFromProto(command.messageId)
     this.deps.skips?.onArrived(entry)
     cursor.onArrived(entry)
     if (acks.duplicates.mayRepeat(entry) && acks.duplicates.isDone(entry)) {
-      // For the broker it is under way again, and counts as not acknowledged.
+      // Acknowledge the duplicate too: the broker counts a redelivered entry as unacknowledged.
       acks.addEntries([entry])
-      return this.passOver(command, body)
+      return this.skipEntry(command, body)
     }
     const decoded = Frame.decodeEntry(body)
     if (decoded._tag === "Failure") {
@@ -197,8 +196,8 @@ export class EntryReader {
     }
     const { brokerEntryMetadata, checksum, metadata, payload } = decoded.success
     if (ChunkAssembly.isChunk(metadata)) ChunkSplitter.restore(metadata)
-    if (command.redeliveryCount === 0) this.stalls?.heard()
-    this.deps.silence.heard(entry, command.redeliveryCount === 0 && !Object.hasOwn(metadata, "deliverAtTime"))
+    if (command.redeliveryCount === 0) this.stalls?.onEntry()
+    this.deps.silence.onEntry(entry, command.redeliveryCount === 0 && !Object.hasOwn(metadata, "deliverAtTime"))
     const cost = costOf(command, metadata)
     const weight = weightOf(body!.length, metadata.properties.length)
     // A batch waits in the queue decompressed.
@@ -212,15 +211,15 @@ export class EntryReader {
     else this.onEntry(arrived)
   }
 
-  /** An entry that isn't wanted: nobody looks at it. */
-  private passOver(command: CommandMessage, body: Uint8Array | undefined): void {
+  /** Skips an entry without reading it, and returns its permits. */
+  private skipEntry(command: CommandMessage, body: Uint8Array | undefined): void {
     this.deps.buffer.permits.giveBack(this.spendUnread(command, body))
   }
 
-  /** Gives what the broker has taken off for an entry that isn't read. */
+  /** Books the permits that the broker has used for an unread entry, and returns their number. */
   private spendUnread(command: CommandMessage, body: Uint8Array | undefined): number {
     const cost = costOfUnread(command, body)
-    this.deps.silence.heard(MessageId.entryFromProto(command.messageId), false)
+    this.deps.silence.onEntry(MessageId.entryFromProto(command.messageId), false)
     this.deps.buffer.permits.spend(cost, body?.length ?? 0)
     return cost
   }
@@ -228,7 +227,7 @@ export class EntryReader {
   onEntry(arrived: Arrived): void {
     const { cursor, buffer, session } = this.deps
     const { brokerEntryMetadata, command, cost, entry, metadata, payload, weight } = arrived
-    if (cursor.isHanded(entry)) return this.drop([entry], cost)
+    if (cursor.wasDelivered(entry)) return this.drop([entry], cost)
     if (ChunkAssembly.isChunk(metadata)) return this.admitChunk(arrived)
     // A batch that is still encrypted, or too large, is opaque: it is delivered as one undecodable message.
     const isBatch = this.isUnpacked(metadata) && metadata.encryptionKeys.length === 0
@@ -274,7 +273,7 @@ export class EntryReader {
       const { message, reason, validationError } = body.failure
       if (reason !== "NoMemory") return this.discard([entry], validationError, message, cost)
       this.warnNoMemory(notDecompressed, body.failure)
-      return this.askAgain(arrived)
+      return this.redeliverLater(arrived)
     }
     const messages = BatchView.read(body.success, batchSize)
     if (messages._tag === "Failure") {
@@ -285,7 +284,7 @@ export class EntryReader {
       received,
       messages.success,
       (i) => cursor.isDropped(received.entries, i),
-      // Without a cursor on the broker the application has it, and settles it.
+      // On a non-durable subscription the application may still hold a dropped message, and settles it itself.
       this.settings.durable || this.settings.isReader || !session.mayRepeat(received)
     )
     if (batchSize > 1) forbidTransfer(body.success.buffer)
@@ -295,21 +294,24 @@ export class EntryReader {
   }
 
   private refuseBatch(batchSize: number): void {
-    const message = `a batch of ${batchSize} messages came, and with receiverQueueSize 0 a message is asked for at a ` +
+    const message = `a batch of ${batchSize} messages arrived, and receiverQueueSize 0 allows one message at a ` +
       "time; use a queue of 1 or more, or send without batching"
     this.deps.session.fail(
       PulsarError.make("receive", new PulsarError.NotAllowedError({ message }), this.settings.topic)
     )
   }
 
-  /** It lies before the place where the session stands, and the broker had to send it along. */
+  /** Drops entries that the broker had to send although they are before the session's position. */
   private drop(entries: ReadonlyArray<MessageId.EntryId>, permits: number): void {
-    // What a consumer was handed without a cursor on the broker isn't settled by that.
+    // A non-durable consumer may still hold an earlier delivery of these entries, so don't acknowledge them for it.
     if (this.settings.durable || this.settings.isReader) this.deps.acks.addEntries(entries)
     this.deps.buffer.permits.giveBack(permits)
   }
 
-  /** Entries that can't be read: the broker is told why, and their permits go back. The connection is fine. */
+  /**
+   * Discards corrupt entries: acknowledges them with a validation error, and returns their permits. The connection
+   * stays open.
+   */
   private discard(
     entries: ReadonlyArray<MessageId.EntryId>,
     validationError: number,
@@ -333,14 +335,14 @@ export class EntryReader {
     ))
   }
 
-  /** It can't be read now, and is wanted again when that may have changed. */
-  askAgain({ command, cost, entry }: Arrived): void {
+  /** Requests later redelivery of an entry that can't be read now, for lack of a key or of memory. */
+  redeliverLater({ command, cost, entry }: Arrived): void {
     const { cursor, buffer, redelivery } = this.deps
     const { durable, singleActive, streaming } = this.settings
     if (!durable) cursor.want([entry])
     this.holdEntry(entry)
     if (singleActive && !streaming) this.isWaitingForChunks = true
-    redelivery.askLater([entry], command.redeliveryCount, failureMillis)
+    redelivery.scheduleRedelivery([entry], command.redeliveryCount, failureMillis)
     buffer.permits.giveBack(cost)
   }
 
@@ -360,7 +362,7 @@ export class EntryReader {
     ))
   }
 
-  /** The session begins at another position. */
+  /** Restarts a reader's search for first chunks at a new start position. */
   startAt(start: TopicPosition | PublishTime | undefined): void {
     this.lookBack = this.settings.isReader ? LookBack.of(start) : undefined
   }
@@ -394,7 +396,7 @@ export class EntryReader {
       redeliveryCount: command.redeliveryCount,
       now: this.deps.buffer.time.now()
     })
-    // What is handed out as it comes isn't put side by side.
+    // A streamed chunk is read where it is, and is not copied into an assembly buffer.
     const placed = this.settings.streaming && chunk.isPlain
       ? payload
       : ChunkPlacement.place(this.deps.assembler.options.config, this.assembly, chunk, this.spare)
@@ -413,12 +415,12 @@ export class EntryReader {
     if (connection !== undefined && payload.length >= yieldAfterBytes) connection.yieldsAfterRead = true
   }
 
-  /** The broker has stalled if a message is half assembled, nothing came, and the topic has more than what is here. */
-  lookForStall(): void {
+  /** Checks for a stalled broker: a message is half assembled, nothing has arrived, and the topic has later entries. */
+  checkForStall(): void {
     const { buffer, subscription, timers } = this.deps
     const { topic } = this.settings
     const furthest = () => ChunkAssembly.furthest(this.assembly, topic)
-    const { next, stalledSince } = this.stalls!.look(furthest() !== undefined)
+    const { next, stalledSince } = this.stalls!.check(furthest() !== undefined)
     const { connection } = subscription
     if (stalledSince === undefined || connection === undefined || buffer.permits.isExhausted) {
       return timers.startIn("stall", next)
@@ -427,9 +429,9 @@ export class EntryReader {
     const asked = Effect.flatMap(subscription.last(connection), ({ last }) => {
       const here = furthest()
       if (here === undefined || MessageId.compareEntries(here, last) >= 0) return Effect.void
-      this.stepAlone({ _tag: "Stalled", topic, before })
+      this.stepOutsideRead({ _tag: "Stalled", topic, before })
       return Effect.logWarning(
-        `${topic}: the broker has stalled in the middle of a chunked message; its chunks are asked for again`
+        `${topic}: the broker has stalled in the middle of a chunked message; its chunks will be redelivered`
       )
     })
     timers.runUntilStopped(Effect.map(Effect.ignore(asked), () => timers.startIn("stall", next)))
@@ -439,8 +441,8 @@ export class EntryReader {
     this.onOutputs(this.stepUnsafe(event))
   }
 
-  /** A step that no read of the connection leads to, which would offer what comes of it. */
-  stepAlone(event: ChunkAssembly.Event<MessageMetadata>): void {
+  /** Applies an assembly event outside a socket read, and queues the resulting messages itself. */
+  stepOutsideRead(event: ChunkAssembly.Event<MessageMetadata>): void {
     this.step(event)
     this.deps.buffer.onReadEnd()
   }
@@ -491,7 +493,7 @@ export class EntryReader {
           this.isWaitingForChunks = true
           if (!this.settings.durable) cursor.want(output.entries)
           if (output.when === "now") this.deps.session.redeliver(output.entries)
-          else redelivery.askIncompleteLater(output.entries, output.redeliveryCount)
+          else redelivery.scheduleIncomplete(output.entries, output.redeliveryCount)
           break
         case "Permits":
           buffer.permits.giveBack(output.permits)
@@ -524,12 +526,12 @@ export class EntryReader {
     else if (letters?.write(incomplete, "incomplete") !== true) received.raise(-1, Event.nack)
   }
 
-  /** The chunks in one piece. Without the memory for that, the message is redelivered. */
+  /** Joins the chunks into one payload. If memory runs out, the message is redelivered. */
   private join(payloads: ReadonlyArray<Uint8Array>, received: DeliveredEntry): Uint8Array | undefined {
     try {
       return ChunkPlacement.join(payloads)
     } catch (cause) {
-      this.warnNoMemory("could not be assembled, and is asked for again", cause as Error)
+      this.warnNoMemory("could not be assembled, and will be redelivered", cause as Error)
       received.raise(-1, Event.nack)
       return undefined
     }
@@ -566,7 +568,7 @@ export class EntryReader {
     })
   }
 
-  /** A message that is read as it comes is whole. It may have been settled before. */
+  /** Called at the last chunk of a streamed message. Applies an earlier ack or nack, or starts the ack timeout. */
   onStreamedWhole(received: DeliveredEntry, size: number): void {
     const { session } = this.deps
     this.onWhole(received, size)
@@ -576,7 +578,7 @@ export class EntryReader {
     else if (state === State.delivered) session.startAckTimeout(received)
   }
 
-  /** A chunked message is in one piece, and decompressed. */
+  /** Emits the telemetry event for a chunked message that is assembled and decompressed. */
   onWhole({ chunk, firstArrival }: DeliveredEntry, size: number): void {
     const { emit, buffer } = this.deps
     if (emit === undefined || chunk === undefined) return
@@ -587,7 +589,7 @@ export class EntryReader {
     }))
   }
 
-  /** The bytes of a whole message can't be decompressed when it is handed over. Its permits went back already. */
+  /** Handles a message that fails to decompress on delivery. Its permits were already returned. */
   onUnread(received: DeliveredEntry, error: Compression.CompressionError): void {
     if (error.reason === "NoMemory") {
       this.warnNoMemory(notDecompressed, error)
@@ -606,7 +608,10 @@ export class EntryReader {
     this.discard(allOf(received), error.validationError, error.message, 0)
   }
 
-  /** Late copies of a message's chunks can be acknowledged from now on, if it is done. */
+  /**
+   * Tells the assembler that a chunked message is acknowledged, so that late duplicates of its chunks are acknowledged
+   * too.
+   */
   onAcknowledged(received: DeliveredEntry): void {
     const { chunk, isDone, metadata } = received
     if (chunk?.complete !== true || !isDone) return
@@ -614,7 +619,7 @@ export class EntryReader {
     if (this.deps.session.mayRepeat(received)) this.streamed.dropSettled()
   }
 
-  /** Chunked messages that had begun to come again may be acknowledged now. */
+  /** Drops the partly redelivered chunked messages whose earlier delivery is now acknowledged. */
   dropCopies(): void {
     const { duplicates } = this.deps.acks
     for (const { entry, producerName, uuid } of ChunkAssembly.pendingOf(this.assembly, this.settings.topic)) {
@@ -627,9 +632,10 @@ export class EntryReader {
     this.step({ _tag: "Acknowledged", topic: this.settings.topic, producerName, uuid })
   }
 
-  // ---- what is here and no message yet -------------------------------------------------------------------------
+  // ---- entries that are not yet a message
+  // ---------------------------------------------------------------------------
 
-  /** Where there is no cumulative acknowledgement, none can take too much with it. */
+  /** The guard for cumulative acknowledgements. Undefined for consumers that can't acknowledge cumulatively. */
   private get ackGuard(): CumulativeAckGuard | undefined {
     return this.settings.singleActive && !this.settings.streaming ? this.deps.acks.ackGuard : undefined
   }
@@ -643,18 +649,18 @@ export class EntryReader {
     return !ChunkAssembly.isIdle(this.assembly, this.settings.topic)
   }
 
-  /** Whether all that has come is a message, or done with. */
+  /** Whether no entry waits for decryption, assembly or the redelivery of chunks. */
   get isIdle(): boolean {
     return !this.isWaitingForChunks && !this.decryption.isHolding && !this.isAssembling
   }
 
-  /** The first entry that is here and has not become a message. */
+  /** The first entry that has arrived and is not yet part of a message. */
   get firstHeld(): MessageId.EntryId | undefined {
     const entries = [this.heldFrom, this.decryption.first].filter((entry) => entry !== undefined)
     return entries.length === 0 ? undefined : MessageId.firstOf(entries)
   }
 
-  /** All of it comes again. */
+  /** Drops all unfinished entries at the end of an epoch. The broker redelivers them. */
   forgetEpoch(): void {
     this.heldFrom = undefined
     this.isWaitingForChunks = false
@@ -668,6 +674,9 @@ export class EntryReader {
   }
 }
 
-/** A reader that starts in the middle of a chunked message gets such a rest. Nothing is wrong with the topic then. */
+/**
+ * Whether only the first chunks are missing. That is normal for a reader that starts in the middle of a chunked
+ * message.
+ */
 const lacksOnlyBeginning = ({ chunkIds, numChunks, reason }: ChunkAssembly.Incomplete<unknown>): boolean =>
   reason === "expired" && chunkIds[0] + chunkIds.length === numChunks

@@ -1,8 +1,8 @@
 /**
- * The Effect edge of permit accounting: the account of `permits.ts` in a Ref, and each grant as an effect.
+ * Keeps the permit account of `permits.ts` in a Ref, and sends each grant as a FLOW command.
  *
- * Events come in synchronously, from the connection's read loop and from takers. Returned permits are added up until they could
- * lead to a grant, so taking a message costs no step.
+ * Events arrive synchronously, from the connection's read loop and from receivers. Returned permits are summed until
+ * they could lead to a grant, so receiving a message usually costs only an addition.
  */
 import * as Effect from "effect/Effect"
 import * as MutableRef from "effect/MutableRef"
@@ -27,7 +27,7 @@ export class FlowControl {
   private readonly settings: Settings
   private readonly deps: Deps
   private readonly state: Ref.Ref<Permits.Account>
-  /** Returned since the last `Returned` event. */
+  /** The permits and bytes returned since the last `Returned` event. */
   private returned = 0
   private returnedBytes = 0
   private returnsUntilGrant = 0
@@ -65,19 +65,19 @@ export class FlowControl {
     })
   }
 
-  /** Applies an event after all that was returned before it. Gives the permits that the event has granted. */
+  /** Applies the pending returns and then an event. Returns the permits that the event has granted. */
   raise(event: Exclude<Permits.Event, { _tag: "Spent" | "Returned" }>): number {
     if (event._tag === "Opened" || event._tag === "Closed") this.returned = this.returnedBytes = 0
     else if (this.returned !== 0 || this.returnedBytes !== 0) this.refill()
     return this.step(event)
   }
 
-  /** An entry has arrived. */
+  /** Books the permits of an entry that has arrived. */
   spend(permits: number, bytes: number): void {
     this.step({ _tag: "Spent", permits, bytes })
   }
 
-  /** These bytes wait for the application from now on. */
+  /** Counts these bytes as queued. */
   hold(bytes: number): void {
     this.returnedBytes -= bytes
   }
@@ -100,7 +100,7 @@ export class FlowControl {
     this.raise({ _tag: "Resized", limits: this.limitsOf(share) })
   }
 
-  /** Whether the broker can't send before the application has done something. */
+  /** Whether the broker has no permits left. */
   get isExhausted(): boolean {
     return Ref.getUnsafe(this.state).available <= 0
   }
@@ -121,7 +121,7 @@ export class FlowControl {
     return Effect.map(Ref.get(this.state), (account) => this.view(account))
   }
 
-  /** For gauges, which can't run an effect. */
+  /** The account for gauges, which can't run an effect. */
   get accountUnsafe(): PermitAccount {
     return this.view(Ref.getUnsafe(this.state))
   }

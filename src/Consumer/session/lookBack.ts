@@ -1,9 +1,10 @@
 /**
- * Finds the first chunks of the messages that begin before a reader's start and end after it. Mutable, one for each start at a
- * message id, without an Effect runtime.
+ * Finds the first chunks of messages that begin before a reader's start and end after it. Mutable, one for each start
+ * at a message id, without an Effect runtime.
  *
- * An id doesn't tell which messages were unfinished at its position. A chunk whose first chunk has not come shows one. The reader
- * then subscribes further and further back, and takes from there only the chunks of such messages.
+ * An id doesn't show which messages were unfinished at its position. A chunk that arrives without its first chunk
+ * reveals such a message. The reader then resubscribes further and further back, and keeps only the chunks of those
+ * messages.
  */
 import { compareEntries, type EntryId, isEntry } from "../../MessageId.ts"
 import type { MessageMetadata } from "../../Protocol/PulsarApiGenerated.js"
@@ -11,7 +12,7 @@ import { isEnd, type PublishTime, type TopicPosition } from "../position.ts"
 
 /** Each attempt goes eight times as far as the last one, but stops at the start of a ledger. */
 const maxAttempts = 8
-/** So many messages whose first chunk has come are remembered. */
+/** The most messages to remember whose first chunk has arrived. */
 const maxBegun = 1000
 
 /** What to do with a chunk. `lost`: its first chunk was not found. An entry: subscribe again from there. */
@@ -31,7 +32,7 @@ export class LookBack {
     return start?._tag === "Place" && !isEnd(start.after) ? new LookBack(start) : undefined
   }
 
-  /** `mark`: the entry after which the present subscription began. */
+  /** Decides what to do with a chunk. `mark` is the entry after which the current subscription began. */
   onChunk(entry: EntryId, { chunkId, producerName, uuid }: MessageMetadata, mark: EntryId | undefined): Step {
     const key = `${producerName} ${uuid}`
     const attempts = this.attempts.get(key) ?? 0

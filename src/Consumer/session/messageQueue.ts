@@ -19,7 +19,7 @@ export type Undecoded = Message<never> | IncompleteMessage
 
 export type Queued = Undecoded | QueuedBatch
 
-/** Empties the batches. */
+/** Expands the queued batches into their messages, which empties the batches. */
 export const unpack = (queued: ReadonlyArray<Queued>): Array<Undecoded> =>
   queued.flatMap<Undecoded>((it) => it._tag === "Batch" ? it.shiftAll() : it)
 
@@ -27,7 +27,7 @@ const laterFirst = (a: Undecoded, b: Undecoded): number =>
   b.received.takenAs - a.received.takenAs || b.batchIndex - a.batchIndex
 
 export class MessageQueue {
-  /** The answer to a taker that finds the queue empty, once nothing comes any more. */
+  /** The result for a receiver that finds the queue empty, once the topic has ended or the consumer has failed. */
   ending: Effect.Effect<never, PulsarError.PulsarError | Cause.Done> | undefined
   private readonly dispatcher: Scheduler.SchedulerDispatcher
   private readonly messages = new Fifo<Queued>()
@@ -81,7 +81,7 @@ export class MessageQueue {
     return first?._tag === "Batch" ? first.shift() : first
   }
 
-  /** Waits until another look at the queue is worth it. It takes nothing, so an interruption loses nothing. */
+  /** Waits until the queue has a message or has ended. It takes nothing, so an interruption loses nothing. */
   readonly changed: Effect.Effect<void> = Effect.callback((resume) => {
     if (!this.isEmpty || this.ending !== undefined) return resume(Effect.void)
     const wake = () => resume(Effect.void)
@@ -89,7 +89,7 @@ export class MessageQueue {
     return Effect.sync(() => void this.takers.delete(wake))
   })
 
-  /** Takers run application code, so they aren't woken in the middle of a read. */
+  /** Wakes receivers in a later task. They run application code, which must not run in the middle of a socket read. */
   private scheduleWake(): void {
     if (this.isWakeScheduled || this.takers.size === 0) return
     this.isWakeScheduled = true
@@ -103,7 +103,7 @@ export class MessageQueue {
     }, 0)
   }
 
-  /** Makes every taker look again. */
+  /** Makes every waiting receiver check the queue again. */
   wakeTakers(): void {
     const takers = [...this.takers]
     this.takers.clear()
@@ -116,7 +116,7 @@ export class MessageQueue {
     this.wakeTakers()
   }
 
-  /** Nothing comes any more, and takers learn why. Queued messages are received first. */
+  /** Fails the queue. Receivers get the queued messages first, and then the error. */
   fail(error: PulsarError.PulsarError): void {
     this.ending ??= Effect.fail(error)
     this.wakeTakers()

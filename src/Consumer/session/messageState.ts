@@ -11,17 +11,20 @@ export const State = {
   queued: 0,
   /** Taken from the queue, and waiting for its value, its key or its group. No ack timeout runs. */
   held: 1,
-  /** With the application. */
+  /** Delivered to the application, and not yet settled. */
   delivered: 2,
-  /** Acknowledged in an open transaction. After an abort it is the application's again. */
+  /** Acknowledged in an open transaction. After an abort it is `delivered` again. */
   inTransaction: 3,
   /** As `inTransaction`, but its Stream has ended. After an abort it goes back to the queue. */
   inTransactionPutBack: 4,
   /** As `inTransaction`, but nacked or left by its handler. After an abort it is nacked. */
   inTransactionNacked: 5,
-  /** The application waits for its dead letter or retry message. After a failure it is the application's again. */
+  /**
+   * The application waits for the write of its dead letter or retry message. After a failed write it is `delivered`
+   * again.
+   */
   deadLettering: 6,
-  /** As `deadLettering`, but nobody waits. After a failure it is redelivered. */
+  /** Its dead letter or retry message is written in the background. After a failed write the message is redelivered. */
   deadLetteringDetached: 7,
   /** Negatively acknowledged. Only an explicit acknowledgement still counts. */
   nacked: 8,
@@ -36,30 +39,30 @@ export const State = {
 export type State = typeof State[keyof typeof State]
 
 export const Event = {
-  /** It leaves the receiver queue. */
+  /** The message leaves the receiver queue. */
   take: 0,
-  /** The application gets it. */
+  /** The application receives the message. */
   deliver: 1,
-  /** A loop keeps it between two calls of the handler. */
+  /** A loop holds the message between two calls of the handler. */
   hold: 2,
-  /** Its taker has ended without settling it. */
+  /** The message's receiver has ended without settling it. */
   putBack: 3,
-  /** The application acknowledges it, its dead letter is stored, or its transaction commits. */
+  /** The application acknowledges the message, its dead letter is stored, or its transaction commits. */
   ack: 4,
-  /** A cumulative acknowledgement or another copy's acknowledgement covers it. */
+  /** A cumulative acknowledgement, or the acknowledgement of another copy, covers the message. */
   covered: 5,
-  /** Its handler has succeeded, or `onFailure` has chosen to acknowledge. */
+  /** The message's handler has succeeded, or `onFailure` has chosen to acknowledge. */
   handled: 6,
   nack: 7,
-  /** The ack timeout of its entry is over. */
+  /** The ack timeout of the message's entry has expired. */
   timeout: 8,
-  /** The broker redelivers its whole entry. */
+  /** The broker redelivers the message's whole entry. */
   entryRedelivered: 9,
   ackInTransaction: 10,
   abort: 11,
   /** The application calls `deadLetter` or `reconsumeLater`. */
   deadLetter: 12,
-  /** The same call in a transaction, which acknowledges the message afterwards. */
+  /** The application calls `deadLetter` or `reconsumeLater` in a transaction, which then acknowledges the message. */
   deadLetterInTransaction: 13,
   /** The consumer decides on a dead letter or retry message, by the redelivery count or by a policy. */
   giveUp: 14,
@@ -71,19 +74,22 @@ export const Event = {
 export type Event = typeof Event[keyof typeof Event]
 
 export type Action =
-  /** Return its permit, and pass it to the taker. A taken message without this action only returns its permit. */
+  /**
+   * Return the message's permit, and pass it to the receiver. Without this action a taken message only returns its
+   * permit.
+   */
   | "handOut"
   | "startAckTimeout"
-  /** Put it at the front of the receiver queue. */
+  /** Put the message at the front of the receiver queue. */
   | "requeue"
-  /** Put it back as its Stream would have. */
+  /** Put the message back into the receiver queue, because its Stream has ended. */
   | "putBack"
   | "acknowledge"
-  /** It is acknowledged already. A caller that waits for a receipt gets one. */
+  /** The message is already acknowledged. A caller that waits for an ack receipt gets one. */
   | "confirm"
   | "redeliverLater"
   | "redeliverNow"
-  /** Nack it as the application would, which makes a dead letter of a last delivery. */
+  /** Nack the message as the application would, which dead-letters it on its last delivery. */
   | "nack"
   | "writeLetter"
   /** The transaction must not commit, because the message would be handled and also dead-lettered. */
@@ -98,14 +104,14 @@ type StateName = keyof typeof State
 /** An event that a row doesn't name changes nothing. */
 type Row = { readonly [E in keyof typeof Event]?: readonly [next: StateName, action?: Action] }
 
-/** The events that end every unfinished state. */
+/** The transitions that all non-final states share. */
 const unfinished: Row = {
   ack: ["acknowledged", "acknowledge"],
   covered: ["acknowledged"],
   seek: ["void"]
 }
 
-/** The events of a message that only this consumer has, and that nothing has claimed. */
+/** The transitions of an unsettled message that is in no transaction and no dead letter write. */
 const unsettled: Row = {
   ...unfinished,
   handled: ["acknowledged", "acknowledge"],
@@ -213,7 +219,7 @@ export const step = (state: State, event: Event): Transition => transitions[stat
 /** Whether this consumer still has to settle the message: it is not acknowledged, and no redelivery is on its way. */
 export const isUnsettled = (state: State): boolean => state < State.nacked
 
-/** Whether a transaction or a letter in flight decides the message's fate. */
+/** Whether a transaction or a dead letter write in flight decides how the message is settled. */
 export const isClaimed = (state: State): boolean => state >= State.inTransaction && state < State.nacked
 
 /** Whether no event changes the state any more. */

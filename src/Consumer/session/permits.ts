@@ -10,52 +10,61 @@
  * - A pause grants nothing.
  * - A queue of zero grants one permit for each waiting receiver.
  *
- * A hungry reader makes it larger. That reader is in the middle of a streamed message, whose rest may lie behind messages that
+ * A reader that waits for a chunk enlarges the window. It is in the middle of a streamed message, whose rest may lie behind messages that
  * nobody takes meanwhile. It gets one entry after the other, up to a second byte limit.
  *
  * Chunks under assembly have their own budget. Their permits return on arrival, so a message may have more chunks than the window.
  */
 
 export interface Limits {
-  /** The messages that may be ahead of the application. 0: one for each waiting receiver. */
+  /** The most messages that the broker may send ahead. With 0 it sends one per waiting receiver. */
   readonly queueSize: number
   /** The bytes that may be queued. */
   readonly maxBytes: number
-  /** The bytes that may be queued beyond that while a reader is hungry. */
+  /**
+   * The bytes that may be queued beyond `maxBytes` while a streamed message waits for its next
+   * chunk.
+   */
   readonly spareBytes: number
 }
 
 export interface Account {
   readonly limits: Limits
-  /** Whether the broker has this consumer. */
+  /** Whether the consumer is subscribed. */
   readonly isOpen: boolean
   readonly isPaused: boolean
-  /** Granted and not spent. Below zero after a batch that was larger than the rest. */
+  /**
+   * The permits that are granted and unused. Negative after a batch with more messages than
+   * permits.
+   */
   readonly available: number
-  /** Spent and not returned. */
+  /** The permits that are used and not yet returned, which is the number of queued messages. */
   readonly queued: number
   readonly queuedBytes: number
-  /** The bytes that a permit brings, as a moving average. */
+  /** The bytes per permit, as a moving average. */
   readonly bytesEach: number | undefined
   readonly receivers: number
-  readonly hungryReaders: number
+  readonly waitingReaders: number
 }
 
 export type Event =
-  /** The broker has a new consumer, without permits. */
+  /** The consumer has subscribed, and starts without permits. */
   | { readonly _tag: "Opened"; readonly largestEntry: number }
   | { readonly _tag: "Closed" }
   /** An entry has arrived. */
   | { readonly _tag: "Spent"; readonly permits: number; readonly bytes: number }
   /** Messages were taken or dropped. `bytes` is negative when more were queued than taken. */
   | { readonly _tag: "Returned"; readonly permits: number; readonly bytes: number }
-  /** Permits beyond a smaller limit are used up first. */
+  /** The limits have changed. Permits already granted beyond a smaller limit are used up first. */
   | { readonly _tag: "Resized"; readonly limits: Limits }
   | { readonly _tag: "Paused" }
   | { readonly _tag: "Resumed" }
   | { readonly _tag: "Receivers"; readonly change: 1 | -1 }
-  | { readonly _tag: "HungryReaders"; readonly change: 1 | -1 }
-  /** One more permit makes a silent broker read again. The next grant is smaller by it. */
+  | { readonly _tag: "WaitingReaders"; readonly change: 1 | -1 }
+  /**
+   * Grants one extra permit to make a silent broker dispatch again. The next grant is smaller by
+   * one.
+   */
   | { readonly _tag: "Nudged" }
 
 /** The next account, and the permits to grant. A FLOW of 0 must not be sent: the broker would close the connection. */
@@ -70,25 +79,31 @@ export const initial = (limits: Limits, isPaused: boolean): Account => ({
   queuedBytes: 0,
   bytesEach: undefined,
   receivers: 0,
-  hungryReaders: 0
+  waitingReaders: 0
 })
 
-/** The weight of the last entry in the average. Ten small entries after a large one weigh most of it away. */
+/**
+ * The weight of the latest entry in the average size. After ten small entries a large one hardly
+ * counts.
+ */
 const weight = 0.25
 
-/** One permit fits as long as there is any room, because a message may be larger than the whole limit. */
+/**
+ * The number of permits that fit into `bytes`. At least one while any byte is free, because a
+ * message may exceed the whole limit.
+ */
 const fitting = ({ bytesEach = 1 }: Account, bytes: number): number =>
   bytes > 0 ? Math.max(1, Math.floor(bytes / Math.max(1, bytesEach))) : 0
 
 const windowOf = (account: Account): number =>
   Math.min(account.limits.queueSize, fitting(account, account.limits.maxBytes))
 
-const isStarving = ({ available, hungryReaders }: Account): boolean => hungryReaders > 0 && available <= 0
+const isStarving = ({ available, waitingReaders }: Account): boolean => waitingReaders > 0 && available <= 0
 
 const granting = (account: Account, permits: number): Transition =>
   permits === 0 ? [account, 0] : [{ ...account, available: account.available + permits }, permits]
 
-/** Grants all that is free, if that is at least `least`. */
+/** Grants all free permits, if there are at least `least`. */
 const grantFrom = (least: number, account: Account): Transition => {
   const { available, isOpen, isPaused, limits: { maxBytes, queueSize, spareBytes }, queued, queuedBytes } = account
   if (!isOpen || isPaused) return [account, 0]
@@ -127,15 +142,15 @@ export const step = (account: Account, event: Event): Transition => {
     case "Paused":
       return [{ ...account, isPaused: true }, 0]
     case "Resumed":
-      // All that was held back, however little: nothing else would ask for it.
+      // Grant even a few free permits, because no other event may follow.
       return grantFrom(1, { ...account, isPaused: false })
     case "Receivers": {
-      // The permit of a receiver that has given up serves the next one.
+      // When a receiver stops waiting, its permit stays granted for the next receiver.
       const next = { ...account, receivers: account.receivers + event.change }
       return event.change > 0 && account.limits.queueSize === 0 ? grantFrom(1, next) : [next, 0]
     }
-    case "HungryReaders": {
-      const next = { ...account, hungryReaders: account.hungryReaders + event.change }
+    case "WaitingReaders": {
+      const next = { ...account, waitingReaders: account.waitingReaders + event.change }
       return event.change > 0 ? refill(next) : [next, 0]
     }
     case "Nudged": {
@@ -145,8 +160,13 @@ export const step = (account: Account, event: Event): Transition => {
   }
 }
 
-/** Fewer permits than this can't lead to a grant when they are returned, whatever their bytes. So they need no step yet. */
+/**
+ * How many permits must be returned before a grant is possible. Smaller returns can be summed
+ * without a `step`.
+ */
 export const returnsUntilGrant = (account: Account): number => {
-  const { available, hungryReaders, limits: { queueSize }, queued } = account
-  return queueSize === 0 || hungryReaders > 0 ? 0 : Math.floor(windowOf(account) / 2) - (queueSize - queued - available)
+  const { available, waitingReaders, limits: { queueSize }, queued } = account
+  return queueSize === 0 || waitingReaders > 0
+    ? 0
+    : Math.floor(windowOf(account) / 2) - (queueSize - queued - available)
 }

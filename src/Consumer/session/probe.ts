@@ -1,6 +1,6 @@
 /**
- * A subscription without a cursor that stands at one position for a moment, and listens. It answers two questions that the
- * protocol lacks: whether a topic is terminated, and whether the broker can deliver the next entry to anybody.
+ * A short-lived non-durable subscription at one position. It answers two questions for which the protocol has no
+ * request: whether a topic is terminated, and whether the broker can deliver the next entry at all.
  */
 import * as Deferred from "effect/Deferred"
 import type * as Duration from "effect/Duration"
@@ -54,7 +54,7 @@ export const probe = Effect.fnUntraced(
       type: CommandType.SUBSCRIBE,
       subscribe: {
         topic,
-        // A role may be limited to subscriptions that begin with its name.
+        // Keep the subscription name as a prefix: a role may be authorized only for names with that prefix.
         subscription: `${subscribe.subscription}-${purpose}-${randomUUID().slice(0, 8)}`,
         subType: pulsar.proto.CommandSubscribe.SubType.Exclusive,
         durable: false,

@@ -1,6 +1,6 @@
 /**
- * The wanted messages of one batch while they wait for the application. Each becomes an object when its turn comes, so a
- * long queue costs little more than its bytes, and most messages are gone before the next garbage collection.
+ * The queued messages of one batch. Each message object is created only when it is taken. So a long queue costs little
+ * more than its bytes, and most objects die before the next garbage collection.
  */
 import { Message } from "../../Message.ts"
 import type { BatchView } from "../../Protocol/batchView.ts"
@@ -9,7 +9,10 @@ import type { DeliveredEntry } from "./deliveredEntry.ts"
 /** The memory that a property takes beside its characters, in bytes. */
 const propertyBytes = 64
 
-/** The weight of an entry, or of a message of a batch, while it is here: its size as it came, and what its properties take. */
+/**
+ * The bytes that an entry or a batched message counts against `maxReceiveBytes`: its wire size, plus the overhead of
+ * its properties.
+ */
 export const weightOf = (size: number, properties: number): number => size + properties * propertyBytes
 
 export class QueuedBatch {
@@ -17,7 +20,7 @@ export class QueuedBatch {
   readonly received: DeliveredEntry
   private readonly view: BatchView
   private readonly indexes: ReadonlyArray<number>
-  /** The weight of the entry's own metadata, and of the messages that are left out. It counts for the first message. */
+  /** The bytes of the entry's own metadata and of the skipped messages. They are counted with the first message. */
   private readonly sharedBytes: number
   private taken = 0
   private next: Message<never> | undefined
@@ -37,7 +40,7 @@ export class QueuedBatch {
     return this.indexes.length - this.taken
   }
 
-  /** Their weight. */
+  /** The bytes that the remaining messages count against `maxReceiveBytes`. */
   get heldBytes(): number {
     let bytes = 0
     for (let at = this.taken; at < this.indexes.length; at++) bytes += this.weightAt(at)

@@ -1,8 +1,8 @@
 /**
- * When the messages of one session are asked for again: what the application wants again, what it has kept for too long,
- * and chunks whose message could not be put together. Each waits for its time, with one timer for each of the first two.
+ * Schedules a session's redeliveries: of nacked messages, of messages past their ack timeout, and of the chunks of
+ * incomplete messages.
  *
- * It asks no broker: how to ask for what is due, the session knows.
+ * The session sends the redelivery requests when they are due.
  */
 import * as Effect from "effect/Effect"
 import { compareEntries, type EntryId, firstOf, lastOf } from "../../MessageId.ts"
@@ -15,28 +15,34 @@ import type { RunFork, Timers } from "./timers.ts"
 
 const minute = 60_000
 const longest = 60 * minute
-/** So many messages are counted; the one that was asked for least recently is forgotten. */
+/** The most incomplete messages whose redeliveries are counted. The least recently requested is forgotten first. */
 const maxCounted = 1000
 
 /**
- * How long to wait before chunks are asked for again whose message could not be put together. Mutable, one a session,
- * without an Effect runtime or a clock.
+ * The backoff before the chunks of an incomplete message are redelivered. Mutable, one per session, without an Effect
+ * runtime or a clock.
  *
- * Asking again helps when there was no room for them, or when the rest has come meanwhile. When the rest never comes it
- * helps nobody, so the pauses double.
+ * Redelivery helps if the message was evicted, or if the missing chunks were published meanwhile. They may never be, so
+ * the delay doubles.
  *
- * Where brokers count deliveries (Shared, Key_Shared) the parts of a message may come one by one, and one has to be held
- * here while the other comes: so no pause is longer than they are held. On the other subscriptions asking means that
- * everything comes again, also what the application is at work on. There the count is kept here, pauses are minutes and
- * grow to an hour, and they begin anew when more of the message has come than the last time.
+ * On Shared and Key_Shared the parts of a message may be redelivered separately, so the delay never exceeds the time
+ * for which a part is kept. On Exclusive and Failover a redelivery repeats all unacknowledged messages, and the broker
+ * keeps no count. There the delay grows from minutes to an hour, and restarts when more chunks have arrived than last
+ * time.
  */
 export class IncompleteBackoff {
   private readonly first: number
   private readonly limit: number
-  /** By their first entry: how many entries were asked for, and how often in a row. Absent where the broker counts. */
+  /**
+   * By a message's first entry: how many entries were requested, and how often in a row. Absent where the broker counts
+   * redeliveries.
+   */
   private readonly counts: Map<string, { readonly size: number; readonly times: number }> | undefined
 
-  /** `nackDelay`: after a first delivery. `holdMillis`: how long a part waits here for the others. */
+  /**
+   * `nackDelay` is the delay after a first delivery. `holdMillis` is how long chunks wait for the rest of their
+   * message.
+   */
   constructor(options: { readonly isCounted: boolean; readonly nackDelay: number; readonly holdMillis: number }) {
     const { holdMillis, isCounted, nackDelay } = options
     this.first = isCounted ? Math.max(100, nackDelay) : minute
@@ -44,7 +50,7 @@ export class IncompleteBackoff {
     this.counts = isCounted ? undefined : new Map()
   }
 
-  /** Milliseconds to wait at least, the first time 0. `redeliveryCount` is the broker's. */
+  /** The minimum delay in milliseconds, which is 0 the first time. `redeliveryCount` is the broker's count. */
   next(entries: ReadonlyArray<EntryId>, redeliveryCount: number): number {
     const times = this.counts === undefined ? redeliveryCount : this.count(this.counts, entries)
     return times === 0 ? 0 : Math.min(this.limit, this.first * 2 ** times)
@@ -66,21 +72,21 @@ export class IncompleteBackoff {
   }
 }
 
-/** How much later than its time a message may be asked for, together with others. */
+/** The most by which an ack timeout is rounded up, so that redeliveries share a request. */
 const timeoutRoundingMillis = 1000
 
-/** A message that so many Streams have ended with blocks the others, and is worth a warning. */
+/** Warn after this many Streams have ended on the same unsettled message, because it blocks the later ones. */
 const returnsToWarn = 10
 
-/** How much later than its time a message may be asked for, together with others. */
+/** The most by which a nack delay is rounded up, so that redeliveries share a request. */
 const nackRoundingMillis = 100
 
 /**
- * Messages that the application wants again, each at its time. Mutable, one a session, without an Effect runtime or a
+ * The nacked messages, each with the time of its redelivery. Mutable, one per session, without an Effect runtime or a
  * clock.
  *
- * A message stands here with all its entries, and is asked for with all of them: the broker redelivers entries, and
- * one that is left out would not come. Once it stands here it stays at its time: asking again changes nothing.
+ * A message is stored and requested with all its entries, because the broker redelivers only the entries that a request
+ * lists. A second nack doesn't change the time.
  */
 export class NackedEntries {
   private readonly delayOf: DelayOf
@@ -90,24 +96,24 @@ export class NackedEntries {
     this.delayOf = delayOf
   }
 
-  /** A message is wanted again, unless it is removed by then; not before `atLeast` milliseconds. */
+  /** Schedules the redelivery of a message, after no less than `atLeast` milliseconds. */
   add(entries: ReadonlyArray<EntryId>, redeliveryCount: number, now: number, atLeast = 0): void {
     const known = this.asked.get(lastOf(entries))?.entries
     const delay = Math.max(atLeast, this.delayOf(redeliveryCount))
     if (known === undefined) return void this.asked.add(entries, now, delay, undefined)
     if (known.length >= entries.length) return
-    // Known by fewer of its entries: the others are asked for too.
+    // An earlier nack listed fewer chunks, so schedule the others too.
     for (const entry of entries) {
       if (!known.some((one) => compareEntries(one, entry) === 0)) this.asked.add([entry], now, delay, undefined)
     }
   }
 
-  /** It is acknowledged after all: the message whose last entry this is. */
+  /** Cancels the redelivery of an acknowledged message, given by its last entry. */
   remove(key: EntryId): void {
     if (this.asked.size > 0) this.asked.remove(key)
   }
 
-  /** Everything up to this entry is acknowledged. */
+  /** Cancels the redelivery of all messages up to this entry. */
   removeUpTo(entry: EntryId): void {
     this.asked.removeUpTo(entry)
   }
@@ -116,17 +122,19 @@ export class NackedEntries {
     return this.asked.size
   }
 
-  /** When something is due next; undefined while nothing is wanted. */
+  /** The time of the next redelivery. Undefined if none is pending. */
   get nextDue(): number | undefined {
     return this.asked.nextDue
   }
 
-  /** All entries to ask for now. When there are none nothing may be asked for: an empty list means everything. */
+  /**
+   * Removes and returns the entries that are due. Never send an empty result: the broker would redeliver everything.
+   */
   takeDue(now: number): ReadonlyArray<EntryId> {
     return this.asked.takeDue(now).flatMap(({ entries }) => entries)
   }
 
-  /** Everything comes again by itself. */
+  /** Cancels all pending redeliveries, because a new epoch redelivers everything. */
   clear(): void {
     this.asked.clear()
   }
@@ -149,7 +157,7 @@ export class Redelivery {
   private readonly ackTimeoutOf: DelayOf | undefined
   /** The entries whose ack timeout runs. The time of a batch begins with the message that was delivered last. */
   private readonly unacked = new DelayQueue<DeliveredEntry>(timeoutRoundingMillis)
-  /** The message of an entry that Streams have ended with, since when, and how often. */
+  /** For each entry: the message on which Streams have ended unsettled, since when, and how often. */
   private readonly returned = new WeakMap<DeliveredEntry, { batchIndex: number; since: number; times: number }>()
 
   constructor(
@@ -166,23 +174,23 @@ export class Redelivery {
     this.ackTimeoutOf = ackTimeoutOf
   }
 
-  /** A message is wanted again, not before `atLeast` milliseconds; these are all its entries. */
-  askLater(entries: ReadonlyArray<EntryId>, redeliveryCount: number, atLeast?: number): void {
+  /** Schedules the redelivery of all entries of a message, after no less than `atLeast` milliseconds. */
+  scheduleRedelivery(entries: ReadonlyArray<EntryId>, redeliveryCount: number, atLeast?: number): void {
     this.nacks.add(entries, redeliveryCount, this.deps.timers.now, atLeast)
     this.deps.timers.setAt("nack", this.nacks.nextDue)
   }
 
-  /** Whether a message waits to be asked for again. */
+  /** Whether a nacked message awaits its redelivery request. */
   get hasNacks(): boolean {
     return this.nacks.size > 0
   }
 
-  /** Chunks whose message can't be put together are wanted again. */
-  askIncompleteLater(entries: ReadonlyArray<EntryId>, redeliveryCount: number): void {
-    this.askLater(entries, 0, this.incompleteBackoff.next(entries, redeliveryCount))
+  /** Schedules the redelivery of an incomplete message's chunks, with backoff. */
+  scheduleIncomplete(entries: ReadonlyArray<EntryId>, redeliveryCount: number): void {
+    this.scheduleRedelivery(entries, 0, this.incompleteBackoff.next(entries, redeliveryCount))
   }
 
-  /** Takes out the entries whose delay is over, all of each message. There may be none. */
+  /** Removes and returns all entries of the messages whose nack delay is over. The result may be empty. */
   takeNacked(now: number): ReadonlyArray<EntryId> {
     const due = this.nacks.takeDue(now)
     this.deps.timers.setAt("nack", this.nacks.nextDue)
@@ -231,7 +239,7 @@ export class Redelivery {
     return false
   }
 
-  /** Returns the entries to redeliver. */
+  /** Applies the ack timeout to these deliveries, and returns the entries to redeliver. */
   timeOut(entries: ReadonlyArray<DeliveredEntry>): ReadonlyArray<EntryId> {
     const { letters, runFork, stats, topic } = this.deps
     const late = entries.filter((received) => {
@@ -242,18 +250,18 @@ export class Redelivery {
       return received.timeOut()
     })
     if (late.length === 0) return []
-    for (const { flow } of late) flow?.skip()
+    for (const { streamed } of late) streamed?.skip()
     stats.timedOut += late.length
     stats.onIncident?.("messages reached the ack timeout")
     runFork(
       Effect.logWarning(
-        `${topic}: messages not acknowledged within the ack timeout, and asked for again: ${late.length}`
+        `${topic}: messages not acknowledged within the ack timeout, and to be redelivered: ${late.length}`
       )
     )
     return late.flatMap(allOf)
   }
 
-  /** It is acknowledged, and isn't asked for again. */
+  /** Cancels the pending redelivery and the ack timeout of an acknowledged message. */
   onAcknowledged(entries: ReadonlyArray<EntryId>): void {
     this.nacks.remove(lastOf(entries))
     this.stopAckTimeout(entries)
@@ -264,7 +272,7 @@ export class Redelivery {
     this.unacked.removeUpTo(entry)
   }
 
-  /** Wanted messages come again by themselves; with `isAll` also what the application has. */
+  /** Cancels the pending nacks at the end of an epoch. With `isAll` it also cancels the ack timeouts. */
   forgetEpoch(isAll: boolean): void {
     this.nacks.clear()
     if (isAll) this.unacked.clear()

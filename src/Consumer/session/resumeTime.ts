@@ -1,8 +1,9 @@
 /**
- * The publish time at which a session without a cursor on the broker goes on after a switch of clusters. Publish times are
- * the same on all clusters, and ids are not. Mutable, without an Effect runtime.
+ * The publish time at which a non-durable session resumes after a cluster switch. Publish times are the same on all
+ * clusters, and ids are not. Mutable, without an Effect runtime.
  *
- * Messages are taken in bulk and used one by one. So the oldest unsettled message counts, and not the last one taken.
+ * Messages are taken in bulk and handled one by one. So the session resumes at the oldest unsettled message, not at the
+ * last one taken.
  */
 import { Fifo } from "../../internal/fifo.ts"
 import * as MessageId from "../../MessageId.ts"
@@ -10,18 +11,21 @@ import * as Uint64 from "../../Protocol/uint64.ts"
 import type { PublishTime, TopicPosition } from "../position.ts"
 import type { DeliveredEntry } from "./deliveredEntry.ts"
 
-/** Clocks of producers differ, and clusters store messages in different orders. */
+/** Resume this much earlier, because producers' clocks differ, and clusters store messages in different orders. */
 const marginMillis = 10_000
-/** An application that never settles must not fill the memory. */
+/** The most entries to track, so that an application that never settles can't fill the memory. */
 const maxEntries = 10_000
 
 const timeOf = ({ metadata }: DeliveredEntry): number => Uint64.toNumber(metadata[0].publishTime)
 
 export class ResumeTime {
-  /** From the oldest unsettled entry to the last entry taken. */
+  /** The entries from the oldest unsettled one to the last one taken. */
   private readonly taken = new Fifo<DeliveredEntry>()
   private last: DeliveredEntry | undefined
-  /** The time while nothing is taken. 0: the beginning of the topic, also for a start whose time is unknown. */
+  /**
+   * The resume time until a message is taken. 0 means the start of the topic, also for a position whose time is
+   * unknown.
+   */
   private since = 0
 
   moveTo(to: TopicPosition | PublishTime, now: number): void {

@@ -1,8 +1,8 @@
 /**
- * The writers' schemas that one consumer has asked for, by topic and version. All its sessions share the cache.
+ * Caches the writers' schemas of one consumer, by topic and version. All its sessions share the cache.
  *
- * A version names a definition only for a time: a topic that is made anew counts from 0 again. So a message keeps the
- * `SchemaVersion` that it arrived under, whatever the cache forgets later.
+ * A recreated topic numbers its versions from 0 again. So a message keeps the `SchemaVersion` object that it arrived
+ * under, even after the cache has dropped it.
  */
 import type * as Clock from "effect/Clock"
 import * as Deferred from "effect/Deferred"
@@ -13,14 +13,14 @@ import { fromWire, type SchemaInfo } from "../../Codec/schemaInfo.ts"
 import { monotonicMillis } from "../../internal/monotonicMillis.ts"
 import { DecodeError, type PulsarError } from "../../PulsarError.ts"
 
-/** A writer's schema, or the reason why it can't be had. Neither: the writer sent plain bytes. */
+/** A writer's schema, or the reason why it is unavailable. If both are absent, the writer sent plain bytes. */
 export interface SchemaAnswer {
   readonly schema?: SchemaInfo
   readonly error?: DecodeError
 }
 
 const maxVersions = 4096
-/** The shortest time between two questions for a version that is missing or doubted. */
+/** The shortest time between two requests for a schema version that is missing or has failed to decode a message. */
 const askAgainMillis = 30_000
 
 export class SchemaVersion {
@@ -51,7 +51,7 @@ export class SchemaVersion {
     return true
   }
 
-  /** Asks once, or joins the question that is under way. A failure may pass, and is not remembered. */
+  /** Requests the schema, or joins the request in flight. A failure may be temporary, and is not cached. */
   ask(connection: Connection): Effect.Effect<SchemaAnswer, PulsarError> {
     return Effect.uninterruptibleMask((restore) => {
       if (this.question !== undefined) return restore(Deferred.await(this.question))
@@ -97,7 +97,7 @@ export class SchemaVersion {
 
 export class SchemaCache {
   private readonly clock: Clock.Clock
-  /** The least recently used comes first. */
+  /** The cached versions, least recently used first. */
   private readonly versions = new Map<string, SchemaVersion>()
   private last: SchemaVersion | undefined
 
@@ -105,7 +105,7 @@ export class SchemaCache {
     this.clock = clock
   }
 
-  /** `topic` is a name without a partition. */
+  /** Gets or creates the cache entry of a schema version. `topic` has no partition suffix. */
   versionOf(topic: string, version: bigint): SchemaVersion {
     const { last, versions } = this
     if (last?.version === version && last.topic === topic && !last.isExpired) return last

@@ -1,13 +1,15 @@
 /**
- * One consumer on one topic or partition: what becomes of the messages that it receives.
+ * One consumer on one topic or partition. A mutable class that coordinates the parts below.
  *
- * A plain class with mutable fields, driven by calls. Each fresh start with the broker (subscribe, redeliver-all) is an
- * epoch: messages and assemblies of an older one are forgotten, because the broker delivers all that is unacknowledged
- * again. A seek makes them void.
+ * Each subscribe or redeliver-all request starts a new *epoch*. Queued messages and chunks of earlier epochs are
+ * dropped, because the broker redelivers everything unacknowledged. After a seek, earlier messages are *void*: settling
+ * them does nothing. Only this class starts an epoch.
  *
- * Its parts have their own state: the consumer at the broker (`subscription.ts`), entries until they are messages
- * (`entryReader.ts`), messages until they are taken (`sessionBuffer.ts`), what is acknowledged (`acknowledgements.ts`),
- * and when something is asked for again (`redelivery.ts`). None of them knows when to begin anew; that is decided here.
+ * - `subscription.ts`: the consumer's commands to the broker
+ * - `entryReader.ts`: entries until they are messages
+ * - `sessionBuffer.ts`: messages until they are taken
+ * - `acknowledgements.ts`: pending acknowledgements
+ * - `redelivery.ts`: nack delays and ack timeouts
  */
 import type * as Clock from "effect/Clock"
 import * as Deferred from "effect/Deferred"
@@ -58,17 +60,17 @@ interface Deps {
   readonly emit: Emit | undefined
   readonly nextConsumerId: () => number
   readonly onSilence: (cause: SilenceCause) => void
-  /** The broker delivers to this session, or no longer. */
+  /** Called when the consumer becomes active or inactive on this partition. */
   readonly onActive?: ((isActive: boolean) => void) | undefined
-  /** The topic has ended here. */
+  /** Called when the session has reached the end of its terminated topic. */
   readonly onEnded: () => void
-  /** Something arrived, whatever became of it. */
+  /** Called after each socket read that had entries, even if none became a message. */
   readonly onRead?: (() => void) | undefined
 }
 
 export class ConsumerSession implements Receiver, ReadingSession {
   readonly settings: Settings
-  /** The consumer at the broker. */
+  /** The consumer's registration on the broker. */
   readonly subscription: Subscription
   /** The messages that wait for the application, and the permits for more. */
   readonly buffer: SessionBuffer
@@ -76,17 +78,17 @@ export class ConsumerSession implements Receiver, ReadingSession {
   readonly schemas: WriterSchemas
   /** The topic was terminated and everything on it has been acknowledged. */
   ended = false
-  /** Why the end of the terminated topic is a failure. */
+  /** The error with which the terminated topic has ended, for example after a migration. */
   endError: PulsarError.PulsarError | undefined
   epoch = 0
   readonly stats = new ReceiveStats()
   readonly history = new ClusterHistory()
-  /** How often the broker no longer stored the entries at which a non-durable session wanted to go on. */
+  /** How often the broker had deleted the entries at which a non-durable session wanted to resume. */
   trims = 0
   /** Called when the session has subscribed and is at its position. */
   afterSubscribe: (() => void) | undefined
   private readonly resumeTime = new ResumeTime()
-  /** After a switch of clusters: the position to seek to before anything is asked for. */
+  /** After a cluster switch: the position to seek to before any permit is granted. */
   private resumeAt: TopicPosition.TopicPosition | TopicPosition.PublishTime | undefined
   private wasSubscribed = false
   private readonly deps: Deps
@@ -97,14 +99,19 @@ export class ConsumerSession implements Receiver, ReadingSession {
   private readonly silence: SilenceWatch
   private readonly continuity: Continuity
   private readonly skips: SkipWatch | undefined
-  /** Messages of an epoch before this one can't be acknowledged any more: the subscription was moved. */
+  /** The first epoch after the last seek or cluster switch. Messages of earlier epochs can't be acknowledged. */
   private movedAt = 0
-  /** Somebody else may have moved the subscription back before this epoch, when entries up to `furthest` had come. */
+  /**
+   * Set when the subscription may have been reset from outside: the first epoch after that, and the furthest entry
+   * before it.
+   */
   private reset: { readonly epoch: number; readonly furthest: MessageId.EntryId } | undefined
-  /** The last cumulative acknowledgement of an earlier subscribe. It holds only for what was received until then. */
+  /**
+   * The last cumulative acknowledgement before a resubscribe. It covers only messages received before `beforeEpoch`.
+   */
   private earlierMarks: (Marks & { readonly beforeEpoch: number }) | undefined
-  /** While a SEEK had no answer everything was to be asked for again. */
-  private isAskedInSeek = false
+  /** Whether a redelivery of all messages was requested while a SEEK was in flight. */
+  private isRedeliveryDeferred = false
 
   constructor(settings: Settings, deps: Deps) {
     this.settings = settings
@@ -126,7 +133,7 @@ export class ConsumerSession implements Receiver, ReadingSession {
       onActive: deps.onActive
     })
     this.schemas = new WriterSchemas(settings.topic, deps.schemas, this.subscription.life, runFork)
-    // Each part knows those that are made before it, and the session by an interface.
+    // Each part gets the parts created before it, and sees the session only through an interface.
     const { continuity, cursor, stats, subscription, timers } = this
     const parts = { ...deps, session: this, continuity, cursor, stats, subscription, timers }
     const holdMillis = assembler.options.config.expireIncompleteAfter
@@ -135,7 +142,12 @@ export class ConsumerSession implements Receiver, ReadingSession {
     const acks = this.acks = new Acknowledgements(settings, { ...parts, redelivery })
     const silence = this.silence = new SilenceWatch(settings, { ...parts, buffer })
     const skips = this.skips = settings.isReader && settings.isPersistent
-      ? new SkipWatch({ ...parts, topic: settings.topic, buffer, goBack: () => this.askAnew(undefined) })
+      ? new SkipWatch({
+        ...parts,
+        topic: settings.topic,
+        buffer,
+        goBack: () => this.redeliverByResubscribing(undefined)
+      })
       : undefined
     this.reader = new EntryReader(settings, { ...parts, acks, buffer, redelivery, silence, skips })
   }
@@ -159,11 +171,11 @@ export class ConsumerSession implements Receiver, ReadingSession {
       case "ackTimeout":
         return this.redeliver(this.redelivery.takeLate(now))
       case "stall":
-        return this.reader.lookForStall()
+        return this.reader.checkForStall()
       case "delay":
         return this.buffer.releaseDue(now)
       case "silence":
-        return this.silence.look()
+        return this.silence.check()
     }
   }
 
@@ -182,15 +194,15 @@ export class ConsumerSession implements Receiver, ReadingSession {
   }
 
   /** Whether the topic is terminated, and its backlog is no more than the entries that the application has. */
-  isReadToEnd(lent: number | "uncounted"): Effect.Effect<boolean> {
+  isReadToEnd(heldEntries: number | "uncounted"): Effect.Effect<boolean> {
     return Effect.gen({ self: this }, function*() {
       const { connection, epoch, subscription } = this
       if (connection === undefined || !this.settings.isPersistent) return false
       const hasAll = Effect.flatMap(subscription.last(connection), ({ last }) =>
-        lent === "uncounted"
+        heldEntries === "uncounted"
           ? Effect.succeed(this.isPast(last, true))
-          : Effect.map(subscription.view(connection), ({ backlog }) => backlog <= lent))
-      // Asked twice: a last message may have come just before the topic was terminated.
+          : Effect.map(subscription.view(connection), ({ backlog }) => backlog <= heldEntries))
+      // Check the backlog twice: a last message may have been published just before the topic was terminated.
       if (!(yield* hasAll) || !(yield* isTerminated(connection, this.deps.nextConsumerId(), this.settings))) {
         return false
       }
@@ -199,14 +211,16 @@ export class ConsumerSession implements Receiver, ReadingSession {
     }).pipe(Effect.orElseSucceed(() => false))
   }
 
-  // ---- what the application has --------------------------------------------------------------------------------
+  // ---- delivered messages
+  // --------------------------------------------------------------------------------------
 
   onTaken(message: EntryMessage): void {
     const { heldBytes, permits, received } = message
-    // A message that was put back has returned them before, and the application may have frozen it.
+    // Write only if needed: a put-back message has already returned its permits, and the application may have frozen
+    // it.
     if (permits > 0) message.permits = 0
     if (heldBytes > 0) message.heldBytes = 0
-    // Also one that waited again over a reconnect.
+    // Advance the cursor also for a message that was put back and has outlasted a reconnect.
     if (!this.settings.durable && !this.isVoid(received)) {
       this.cursor.onTaken(message.messageId)
       this.resumeTime.onTaken(received)
@@ -214,7 +228,7 @@ export class ConsumerSession implements Receiver, ReadingSession {
     // The permits of an earlier epoch are void.
     if (received.epoch !== this.epoch) return
     this.history.onTaken(received.entries[0].ledgerId)
-    received.ackGuard?.passed(allOf(received))
+    received.ackGuard?.onDelivered(allOf(received))
     this.buffer.permits.giveBack(permits, heldBytes)
   }
 
@@ -232,7 +246,9 @@ export class ConsumerSession implements Receiver, ReadingSession {
 
   startAckTimeout(received: DeliveredEntry): void {
     // A non-persistent topic redelivers nothing. The time of a streamed message begins with its last chunk.
-    if (!this.settings.isPersistent || this.comesAgain(received) || received.flow?.isComplete === false) return
+    if (!this.settings.isPersistent || this.willBeRedelivered(received) || received.streamed?.isComplete === false) {
+      return
+    }
     this.redelivery.startAckTimeout(received)
   }
 
@@ -248,11 +264,11 @@ export class ConsumerSession implements Receiver, ReadingSession {
 
   acknowledge(received: DeliveredEntry): Receipt | undefined {
     if (this.isVoid(received)) return undefined
-    const { entries, flow } = received
-    flow?.skip()
-    // All of it or nothing: it is acknowledged when its last chunk is here.
-    if (flow?.isComplete === false) return undefined
-    this.acks.stopWanting(entries)
+    const { entries, streamed } = received
+    streamed?.skip()
+    // A streamed message is acknowledged only when its last chunk has arrived, so that no chunk is left out.
+    if (streamed?.isComplete === false) return undefined
+    this.acks.cancelRedelivery(entries)
     if (received.batchSize > 1) this.acks.duplicates.onBatchDone(entries[0])
     const receipt = this.acks.addEntries(allOf(received), received.hasSkipped)
     this.reader.onAcknowledged(received)
@@ -281,7 +297,7 @@ export class ConsumerSession implements Receiver, ReadingSession {
   }
 
   acknowledgeUpToId(id: MessageId.MessageId): Receipt | undefined {
-    // Until the message is handed over again, its id is one from before the reset.
+    // After a reset, ignore a cumulative ack by id until that message is delivered again. It would undo the reset.
     if (covers(this.reset?.furthest, id) && !this.acks.ackGuard.reaches(id)) return undefined
     this.stats.countById("acknowledged")
     const receipt = this.acks.acknowledgeUpToId(id)
@@ -301,14 +317,14 @@ export class ConsumerSession implements Receiver, ReadingSession {
     return receipt
   }
 
-  /** A transaction has committed. `acknowledge` settles its messages here, and the broker isn't told again. */
+  /** Settles a committed transaction's messages locally, without sending acknowledgements again. */
   onCommitted(acknowledge: () => void): void {
-    this.acks.withoutTelling(acknowledge)
+    this.acks.applyCommitted(acknowledge)
   }
 
   /** A transaction has written acknowledgements for these messages, and has not committed. */
   onAborted(messages: ReadonlyArray<ReadonlyArray<MessageId.EntryId>>): void {
-    // Where one consumer gets everything the broker has gone back, and the queue would fill with copies.
+    // On Exclusive and Failover the broker has rewound. Start a new epoch, or the queue would fill with duplicates.
     if (this.settings.singleActive) return this.redeliverUnacknowledged()
     for (const entries of messages) this.redelivery.stopAckTimeout(entries)
     this.acks.duplicates.onAsked(messages.flat())
@@ -338,140 +354,150 @@ export class ConsumerSession implements Receiver, ReadingSession {
     return this.acks.duplicates.mayRepeat(entries[0])
   }
 
-  // ---- wanted again --------------------------------------------------------------------------------------------
+  // ---- redelivery
+  // ----------------------------------------------------------------------------------------------
 
   negativeAcknowledge(received: DeliveredEntry): void {
-    if (this.comesAgain(received)) return
-    received.flow?.skip()
-    // Asked for before its last chunk has come, the broker of a Shared subscription may never send the rest again.
-    if (received.flow?.isComplete === false) return
+    if (this.willBeRedelivered(received)) return
+    received.streamed?.skip()
+    // Wait for the last chunk. After an earlier request, the broker of a Shared subscription may never resend the rest.
+    if (received.streamed?.isComplete === false) return
     this.redelivery.stopAckTimeout(received.entries)
     if (!this.settings.durable) this.cursor.want(received.entries)
     if (received.chunk?.complete === false) {
-      this.redelivery.askIncompleteLater(allOf(received), received.redeliveryCount)
-    } else this.redelivery.askLater(allOf(received), received.redeliveryCount)
+      this.redelivery.scheduleIncomplete(allOf(received), received.redeliveryCount)
+    } else this.redelivery.scheduleRedelivery(allOf(received), received.redeliveryCount)
   }
 
   unfitForNack(id: MessageId.MessageId): string | undefined {
-    return isHalfKnown(id) ? `${id} came from bytes: ${halfKnown}; ask again with the message itself` : undefined
+    return isHalfKnown(id) ? `${id} was deserialized: ${halfKnown}; nack the message itself` : undefined
   }
 
-  /** Asks again by an id alone; how often it was delivered is not known. */
+  /** Nacks by id alone. The redelivery count is unknown, so the first delay applies. */
   negativeAcknowledgeId(id: MessageId.MessageId): void {
     this.stats.countById("nacked")
     this.redelivery.stopAckTimeout(id.chunks ?? [id])
     if (!this.settings.durable) this.cursor.want(entriesOf(id))
-    this.redelivery.askLater(entriesOf(id), 0)
+    this.redelivery.scheduleRedelivery(entriesOf(id), 0)
   }
 
-  /** Asks for these entries again, all of each message. On an exclusive subscription everything comes. */
+  /**
+   * Requests redelivery of these entries, which must be all entries of each message. Exclusive and Failover redeliver
+   * everything.
+   */
   redeliver(entries: ReadonlyArray<MessageId.EntryId>): void {
     const { connection } = this
-    // An empty list would mean all.
+    // The broker takes an empty list as a request for all messages.
     if (entries.length === 0 || !this.settings.isPersistent) return
     const { durable, singleActive } = this.settings
     if (!durable) this.cursor.want(entries)
-    // They come with the next one.
+    // The next subscribe redelivers the entries.
     if (connection === undefined) return
-    // A subscription that isn't durable is a new one after a reconnect, and never had what was received before.
-    if (singleActive || (!durable && this.cursor.isBehind(entries))) return this.askAnew(undefined)
-    // What is acknowledged must not come again with the rest.
+    // A non-durable subscription is recreated on reconnect, and can't redeliver entries before its new start.
+    if (singleActive || (!durable && this.cursor.isBeforeStart(entries))) {
+      return this.redeliverByResubscribing(undefined)
+    }
+    // Flush first, so that acknowledged messages are not redelivered too.
     this.flushAcks()
     this.acks.duplicates.onAsked(entries)
     this.subscription.redeliver(connection, entries)
   }
 
-  /** Asks for everything again that isn't acknowledged, what is queued here included. */
+  /** Requests redelivery of all unacknowledged messages, queued ones included. */
   redeliverUnacknowledged(): void {
     const { connection } = this
     if (connection === undefined || !this.settings.isPersistent) return
     const { durable, isReader, singleActive } = this.settings
-    if (singleActive) return durable || isReader ? this.askAnew(undefined) : this.goBack(connection)
+    if (singleActive) return durable || isReader ? this.redeliverByResubscribing(undefined) : this.goBack(connection)
     this.flushAcks()
-    // Before permits go back: what the broker sends for those would be asked for again, too.
+    // Send the request before `beginEpoch` returns permits. Otherwise the messages for those permits are redelivered
+    // too.
     this.subscription.redeliverAll(connection)
     const held = this.reader.firstHeld
     const forgotten = this.beginEpoch()
     if (durable) return
-    // Nobody else knows of these, should the connection be lost before they come.
+    // Record the dropped entries. If the connection is lost before they arrive, the broker forgets them.
     this.cursor.want(forgotten.flatMap(({ received }) => received.entries))
     if (held !== undefined) this.cursor.want([held])
-    // Nor does the broker have what was wanted from in front of where it began.
-    const { wantedBehind } = this.cursor
-    if (wantedBehind.length > 0) this.redelivery.askLater(wantedBehind, 0)
+    // Entries before the current subscription's start need a request of their own, which resubscribes.
+    const { wantedBeforeStart } = this.cursor
+    if (wantedBeforeStart.length > 0) this.redelivery.scheduleRedelivery(wantedBeforeStart, 0)
   }
 
-  /** Asks for everything without a cursor to go back to: from where the broker says that all is acknowledged. */
+  /** Redelivers everything on a non-durable subscription, by resubscribing at the mark-delete position. */
   private goBack(connection: Connection): void {
     this.flushAcks()
     this.deps.runFork(Effect.matchEffect(this.subscription.last(connection), {
-      onSuccess: ({ mark }) => Effect.sync(() => this.connection === connection && this.askAnew(mark)),
+      onSuccess: ({ mark }) => Effect.sync(() => this.connection === connection && this.redeliverByResubscribing(mark)),
       onFailure: (error) =>
-        Effect.logWarning(`${this.settings.topic}: what isn't acknowledged could not be asked for again`, error)
+        Effect.logWarning(`${this.settings.topic}: could not request redelivery of the unacknowledged messages`, error)
     }))
   }
 
   /**
-   * Where one consumer gets everything, leaving and subscribing again is how to ask for it again. There is a command for
-   * it; but a broker that reads for the consumer at that moment goes on with that read beside the new one, and sends what
-   * lies behind before what was asked for, or leaves it out (seen on 4.0.8; docs/redelivery.md). What it reads for a
-   * consumer that has left it throws away.
+   * Redelivers everything by closing the consumer and subscribing again, as Exclusive and Failover need. With
+   * REDELIVER_UNACKNOWLEDGED_MESSAGES the broker continues a read in flight, and so reorders or skips messages (seen on
+   * 4.0.8; docs/redelivery.md). It discards a read for a closed consumer.
    */
-  private askAnew(mark: MessageId.EntryId | undefined, earlier?: MessageId.EntryId): void {
+  private redeliverByResubscribing(mark: MessageId.EntryId | undefined, earlier?: MessageId.EntryId): void {
     const { connection } = this
     if (connection === undefined) return
-    // If it moves the subscription all comes anew by itself, and if it doesn't it can be asked for then.
+    // A successful seek redelivers everything anyway. After a failed seek the request is repeated.
     if (this.subscription.isSeeking) {
-      this.isAskedInSeek = true
+      this.isRedeliveryDeferred = true
       return
     }
     this.flushAcks()
-    // Another consumer has it all: it isn't for this one to ask.
+    // An inactive Failover consumer need not resubscribe, because the active consumer gets all messages.
     if (!this.subscription.isActive) return void this.beginEpoch()
     this.subscription.leave()
     this.startOver(earlier)
-    // The chunks that were dropped on the way are wanted now.
+    // Drop the pending acknowledgements: they may cover skipped chunks that the reader now goes back for.
     if (earlier !== undefined) this.acks.void()
     if (mark !== undefined) {
       this.cursor.goBack(mark)
       this.redelivery.forgetEpoch(true)
     }
-    this.subscription.comeBack(connection)
+    this.subscription.subscribeAfterLeave(connection)
   }
 
   readFrom(entry: MessageId.EntryId): void {
-    this.askAnew(undefined, entry)
+    this.redeliverByResubscribing(undefined, entry)
   }
 
-  /** Goes on at the same position, and with every stored message instead of the compacted ones. */
+  /** Resubscribes at the same position, to read all stored messages instead of the compacted ones. */
   stopReadingCompacted(): void {
     if (!this.subscription.readsCompacted) return
     this.subscription.readsCompacted = false
-    this.askAnew(undefined)
+    this.redeliverByResubscribing(undefined)
   }
 
-  // ---- fresh starts --------------------------------------------------------------------------------------------
+  // ---- epochs
+  // --------------------------------------------------------------------------------------------------
 
-  /** Forgets what was received and not handed over, and gives it; it comes again. Its permits are given back. */
+  /**
+   * Starts a new epoch. Drops and returns the undelivered messages, which the broker redelivers, and frees their
+   * permits.
+   */
   private beginEpoch(): ReadonlyArray<Undecoded> {
     this.epoch++
     this.stats.unsettled = 0
     const forgotten = this.buffer.clear()
-    // Without a cursor on the broker what was handed over doesn't come again by itself.
+    // A non-durable subscription doesn't redeliver delivered messages by itself, so their ack timeouts keep running.
     this.redelivery.forgetEpoch(this.settings.durable || this.buffer.hasMoved)
     this.acks.forgetEpoch(this.cursor.furthest)
     this.reader.forgetEpoch()
     return forgotten
   }
 
-  /** The same for a new consumer at the broker. Returns where that has to begin, if the broker doesn't know. */
+  /** Starts a new epoch for a resubscribe. Returns the start entry of a non-durable subscription. */
   private startOver(earlier?: MessageId.EntryId): MessageId.EntryId | undefined {
     const { firstHeld } = this.reader
     const held = earlier === undefined ? firstHeld : MessageId.firstOf([earlier, firstHeld ?? earlier])
     this.continuity.onReached(this.cursor.furthest)
     // A Stream may have put back messages that were acknowledged afterwards.
     const forgotten = this.beginEpoch().filter((message) => stateOf(message) !== State.acknowledged)
-    return this.settings.durable ? undefined : this.cursor.again(forgotten, held)
+    return this.settings.durable ? undefined : this.cursor.resumeFrom(forgotten, held)
   }
 
   begin(): MessageId.EntryId | undefined {
@@ -508,7 +534,7 @@ export class ConsumerSession implements Receiver, ReadingSession {
     return this.cursor.gap !== undefined
   }
 
-  /** Nothing that the session remembers may keep a message from coming again. */
+  /** Forgets the acknowledgements and positions that would suppress redelivery after a subscription reset. */
   private onReset(isCertain: boolean): void {
     const { furthest } = this.cursor
     if (furthest !== undefined) {
@@ -537,24 +563,24 @@ export class ConsumerSession implements Receiver, ReadingSession {
     this.afterSubscribe?.()
   }
 
-  /** Whether it comes again without having been asked for. Nobody keeps what a seek made void. */
-  comesAgain(received: DeliveredEntry): boolean {
+  /** Whether the entry needs no redelivery request: a new epoch redelivers it, or a seek has made it void. */
+  willBeRedelivered(received: DeliveredEntry): boolean {
     return received.epoch !== this.epoch && (this.settings.durable || this.isVoid(received))
   }
 
-  /** Whether a seek has moved the subscription since it was received. */
+  /** Whether a seek or a cluster switch has happened since the entry was received. */
   isVoid({ epoch }: DeliveredEntry): boolean {
     return epoch < this.movedAt
   }
 
-  /** Whether something up to this message was asked for again, and comes out of order. */
+  /** Whether an entry up to this message awaits redelivery, and will arrive out of order. */
   wantsUpTo(last: MessageId.MessageId): boolean {
     return this.cursor.wantsUpTo(last)
   }
 
   /**
-   * Brings a reader's mark at the broker up to date. Entries that compaction removed never come, so only a cumulative
-   * acknowledgement moves the mark past them. The reader loses nothing by it, because it goes on from its own cursor.
+   * Advances a reader's mark-delete position. Compacted-away entries never arrive, so only a cumulative acknowledgement
+   * moves past them. The reader loses nothing, because it resumes from its own cursor.
    */
   advanceMark(): void {
     this.flushAcks()
@@ -563,7 +589,7 @@ export class ConsumerSession implements Receiver, ReadingSession {
     if (this.reader.isIdle && !this.cursor.wantsUpTo(MessageId.latest)) this.subscription.moveMark(furthest)
   }
 
-  /** Whether nothing is left up to this message. */
+  /** Whether nothing is left to deliver up to this message. */
   isPast(last: MessageId.MessageId, isQueueEmpty: boolean): boolean {
     const isIdle = isQueueEmpty && this.buffer.isEmpty && this.reader.isIdle
     return this.cursor.isPast(last, isIdle)
@@ -571,7 +597,7 @@ export class ConsumerSession implements Receiver, ReadingSession {
 
   // ---- seeking -------------------------------------------------------------------------------------------------
 
-  /** Tells the broker to go somewhere else on the topic. What was received before is void once it has. */
+  /** Sends SEEK. After a success, the messages received earlier are void. */
   seek(
     connection: Connection,
     to: TopicPosition.TopicPosition | TopicPosition.PublishTime
@@ -582,8 +608,8 @@ export class ConsumerSession implements Receiver, ReadingSession {
     }).pipe(Effect.onExit((exit) =>
       Effect.sync(() => {
         this.flushAcks()
-        if (this.isAskedInSeek && Exit.isFailure(exit)) this.redeliverUnacknowledged()
-        this.isAskedInSeek = false
+        if (this.isRedeliveryDeferred && Exit.isFailure(exit)) this.redeliverUnacknowledged()
+        this.isRedeliveryDeferred = false
       })
     ))
   }
@@ -608,10 +634,10 @@ export class ConsumerSession implements Receiver, ReadingSession {
 
   // ---- another cluster -----------------------------------------------------------------------------------------
 
-  /** The client has gone to another cluster. The session has no connection now. */
+  /** Called when the client has switched clusters. The session is disconnected at this point. */
   onSwitch({ from, to }: ClusterSwitch): void {
     const { start } = this.settings
-    // A session that is still being made begins as its options say, unless they name a message of the old cluster.
+    // A session that has never subscribed keeps its start position, unless that is a message id of the old cluster.
     if (this.wasSubscribed || (start !== undefined && !TopicPosition.isEnd(start.after))) {
       this.forgetIds(from.key, to.key)
     }
@@ -651,7 +677,7 @@ export class ConsumerSession implements Receiver, ReadingSession {
     return this.resumeAt !== undefined
   }
 
-  /** Seeks to the session's place on the new cluster. After a failure the supervisor subscribes again. */
+  /** Seeks to the session's position on the new cluster. After a failure the supervisor resubscribes. */
   private resume(connection: Connection, at: TopicPosition.TopicPosition | TopicPosition.PublishTime): void {
     this.timers.runUntilStopped(Effect.catch(this.seek(connection, at), (error) =>
       Effect.sync(() => {
@@ -661,12 +687,16 @@ export class ConsumerSession implements Receiver, ReadingSession {
       })))
   }
 
-  // ---- the end -------------------------------------------------------------------------------------------------
+  // ---- closing
+  // -------------------------------------------------------------------------------------------------
 
-  /** Sends what is acknowledged, and leaves the broker. Nothing that wasn't acknowledged is. */
+  /**
+   * Sends the pending acknowledgements, and closes the consumer on the broker. Unacknowledged messages stay
+   * unacknowledged.
+   */
   readonly close: Effect.Effect<void> = Effect.suspend(() => {
     this.flushAcks()
-    // Callers that wait for receipts get them, if the broker is there to give them.
+    // While connected, wait for the pending ack receipts, so that their callers get them.
     const receipts = this.connection === undefined ? [] : this.acks.awaited
     return Effect.forEach(receipts, (receipt) => Effect.ignore(Deferred.await(receipt)), { discard: true })
   }).pipe(
@@ -676,14 +706,14 @@ export class ConsumerSession implements Receiver, ReadingSession {
     }))
   )
 
-  /** It can't go on, or can't be had again. */
+  /** Fails the session for good, and passes the error to the consumer's receivers. */
   fail(error: PulsarError.PulsarError): void {
     this.flushAcks()
     this.subscription.life.fail(error)
     this.deps.queue.fail(error)
   }
 
-  /** Says and hears nothing more. What is returned leaves the broker. */
+  /** Stops all timers and requests at once. The returned effect closes the consumer on the broker. */
   private stop(): Effect.Effect<void> {
     this.timers.stop()
     this.schemas.stopWaiting()
@@ -693,7 +723,10 @@ export class ConsumerSession implements Receiver, ReadingSession {
     return this.subscription.life.close(PulsarError.make("session", reason, this.settings.topic))
   }
 
-  /** Removes the subscription from the broker; the session is over then. Not to be interrupted before it is known. */
+  /**
+   * Deletes the subscription on the broker, and stops the session. Uninterruptible, so that the outcome is always
+   * known.
+   */
   readonly unsubscribe = (force: boolean): Effect.Effect<void, PulsarError.PulsarError> =>
     Effect.uninterruptible(Effect.suspend(() => {
       this.flushAcks()

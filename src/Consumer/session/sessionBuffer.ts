@@ -1,9 +1,9 @@
 /**
- * The messages that one session has for the application, and what the broker may send because of it. Each message costs permits and
- * bytes while it waits; they are given back when it is taken or dropped, and the broker is told that it may send more.
+ * Buffers one session's messages, and counts their permits and bytes. Both are returned when a message is taken or
+ * dropped, which lets the broker send more.
  *
- * Messages are gathered while a read of the connection lasts, and offered to the consumer's queue at its end; while the
- * subscription is being moved they are set aside. What a message is, and what becomes of it, is not known here.
+ * Messages are collected during a socket read, and added to the consumer's receiver queue at its end. During a seek
+ * they are set aside.
  */
 import type * as Clock from "effect/Clock"
 import { monotonicMillis } from "../../internal/monotonicMillis.ts"
@@ -29,42 +29,43 @@ interface Deps {
   readonly timers: Timers
   readonly runFork: RunFork
   readonly emit: Emit | undefined
-  /** Something arrived, whatever became of it. */
+  /** Called after each socket read that had entries, even if none became a message. */
   readonly onRead?: (() => void) | undefined
 }
 
 /**
- * A broker sends a delayed message up to a tick of its timer early: a second by default. A message that is earlier than
- * this comes from a broker that doesn't delay, or the clocks differ; holding it would stall the consumer.
+ * The longest time for which an early delayed message is held. A broker sends it up to one timer tick early, by default
+ * a second. A larger lead means that the broker doesn't delay, or that clocks differ, and holding would stall the
+ * consumer.
  */
 const maxEarlyMillis = 5000
 
 export class SessionBuffer {
-  /** The time that counts against what is awaited from the broker. */
+  /** The clock for the expiry of incomplete chunked messages. */
   readonly time: DeliveryClock
-  /** A seek worked, and the session is not back yet. */
+  /** Whether a seek has succeeded, and the session has not yet resubscribed. */
   hasMoved = false
   readonly permits: FlowControl
   private readonly deps: Deps
   private readonly onSchema = () => this.onReadEnd()
-  /** The messages of the current read, behind those that wait for a writer's schema or after a gap. */
+  /** The messages of the current socket read, after any that wait for a writer's schema or for a gap check. */
   private gathered: Array<Queued> = []
-  /** Delayed messages whose time has not come. Only subscriptions that consumers share know delays. */
+  /** Delayed messages that arrived before their delivery time. Only Shared and Key_Shared delay messages. */
   private early: Array<{ readonly message: Queued; readonly due: number }> = []
   private readonly keepsDelays: boolean
-  /** During a seek: what comes, and what was queued. Handed over if the seek fails, dropped if it doesn't. */
+  /** The messages set aside during a seek. They are delivered if the seek fails, and dropped if it succeeds. */
   private aside: Array<Queued> | undefined
 
   constructor(settings: Settings, deps: Deps) {
     this.deps = deps
     this.keepsDelays = !settings.singleActive
     this.time = new DeliveryClock(() => monotonicMillis(deps.clock))
-    this.permits = new FlowControl(settings, { ...deps, onGrant: () => this.time.goOn() })
+    this.permits = new FlowControl(settings, { ...deps, onGrant: () => this.time.start() })
   }
 
   // ---- messages ------------------------------------------------------------------------------------------------
 
-  /** A message waits for the application, and counts for so many bytes. It is offered when the read ends. */
+  /** Buffers a message, and counts `heldBytes` for it. It enters the receiver queue when the socket read ends. */
   addMessage(message: Undecoded, heldBytes: number): void {
     message.heldBytes = heldBytes
     this.add(message, 1)
@@ -124,12 +125,12 @@ export class SessionBuffer {
     return count < 0 ? this.gathered.length : count
   }
 
-  /** Whether nothing is here that the consumer's queue doesn't have. */
+  /** Whether all of the session's messages have been passed to the receiver queue. */
   get isEmpty(): boolean {
     return this.gathered.length === 0 && this.early.length === 0 && (this.aside ?? []).length === 0
   }
 
-  /** Takes out all that the application hasn't taken, also from the queue. */
+  /** Removes and returns all of the session's undelivered messages, also from the receiver queue. */
   clear(): ReadonlyArray<Undecoded> {
     const early = this.early.splice(0).map(({ message }) => message)
     const all = unpack([...this.deps.queue.clear(this.deps.session), ...(this.aside ?? []), ...this.gathered, ...early])
@@ -146,14 +147,15 @@ export class SessionBuffer {
     return all
   }
 
-  // ---- the consumer at the broker -----------------------------------------------------------------------------
+  // ---- subscribing
+  // ---------------------------------------------------------------------------------------------
 
-  /** There is no consumer at the broker. */
+  /** Stops granting permits, because the consumer is no longer subscribed. */
   close(): void {
     this.permits.raise({ _tag: "Closed" })
   }
 
-  /** There is a new one, which sends nothing before it is asked to. */
+  /** Grants the first permits after a subscribe. */
   open(largestEntry: number): void {
     if (this.hasMoved) this.aside = undefined
     this.hasMoved = false
@@ -162,20 +164,20 @@ export class SessionBuffer {
 
   // ---- seeking -------------------------------------------------------------------------------------------------
 
-  /** From now on nothing is handed over, until the session is somewhere else or {@link stay} is called. */
+  /** Holds back all messages during a seek, until the session resubscribes or {@link restoreSetAside} is called. */
   setAside(): void {
     this.aside ??= [...this.deps.queue.clear(this.deps.session)]
   }
 
-  /** Hands over what was set aside. */
-  stay(): void {
+  /** Returns the messages that were set aside to the receiver queue, after a failed seek. */
+  restoreSetAside(): void {
     const { aside } = this
     this.aside = undefined
     this.hasMoved = false
     if (aside !== undefined && aside.length > 0) this.deps.queue.offer(aside)
   }
 
-  /** The subscription is somewhere else: what was set aside is void, and so is what still comes from there. */
+  /** Drops the messages of the old position after a successful seek, including those that still arrive. */
   move(): void {
     this.hasMoved = true
     this.aside = []

@@ -1,12 +1,13 @@
 /**
- * Notices a broker that owes a session messages and sends none, and makes it deliver again.
+ * Detects a broker that has a backlog and permits but sends nothing, and makes it deliver again.
  *
- * A session that has permits out and hears nothing asks whether there is a backlog, at growing intervals. A busy session asks
- * nothing. An answer can overtake a message on its way, so only the same answer twice in a row leads to a remedy.
+ * An idle session with permits checks for a backlog, at growing intervals. A busy session sends no request. An answer
+ * can overtake a message in flight, so the session acts only on the same answer twice in a row.
  *
- * A backlog alone proves nothing: it may be delayed, throttled or with other consumers. So the remedy for it is a harmless
- * nudge, and the session reports a silence only when an old message answers the nudge. When no remedy has helped, it warns if
- * a new subscription doesn't get the next entry either. It also warns when the broker keeps failing to name the last entry.
+ * A backlog alone proves nothing: it may be delayed, throttled or with other consumers. So the first remedy is a
+ * *nudge*, which is one extra permit. A silence is reported only if an old message follows the nudge. If no remedy
+ * helps, the session warns when a new subscription doesn't get the next entry either. It also warns when
+ * GET_LAST_MESSAGE_ID keeps failing.
  */
 import * as Effect from "effect/Effect"
 import type { Connection } from "../../Client/connection.ts"
@@ -23,19 +24,19 @@ import type { RunFork, Timers } from "./timers.ts"
 
 const firstWaitMillis = 1000
 const longestWaitMillis = 60_000
-/** A message that comes so soon after a nudge came because of it. */
+/** A message that arrives within this time after an extra permit counts as caused by that permit. */
 const answerMillis = 500
-/** The nudges after which a consumer subscribes anew: about half a minute. */
+/** The number of extra permits after which the consumer resubscribes, which takes about half a minute. */
 const nudgesToResubscribe = 5
 const probeMillis = 10_000
-/** The session warns after so long a time in which the broker could not name the last entry. */
+/** The session warns when GET_LAST_MESSAGE_ID has failed for this long. */
 const failingMillis = 45_000
 const unreadableCure = "look in the broker's log for an entry that it can't read, such as one above its maxMessageSize"
 
 const explanations: Record<SilenceCause, string> = {
   consumer_forgotten: "the broker had forgotten the consumer, which subscribes again",
   permits_forgotten: "the broker had forgotten the consumer's permits, which are granted again",
-  dispatch_stopped: "the broker had stopped delivering its backlog, and was asked again",
+  dispatch_stopped: "the broker had stopped delivering its backlog, and was prompted to resume",
   too_many_unacknowledged:
     "the broker delivers no more until messages are acknowledged; acknowledge sooner, or raise maxUnackedMessagesPerConsumer"
 }
@@ -49,24 +50,24 @@ interface Deps {
   readonly onSilence: (cause: SilenceCause) => void
 }
 
-/** A time without entries. */
-interface Spell {
+/** A period in which no entry has arrived. */
+interface IdlePeriod {
   wait: number
-  /** The topic's last entry at the last look, if there was a backlog then. */
+  /** The topic's last entry at the previous check, if there was a backlog. */
   last?: EntryId | undefined
-  /** The permits that the broker lacked at the last look. */
+  /** The granted permits that the broker's statistics lacked at the previous check. */
   lacking?: number
   nudges: number
   nudge?: { readonly at: number; readonly last: EntryId }
   reported?: SilenceCause
-  /** Since when no question for the last entry was answered. `Infinity` after the warning. */
+  /** Since when GET_LAST_MESSAGE_ID has been failing. `Infinity` after the warning. */
   failingSince?: number | undefined
 }
 
 export class SilenceWatch {
   private readonly settings: Settings
   private readonly deps: Deps
-  private spell: Spell | undefined
+  private idle: IdlePeriod | undefined
   private furthest: EntryId | undefined
 
   constructor(settings: Settings, deps: Deps) {
@@ -77,127 +78,138 @@ export class SilenceWatch {
   onSubscribed(): void {
     this.furthest = undefined
     // A topic that stores nothing has no backlog.
-    if (this.settings.isPersistent) this.lookIn(firstWaitMillis)
+    if (this.settings.isPersistent) this.checkIn(firstWaitMillis)
   }
 
-  /** An entry has come. `isFresh`: for the first time, and not at a time that its producer chose. */
-  heard(entry: EntryId, isFresh: boolean): void {
+  /** Records an arrived entry. `isFresh` means that it is neither a redelivery nor a delayed message. */
+  onEntry(entry: EntryId, isFresh: boolean): void {
     this.furthest = further(this.furthest, entry)
-    const { spell } = this
-    if (spell === undefined) return
-    this.spell = undefined
-    this.lookIn(firstWaitMillis)
-    const { nudge } = spell
+    const { idle } = this
+    if (idle === undefined) return
+    this.idle = undefined
+    this.checkIn(firstWaitMillis)
+    const { nudge } = idle
     if (
       isFresh && nudge !== undefined && this.deps.timers.now - nudge.at < answerMillis &&
       comparePositions(entry, nudge.last) <= 0
     ) {
-      this.report(spell, "dispatch_stopped")
+      this.report(idle, "dispatch_stopped")
     }
   }
 
-  private lookIn(millis: number): void {
+  private checkIn(millis: number): void {
     this.deps.timers.setAt("silence", this.deps.timers.now + millis)
   }
 
-  look(): void {
+  check(): void {
     const { buffer, subscription, timers } = this.deps
     const { connection } = subscription
     // The next subscribe begins the watch again.
     if (connection === undefined) return
-    const { spell } = this
-    if (spell === undefined) {
-      this.spell = { wait: firstWaitMillis, nudges: 0 }
-      return this.lookIn(firstWaitMillis)
+    const { idle } = this
+    if (idle === undefined) {
+      this.idle = { wait: firstWaitMillis, nudges: 0 }
+      return this.checkIn(firstWaitMillis)
     }
-    spell.wait = Math.min(longestWaitMillis, 2 * spell.wait)
+    idle.wait = Math.min(longestWaitMillis, 2 * idle.wait)
     if (buffer.permits.isExhausted || subscription.isSeeking || !subscription.isActive) {
-      spell.last = undefined
-      return this.lookIn(spell.wait)
+      idle.last = undefined
+      return this.checkIn(idle.wait)
     }
     timers.runUntilStopped(
-      this.examine(spell, connection).pipe(
-        // Other failures end in a reconnect, or pass.
+      this.examine(idle, connection).pipe(
+        // Other failures are temporary, or end in a reconnect.
         Effect.catch((error) =>
           Effect.sync(() => {
             if (!ServerError.isOfUnknownConsumer(error) || subscription.connection !== connection) return
-            this.report(spell, "consumer_forgotten")
-            subscription.beginAnew(connection)
+            this.report(idle, "consumer_forgotten")
+            subscription.resubscribe(connection)
           })
         ),
-        Effect.map(() => this.lookIn(spell.wait))
+        Effect.map(() => this.checkIn(idle.wait))
       )
     )
   }
 
-  private examine(spell: Spell, connection: Connection) {
+  private examine(idle: IdlePeriod, connection: Connection) {
     return Effect.gen({ self: this }, function*() {
       const { buffer, subscription } = this.deps
-      const isOver = () => this.spell !== spell || subscription.connection !== connection
-      const { lacking, last } = spell
-      spell.failingSince ??= this.deps.timers.now
+      const isOver = () => this.idle !== idle || subscription.connection !== connection
+      const { lacking, last } = idle
+      idle.failingSince ??= this.deps.timers.now
       const end = yield* Effect.tapError(
         subscription.last(connection),
-        (error) => isOver() ? Effect.void : this.warnIfFailing(spell, error)
+        (error) => isOver() ? Effect.void : this.warnIfFailing(idle, error)
       )
-      spell.failingSince = undefined
-      spell.last = this.hasBacklog(end) ? end.last : undefined
-      spell.lacking = 0
-      if (spell.last === undefined || isOver()) return
-      if (last === undefined) return void (spell.wait = firstWaitMillis)
+      idle.failingSince = undefined
+      idle.last = this.hasBacklog(end) ? end.last : undefined
+      idle.lacking = 0
+      if (idle.last === undefined || isOver()) return
+      if (last === undefined) return void (idle.wait = firstWaitMillis)
       const granted = Math.max(0, buffer.permits.accountUnsafe.available)
       const view = yield* subscription.view(connection)
       if (isOver()) return
-      if (view.isBlocked) return this.report(spell, "too_many_unacknowledged")
-      // The consumer has all of it.
-      if (this.hasHeard(end.last) && view.unacknowledged >= view.backlog) return
+      if (view.isBlocked) return this.report(idle, "too_many_unacknowledged")
+      // The whole backlog is already delivered to this consumer.
+      if (this.hasReceived(end.last) && view.unacknowledged >= view.backlog) return
       if (view.permits > 0) {
         const holdsNothing = this.holdsNothing(end, view)
-        this.nudge(spell, last, holdsNothing, connection)
-        const isPastRemedies = spell.nudges === nudgesToResubscribe + 1 && holdsNothing
+        this.nudge(idle, last, holdsNothing, connection)
+        const isPastRemedies = idle.nudges === nudgesToResubscribe + 1 && holdsNothing
         if (isPastRemedies && end.mark !== undefined) yield* this.warnIfStuck(end.mark, view, connection, isOver)
         return
       }
-      if (lacking !== granted - view.permits) return void (spell.lacking = granted - view.permits)
-      this.report(spell, "permits_forgotten")
+      if (lacking !== granted - view.permits) return void (idle.lacking = granted - view.permits)
+      this.report(idle, "permits_forgotten")
       if (lacking > 0) subscription.grant(lacking)
     })
   }
 
-  /** Whether the subscription has entries that may be due to this consumer. A single active one gets them in order. */
+  /**
+   * Whether the subscription has entries that this consumer may still get. Exclusive and Failover get them in order.
+   */
   private hasBacklog({ last, mark }: Last): boolean {
-    if (!isEntry(last) || (this.settings.singleActive && this.hasHeard(last))) return false
+    if (!isEntry(last) || (this.settings.singleActive && this.hasReceived(last))) return false
     return mark === undefined || isBefore(mark, last)
   }
 
-  private hasHeard(entry: EntryId): boolean {
+  private hasReceived(entry: EntryId): boolean {
     return this.furthest !== undefined && !isBefore(this.furthest, entry)
   }
 
-  /** Whether all that came is acknowledged. A broker counts that only where consumers share a subscription. */
+  /**
+   * Whether all received messages are acknowledged. The broker counts unacknowledged messages only on Shared and
+   * Key_Shared.
+   */
   private holdsNothing({ mark }: Last, { unacknowledged }: BrokerView): boolean {
     if (!this.settings.singleActive) return unacknowledged === 0
     return this.furthest === undefined || (mark !== undefined && !isBefore(mark, this.furthest))
   }
 
-  /** A permit makes a broker read again. Subscribing anew is the last resort, and only when no message comes twice by it. */
-  private nudge(spell: Spell, last: EntryId, holdsNothing: boolean, connection: Connection): void {
+  /**
+   * Grants an extra permit, which makes the broker dispatch again. As a last resort it resubscribes, if that causes no
+   * duplicates.
+   */
+  private nudge(idle: IdlePeriod, last: EntryId, holdsNothing: boolean, connection: Connection): void {
     const { buffer, subscription, timers } = this.deps
     const { durable, singleActive } = this.settings
     const isGranted = buffer.permits.raise({ _tag: "Nudged" }) > 0
     // The broker drops a non-durable subscription with its consumer, and only the broker knows its delayed messages.
-    const isLastResort = ++spell.nudges === nudgesToResubscribe &&
-      (singleActive || (durable && spell.nudge === undefined))
-    if (isLastResort && holdsNothing) subscription.beginAnew(connection)
+    const isLastResort = ++idle.nudges === nudgesToResubscribe &&
+      (singleActive || (durable && idle.nudge === undefined))
+    if (isLastResort && holdsNothing) subscription.resubscribe(connection)
     else if (!isGranted) return
-    spell.nudge = { at: timers.now, last }
+    idle.nudge = { at: timers.now, last }
   }
 
-  /** A broker reads the last entry to name it. So an unreadable one hides that there is a backlog. */
-  private warnIfFailing(spell: Spell, error: PulsarError): Effect.Effect<void> {
-    const isFailing = this.deps.timers.now - spell.failingSince! >= failingMillis
+  /**
+   * Warns when GET_LAST_MESSAGE_ID keeps failing. The broker reads the last entry to answer, so an unreadable entry
+   * hides the backlog.
+   */
+  private warnIfFailing(idle: IdlePeriod, error: PulsarError): Effect.Effect<void> {
+    const isFailing = this.deps.timers.now - idle.failingSince! >= failingMillis
     if (!isFailing || !error.isRetryable || ServerError.isOfUnknownConsumer(error)) return Effect.void
-    spell.failingSince = Infinity
+    idle.failingSince = Infinity
     const { subscribe, topic } = this.settings
     return Effect.logWarning(
       `${topic}: subscription ${subscribe.subscription} may have a backlog that the broker does not deliver, because the ` +
@@ -205,7 +217,10 @@ export class SilenceWatch {
     )
   }
 
-  /** Delays, keys and other consumers don't hold an entry back from an Exclusive subscription of its own. */
+  /**
+   * Warns if a probe subscription doesn't get the next entry either. The probe is Exclusive, so delays, keys and other
+   * consumers don't affect it.
+   */
   private warnIfStuck(mark: EntryId, { backlog }: BrokerView, connection: Connection, isOver: () => boolean) {
     const { subscribe, topic } = this.settings
     const from = { ...mark, entryId: BigInt.asUintN(64, mark.entryId + 1n) }
@@ -220,9 +235,9 @@ export class SilenceWatch {
     )
   }
 
-  private report(spell: Spell, cause: SilenceCause): void {
-    if (spell.reported === cause) return
-    spell.reported = cause
+  private report(idle: IdlePeriod, cause: SilenceCause): void {
+    if (idle.reported === cause) return
+    idle.reported = cause
     const { subscribe, topic } = this.settings
     this.deps.onSilence(cause)
     this.deps.runFork(

@@ -1,10 +1,11 @@
 /**
- * Notices that the broker has moved a connected reader's cursor forward, as its check for expired messages does, and makes the
- * reader go back for the messages that are still stored.
+ * Detects that the broker has moved a connected reader's cursor forward, as its message expiry check does. The reader
+ * then resubscribes for the skipped messages that are still stored.
  *
- * The sign is a gap between two entries, or an end of the topic that never comes. Topics have gaps of their own: a new ledger,
- * markers, aborted transactions, compaction. So the entries after a gap wait until the broker has told its mark. A mark beyond the
- * last entry before the gap makes the reader subscribe again. A gap that is still there then is the topic's own.
+ * The sign is a gap between two entries, or a last message that never arrives. Topics also have natural gaps: a new
+ * ledger, markers, aborted transactions, compaction. So the entries after a gap wait until the broker has reported the
+ * mark-delete position ("mark"). A mark beyond the entry before the gap makes the reader resubscribe. A gap that
+ * remains after that is natural.
  */
 import * as Effect from "effect/Effect"
 import { comparePositions, type EntryId, isEntry, keyOf } from "../../MessageId.ts"
@@ -26,14 +27,20 @@ interface Deps {
   readonly goBack: () => void
 }
 
-interface Doubt extends Gap {
-  /** The furthest that the reader's own acknowledgements can have moved the mark. */
+interface SuspectGap extends Gap {
+  /** The furthest mark-delete position that the reader's own acknowledgements can explain. */
   readonly markLimit: EntryId
-  /** Whether the application had taken everything up to there. The broker then moves the mark over markers by itself. */
+  /**
+   * Whether the application had taken all messages up to `markLimit`. The broker then skips transaction markers by
+   * itself.
+   */
   readonly wasTaken: boolean
 }
 
-/** A broker removes a reader's old subscription a moment after the reader has left, so a quick return may find it again. */
+/**
+ * The most resubscribes per skip. A broker removes a reader's old subscription after a short delay, so a quick
+ * resubscribe may find it again.
+ */
 const maxReturns = 3
 /** A broker checks for expired messages at most once a minute. The same gap after that long may be a second skip. */
 const recheckMillis = 30_000
@@ -44,13 +51,15 @@ const nameOf = (previous: EntryId, entry: EntryId): string => `${keyOf(previous)
 
 export class SkipWatch {
   private readonly deps: Deps
-  /** The last entry that came, or the mark at the subscribe. Undefined when the broker tells no mark. */
+  /**
+   * The last entry that arrived, or the mark-delete position at the subscribe. Undefined if the broker reports none.
+   */
   private previous: EntryId | undefined
-  /** The first gap since the question that is under way. */
-  private next: Doubt | undefined
-  /** The gap for which the reader went back last. */
+  /** The first gap found since the pending GET_LAST_MESSAGE_ID request was sent. */
+  private next: SuspectGap | undefined
+  /** The last gap for which the reader resubscribed. */
   private checked: { readonly gap: string; readonly at: number } | undefined
-  /** The mark that the reader is getting away from. */
+  /** The wrongly advanced mark-delete position, and how many resubscribes have found it unchanged. */
   private leaving: { readonly mark: EntryId; returns: number } | undefined
   private hasOwnGaps = false
 
@@ -58,9 +67,12 @@ export class SkipWatch {
     this.deps = deps
   }
 
-  /** False when the subscription still has the mark that the reader went back from, and another subscribe may help. */
+  /**
+   * Returns false if the subscription still has the wrongly advanced mark-delete position, and another subscribe may
+   * help.
+   */
   onSubscribed(mark: EntryId | undefined, from: EntryId | undefined): boolean {
-    // The broker has moved the mark between the subscribe and its answer. After a trim the mark would name no entry.
+    // The broker moved the mark-delete position during the subscribe. After a trim that position would name no entry.
     if (mark !== undefined && from !== undefined && !isEnd(from) && isEntry(mark) && !isBefore(mark, from)) {
       this.leaving ??= { mark, returns: 0 }
     }
@@ -76,22 +88,22 @@ export class SkipWatch {
     return true
   }
 
-  /** Call it before the cursor hears of the entry. */
+  /** Checks an entry for a gap. Call it before `Cursor.onArrived`. */
   onArrived(entry: EntryId): void {
     const { previous } = this
     if (previous === undefined) return
     const isNext = entry.ledgerId === previous.ledgerId && entry.entryId === previous.entryId + 1n
-    // Compacted messages may lie before the mark.
+    // Compacted messages may be before the mark-delete position.
     if (!isNext && !isBefore(previous, entry)) return
     this.previous = entry
     if (isNext || this.isOwnGap(previous, entry)) return
     const { cursor } = this.deps
-    const doubt = { before: cursor.furthest, first: entry, markLimit: previous, wasTaken: cursor.hasTaken(previous) }
-    if (cursor.gap === undefined) this.ask(doubt)
-    else this.next ??= doubt
+    const suspect = { before: cursor.furthest, first: entry, markLimit: previous, wasTaken: cursor.hasTaken(previous) }
+    if (cursor.gap === undefined) this.ask(suspect)
+    else this.next ??= suspect
   }
 
-  /** An answer of the broker shows a skipped end: the mark is at the last message, and that has not come. */
+  /** Detects a skip to the end: the mark-delete position is at the last message, which has not arrived. */
   onAnswer({ last, mark }: Last): void {
     const { previous } = this
     if (previous === undefined || mark === undefined || this.deps.cursor.gap !== undefined) return
@@ -108,26 +120,26 @@ export class SkipWatch {
     return this.hasOwnGaps && this.deps.cursor.hasTaken(previous)
   }
 
-  private ask(doubt: Doubt): void {
+  private ask(suspect: SuspectGap): void {
     const { buffer, cursor, subscription, timers } = this.deps
     const { connection } = subscription
-    cursor.gap = doubt
+    cursor.gap = suspect
     if (connection === undefined) return
     const decide = (mark: EntryId | undefined) => {
-      if (cursor.gap !== doubt || subscription.connection !== connection) return
+      if (cursor.gap !== suspect || subscription.connection !== connection) return
       const isSkipped = mark === undefined
         ? !this.hasOwnGaps
-        // A mark without a backlog moves to the start of the next ledger.
-        : isBefore(doubt.markLimit, mark) && (isEntry(mark) || !doubt.wasTaken)
-      if (isSkipped) return this.goBack(doubt.markLimit, doubt.first, mark)
+        // Without a backlog, the mark-delete position moves to the start of the next ledger by itself.
+        : isBefore(suspect.markLimit, mark) && (isEntry(mark) || !suspect.wasTaken)
+      if (isSkipped) return this.goBack(suspect.markLimit, suspect.first, mark)
       const { next } = this
       cursor.gap = this.next = undefined
       if (next !== undefined) this.ask(next)
       buffer.onReadEnd()
     }
-    // The yield lets the rest of this read arrive first, so that one question covers all its gaps.
+    // Yield until the rest of this socket read is processed, so that one request covers all its gaps.
     const asked = Effect.andThen(Effect.yieldNow, () => {
-      if (cursor.gap === doubt) this.next = undefined
+      if (cursor.gap === suspect) this.next = undefined
       return subscription.last(connection)
     })
     timers.runUntilStopped(

@@ -1,36 +1,38 @@
 /**
- * Notices that a broker has stopped delivering in the middle of a chunked message, on a Shared subscription. Mutable,
- * one a session; it decides, and neither sends nor asks.
+ * Detects a broker that has stopped delivering in the middle of a chunked message, on a Shared subscription. Mutable,
+ * one per session. It only decides, and sends nothing.
  *
- * A broker remembers which consumer got the first chunk of a message, until it has assigned the last one. When that
- * consumer is out of permits just then, the last chunk is put back without anybody being remembered for it; and because
- * such a chunk is taken up again before everything else, the broker delivers nothing to anybody from then on (seen on
- * 4.0.8 with two consumers). Asking for the first chunks again is what puts it right.
+ * The broker assigns all chunks of a message to the consumer of the first chunk. If that consumer has no permit for the
+ * last chunk, the broker requeues the chunk and forgets the assignment. That chunk then blocks delivery to all
+ * consumers (seen on 4.0.8 with two consumers). Redelivering the first chunks ends the stall.
  *
- * Silence alone says little: the topic may be read to its end, or a producer slow. So it takes two looks, a full `wait`
- * apart and nothing new between them, with a message half assembled; whether there is more on the topic, the session
- * asks the broker then. Each time that this didn't help, the next look is twice as far away.
+ * Silence may also mean an empty backlog or a slow producer. So a stall needs two checks, `wait` apart, with a
+ * half-assembled message and no new entry between them. The session then checks that the topic has more entries. Each
+ * unsuccessful remedy doubles the wait.
  */
 
 export class StallWatch {
   private readonly firstWait: number
   private wait: number
   private isQuiet = false
-  /** Whether a look is due, at the end of the wait that {@link begin} or {@link look} gave. */
+  /** Whether a check is scheduled. */
   private isWatching = false
 
-  /** `firstWait` in milliseconds; `Infinity`: never look. */
+  /** `firstWait` is in milliseconds. `Infinity` turns stall detection off. */
   constructor(firstWait: number) {
     this.firstWait = firstWait
     this.wait = firstWait
   }
 
-  /** The broker delivered something for the first time: it has not stalled. */
-  heard(): void {
+  /** Records a first delivery of an entry, which shows that the broker has not stalled. */
+  onEntry(): void {
     this.isQuiet = false
   }
 
-  /** A message is half assembled. When to look, from now; undefined when somebody looks already, or never. */
+  /**
+   * Starts watching a half-assembled message. Returns the delay until the first check, or undefined if a check is
+   * scheduled or detection is off.
+   */
   begin(): number | undefined {
     if (this.isWatching || this.firstWait === Infinity) return undefined
     this.isWatching = true
@@ -40,10 +42,10 @@ export class StallWatch {
   }
 
   /**
-   * A look is due. `stalled`: whatever made no progress within the last `since` milliseconds may be stuck. `next`: when
-   * to look again; undefined when there is nothing to look for.
+   * Runs a check. Messages without progress in the last `stalledSince` milliseconds may be stalled. `next` is the delay
+   * until the next check, or undefined if none is needed.
    */
-  look(isHalfAssembled: boolean): { readonly next: number | undefined; readonly stalledSince: number | undefined } {
+  check(isHalfAssembled: boolean): { readonly next: number | undefined; readonly stalledSince: number | undefined } {
     if (!isHalfAssembled) {
       this.isWatching = false
       return { next: undefined, stalledSince: undefined }

@@ -1,23 +1,23 @@
 /**
- * The counts of a consumer session, as plain numbers: they are read when somebody looks at the metrics, and a message costs
- * nothing but an addition.
+ * The counters of a consumer session. They are plain numbers that the metrics read on demand, so a message costs only
+ * an addition.
  */
 import type { IncompleteReason } from "../../Chunking/reducer.ts"
 
 export class ReceiveStats {
-  /** Messages that came, each time. */
+  /** Received messages, redeliveries included. */
   received = 0
   /** Received messages that had been delivered before, as far as the broker counts. */
   redelivered = 0
-  /** Messages that were acknowledged; everything up to one, cumulatively, counts as one. */
+  /** Acknowledged messages. A cumulative acknowledgement counts as one. */
   acknowledged = 0
-  /** Messages that were asked for again. Those of a batch come together, and count as one. */
+  /** Nacked messages. Those of one batch count as one. */
   nacked = 0
-  /** The same for those that took too long. */
+  /** Messages that reached the ack timeout. Those of one batch count as one. */
   timedOut = 0
   /**
-   * Messages of this epoch that are neither acknowledged nor asked for again. NaN after a message was settled cumulatively or by its
-   * id, because nobody counts what that covers.
+   * The messages of this epoch that are neither acknowledged nor nacked. NaN after settling cumulatively or by id,
+   * which covers an unknown number.
    */
   unsettled = 0
   /** Messages whose handler did not succeed, by the way in which it ended. */
@@ -26,7 +26,7 @@ export class ReceiveStats {
   readonly letters = { dead_lettered: 0, reconsumed_later: 0, failed: 0 }
   /** Called when a chunked message is whole or given up, with the time since its first chunk. */
   onAssembled: ((outcome: "completed" | IncompleteReason, millis: number) => void) | undefined
-  /** Called with words for the inspector. They must hold nothing of a message. */
+  /** Reports an incident to the inspector. The text must contain no message data. */
   onIncident: ((text: string) => void) | undefined
   /** Called when a handler has ended, with how long it took. */
   onHandled: ((millis: number) => void) | undefined

@@ -1,13 +1,11 @@
 /**
- * The bytes of one chunked message on their way to an application that reads them as they come: a queue of chunks with
- * one reader, without a clock and without a connection.
+ * The payload of one streamed chunked message: a queue of chunks with one reader. It uses no clock and no connection.
  *
- * Back-pressure: a chunk's permit and its bytes are given back when the chunk is taken. So the broker stops sending when
- * a reader is slow, and also when nobody reads; a reader that waits says so (`hungry`), since what he waits for may lie
- * behind what nobody reads.
+ * A chunk's permit and bytes are returned when the chunk is read, so the broker stops sending to a slow reader. A
+ * waiting reader gets extra permits, because its next chunk may follow messages that are not being read.
  *
- * The reader gets pieces: copies of his own, or views that are good until he asks for the next piece. Either way a chunk's
- * frame is used for another one when all of it has been taken.
+ * The reader gets copies, or with `reuseBuffers` views that are valid until its next pull. Either way, a chunk's frame
+ * buffer is reused once the chunk is fully read.
  */
 import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
@@ -29,27 +27,27 @@ interface Item {
   readonly payload: Uint8Array
   permits: number
   bytes: number
-  /** Where the next piece begins. */
+  /** The offset of the first unread byte. */
   at: number
 }
 
-/** The largest piece, in bytes. */
+/** The largest array that the Stream emits, in bytes. */
 const pieceBytes = 256 * 1024
 
 /** The session's side of a streamed message. */
-export interface FlowEvents {
+export interface StreamEvents {
   /** The session's buffer: it counts the bytes that wait, and the readers that wait for a chunk. */
   readonly buffer: {
     readonly permits: {
       hold(bytes: number): void
-      raise(event: Extract<Permits.Event, { _tag: "HungryReaders" }>): void
+      raise(event: Extract<Permits.Event, { _tag: "WaitingReaders" }>): void
     }
   }
-  /** The application takes a chunk, or nobody wants it. */
+  /** Called when the application starts to read a chunk, or when the chunk is dropped. */
   onTaken(chunkId: number): void
-  /** All of a chunk has been taken: nobody looks at its payload any more. */
+  /** Called when a chunk is fully read or dropped, so that its payload buffer can be reused. */
   onFreed(payload: Uint8Array, freed: Freed): void
-  /** The reader broke off: it wants the message again. */
+  /** Called when the read has failed or was interrupted, so that the message is nacked. */
   onAbandoned(): void
 }
 
@@ -57,7 +55,7 @@ export class StreamedMessage {
   readonly id: number
   readonly topic: string
   readonly numChunks: number
-  private readonly events: FlowEvents
+  private readonly events: StreamEvents
   private readonly reuseBuffers: boolean
   private readonly items = new Fifo<Item>()
   private isRead = false
@@ -66,7 +64,7 @@ export class StreamedMessage {
   private error: PulsarError.PulsarError | undefined
   private wake: (() => void) | undefined
 
-  constructor(id: number, topic: string, numChunks: number, reuseBuffers: boolean, events: FlowEvents) {
+  constructor(id: number, topic: string, numChunks: number, reuseBuffers: boolean, events: StreamEvents) {
     this.id = id
     this.reuseBuffers = reuseBuffers
     this.topic = topic
@@ -74,50 +72,50 @@ export class StreamedMessage {
     this.events = events
   }
 
-  /** All chunks have come, whether or not they were taken. */
+  /** Whether all chunks have arrived, read or not. */
   get isComplete(): boolean {
     return this.isWhole
   }
 
-  /** Somebody has begun to read it, so nobody else can. */
+  /** Whether reading has begun. A payload can be read only once. */
   get isBegun(): boolean {
     return this.isRead
   }
 
-  /** It ended before it was whole. */
+  /** Whether the message failed before its last chunk arrived. */
   get isLost(): boolean {
     return this.error !== undefined
   }
 
-  /** All has come, and nothing of it is here any more. */
+  /** Whether all chunks have arrived, and were read or dropped. */
   get isDrained(): boolean {
     return this.isWhole && this.items.length === 0
   }
 
-  /** The next chunk. `bytes` is what it counts for while it is here. */
+  /** Adds the next chunk, which counts `bytes` against `maxReceiveBytes` until it is read. */
   push(chunkId: number, payload: Uint8Array, permits: number, bytes: number): void {
     this.events.buffer.permits.hold(bytes)
     this.items.push({ chunkId, payload, permits, bytes, at: 0 })
     if (this.isSkipped) this.drop()
-    else this.tell()
+    else this.wakeReader()
   }
 
-  /** That was the last chunk. */
+  /** Records that the last chunk has arrived. */
   complete(): void {
     this.isWhole = true
-    this.tell()
+    this.wakeReader()
   }
 
-  /** Nothing more comes. What is here is dropped: half a message is of use to nobody. */
+  /** Fails the Stream and drops the unread chunks. Returns their permits and bytes. */
   fail(error: PulsarError.PulsarError): Freed {
     this.error = error
     const freed = this.forfeit()
     this.items.clear()
-    this.tell()
+    this.wakeReader()
     return freed
   }
 
-  /** The permits and bytes of its chunks are void, or given back by others. What is here can still be read. */
+  /** Returns the permits and bytes of the unread chunks to the caller. The chunks can still be read. */
   forfeit(): Freed {
     let permits = 0
     let bytes = 0
@@ -131,18 +129,18 @@ export class StreamedMessage {
   }
 
   /**
-   * Nobody wants to see the rest. It has to come all the same, for the message to be acknowledged as a whole. Whoever is
-   * still reading doesn't get to what looks like its end.
+   * Drops the unread and future chunks. They must still arrive, so that the whole message can be acknowledged. An
+   * active reader fails instead of seeing a false end.
    */
   skip(): void {
     if (this.isSkipped || this.isDrained) return
     this.isSkipped = true
     this.drop()
-    this.tell()
+    this.wakeReader()
   }
 
   private get settledError(): PulsarError.PulsarError {
-    const message = "the message was acknowledged, or asked for again, while its bytes were being read"
+    const message = "the message was acknowledged or nacked while its bytes were being read"
     return PulsarError.make("receive", new PulsarError.IncompleteError({ message, reason: "settled" }), this.topic)
   }
 
@@ -171,7 +169,9 @@ export class StreamedMessage {
     return piece
   }
 
-  /** The first chunk with bytes that were not given out. Of a chunk that was read to its end, nobody looks at a view any more. */
+  /**
+   * The first chunk with unread bytes. Frees a fully read chunk first, because the reader is done with its last view.
+   */
   private next(): Item | undefined {
     const item = this.items.peek()
     if (item === undefined || item.at < item.payload.length || item.at === 0) return item
@@ -179,7 +179,7 @@ export class StreamedMessage {
     return this.items.peek()
   }
 
-  private tell(): void {
+  private wakeReader(): void {
     const { wake } = this
     this.wake = undefined
     wake?.()
@@ -196,19 +196,19 @@ export class StreamedMessage {
     if (this.isWhole) return Cause.done()
     return Effect.flatMap(
       Effect.callback<void>((resume) => {
-        // Others may have had their turn since it was looked: nobody tells of what came then.
+        // Check again: another fiber may have added a chunk since the first check, and that would wake no reader.
         if (this.items.length > 0 || this.isWhole || this.isSkipped || this.error !== undefined) {
           return resume(Effect.void)
         }
         this.wake = () => {
-          this.events.buffer.permits.raise({ _tag: "HungryReaders", change: -1 })
-          // Not at once: whoever reads may close everything, in the middle of what was about to be done with the chunk.
+          this.events.buffer.permits.raise({ _tag: "WaitingReaders", change: -1 })
+          // Resume in a microtask: the reader may close the consumer while the session is still processing the chunk.
           queueMicrotask(() => resume(Effect.void))
         }
-        this.events.buffer.permits.raise({ _tag: "HungryReaders", change: 1 })
+        this.events.buffer.permits.raise({ _tag: "WaitingReaders", change: 1 })
         return Effect.sync(() => {
           this.wake = undefined
-          this.events.buffer.permits.raise({ _tag: "HungryReaders", change: -1 })
+          this.events.buffer.permits.raise({ _tag: "WaitingReaders", change: -1 })
         })
       }),
       () => this.pull
@@ -216,8 +216,8 @@ export class StreamedMessage {
   })
 
   /**
-   * The bytes, to be read once. Whoever leaves them early on purpose has seen enough: the rest is dropped, and the message
-   * is still his to settle. Whoever breaks off, by a failure or an interruption, gets the message again.
+   * The payload, which can be read once. Stopping early drops the rest, and leaves the message to be settled. A failure
+   * or an interruption nacks the message.
    */
   readonly stream: Stream.Stream<Uint8Array, PulsarError.PulsarError> = Stream.unwrap(Effect.suspend(() => {
     if (this.isRead) {

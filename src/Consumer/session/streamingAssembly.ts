@@ -1,8 +1,8 @@
 /**
- * The chunked messages of one session that the application reads as they come: what the reducer hands out becomes a
- * message with its first chunk, and grows with the others until it is whole or lost.
+ * The streamed chunked messages of one session. A message is queued with its first chunk, and grows with the reducer's
+ * outputs until it is complete or lost.
  *
- * It sends nothing itself: permits go back through the buffer, acknowledgements and the reducer's events through the session.
+ * This file sends nothing. Permits go back through the buffer, and acknowledgements through the session.
  */
 import type * as ChunkAssembly from "../../Chunking/reducer.ts"
 import { Message } from "../../Message.ts"
@@ -13,12 +13,12 @@ import type { Settings } from "../settings.ts"
 import { DeliveredEntry, type Session } from "./deliveredEntry.ts"
 import { Event, State } from "./messageState.ts"
 import type { SessionBuffer } from "./sessionBuffer.ts"
-import { type FlowEvents, type Freed, StreamedMessage } from "./streamedMessage.ts"
+import { type Freed, StreamedMessage, type StreamEvents } from "./streamedMessage.ts"
 import type { Subscription } from "./subscription.ts"
 
-/** The entry reader, as far as streamed messages call it. */
+/** The entry reader's methods that streamed messages call. */
 interface Reader {
-  stepAlone(event: ChunkAssembly.Event<MessageMetadata>): void
+  stepOutsideRead(event: ChunkAssembly.Event<MessageMetadata>): void
   onStreamedWhole(received: DeliveredEntry, size: number): void
 }
 
@@ -30,9 +30,9 @@ interface Deps {
   readonly reader: Reader
 }
 
-/** A message from its first chunk on: the chunks that have come, and where its reader's steps are accounted for. */
-class OpenMessage implements FlowEvents {
-  readonly flow: StreamedMessage
+/** A streamed message from its first chunk on. It collects the chunks' entries, and reports the reader's progress. */
+class OpenMessage implements StreamEvents {
+  readonly streamed: StreamedMessage
   readonly received: DeliveredEntry
   readonly buffer: SessionBuffer
   readonly entries: Array<EntryId> = []
@@ -48,7 +48,7 @@ class OpenMessage implements FlowEvents {
     this.buffer = buffer
     this.uuid = chunk.uuid
     this.producerName = chunk.producerName
-    this.flow = new StreamedMessage(id, topic, chunk.numChunks, reuseBuffers, this)
+    this.streamed = new StreamedMessage(id, topic, chunk.numChunks, reuseBuffers, this)
     this.received = new DeliveredEntry({
       session,
       topic,
@@ -58,20 +58,28 @@ class OpenMessage implements FlowEvents {
       metadata: [chunk.metadata],
       redeliveryCount: chunk.redeliveryCount,
       firstArrival,
-      flow: this.flow,
+      streamed: this.streamed,
       batchSize: 0
     })
   }
 
   onTaken(chunkId: number): void {
-    const { buffer, flow: { id, topic }, owner, producerName, uuid } = this
-    owner.deps.reader.stepAlone({ _tag: "Taken", topic, producerName, uuid, flow: id, chunkId, now: buffer.time.now() })
+    const { buffer, streamed: { id, topic }, owner, producerName, uuid } = this
+    owner.deps.reader.stepOutsideRead({
+      _tag: "Taken",
+      topic,
+      producerName,
+      uuid,
+      flow: id,
+      chunkId,
+      now: buffer.time.now()
+    })
   }
 
   onFreed(payload: Uint8Array, { bytes, permits }: Freed): void {
     if (permits > 0 || bytes > 0) this.buffer.permits.giveBack(permits, bytes)
     this.owner.deps.subscription.recycle(payload)
-    this.owner.forgetIfDrained(this.flow.id)
+    this.owner.forgetIfDrained(this.streamed.id)
   }
 
   onAbandoned(): void {
@@ -81,7 +89,7 @@ class OpenMessage implements FlowEvents {
 
 export class StreamedMessages {
   readonly deps: Deps
-  /** Messages of which chunks may come, or which hold chunks, by the reducer's number. */
+  /** The messages that expect or hold chunks, by the reducer's stream id. */
   private readonly open = new Map<number, OpenMessage>()
 
   constructor(deps: Deps) {
@@ -90,21 +98,21 @@ export class StreamedMessages {
 
   onFlow(output: ChunkAssembly.Flow<MessageMetadata>): void {
     const { chunk, flow: id, permits } = output
-    const at = this.open.get(id) ?? this.beginMessage(output)
-    at.entries.push(chunk.entry)
-    // Each repeats what the application has said of the message, which may be much: one of them is enough.
-    if (at.metadata.length > 0) Object.assign(chunk.metadata, { properties: at.metadata[0].properties })
-    at.metadata.push(chunk.metadata)
-    at.size += chunk.payload.length
-    const { received } = at
+    const open = this.open.get(id) ?? this.beginMessage(output)
+    open.entries.push(chunk.entry)
+    // Every chunk repeats the message's properties, which may be large. Share the first chunk's copy.
+    if (open.metadata.length > 0) Object.assign(chunk.metadata, { properties: open.metadata[0].properties })
+    open.metadata.push(chunk.metadata)
+    open.size += chunk.payload.length
+    const { received } = open
     received.arrived({
-      entries: at.entries,
+      entries: open.entries,
       stale: received.stale,
-      metadata: at.metadata,
+      metadata: open.metadata,
       redeliveryCount: Math.max(received.redeliveryCount, chunk.redeliveryCount),
-      chunk: { uuid: at.uuid, numChunks: chunk.numChunks, receivedChunks: at.entries.length, complete: false }
+      chunk: { uuid: open.uuid, numChunks: chunk.numChunks, receivedChunks: open.entries.length, complete: false }
     })
-    at.flow.push(chunk.chunkId, chunk.payload, permits, chunk.heldBytes)
+    open.streamed.push(chunk.chunkId, chunk.payload, permits, chunk.heldBytes)
   }
 
   private beginMessage(first: ChunkAssembly.Flow<MessageMetadata>): OpenMessage {
@@ -115,42 +123,48 @@ export class StreamedMessages {
   }
 
   onEnd(end: ChunkAssembly.FlowEnd<MessageMetadata>): void {
-    const at = this.open.get(end.flow)
-    if (at === undefined) return
+    const open = this.open.get(end.flow)
+    if (open === undefined) return
     const { entries, metadata, numChunks, redeliveryCount, stale, uuid } = end
-    at.received.arrived({
+    open.received.arrived({
       entries,
       stale,
       metadata,
       redeliveryCount,
       chunk: { uuid, numChunks, receivedChunks: numChunks, complete: true }
     })
-    at.flow.complete()
+    open.streamed.complete()
     this.forgetIfDrained(end.flow)
-    this.deps.reader.onStreamedWhole(at.received, at.size)
+    this.deps.reader.onStreamedWhole(open.received, open.size)
   }
 
-  /** `why` is told to whoever reads it. */
+  /** Fails a streamed message. `why` becomes part of its reader's error. */
   onLost({ flow: id, reason }: ChunkAssembly.FlowLost, why: string): void {
-    const at = this.open.get(id)
-    if (at === undefined) return
+    const open = this.open.get(id)
+    if (open === undefined) return
     this.open.delete(id)
-    const { receivedChunks } = at.received.chunk!
-    const message = `chunked message ${at.uuid} ends after ${receivedChunks} of ${at.flow.numChunks} chunks: ${why}`
-    const error = PulsarError.make("receive", new PulsarError.IncompleteError({ message, reason }), at.flow.topic)
-    this.giveBack(at.flow.fail(error))
+    const { receivedChunks } = open.received.chunk!
+    const message =
+      `chunked message ${open.uuid} ends after ${receivedChunks} of ${open.streamed.numChunks} chunks: ${why}`
+    const error = PulsarError.make("receive", new PulsarError.IncompleteError({ message, reason }), open.streamed.topic)
+    this.giveBack(open.streamed.fail(error))
   }
 
-  /** Nobody reads a message of which another copy was acknowledged; what it holds would never be given back. */
+  /**
+   * Drops the chunks of messages whose earlier delivery was acknowledged. They would never be read, nor their permits
+   * returned.
+   */
   dropSettled(): void {
-    for (const { flow, received } of [...this.open.values()]) {
-      if (received.stateOf(-1) === State.acknowledged) flow.skip()
+    for (const { streamed, received } of [...this.open.values()]) {
+      if (received.stateOf(-1) === State.acknowledged) streamed.skip()
     }
   }
 
-  /** A fresh start: what whole messages hold costs nothing any more; the application may read them to their end. */
+  /**
+   * Frees the permits of complete messages at the end of an epoch. The application can still read them to their end.
+   */
   forgetEpoch(): void {
-    for (const { flow } of this.open.values()) this.giveBack(flow.forfeit())
+    for (const { streamed } of this.open.values()) this.giveBack(streamed.forfeit())
     this.open.clear()
   }
 
@@ -159,6 +173,6 @@ export class StreamedMessages {
   }
 
   forgetIfDrained(id: number): void {
-    if (this.open.get(id)?.flow.isDrained === true) this.open.delete(id)
+    if (this.open.get(id)?.streamed.isDrained === true) this.open.delete(id)
   }
 }

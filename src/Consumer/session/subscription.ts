@@ -1,8 +1,8 @@
 /**
- * A consumer as its broker has it: subscribed on one connection after the other, and told there what may come, what is
- * wanted again, where to go on, and that it leaves. All its commands are written here, but for acknowledgements.
+ * A consumer's registration on its broker, across reconnects. This file sends the commands to subscribe, grant permits,
+ * redeliver, seek and close. `acknowledgements.ts` sends the acknowledgements.
  *
- * It looks at no message. What was received before a fresh start, and where to begin, is the session's to know.
+ * The session handles the messages, and chooses the start position of each subscribe.
  */
 import * as Deferred from "effect/Deferred"
 import type * as Duration from "effect/Duration"
@@ -38,12 +38,12 @@ import type { Settings } from "../settings.ts"
 import type { Continuity, Last, Verdict } from "./continuity.ts"
 import type { Cursor } from "./cursor.ts"
 
-/** The most bytes that an id takes in a command, that a word of its ack set takes, and that all else takes. */
+/** Upper bounds in bytes for a message id in a command, for a word of its ack set, and for the rest of the command. */
 const idBytes = 32
 const wordBytes = 11
 const commandBytes = 128
 
-/** Ids for one command; for several where a broker takes small frames only and there are thousands of ids. */
+/** Splits message ids into groups that each fit into one frame. */
 export const slices = (
   { maxMessageSize }: Connection,
   ids: ReadonlyArray<MessageIdDataInput>
@@ -64,7 +64,7 @@ export const slices = (
   return all
 }
 
-/** A consumer in the eyes of its broker. */
+/** The broker's statistics of a consumer. */
 export interface BrokerView {
   readonly permits: number
   /** The subscription's unacknowledged entries, delivered or not. */
@@ -76,40 +76,43 @@ export interface BrokerView {
 
 /** The session that gets what the broker sends. */
 export interface Receiver extends Pick<ConsumerHandler, "reader" | "buffer" | "onEndOfTopic"> {
-  /** The consumer subscribes anew. Returns the entry to begin with; undefined: what the broker or the options say. */
+  /** Called before each subscribe. Returns the start entry, or undefined to leave it to the broker and the options. */
   begin(): MessageId.EntryId | undefined
-  /** The broker has said where the new subscription stands. False: the consumer has to subscribe again. */
+  /** Called with the verdict on the new subscription's position. Returns false if the consumer must resubscribe. */
   onLocated(verdict: Verdict, from: MessageId.EntryId | undefined): boolean
   /** The broker at this address has closed the consumer, and has named no other broker. */
   onClosed(broker: string): void
-  /** The broker has said where the running subscription stands. */
+  /** Called with each GET_LAST_MESSAGE_ID answer while the consumer is subscribed. */
   onAnswer(answer: Last): void
-  /** It is subscribed. Nothing comes before it is asked for. */
+  /** Called when the consumer is subscribed. No message arrives before it grants permits. */
   onSubscribed(connection: Connection): void
 }
 
 interface Deps {
   readonly lookup: Lookup
-  /** Where a subscription stands that the broker keeps no cursor of. */
+  /** The position of a non-durable subscription. */
   readonly cursor: Cursor
   readonly continuity: Continuity
   readonly receiver: Receiver
   readonly onActive: ((isActive: boolean) => void) | undefined
 }
 
-/** The number of the error with which a broker says that it is too old. */
+/** The server error code for UnsupportedVersionError. */
 const unsupported = 10
-/** A broker reads the last entry to answer. If its storage is slow, the session goes on in doubt. */
+/**
+ * The time limit for GET_LAST_MESSAGE_ID after a subscribe. The broker reads the last entry to answer; with slow
+ * storage the session continues without the answer.
+ */
 const locateLimit = "5 seconds"
 const earliestPosition = pulsar.proto.CommandSubscribe.InitialPosition.Earliest
 const latestPosition = pulsar.proto.CommandSubscribe.InitialPosition.Latest
 
 export class Subscription implements ConsumerHandler {
-  /** Where it is subscribed, if it is. */
+  /** The session's connection state. */
   readonly life: SessionState
   /** Whether this is the consumer that gets the messages of a Failover subscription. */
   isActive = true
-  /** The same, but only once the broker has said so to the present subscription. */
+  /** Whether the broker has declared this consumer active since the last subscribe. */
   private isChosen = false
   /** The entry after which the present subscription began. */
   markAtStart: MessageId.EntryId | undefined
@@ -117,16 +120,19 @@ export class Subscription implements ConsumerHandler {
   readsCompacted: boolean
   /** The connection of the latest subscribe. A broker may announce the topic's end before its answer. */
   lastConnection: Connection | undefined
-  /** A SEEK has succeeded, and the broker has not said yet where the subscription stands. */
+  /** Whether a SEEK has succeeded, and the broker has not yet reported the new position. */
   private isMoved = false
   private readonly settings: Settings
   private readonly deps: Deps
   /** The topic is in use without a schema: a subscription that brings one is refused. */
   private isSchemaless = false
   private hasSwitched = false
-  /** The broker repeats it on every message, so that what was under way before a fresh start can be told apart. */
+  /**
+   * The protocol's consumer epoch. The broker repeats it on every message, which identifies messages sent before a
+   * resubscribe.
+   */
   private epoch = 0
-  /** While a SEEK has no answer. */
+  /** Set while a SEEK is in flight, and completed by its answer. */
   private seekAnswered: Deferred.Deferred<void> | undefined
 
   constructor(settings: Settings, deps: Deps) {
@@ -149,12 +155,13 @@ export class Subscription implements ConsumerHandler {
     return this.life.connection
   }
 
-  /** Whether a SEEK has no answer yet: what is sent behind it would be applied to the new place. */
+  /** Whether a SEEK is in flight. Commands sent meanwhile would apply to the new position. */
   get isSeeking(): boolean {
     return this.seekAnswered !== undefined
   }
 
-  // ---- what the broker says ------------------------------------------------------------------------------------
+  // ---- commands from the broker
+  // --------------------------------------------------------------------------------
 
   get reader(): Receiver["reader"] {
     return this.deps.receiver.reader
@@ -164,14 +171,14 @@ export class Subscription implements ConsumerHandler {
     return this.deps.receiver.buffer
   }
 
-  /** Whether an entry was sent before the broker heard of the last fresh start: it comes again. */
+  /** Whether an entry was sent in an earlier consumer epoch. The broker redelivers such an entry. */
   isOutdated(command: CommandMessage): boolean {
-    // A subscription that is still being made has granted no permit, so the entry is for an earlier one, if there was one.
+    // A subscribe in flight has granted no permit, so the entry belongs to an earlier subscribe.
     if (this.connection === undefined && this.epoch > 0) return true
     return Object.hasOwn(command, "consumerEpoch") && Uint64.toNumber(command.consumerEpoch) < this.epoch
   }
 
-  /** Gives the connection a frame's buffer back: nobody looks at the payload any more. */
+  /** Returns a frame's buffer to the connection for reuse. The payload must not be read afterwards. */
   recycle(payload: Uint8Array): void {
     this.connection?.recycle(payload)
   }
@@ -209,7 +216,8 @@ export class Subscription implements ConsumerHandler {
     this.life.lose({ error })
   }
 
-  // ---- coming and going ----------------------------------------------------------------------------------------
+  // ---- subscribing and closing
+  // ---------------------------------------------------------------------------------
 
   /** Subscribes on a connection. See `SessionState.open`. */
   attach(connection: Connection, time: Duration.Duration): Effect.Effect<boolean, PulsarError.PulsarError> {
@@ -226,12 +234,12 @@ export class Subscription implements ConsumerHandler {
       consumerJudge,
       (schema) =>
         Effect.catchIf(subscribeWith(schema), ServerError.isTopicWithoutSchema, () => {
-          // Nothing to compare with: what the codec makes of each message decides.
+          // The topic has no schema to check against, so the codec alone judges each message.
           this.isSchemaless = true
           return subscribeWith(autoConsume)
         })
     )
-    // A SEEK that isn't answered may move the place to begin with.
+    // Wait for a SEEK in flight, which may change the start position.
     const moved = Effect.suspend(() =>
       this.seekAnswered === undefined ? Effect.void : Deferred.await(this.seekAnswered)
     )
@@ -258,7 +266,8 @@ export class Subscription implements ConsumerHandler {
         ...(subscribe.readCompacted === true ? { readCompacted: this.readsCompacted } : undefined),
         // Producers may have reached the new cluster first. A subscription that is made there must not skip their messages.
         ...(this.hasSwitched ? { initialPosition: earliestPosition } : undefined),
-        // The position behind the end of the topic is its end, not what the option says about a subscription without one.
+        // With a start id, always ask for Latest. A start past the topic's end then means the end, whatever the option
+        // says.
         ...(startMessageId === undefined ? undefined : { startMessageId, initialPosition: latestPosition })
       }
     }))
@@ -278,7 +287,7 @@ export class Subscription implements ConsumerHandler {
     const { durable, isPersistent } = this.settings
     if (!isPersistent) return Effect.void
     const { readsCompacted } = this
-    // Compacted messages may be older than the first stored ledger, which is where the broker puts the mark.
+    // Compacted messages may be older than the first stored ledger, where the broker puts the mark-delete position.
     const needsPin = !durable && !cursor.isPinned && !(readsCompacted && cursor.isFromEarliest)
     const needsAnswer = needsPin || this.isMoved
     const asked = this.askForLast(connection)
@@ -294,16 +303,16 @@ export class Subscription implements ConsumerHandler {
         Effect.map((answer) => {
           this.isMoved = false
           this.markAtStart = answer?.mark
-          // Without an answer the position is known with the first message that is handed over.
+          // Without an answer, the first delivered message sets the position.
           if (needsPin && answer?.mark !== undefined) cursor.pin(answer.mark)
           // Pulsar 2.10.5 names the last compacted message to every consumer.
           const isLastCompacted = readsCompacted || BrokerVersion.isBefore(connection.serverVersion, "3.2")
           const verdict = continuity.onSubscribed({ answer, from, isLastCompacted, broker: brokerOf(connection) })
           if (receiver.onLocated(verdict, from)) return
           this.leave()
-          this.comeBack(connection)
+          this.subscribeAfterLeave(connection)
         }),
-        // It has subscribed, and the next attempt would find the place taken.
+        // Close the consumer on the broker, or the next subscribe would fail as busy.
         Effect.onError(() => Effect.sync(() => this.life.leave()))
       )
   }
@@ -313,25 +322,25 @@ export class Subscription implements ConsumerHandler {
     this.isSchemaless = false
   }
 
-  /** Leaves the broker. What is still under way from there is outdated for the one that comes back. */
+  /** Closes the consumer on the broker, and raises the epoch so that messages still in flight are ignored. */
   leave(): void {
     this.life.leave()
     this.epoch++
   }
 
-  /** After `leave`: subscribes on the same connection, as soon as it can. */
-  comeBack(connection: Connection): void {
+  /** After `leave`: resubscribes on the same connection, without backoff. */
+  subscribeAfterLeave(connection: Connection): void {
     this.life.lose({ error: undefined, assigned: targetOf(connection), onPurpose: true })
   }
 
-  /** Leaves the broker for a new session there, if it is still the one that it is on. */
-  beginAnew(connection: Connection): void {
+  /** Resubscribes, unless the connection has changed. */
+  resubscribe(connection: Connection): void {
     if (this.connection !== connection) return
     this.life.leave()
-    this.comeBack(connection)
+    this.subscribeAfterLeave(connection)
   }
 
-  /** Removes the subscription from the broker. Not to be interrupted before it is known whether it has. */
+  /** Deletes the subscription on the broker. Run it uninterruptibly, so that the outcome is known. */
   unsubscribe(force: boolean): Effect.Effect<void, PulsarError.PulsarError> {
     const { consumerId, topic } = this.settings
     const { connection } = this
@@ -346,16 +355,19 @@ export class Subscription implements ConsumerHandler {
       type: Frame.CommandType.UNSUBSCRIBE,
       unsubscribe: { consumerId, requestId, force: force || undefined }
     })).pipe(
-      // The broker may have done it without a word, and would send nothing more.
-      Effect.tapError(({ reason }) => Effect.sync(() => reason._tag === "TimeoutError" && this.beginAnew(connection))),
+      // After a timeout the broker may have unsubscribed anyway and would send nothing more, so resubscribe.
+      Effect.tapError(({ reason }) =>
+        Effect.sync(() => reason._tag === "TimeoutError" && this.resubscribe(connection))
+      ),
       Effect.mapError((error) => force ? error : withForceHint(error)),
       Effect.asVoid
     )
   }
 
-  // ---- what the broker is told ---------------------------------------------------------------------------------
+  // ---- commands to the broker
+  // ----------------------------------------------------------------------------------
 
-  /** It may send so many more messages. */
+  /** Sends FLOW, which grants the broker this many permits. */
   grant(messagePermits: number): void {
     this.connection?.send({
       type: Frame.CommandType.FLOW,
@@ -363,7 +375,9 @@ export class Subscription implements ConsumerHandler {
     })
   }
 
-  /** The subscription's mark goes to this entry. No answer is awaited, and nothing here counts as acknowledged. */
+  /**
+   * Moves the mark-delete position to this entry by a cumulative ACK. It awaits no receipt, and changes no local state.
+   */
   moveMark(entry: MessageId.EntryId): void {
     const { consumerId, partition } = this.settings
     const messageId = [MessageId.entryToProto(entry, partition)]
@@ -373,7 +387,7 @@ export class Subscription implements ConsumerHandler {
     })
   }
 
-  /** These entries are wanted again. An empty list would mean all. */
+  /** Requests redelivery of these entries. An empty list sends nothing, because the broker would take it as all. */
   redeliver(connection: Connection, entries: ReadonlyArray<MessageId.EntryId>): void {
     const { consumerId, partition } = this.settings
     for (const messageIds of slices(connection, entries.map((entry) => MessageId.entryToProto(entry, partition)))) {
@@ -384,7 +398,7 @@ export class Subscription implements ConsumerHandler {
     }
   }
 
-  /** Everything is wanted again that isn't acknowledged. */
+  /** Requests redelivery of all unacknowledged messages. */
   redeliverAll(connection: Connection): void {
     const { consumerId } = this.settings
     connection.send({
@@ -393,7 +407,7 @@ export class Subscription implements ConsumerHandler {
     })
   }
 
-  /** The subscription goes on at another place. `onMoved` is called before anything else is sent. */
+  /** Sends SEEK. After a success it calls `onMoved` before any other command is sent. */
   seek(
     connection: Connection,
     to: TopicPosition.TopicPosition | TopicPosition.PublishTime,
@@ -418,8 +432,8 @@ export class Subscription implements ConsumerHandler {
             this.epoch++
             this.markAtStart = undefined
             onMoved()
-            // Most brokers have closed the consumer by now. One that wasn't in their way isn't told.
-            this.beginAnew(connection)
+            // Most brokers have closed the consumer by now. If this one has not, resubscribe anyway.
+            this.resubscribe(connection)
           }
           resolve(answered, Exit.void)
         })
@@ -427,11 +441,12 @@ export class Subscription implements ConsumerHandler {
     }).pipe(Effect.asVoid)
   }
 
-  // ---- what the broker is asked --------------------------------------------------------------------------------
+  // ---- requests to the broker
+  // ----------------------------------------------------------------------------------
 
   /**
-   * The broker's view of the consumer. Ask for `last` just before: a broker that doesn't know the consumer refuses that,
-   * but closes the shared connection for this (seen on 4.0.8).
+   * Requests the broker's statistics of the consumer. Call `last` just before: for an unknown consumer `last` only
+   * fails, but this request makes the broker close the shared connection (seen on 4.0.8).
    */
   view(connection: Connection): Effect.Effect<BrokerView, PulsarError.PulsarError> {
     const { consumerId, topic } = this.settings
@@ -440,7 +455,7 @@ export class Subscription implements ConsumerHandler {
       consumerStats: { consumerId, requestId }
     })).pipe(
       Effect.map(({ consumerStatsResponse: stats }) => ({
-        // Below zero after a batch that was larger than the permits.
+        // The permits are negative after a batch with more messages than permits.
         permits: stats!.availablePermits.low | 0,
         backlog: Uint64.toNumber(stats!.msgBacklog),
         unacknowledged: Uint64.toNumber(stats!.unackedMessages),
@@ -449,7 +464,7 @@ export class Subscription implements ConsumerHandler {
     )
   }
 
-  /** The topic's last message, and up to where everything is acknowledged. */
+  /** Requests the topic's last message id and the subscription's mark-delete position. */
   last(connection: Connection): Effect.Effect<Last, PulsarError.PulsarError> {
     return Effect.map(this.askForLast(connection), (answer) => {
       if (this.connection === connection && !this.isSeeking) this.deps.receiver.onAnswer(answer)
@@ -459,7 +474,7 @@ export class Subscription implements ConsumerHandler {
 
   private askForLast(connection: Connection): Effect.Effect<Last, PulsarError.PulsarError> {
     const { consumerId, partition, topic } = this.settings
-    // A non-persistent topic is always empty. Brokers refuse the question, and 2.10 closes the connection.
+    // A non-persistent topic is always empty. Brokers refuse the request, and 2.10 closes the connection.
     if (!this.settings.isPersistent) return Effect.succeed({ last: MessageId.earliest, mark: undefined })
     return Effect.map(
       connection.request("lastMessageIds", topic, (requestId) => ({
@@ -477,7 +492,7 @@ export class Subscription implements ConsumerHandler {
   }
 }
 
-/** A broker refuses to remove a subscription that others use, in words that don't say so. */
+/** Adds advice to the broker's unclear error for unsubscribing while other consumers are connected. */
 const withForceHint = (error: PulsarError.PulsarError): PulsarError.PulsarError => {
   const { operation, reason, topic } = error
   if (reason._tag !== "ServerError" || !reason.message.includes("shared consumer attempting to unsubscribe")) {

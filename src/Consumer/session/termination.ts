@@ -13,7 +13,10 @@ import type { Settings } from "../settings.ts"
 import { probe } from "./probe.ts"
 import type { Subscription } from "./subscription.ts"
 
-/** The protocol has no question for this: a broker tells only a consumer without a backlog. */
+/**
+ * Whether the topic is terminated. The protocol has no request for this, so a probe subscribes at the end and waits for
+ * REACHED_END_OF_TOPIC.
+ */
 export const isTerminated = (
   connection: Connection,
   consumerId: number,
@@ -36,8 +39,8 @@ const inDoubt = (refusal: PulsarError, topic: string): PulsarError => {
 }
 
 /**
- * The error that a terminated topic ends with, if any. A broker that won't say gives one too, because a quiet end could hide
- * messages. Fails only when the connection is lost.
+ * The error that a terminated topic ends with, if it was migrated. A broker's refusal to answer is an error too,
+ * because a normal end could hide messages. Fails only when the connection is lost.
  */
 export const errorAtEnd = (
   connection: Connection,
@@ -48,7 +51,7 @@ export const errorAtEnd = (
     Effect.catchIf(() => connection.lost === undefined, (refusal) => Effect.succeed(inDoubt(refusal, topic)))
   )
 
-/** Fails if the topic was migrated, so that its last message is not the last one of that name. */
+/** Fails if the topic was migrated to a scalable topic, where newer messages may exist. */
 export const requireNotMigrated = (
   session: { readonly settings: Settings; readonly subscription: Subscription },
   client: { readonly nextConsumerId: () => number; readonly operationTimeout: Duration.Duration }

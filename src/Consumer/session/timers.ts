@@ -11,19 +11,19 @@ import type * as Fiber from "effect/Fiber"
 import { monotonicMillis } from "../../internal/monotonicMillis.ts"
 
 export type Timer =
-  /** Sends gathered acknowledgements: `ackGrouping.maxDelay` after the first of them. */
+  /** Sends the grouped acknowledgements, `ackGrouping.maxDelay` after the first of them. */
   | "ackGroup"
   /** Ends the wait for a confirmation, and sends the acknowledgements again: `operationTimeout` after their group was due. */
   | "ackReceipt"
-  /** Asks for messages again: `nackDelay` or `nackBackoff` after their nack. */
+  /** Requests redelivery of nacked messages, after `nackDelay` or `nackBackoff`. */
   | "nack"
-  /** Asks for messages that the application keeps too long: `ackTimeout` after they were handed over. */
+  /** Requests redelivery of messages that are unsettled `ackTimeout` after their delivery. */
   | "ackTimeout"
   /** Looks for a broker that stopped in the middle of a chunked message: `chunks.stallTimeout` after a chunk. */
   | "stall"
-  /** Hands over delayed messages that the broker sent early: at their `deliverAt`. */
+  /** Delivers delayed messages that the broker sent early, at their `deliverAt`. */
   | "delay"
-  /** Looks for a broker that owes messages and sends none: every second, and less often the longer nothing comes. */
+  /** Checks for a broker that has a backlog and sends nothing: after a second, and then at growing intervals. */
   | "silence"
 
 interface Listener {
@@ -46,31 +46,31 @@ export class Timers {
     this.listener = listener
   }
 
-  /** Milliseconds that only grow. */
+  /** The monotonic time in milliseconds. */
   get now(): number {
     return monotonicMillis(this.clock)
   }
 
-  /** Rings at this time, or earlier when it is set to earlier already. Never before the caller is done. */
+  /** Sets a timer to this time, unless it is already set to an earlier one. It never fires inside this call. */
   setAt(timer: Timer, due: number | undefined): void {
     const before = this.running.get(timer)
     if (due === undefined || due >= (before?.due ?? Infinity) || this.isStopped) return
     before?.fiber.interruptUnsafe()
     const wait = due - this.now
-    const ring = Effect.sync(() => {
+    const fire = Effect.sync(() => {
       this.running.delete(timer)
       this.listener.onTimer(timer, this.now)
     })
-    const fiber = this.runFork(Effect.andThen(wait > 0 ? Effect.sleep(wait) : Effect.yieldNow, ring))
+    const fiber = this.runFork(Effect.andThen(wait > 0 ? Effect.sleep(wait) : Effect.yieldNow, fire))
     this.running.set(timer, { due, fiber })
   }
 
-  /** Rings after so many milliseconds. A timer that runs is left alone, and the clock isn't read then. */
+  /** Sets a timer to fire after `millis`. A running timer is left alone, without reading the clock. */
   startIn(timer: Timer, millis: number | undefined): void {
     if (millis !== undefined && !this.running.has(timer)) this.setAt(timer, this.now + millis)
   }
 
-  /** Runs a question that a timer has led to. It ends with the timers at the latest. */
+  /** Runs a background request, which `stop` interrupts. */
   runUntilStopped(effect: Effect.Effect<void>): void {
     const fiber = this.runFork(effect)
     this.work.add(fiber)

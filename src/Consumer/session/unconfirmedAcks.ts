@@ -1,27 +1,26 @@
 /**
- * Acknowledgements that are not yet told to the broker, or told and not confirmed. Mutable, one a session, without an
- * Effect runtime or a clock: it decides what the next command says, never when it is sent.
+ * The acknowledgements that are unsent, or sent and unconfirmed. Mutable, one per session, without an Effect runtime or
+ * a clock. It decides the content of the next ACK command, but not its time.
  *
- * Everything is kept until the broker has answered: without a connection it waits for the next one, and it goes again on
- * the next one when the answer got lost with this one.
+ * Each acknowledgement is kept until the broker has answered, and is resent after a lost connection.
  */
 import { type EntryId, further, keyOf } from "../../MessageId.ts"
 import { AckedDuplicates } from "./ackedDuplicates.ts"
 import { CumulativeAckGuard } from "./cumulativeAck.ts"
 import type { Word } from "./deliveredEntry.ts"
 
-/** A batch some of whose messages are acknowledged. What it says is read when it is told, not before. */
+/** A partly acknowledged batch. Its ack set is read only when the command is sent. */
 export interface Part {
   readonly entries: ReadonlyArray<EntryId>
-  /** All of it is acknowledged meanwhile: the entry went by itself. */
+  /** Whether the whole batch was acknowledged meanwhile, so that no ack set is needed. */
   readonly isDone: boolean
-  /** The messages that are left, a bit each. */
+  /** The ack set, with a 1 bit for each unacknowledged message. */
   readonly ackSet: ReadonlyArray<Word>
 }
 
-/** The acknowledgements of one flush. `Receipt` is what those wait with who want to know that it was told. */
+/** The acknowledgements of one flush. Callers wait on a `Receipt` for the broker's confirmation. */
 export interface Acks<out Receipt> {
-  /** Everything on the partition up to here. */
+  /** The position of the cumulative acknowledgement, if any. */
   readonly upTo: EntryId | undefined
   readonly entries: ReadonlyArray<EntryId>
   readonly parts: ReadonlyArray<Part>
@@ -30,52 +29,53 @@ export interface Acks<out Receipt> {
 
 export interface Waiting<out Receipt> {
   readonly receipt: Receipt
-  /** Since when the oldest acknowledgement of it waits. */
+  /** The time of the receipt's oldest acknowledgement. */
   readonly since: number
 }
 
 export class UnconfirmedAcks<Receipt> {
-  /** The entries that a cumulative acknowledgement must spare, since the last fresh start. */
+  /** Tracks the entries of this epoch that a cumulative acknowledgement must not cover. */
   ackGuard = new CumulativeAckGuard()
-  /** The guard of an earlier epoch which had got further; of what hasn't come again since, it knows more. */
+  /** The guard of an earlier epoch that had read further. It covers the messages that are not yet redelivered. */
   private earlier: CumulativeAckGuard | undefined
-  /** Acknowledged entries that may come all the same. */
+  /** The acknowledged entries that the broker may still redeliver. */
   readonly duplicates: AckedDuplicates
   private readonly groupSize: number
   private readonly makeReceipt: () => Receipt
   private entries: Array<EntryId> = []
   private upTo: EntryId | undefined
   private readonly parts = new Set<Part>()
-  /** The receipt of what is gathered now, and those of what goes again. */
+  /** The receipt of the open group, and the receipts of groups that await a resend. */
   private current: Waiting<Receipt> | undefined
   private again: Array<Waiting<Receipt>> = []
   private readonly unanswered = new Set<Acks<Receipt>>()
 
-  /**
-   * `groupSize` is how many entries make a group that is sent at once. Each group gets a receipt.
-   */
+  /** A group is sent as soon as it has `groupSize` entries. Each group gets a receipt. */
   constructor(groupSize: number, makeReceipt: () => Receipt, isPersistent = true) {
     this.groupSize = groupSize
     this.duplicates = new AckedDuplicates(isPersistent)
     this.makeReceipt = makeReceipt
   }
 
-  /** All entries of a message; they go in one command, since half of a message acknowledged would be a message lost. */
+  /**
+   * Adds all entries of a message. They are flushed together, because acknowledging only some chunks would lose the
+   * message.
+   */
   add(entries: ReadonlyArray<EntryId>): void {
     for (const entry of entries) this.entries.push(entry)
     this.ackGuard.settled(entries)
     this.duplicates.onDone(entries)
   }
 
-  /** Some messages of a batch. */
+  /** Adds a partly acknowledged batch. */
   addPart(part: Part): void {
     this.parts.add(part)
   }
 
   /**
-   * Everything that was handed over up to this entry. Gives what that is: all up to a place, and single entries behind
-   * it, where something is held back. `own` are all entries of the message that was named, `ackGuard` is that of the time
-   * when it was received, where that is known.
+   * Adds a cumulative acknowledgement of the delivered messages up to `entry`. Returns the safe cumulative position,
+   * and the individual entries after it. `own` has all entries of the acknowledged message. `ackGuard` is the guard of
+   * the message's epoch, if known.
    */
   addUpTo(
     entry: EntryId,
@@ -89,24 +89,24 @@ export class UnconfirmedAcks<Receipt> {
     return taken
   }
 
-  /** Whether a group is full: entries of every kind count. */
+  /** Whether the open group is full. Whole entries and partly acknowledged batches both count. */
   get isFull(): boolean {
     return this.entries.length + this.parts.size >= this.groupSize
   }
 
-  /** Whether acknowledgements wait to be sent whose receipts were all given up. */
+  /** Whether acknowledgements await a resend, and all their receipts have timed out. */
   get lacksReceipt(): boolean {
     return this.current === undefined && this.again.length === 0 &&
       (this.upTo !== undefined || this.entries.length + this.parts.size > 0)
   }
 
-  /** The receipt of what was added last and not taken yet. `begin` gives the time when that begins a group. */
+  /** The receipt of the open group. For a new group, `begin` is called to get its start time. */
   receipt(begin: () => number): Receipt {
     this.current ??= { receipt: this.makeReceipt(), since: begin() }
     return this.current.receipt
   }
 
-  /** Takes the acknowledgements to send, which are then on its way. Undefined when there is nothing. */
+  /** Takes the acknowledgements to send, and marks them as in flight. Undefined if there are none. */
   take(): Acks<Receipt> | undefined {
     const { again, current, entries, upTo } = this
     const parts: Array<Part> = []
@@ -123,21 +123,21 @@ export class UnconfirmedAcks<Receipt> {
     return acks
   }
 
-  /** Whether somebody still cares for the answer. */
+  /** Whether this flush still awaits the broker's answer. */
   isUnanswered(acks: Acks<Receipt>): boolean {
     return this.unanswered.has(acks)
   }
 
-  /** The broker has answered, either way. False when nobody cares any more: it was sent again, or given up. */
+  /** Records the broker's answer to a flush. Returns false if the flush was already requeued or dropped. */
   answered(acks: Acks<Receipt>): boolean {
     return this.unanswered.delete(acks)
   }
 
-  /** There is a new subscription to tell. What the last one left unanswered is told again, before anything that came later. */
+  /** Queues the unconfirmed acknowledgements for a new subscribe, ahead of newer ones. */
   requeue(): void {
     this.duplicates.subscribe()
     this.takeBack([...this.unanswered])
-    // On a Shared subscription the broker may have read them for delivery before it hears of this.
+    // On a Shared subscription the broker may dispatch these entries before it processes their acknowledgements.
     this.duplicates.onDone(this.entries)
   }
 
@@ -150,7 +150,7 @@ export class UnconfirmedAcks<Receipt> {
       for (const entry of acks.entries) entries.push(entry)
       if (acks.upTo !== undefined) this.upTo = further(this.upTo, acks.upTo)
       for (const part of acks.parts) {
-        // Finished meanwhile, its entry went by itself.
+        // A batch that is now fully acknowledged is sent as a whole entry.
         if (!part.isDone) this.parts.add(part)
       }
       for (const waiting of acks.receipts) again.push(waiting)
@@ -159,7 +159,7 @@ export class UnconfirmedAcks<Receipt> {
     this.again = again.concat(this.again)
   }
 
-  /** The receipts of what was told and is not answered. */
+  /** The receipts of the acknowledgements in flight. */
   get unconfirmed(): ReadonlyArray<Receipt> {
     return Array.from(this.unanswered, ({ receipts }) => receipts.map(({ receipt }) => receipt)).flat()
   }
@@ -171,7 +171,10 @@ export class UnconfirmedAcks<Receipt> {
     return oldest === Infinity ? undefined : oldest
   }
 
-  /** Gives up the receipts that have waited since then or longer. Their acknowledgements wait to be told again. */
+  /**
+   * Removes and returns the receipts that have waited since `since` or longer. Their acknowledgements are queued for a
+   * resend.
+   */
   giveUp(since: number): ReadonlyArray<Receipt> {
     const late = (waiting: Waiting<Receipt>) => waiting.since <= since
     this.takeBack([...this.unanswered].filter(({ receipts }) => receipts.some(late)))
@@ -184,7 +187,7 @@ export class UnconfirmedAcks<Receipt> {
     return given
   }
 
-  /** The subscription was moved: what waits to be told, or to be answered, says nothing any more. Gives the receipts. */
+  /** Drops all pending and unconfirmed acknowledgements after a seek. Returns their receipts. */
   void(): ReadonlyArray<Receipt> {
     this.requeue()
     this.duplicates.void()
@@ -196,19 +199,22 @@ export class UnconfirmedAcks<Receipt> {
   }
 
   /**
-   * Somebody else may have moved the subscription back, and nothing is on its way. An acknowledgement that takes other messages
-   * along would undo that. If the move `isCertain`, the others go too.
+   * Called when the subscription may have been reset from outside, with no flush in flight. Drops the acknowledgements
+   * that also cover other messages, because they would undo the reset. With `isCertain` it drops all.
    */
   onReset(isCertain: boolean): void {
     this.upTo = this.earlier = undefined
     this.parts.clear()
-    // The rest of a batch takes along the messages that were acknowledged before the move.
+    // Acknowledging the rest of a batch would also cover its messages from before the reset.
     this.entries = isCertain ? [] : this.entries.filter((entry) => !this.duplicates.halfDoneAtClose.has(keyOf(entry)))
     this.duplicates.onReset()
     this.duplicates.onDone(this.entries)
   }
 
-  /** The broker delivers anew what it wasn't told, of all that had come up to `furthest`. What waits to be told stays. */
+  /**
+   * Starts a new epoch, in which the broker redelivers the unacknowledged entries up to `furthest`. Pending
+   * acknowledgements stay.
+   */
   forgetEpoch(furthest: EntryId | undefined): void {
     this.duplicates.forgetEpoch(furthest)
     const { reach } = this.ackGuard

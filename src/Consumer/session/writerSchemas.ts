@@ -1,8 +1,8 @@
 /**
- * The writers' schemas of one session's messages: which version a message names, and asking for it until the broker answers.
+ * Finds the writer's schema version of each message of a session, and requests it until the broker answers.
  *
- * A message whose codec needs its schema stays in the session's buffer until the answer is there, and later messages of
- * the partition stay behind it. So the consumer's queue never waits, and other topics go on.
+ * A message whose codec needs its schema stays in the session's buffer until the answer arrives, as do the later
+ * messages of its partition. So the receiver queue never waits, and other topics continue.
  */
 import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
@@ -18,13 +18,16 @@ import * as PulsarError from "../../PulsarError.ts"
 import * as TopicName from "../../TopicName.ts"
 import { type SchemaAnswer, type SchemaCache, SchemaVersion } from "./schemaCache.ts"
 
-/** The property of a letter whose topic refused its schema. The value is a version, a space, and that version's topic. */
+/**
+ * The property of a dead letter or retry message whose topic refused its schema. The value is a version, a space, and
+ * that version's topic.
+ */
 export const writerSchemaProperty = "WRITER_SCHEMA"
 
-/** A version to ask for, or an answer that needs no question. */
+/** A schema version to request, or a result that needs no request. */
 export type SchemaSource = SchemaVersion | { readonly answer: SchemaAnswer }
 
-/** A delivered entry, as far as its schema goes. */
+/** The fields of a delivered entry that identify its schema. */
 interface Entry {
   readonly metadata: ReadonlyArray<MessageMetadata>
   schemaSource: SchemaSource | undefined
@@ -39,7 +42,10 @@ export interface SchemaSettings {
   readonly operationTimeout: Duration.Duration
 }
 
-/** A doubted schema holds up the consumer's queue, and is nearly always right. */
+/**
+ * The time limit for requesting a schema again after a decoding failure. It is short, because the wait blocks the
+ * receiver queue and the cached schema is nearly always right.
+ */
 const recheckLimit = "2 seconds"
 const warnEveryAttempts = 10
 
@@ -83,7 +89,9 @@ export class WriterSchemas {
     return topic?._tag === "Success" ? cache.versionOf(TopicName.format(topic.success), BigInt(match![1])) : plainBytes
   }
 
-  /** Counts the first messages that need no further answer. `onAnswer` is called when the next one has its answer. */
+  /**
+   * Counts the leading messages whose schemas are known. Calls `onAnswer` when the next message's schema has arrived.
+   */
   countReady(
     messages: ReadonlyArray<{ readonly _tag: string; readonly received: Entry }>,
     onAnswer: () => void
@@ -106,7 +114,7 @@ export class WriterSchemas {
     return count
   }
 
-  /** Fails only when the session has ended. */
+  /** Requests an entry's schema until the broker answers. Fails only when the session has ended. */
   private awaitAnswer(entry: Entry): Effect.Effect<SchemaAnswer, PulsarError.PulsarError> {
     const source = this.sourceOf(entry)
     if (!(source instanceof SchemaVersion)) return Effect.succeed(source.answer)
@@ -150,13 +158,13 @@ export class WriterSchemas {
     })
   }
 
-  /** The buffer has dropped the messages that waited. */
+  /** Cancels the schema request, because the buffer has dropped the waiting messages. */
   stopWaiting(): void {
     this.waiting?.interruptUnsafe()
     this.waiting = undefined
   }
 
-  /** The subscription was made anew, perhaps on a new topic of the same name. */
+  /** Drops the topic's cached schemas after a subscribe, because the topic may have been recreated. */
   forgetVersions(): void {
     this.settings.cache.forgetTopic(this.topic)
   }
