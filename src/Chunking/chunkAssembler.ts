@@ -1,10 +1,8 @@
 /**
- * The Effect edge of chunk assembly: the reducer's state in a `Ref`, and a fiber that sweeps it.
+ * Runs the chunk reducer for a consumer: keeps its state in a `Ref`, and sweeps it for expired messages.
  *
- * Entries come in synchronously, from the loop that reads a connection; nothing is suspended, forked or scheduled for
- * one. What the outputs say is carried out by the consumer session: no command is sent and no message queued here.
- *
- * @since 0.1.0
+ * Entries arrive synchronously from the connection's read loop, without a fiber per entry. The consumer session applies
+ * the reducer's outputs; this file sends no command and queues no message.
  */
 import * as Clock from "effect/Clock"
 import * as Duration from "effect/Duration"
@@ -20,53 +18,62 @@ import type { Config, Event, FlowLost, Output, State } from "./reducer.ts"
 import { defaultConfig, initial, step, without } from "./reducer.ts"
 
 /**
- * How a consumer or reader puts chunked messages together.
+ * The limits and policies with which a consumer or reader assembles chunked messages.
  *
  * @category options
- * @since 0.1.0
  */
 export interface ChunkOptions {
   /**
-   * Messages under assembly at once, of each partition. One more, and the one that has waited longest for a chunk is given
-   * up, reason `queue_full`. Default 10; 0: any number.
+   * The most messages under assembly at once, per partition. Beyond that, the message that has waited longest for a
+   * chunk is given up with reason `queue_full`. 0 means no limit. Default 10.
    */
   readonly maxPendingChunkedMessages?: number | undefined
   /**
-   * Bytes of chunks that are here and wait for the rest of their message, over all partitions. More, and messages are given
-   * up, reason `memory_limit`, the one that has waited longest first. One message of each partition is let through in any
-   * case, however large. Default 64 MiB; 0: any number.
+   * The most bytes of chunks that wait for the rest of their messages, for all partitions together. Beyond that, the
+   * messages that have waited longest are given up with reason `memory_limit`. One message per partition is always
+   * kept, however large. 0 means no limit. Default 64 MiB.
    */
   readonly maxPendingChunkBytes?: number | undefined
   /**
-   * How long a message may wait for its next chunk, counted from the last one that arrived; then it is given up, reason
-   * `expired`. Default 60 seconds; 0: for ever.
+   * How long a message may wait for its next chunk before it is given up with reason `expired`. 0 means no limit.
+   * Default 60 seconds.
    */
   readonly expireIncompleteAfter?: Duration.Input | undefined
-  /** How long a message may take in all, counted from its first chunk, whatever arrives. Default: for ever. */
+  /**
+   * How long the assembly of a message may take in total, counted from its first chunk. After that it is given up with
+   * reason `expired`. Default: no limit.
+   */
   readonly maxIncompleteAge?: Duration.Input | undefined
   /**
-   * On a Shared subscription: when the broker has delivered nothing new for this long, in the middle of a message and
-   * with more on the topic, the chunks that are here are asked for again, at once; the broker may have lost track of
-   * who gets the next one. Between one and two of these times pass before it happens. Default 5 seconds; 0: never.
+   * How long the broker of a Shared subscription may deliver nothing in the middle of a chunked message, although the
+   * topic has more entries. The consumer then requests redelivery of the received chunks, because the broker may have
+   * lost track of the message. Detection takes up to twice this time. 0 turns it off. Default 5 seconds.
    */
   readonly stallTimeout?: Duration.Input | undefined
-  /** How often is looked for overdue messages. Default 30 seconds; `false` or `Duration.infinity`: never, so that none expires. */
+  /**
+   * How often the consumer checks for expired messages. With `false` or `Duration.infinity` no message expires. Default
+   * 30 seconds.
+   */
   readonly cleanupInterval?: Duration.Input | false | undefined
   /**
-   * What happens to a message that was given up. `redeliver` (default): its chunks are asked for again, after `nackDelay`
-   * and then with growing pauses. `ack`: they are acknowledged, the message is lost. `deadLetter`: what arrived is sent to
-   * the dead letter topic, then acknowledged.
+   * What happens to a message that was given up:
+   *
+   * - `"redeliver"`, the default, requests its chunks again, after `nackDelay` and then with growing delays.
+   * - `"ack"` acknowledges its chunks, so the message is lost.
+   * - `"deadLetter"` writes the received chunks to the dead letter topic, and then acknowledges them.
    */
   readonly onIncomplete?: "redeliver" | "ack" | "deadLetter" | undefined
-  /** The most chunks that a message is believed to have; one that claims more is invalid. Default 65,536. */
+  /** The most chunks per message. A message that declares more is given up with reason `invalid`. Default 65,536. */
   readonly maxChunks?: number | undefined
   /**
-   * The size in bytes, compressed, of the largest message that is put together. One that says it is larger is given up with
-   * its first chunk, reason `memory_limit`. Default 1 GiB; with `assembly: "stream"` 2 GiB - 1, the most that the protocol
-   * can name.
+   * The largest chunked message to accept, in bytes before decompression. A larger one is given up at its first chunk
+   * with reason `memory_limit`. Default 1 GiB. With `assembly: "stream"` the default is the protocol's maximum, 2 GiB -
+   * 1.
    */
   readonly maxChunkedMessageSize?: number | undefined
-  /** How many messages that are over are remembered, so that late copies of their chunks are recognised. Default 1000. */
+  /**
+   * How many completed or given-up messages are remembered, to recognize late duplicates of their chunks. Default 1000.
+   */
   readonly rememberedMessages?: number | undefined
 }
 
@@ -82,10 +89,9 @@ const why: Record<FlowLost["reason"], string> = {
 }
 
 /**
- * Why nothing more comes of a message, and which option may have to do with it.
+ * The text for why a chunked message is incomplete. It names the option that is involved, if any.
  *
  * @category getters
- * @since 0.1.0
  */
 export const explain = (reason: FlowLost["reason"], totalSize: number, maxTotalSize: number): string =>
   reason === "memory_limit" && totalSize > maxTotalSize
@@ -96,13 +102,12 @@ export const explain = (reason: FlowLost["reason"], totalSize: number, maxTotalS
  * {@link ChunkOptions}, checked.
  *
  * @category options
- * @since 0.1.0
  */
 export interface Resolved {
   readonly config: Config
-  /** In milliseconds; `undefined`: no sweep. */
+  /** The time between sweeps in milliseconds. Undefined turns the sweep off. */
   readonly cleanupInterval: number | undefined
-  /** In milliseconds; `Infinity`: never. */
+  /** The stall timeout in milliseconds. `Infinity` turns stall detection off. */
   readonly stallTimeout: number
 }
 
@@ -110,7 +115,6 @@ export interface Resolved {
  * The default of `cleanupInterval`, in milliseconds.
  *
  * @category constants
- * @since 0.1.0
  */
 export const defaultCleanupInterval = 30_000
 
@@ -118,7 +122,6 @@ export const defaultCleanupInterval = 30_000
  * The default of `stallTimeout`, in milliseconds.
  *
  * @category constants
- * @since 0.1.0
  */
 export const defaultStallTimeout = 5_000
 
@@ -139,11 +142,11 @@ export const chunkRules = O.struct<ChunkOptions>()({
 })
 
 /**
- * Checks the options and fills in the defaults. `handOver`: the application takes incomplete messages and settles them
- * itself, whatever `onIncomplete` says. `streaming`: chunks are handed out as they come. `telemetry`: somebody listens to events.
+ * Checks the options and fills in the defaults. With `handOver` the application receives and settles incomplete
+ * messages, whatever `onIncomplete` says. With `streaming` chunks are delivered as they arrive. With `telemetry` the
+ * reducer emits events.
  *
  * @category options
- * @since 0.1.0
  */
 export const resolve = (
   options: ChunkOptions,
@@ -180,40 +183,36 @@ export const resolve = (
   })
 
 /**
- * Carries out what a step of the reducer has decided.
+ * Applies the outputs of a reducer step.
  *
  * @category models
- * @since 0.1.0
  */
 export type OnOutputs<M> = (outputs: ReadonlyArray<Output<M>>) => void
 
 /**
- * Takes an event and returns what to do. Synchronous, so it is atomic: no other event comes between reading and
- * writing the state. The new state is in place before the outputs are seen, so carrying them out may step again.
+ * Applies an event and returns the reducer's outputs. It is synchronous, and therefore atomic. The new state is stored
+ * first, so applying an output may call it again.
  *
- * The payload of a chunk is held as it is. A frame that was larger than a read has its own buffer, a smaller one is a
- * view into a read's: copy a payload much smaller than the buffer it pins.
+ * A chunk's payload is kept without copying. A small frame is a view into the buffer of a socket read, so the caller
+ * should copy a payload that is much smaller than its buffer.
  *
  * @category models
- * @since 0.1.0
  */
 export type Step<M> = (event: Event<M>) => ReadonlyArray<Output<M>>
 
 /**
- * The chunks of all topics and partitions of one consumer. They have a budget of bytes in common, and nothing else.
+ * Assembles the chunks of all topics and partitions of one consumer. The topics share only the byte budget.
  *
  * @category models
- * @since 0.1.0
  */
 export interface ChunkAssembler<in out M> {
   readonly options: Resolved
-  /** To look at. Only the topics' steps and sweeps change it. */
+  /** The reducer's state, for reading only. */
   readonly state: Ref.Ref<State<M>>
   /**
-   * Takes a topic in, for the lifetime of the scope. What its events lead to, the step returns. `onOutputs` gets what
-   * happens without one: every `cleanupInterval` it is looked for overdue messages, and messages are given up for the sake of
-   * other topics. When the scope closes, what is held is let go: nothing of it was acknowledged, so the broker delivers it
-   * again. `now` is the time that the chunks are stamped with, where that is not the clock's.
+   * Registers a topic until the scope closes, and returns its step function. `onOutputs` gets the outputs that no event
+   * of this topic caused: expiry by the sweep, and eviction for other topics. Closing the scope drops the held chunks,
+   * which the broker redelivers. `now` replaces the clock for the expiry.
    */
   readonly join: (
     topic: string,
@@ -234,10 +233,9 @@ const topicOf = (output: Output<unknown>): string => {
 }
 
 /**
- * An assembler for one consumer.
+ * Creates the assembler of one consumer.
  *
  * @category constructors
- * @since 0.1.0
  */
 export const make = <M>(options: Resolved): ChunkAssembler<M> => {
   const state = Ref.makeUnsafe<State<M>>(initial)

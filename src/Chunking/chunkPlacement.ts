@@ -1,12 +1,11 @@
 /**
- * Lays the chunks of a message side by side in one buffer as they arrive, so that the whole message need not be copied
- * together at its end, and a chunk's frame can be used for the next one.
+ * Copies the chunks of a message into one buffer as they arrive. So the message needs no concatenation at the end, and
+ * each chunk's frame buffer can be reused.
  *
- * How long the buffer has to be only the header says. So it is made when a part of the message is here: the most that a lie
- * costs is {@link credit} times what came with it.
+ * Only the untrusted metadata gives the buffer's size. So it is allocated only once a part of the message has arrived,
+ * and a false size costs at most {@link credit} times the received bytes.
  *
- * Where a chunk belongs is derived from the chunk before it. A slot that is taken is never written to: whether a second copy
- * of a chunk is to be believed is the reducer's decision, and comes later.
+ * A filled slot is never overwritten. The reducer decides later whether a duplicate chunk replaces it.
  */
 import * as HashMap from "effect/HashMap"
 import * as Option from "effect/Option"
@@ -17,16 +16,19 @@ import * as Slots from "./internal/slots.ts"
 import type { Chunk, Config, State } from "./reducer.ts"
 import type { SpareBuffers } from "./spareBuffers.ts"
 
-/** How many times larger than what has arrived the buffer may be. A message of so many chunks has it from the first one on. */
+/**
+ * The buffer may be this many times larger than the received bytes. A message of up to this many chunks gets it at
+ * once.
+ */
 const credit = 16
 
-/** The buffers that were made here, with the size of their message and of its chunks but the last. */
+/** The assembly buffers, each with the size of its message and of its full chunks. */
 const made = new WeakMap<ArrayBufferLike, { readonly chunkSize: number; readonly totalSize: number }>()
 
 /** Whether a payload lies in a buffer that holds nothing but its message. */
 export const isPlaced = (payload: Uint8Array): boolean => made.has(payload.buffer)
 
-/** A message's buffer, with the chunk that brings enough of it. */
+/** Allocates a message's buffer when this chunk brings the received bytes up to the required share. */
 const bufferFor = (
   { numChunks, payload, totalSize }: Chunk<unknown>,
   arrived: number,
@@ -40,12 +42,14 @@ const bufferFor = (
     made.set(buffer, { chunkSize: payload.length, totalSize })
     return buffer
   } catch {
-    // No memory now. The chunks stay apart, and `join` tries again.
+    // Out of memory: keep the chunks separate, and let `join` try again.
     return undefined
   }
 }
 
-/** A chunk's payload at its place in its message's buffer; or as it came, when it has none. */
+/**
+ * Copies a chunk into its message's buffer, and returns that view. Returns the payload itself if there is no buffer.
+ */
 export const place = <M>(config: Config, state: State<M>, chunk: Chunk<M>, spare?: SpareBuffers): Uint8Array => {
   const { chunkId, payload, totalSize } = chunk
   if (!isSound(config, chunk) || totalSize > config.maxTotalSize) return payload
@@ -58,14 +62,14 @@ export const place = <M>(config: Config, state: State<M>, chunk: Chunk<M>, spare
   if (buffer === undefined) return payload
   const cut = made.get(buffer)!
   const start = chunkId * cut.chunkSize
-  // One of another length belongs to another cut of the message.
+  // A chunk of another length belongs to an attempt with a different chunk size.
   if (cut.totalSize !== totalSize || payload.length !== Math.min(cut.chunkSize, totalSize - start)) return payload
   const placed = new Uint8Array(buffer, start, payload.length)
   placed.set(payload)
   return placed
 }
 
-/** The chunks of a message in one piece: in the buffer that most of them lie in, if there is one. Throws without memory. */
+/** Joins the chunks of a message, in their assembly buffer if they have one. Throws when memory runs out. */
 export const join = (payloads: ReadonlyArray<Uint8Array>): Uint8Array => {
   const buffer = payloads.find(isPlaced)?.buffer
   let end = 0

@@ -1,10 +1,8 @@
 /**
- * Decides how a message is cut into chunks: whether, how large, how many, and what their metadata says.
+ * Decides how a message is split into chunks: their size, their number and their metadata.
  *
- * Pure arithmetic on sizes and metadata. It never sees the payload, builds no frame, counts no sequence id and keeps
- * nothing between two calls; the send path does that, chunk by chunk, so that a message may be longer than memory.
- *
- * @since 0.1.0
+ * These are pure functions of sizes and metadata, and never see the payload. The producer builds the frames chunk by
+ * chunk, so a message may be larger than the memory.
  */
 import * as Data from "effect/Data"
 import * as Result from "effect/Result"
@@ -12,14 +10,13 @@ import { encodeMetadata } from "../Protocol/frame.ts"
 import type { MessageMetadata, MessageMetadataInput } from "../Protocol/PulsarApiGenerated.js"
 
 /**
- * The longest message that chunks can carry, in bytes: `total_chunk_msg_size` is a signed 32-bit number.
+ * The largest chunked message in bytes. The protocol's `total_chunk_msg_size` is a signed 32-bit number.
  *
  * @category constants
- * @since 0.1.0
  */
 export const maxTotalSize = 0x7fff_ffff
 
-/** What AES-GCM adds to each encrypted chunk: its authentication tag behind the payload, and a 12 byte IV. */
+/** AES-GCM adds an authentication tag after each encrypted chunk, and an IV to its metadata. */
 const encryptionTagSize = 16
 const encryptionIvSize = 12
 
@@ -33,47 +30,44 @@ const decoder = new TextDecoder("utf-8", { ignoreBOM: true })
 const maxUint64 = { low: -1, high: -1, unsigned: true }
 
 /**
- * A message can't be sent in chunks.
- *
- * `MetadataTooLarge`: its metadata alone (key, properties, ...) fills an entry, no room is left for payload.
- * `MessageTooLarge`: it is longer than the protocol can say.
+ * The error for a message that can't be split into chunks.
  *
  * @category errors
- * @since 0.1.0
  */
 export class ChunkSplitError extends Data.TaggedError("ChunkSplitError")<{
+  /**
+   * `MetadataTooLarge`: the key, properties and other metadata alone fill an entry. `MessageTooLarge`: the message
+   * exceeds {@link maxTotalSize}.
+   */
   readonly kind: "MetadataTooLarge" | "MessageTooLarge"
+  /** A description of the failure. */
   readonly message: string
   /** The size that is too large, in bytes: of the metadata, or of the message. */
   readonly size: number
-  /** What it may be at most, in bytes. */
+  /** The largest allowed size, in bytes. */
   readonly limit: number
 }> {}
 
 /**
- * The uuid that all chunks of a message share: producer name, sequence id, and a random part that is drawn once a
- * producer instance (at most 36 characters). A message that is sent again gets the same; a producer of the same name
- * that starts again at the same sequence id does not.
+ * Builds the uuid that all chunks of a message share, from the producer name, the sequence id and `instance`.
+ * `instance` is a random text of at most 36 characters per producer instance. So a resent message keeps its uuid, while
+ * a restarted producer with the same name and sequence id gets a new one.
  *
  * @category constructors
- * @since 0.1.0
  */
 export const uuid = (producerName: string, sequenceId: number, instance: string): string =>
   `${producerName}-${sequenceId}-${instance}`
 
-/** The producer name in a {@link uuid}, whose random part is one of the usual kind. */
+/** Extracts the producer name from a {@link uuid} whose random part is a standard UUID. */
 const nameInUuid = /^(.*)-\d+-[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/s
 
 /**
- * The size in bytes that the metadata of one of this message's chunks can reach, with the chunk fields set, whatever
- * sequence id, publish time and chunk number it gets. `metadata` is that of the whole message; when it has no `uuid`
- * yet, the longest that {@link uuid} makes for this producer is counted.
+ * Computes the largest size in bytes that the metadata of any chunk of this message can have. `metadata` is that of the
+ * whole message. If it has no `uuid` yet, the longest possible {@link uuid} is counted.
  *
- * It encodes the metadata once. A send path that must decide for small messages asks only when a payload comes close
- * to the limit.
+ * The call encodes the metadata, so use it only for a payload that is close to the size limit.
  *
  * @category sizes
- * @since 0.1.0
  */
 export const metadataSize = (metadata: MessageMetadataInput): number =>
   encodeMetadata({
@@ -82,7 +76,7 @@ export const metadataSize = (metadata: MessageMetadataInput): number =>
     publishTime: maxUint64,
     ...identityOf(
       metadata,
-      // Only the length counts, in bytes: a producer name need not be ASCII.
+      // A placeholder of the longest uuid. It keeps the real producer name, which may have multi-byte characters.
       metadata.uuid ?? `${metadata.producerName}-${"0".repeat(maxSequenceIdLength)}-${"0".repeat(instanceLength)}`
     ),
     numChunksFromMsg: maxTotalSize,
@@ -97,14 +91,13 @@ const isEncrypted = (metadata: MessageMetadataInput): boolean =>
   metadata.encryptionKeys != null && metadata.encryptionKeys.length > 0
 
 /**
- * The payload in bytes that a chunk of this message may have: what the broker's limit leaves beside the metadata (and
- * the authentication tag, when the metadata has encryption keys), at most `option`.
+ * Computes the payload bytes per chunk: the broker's limit minus the metadata and any encryption tag, and at most
+ * `option`.
  *
- * `maxMessageSize` is the limit of the *current* connection, in bytes; after a reconnect ask again. `option` is the
- * producer's `maxMessageSize`, a number above 0; a value that the broker would not take is capped.
+ * `maxMessageSize` is the limit of the *current* connection, so call this again after a reconnect. `option` is the
+ * producer's `maxMessageSize`, and must be above 0.
  *
  * @category sizes
- * @since 0.1.0
  */
 export const chunkSize = (options: {
   readonly maxMessageSize: number
@@ -127,30 +120,28 @@ export const chunkSize = (options: {
 }
 
 /**
- * The number of entries that `total` bytes take: 1 when they fit into one chunk, which is then no chunk but an
- * ordinary message.
+ * Computes the number of chunks for `total` bytes. A result of 1 means an ordinary, unchunked message.
  *
  * @category splitting
- * @since 0.1.0
  */
 export const chunkCount = (total: number, chunkSize: number): number => Math.max(1, Math.ceil(total / chunkSize))
 
 /**
- * The bytes of one chunk: from `start` up to, not including, `end`.
+ * The byte range of one chunk within its message.
  *
  * @category models
- * @since 0.1.0
  */
 export interface Range {
+  /** The offset of the chunk's first byte. */
   readonly start: number
+  /** The offset just after the chunk's last byte. */
   readonly end: number
 }
 
 /**
- * The bytes of chunk `index`, 0 being the first. All chunks are `chunkSize` long but the last.
+ * Computes the byte range of chunk `index`, counted from 0. All chunks but the last have `chunkSize` bytes.
  *
  * @category splitting
- * @since 0.1.0
  */
 export const chunkRange = (index: number, total: number, chunkSize: number): Range => ({
   start: index * chunkSize,
@@ -158,22 +149,22 @@ export const chunkRange = (index: number, total: number, chunkSize: number): Ran
 })
 
 /**
- * How a message is cut. `ranges` yields the chunks' bytes in order, computed one by one, each time from the start.
+ * How a message is split into chunks.
  *
  * @category models
- * @since 0.1.0
  */
 export interface Split {
+  /** The number of chunks. 1 means an unchunked message. */
   readonly numChunks: number
+  /** The byte ranges of the chunks, in order. They are computed lazily, and can be iterated repeatedly. */
   readonly ranges: Iterable<Range>
 }
 
 /**
- * Cuts `total` bytes (after compression, before encryption) into chunks. With `numChunks` 1 the message goes whole:
- * without uuid and chunk fields.
+ * Splits `total` bytes (after compression, before encryption) into chunks. With `numChunks` 1 the message is sent
+ * unchunked, without uuid and chunk fields.
  *
  * @category splitting
- * @since 0.1.0
  */
 export const split = (options: {
   readonly total: number
@@ -201,26 +192,27 @@ export const split = (options: {
   })
 }
 
-/** What tells a message's chunks from others: readers go by the uuid, Key_Shared subscriptions by a key. */
+/**
+ * The fields that identify a message's chunks: the uuid for consumers, and an ordering key for Key_Shared if there is
+ * no key.
+ */
 const identityOf = (metadata: MessageMetadataInput, uuid: string): Partial<MessageMetadataInput> => ({
   uuid,
   ...(metadata.partitionKey == null && metadata.orderingKey == null ? { orderingKey: encoder.encode(uuid) } : undefined)
 })
 
 /**
- * The metadata of one chunk: that of the message, with the chunk fields. A fresh object each time, so that what one
- * chunk's encryption puts into it is not carried on to the next.
+ * Builds the metadata of one chunk: that of the message, plus the chunk fields. Each call returns a new object, so
+ * encrypting one chunk doesn't affect the next.
  *
- * Only the last chunk names the producer. A broker that deduplicates keeps the last sequence id of each name. When it loads a
- * topic it reads them from the entries, the last one of a name counts, and it takes any chunk's for the whole message's
- * (Pulsar 4.0.8): a message that is under way then would be lost, with a receipt, and the chunks of one that is sent again
- * would make it forget what came after that.
+ * Only the last chunk names the producer. When a deduplicating broker loads a topic, it takes each producer's last
+ * sequence id from the entries, and counts any chunk as the whole message (Pulsar 4.0.8). A message in flight would
+ * then get a receipt and yet be lost. The chunks of a resent message would make the broker forget later sequence ids.
  *
- * Key_Shared subscriptions send what has no key by name and sequence id, and would part the chunks: these get the uuid as
- * their ordering key. {@link restore} undoes both.
+ * Key_Shared routes a message without a key by producer name and sequence id, which would separate such chunks. So they
+ * get the uuid as their ordering key. {@link restore} undoes both changes.
  *
  * @category constructors
- * @since 0.1.0
  */
 export const chunkMetadata = (
   metadata: MessageMetadataInput,
@@ -228,7 +220,7 @@ export const chunkMetadata = (
     readonly uuid: string
     readonly chunkId: number
     readonly numChunks: number
-    /** Of the whole message in bytes, after compression and before encryption. */
+    /** The size of the whole message in bytes, after compression and before encryption. */
     readonly totalSize: number
   }
 ): MessageMetadataInput => ({
@@ -241,10 +233,10 @@ export const chunkMetadata = (
 })
 
 /**
- * Gives the metadata of a chunk that has arrived its message's producer name and ordering key. It is changed in place.
+ * Restores the producer name of a received chunk, and removes the ordering key that {@link chunkMetadata} added.
+ * Changes the metadata in place.
  *
  * @category constructors
- * @since 0.1.0
  */
 export const restore = (metadata: MessageMetadata): void => {
   const { orderingKey, producerName, uuid } = metadata

@@ -1,18 +1,13 @@
 /**
- * The events of chunked messages, as plain data: what happened, what was measured, and to which message.
+ * The telemetry events of chunked messages, as plain data with measurements and attributes.
  *
- * Types and constructors only. Nobody is called and nothing is counted here; whoever produces an event hands it to the
- * `Telemetry` reference, and makes none when nobody listens. The names of measurements and attributes are the ones
- * that appear in metrics and logs, hence the underscores.
- *
- * @since 0.1.0
+ * Types and constructors only. The field names have underscores because they appear in metrics and logs.
  */
 
 /**
- * The one topic (a single partition of a partitioned topic) an event is about.
+ * The topic or partition of an event.
  *
  * @category models
- * @since 0.1.0
  */
 export interface TopicSource {
   /** The full name, with `-partition-n` on a partitioned topic. */
@@ -24,10 +19,9 @@ export interface TopicSource {
 }
 
 /**
- * The consumer of an event; one object a session, shared by all its events.
+ * The consumer of an event. All events of a session share one such object.
  *
  * @category models
- * @since 0.1.0
  */
 export interface ConsumerSource extends TopicSource {
   readonly subscriptionName: string
@@ -35,10 +29,9 @@ export interface ConsumerSource extends TopicSource {
 }
 
 /**
- * The producer of an event; one object a session, shared by all its events.
+ * The producer of an event. All events of a session share one such object.
  *
  * @category models
- * @since 0.1.0
  */
 export interface ProducerSource extends TopicSource {
   readonly producerId: number
@@ -46,10 +39,9 @@ export interface ProducerSource extends TopicSource {
 }
 
 /**
- * What every event of chunks carries.
+ * The attributes of every chunk event.
  *
  * @category models
- * @since 0.1.0
  */
 export interface ChunkAttributes {
   readonly uuid: string
@@ -59,8 +51,9 @@ export interface ChunkAttributes {
 }
 
 /**
+ * The attributes of a consumer's chunk events.
+ *
  * @category models
- * @since 0.1.0
  */
 export interface ConsumerChunkAttributes extends ChunkAttributes {
   readonly subscription_name: string
@@ -68,8 +61,9 @@ export interface ConsumerChunkAttributes extends ChunkAttributes {
 }
 
 /**
+ * The attributes of a producer's chunk events.
+ *
  * @category models
- * @since 0.1.0
  */
 export interface ProducerChunkAttributes extends ChunkAttributes {
   readonly producer_id: number
@@ -77,15 +71,16 @@ export interface ProducerChunkAttributes extends ChunkAttributes {
 }
 
 /**
- * Why chunks were dropped before their message was whole.
+ * Why a consumer dropped chunks:
  *
- * `queue_full`, `memory_limit` and `invalid` end the message. The others don't: `restarted` (the producer sent the
- * message again from its first chunk, the parts of the earlier attempt were dropped), `late` (one more chunk of a
- * message that is over), `epoch` (the consumer starts anew after a reconnect or a seek; the entries come again). A
- * message that is whole and can't be read is `undecodable`.
+ * - `"queue_full"`, `"memory_limit"`, `"invalid"`: the message was given up, see `IncompleteReason`.
+ * - `"restarted"`: the producer resent the message from its first chunk, so the earlier attempt was dropped.
+ * - `"late"`: the chunk belongs to a message that was already completed or given up.
+ * - `"epoch"`: the consumer reconnected or seeked, so the broker redelivers the chunks.
+ * - `"stalled"`: the broker stalled in the middle of the message, so the consumer requested redelivery.
+ * - `"undecodable"`: the message is complete, but could not be decompressed.
  *
  * @category models
- * @since 0.1.0
  */
 export type DiscardReason =
   | "queue_full"
@@ -98,10 +93,9 @@ export type DiscardReason =
   | "undecodable"
 
 /**
- * A chunk was taken into its message.
+ * A consumer has added a chunk to its message.
  *
  * @category models
- * @since 0.1.0
  */
 export interface ConsumerChunkReceived {
   readonly _tag: "ConsumerChunkReceived"
@@ -110,11 +104,10 @@ export interface ConsumerChunkReceived {
 }
 
 /**
- * A chunked message is whole and was decompressed. `total_size` is in bytes after decompression, `age_ms` counts from
- * the arrival of its first chunk.
+ * A consumer has assembled and decompressed a chunked message. `total_size` is in bytes after decompression. `age_ms`
+ * counts from the arrival of the first chunk.
  *
  * @category models
- * @since 0.1.0
  */
 export interface ConsumerChunkComplete {
   readonly _tag: "ConsumerChunkComplete"
@@ -123,10 +116,9 @@ export interface ConsumerChunkComplete {
 }
 
 /**
- * Chunks were dropped: `received_chunks` of them.
+ * A consumer has dropped `received_chunks` chunks of a message.
  *
  * @category models
- * @since 0.1.0
  */
 export interface ConsumerChunkDiscarded {
   readonly _tag: "ConsumerChunkDiscarded"
@@ -135,10 +127,9 @@ export interface ConsumerChunkDiscarded {
 }
 
 /**
- * A message was given up because it did not become whole in time. `age_ms` counts from the arrival of its first chunk.
+ * A consumer has given up a message that was not complete in time. `age_ms` counts from the arrival of the first chunk.
  *
  * @category models
- * @since 0.1.0
  */
 export interface ConsumerChunkExpired {
   readonly _tag: "ConsumerChunkExpired"
@@ -147,10 +138,9 @@ export interface ConsumerChunkExpired {
 }
 
 /**
- * A message is going to be sent in chunks. Sizes are in bytes as sent, after compression.
+ * A producer starts to send a message in chunks. Sizes are in bytes after compression.
  *
  * @category models
- * @since 0.1.0
  */
 export interface ProducerChunkStart {
   readonly _tag: "ProducerChunkStart"
@@ -159,10 +149,9 @@ export interface ProducerChunkStart {
 }
 
 /**
- * A chunk was written. `chunk_size` is this chunk's payload in bytes.
+ * A producer has written a chunk. `chunk_size` is its payload size in bytes.
  *
  * @category models
- * @since 0.1.0
  */
 export interface ProducerChunkSent {
   readonly _tag: "ProducerChunkSent"
@@ -171,10 +160,9 @@ export interface ProducerChunkSent {
 }
 
 /**
- * Every chunk of a message has its receipt.
+ * The broker has confirmed every chunk of a message.
  *
  * @category models
- * @since 0.1.0
  */
 export interface ProducerChunkComplete {
   readonly _tag: "ProducerChunkComplete"
@@ -183,8 +171,9 @@ export interface ProducerChunkComplete {
 }
 
 /**
+ * A consumer's telemetry event about a chunked message.
+ *
  * @category models
- * @since 0.1.0
  */
 export type ConsumerChunkEvent =
   | ConsumerChunkReceived
@@ -193,14 +182,16 @@ export type ConsumerChunkEvent =
   | ConsumerChunkExpired
 
 /**
+ * A producer's telemetry event about a chunked message.
+ *
  * @category models
- * @since 0.1.0
  */
 export type ProducerChunkEvent = ProducerChunkStart | ProducerChunkSent | ProducerChunkComplete
 
 /**
+ * A consumer's or producer's telemetry event about a chunked message.
+ *
  * @category models
- * @since 0.1.0
  */
 export type ChunkEvent = ConsumerChunkEvent | ProducerChunkEvent
 
@@ -221,10 +212,6 @@ const producerAttributes = (source: ProducerSource, uuid: string): ProducerChunk
   producer_name: source.producerName
 })
 
-/**
- * @category constructors
- * @since 0.1.0
- */
 export const consumerChunkReceived = (
   source: ConsumerSource,
   uuid: string,
@@ -235,10 +222,6 @@ export const consumerChunkReceived = (
   attributes: consumerAttributes(source, uuid)
 })
 
-/**
- * @category constructors
- * @since 0.1.0
- */
 export const consumerChunkComplete = (
   source: ConsumerSource,
   uuid: string,
@@ -249,10 +232,6 @@ export const consumerChunkComplete = (
   attributes: consumerAttributes(source, uuid)
 })
 
-/**
- * @category constructors
- * @since 0.1.0
- */
 export const consumerChunkDiscarded = (
   source: ConsumerSource,
   uuid: string,
@@ -264,10 +243,6 @@ export const consumerChunkDiscarded = (
   attributes: { ...consumerAttributes(source, uuid), reason }
 })
 
-/**
- * @category constructors
- * @since 0.1.0
- */
 export const consumerChunkExpired = (
   source: ConsumerSource,
   uuid: string,
@@ -278,10 +253,6 @@ export const consumerChunkExpired = (
   attributes: { ...consumerAttributes(source, uuid), reason: "expired" }
 })
 
-/**
- * @category constructors
- * @since 0.1.0
- */
 export const producerChunkStart = (
   source: ProducerSource,
   uuid: string,
@@ -292,10 +263,6 @@ export const producerChunkStart = (
   attributes: producerAttributes(source, uuid)
 })
 
-/**
- * @category constructors
- * @since 0.1.0
- */
 export const producerChunkSent = (
   source: ProducerSource,
   uuid: string,
@@ -306,10 +273,6 @@ export const producerChunkSent = (
   attributes: producerAttributes(source, uuid)
 })
 
-/**
- * @category constructors
- * @since 0.1.0
- */
 export const producerChunkComplete = (
   source: ProducerSource,
   uuid: string,

@@ -1,6 +1,4 @@
-/**
- * How far the chunked messages of a topic are, for metrics and the inspector. Pure.
- */
+/** The progress of a topic's messages under assembly, for metrics and the inspector. Pure. */
 import * as HashMap from "effect/HashMap"
 import { type Assembly, ofTopic } from "./internal/partialMessage.ts"
 import * as Slots from "./internal/slots.ts"

@@ -1,8 +1,8 @@
 /**
- * The buffers of acknowledged chunked messages, for the next ones (the option `poolMessages`).
+ * Keeps the buffers of acknowledged chunked messages for reuse, for the option `poolMessages`.
  *
- * V8 collects its whole heap for about every 64 MB of new buffers, which costs more than receiving them. The references here
- * are weak, so a consumer that falls quiet gives the memory back.
+ * V8 runs a full garbage collection for about every 64 MB of new buffers, which costs more than receiving them. The
+ * references are weak, so an idle consumer frees the memory.
  */
 import { Buffer } from "node:buffer"
 
@@ -22,7 +22,7 @@ export class SpareBuffers {
     return at < 0 ? Buffer.allocUnsafeSlow(Math.floor(size * headroom)).buffer : this.spare.splice(at, 1)[0].deref()!
   }
 
-  /** Returns the call that gives the buffer back. It doesn't keep the buffer in memory. */
+  /** Returns a function that puts the buffer back into the pool. The function holds the buffer only weakly. */
   lend(buffer: ArrayBufferLike): () => void {
     const reference = new WeakRef(buffer)
     return () => {

@@ -1,6 +1,6 @@
 /**
- * One step of the reducer in the making: the decisions, on the messages of one topic. A `Turn` lives for a single call of
- * `step`; only its own variables change, no state and no assembly does.
+ * The decisions of the chunk reducer, for the messages of one topic. An `AssemblyStep` lives for a single call of
+ * `step`. It changes only its own fields, never a state or an assembly.
  */
 import * as HashMap from "effect/HashMap"
 import * as Option from "effect/Option"
@@ -8,7 +8,7 @@ import type { EntryId } from "../../MessageId.ts"
 import * as EntrySet from "../../MessageId/entrySet.ts"
 import * as ChunkTelemetry from "../chunkTelemetry.ts"
 import type { ConsumerSource, DiscardReason } from "../chunkTelemetry.ts"
-import type { AskAgain, Chunk, Config, FlowLost, IncompleteReason, Output, State } from "../reducer.ts"
+import type { AskAgain, Chunk, Config, FlowLost, IncompleteReason, Output } from "../model.ts"
 import * as Memory from "./lruMap.ts"
 import {
   ageOf,
@@ -25,23 +25,23 @@ import {
   partsOf,
   type Past,
   redeliveriesOf,
+  type State,
   withChunk,
   withoutBytes
 } from "./partialMessage.ts"
 import * as Slots from "./slots.ts"
 
-/** How many runs of neighbouring entries a remembered message may have on average. One is what to expect. */
+/** The average number of entry ranges that a remembered message may have. One is typical. */
 const runsPerMessage = 16
 
-/** What the broker charged for an entry. */
+/** The permits that the broker has used for a chunk's entry. */
 export const permitsOf = (chunk: Chunk<unknown>): number => Math.max(1, chunk.batchSize)
 
 /**
- * Whether a chunk belongs to a message that is finished. A producer without a random part in its uuid (they are common)
- * uses a uuid again after a restart: then it is *another* message, published later. That one may be finished first, when
- * the application has asked for the earlier one again.
+ * Whether a chunk belongs to this completed message. Many producers have no random part in their uuids, and reuse them
+ * after a restart for *other*, later messages. The later message may complete first, if the earlier one was nacked.
  */
-const isOf = (
+const belongsTo = (
   { known, published: [first, last], totalSize, twinHeads }: NonNullable<Past["finished"]>,
   chunk: Chunk<unknown>
 ): boolean =>
@@ -49,37 +49,42 @@ const isOf = (
     ? EntrySet.has(known, chunk.entry)
     : chunk.totalSize === totalSize && chunk.publishTime >= first && chunk.publishTime <= last
 
-/** Whether a chunk looks like one of a finished message, and has other bytes. */
-const isOfTwin = (finished: NonNullable<Past["finished"]>, chunk: Chunk<unknown>): boolean =>
-  isOf(finished, chunk) && chunk.checksum !== undefined && finished.checksums.length === chunk.numChunks &&
+/** Whether a chunk has the uuid, size and publish time of a completed message, but a different checksum. */
+const belongsToTwin = (finished: NonNullable<Past["finished"]>, chunk: Chunk<unknown>): boolean =>
+  belongsTo(finished, chunk) && chunk.checksum !== undefined && finished.checksums.length === chunk.numChunks &&
   finished.checksums[chunk.chunkId] !== chunk.checksum
 
 /**
- * Whether a chunk of a finished message is a copy that nobody needs: the message left without it, and was acknowledged
- * since, or was put together from entries that all lie before it. While the application may still want the message
- * again, copies further in front may be needed: then it is put together in the order of the topic, perhaps from them.
+ * Whether a chunk is an unneeded duplicate of a completed message: either that message is acknowledged, or the chunk is
+ * after all its entries. An earlier duplicate of an unacknowledged message may be needed to assemble a redelivery.
  */
-const isNeedless = (finished: NonNullable<Past["finished"]>, chunk: Chunk<unknown>): boolean =>
-  isOf(finished, chunk) &&
+const isUnneededCopy = (finished: NonNullable<Past["finished"]>, chunk: Chunk<unknown>): boolean =>
+  belongsTo(finished, chunk) &&
   (finished.acknowledged
     ? !EntrySet.has(finished.known, chunk.entry)
     : EntrySet.isBehind(finished.known, chunk.entry))
 
-/** The first chunks of twins that are remembered of one uuid. */
+/** The most first chunks to remember of different messages that share a uuid. */
 const maxTwinHeads = 64
 
-/** Whether a chunk lies on the topic as one of this message does: in order, and with no other message's head between. */
-const liesWith = (assembly: Assembly<unknown>, chunk: Chunk<unknown>, heads: EntrySet.EntrySet): boolean => {
+/**
+ * Whether a chunk's position on the topic fits this message: in chunk order, and with no other message's first chunk in
+ * between.
+ */
+const fitsPosition = (assembly: Assembly<unknown>, chunk: Chunk<unknown>, heads: EntrySet.EntrySet): boolean => {
   const part = (chunk.chunkId > 0 ? Slots.get(assembly.slots, chunk.chunkId - 1) : undefined) ??
     collect(assembly, (part) => part)[0]
   return Math.sign(part.chunkId - chunk.chunkId) === Math.sign(EntrySet.compare(part.entry, chunk.entry)) &&
     EntrySet.upTo(heads, part.entry).size === EntrySet.upTo(heads, chunk.entry).size
 }
 
-/** Where the copies of a finished message are gathered: the message itself may be under assembly again. */
+/**
+ * The key under which duplicates of a completed message are collected. The message's own key may be in use for a
+ * redelivery.
+ */
 const copiesOf = (key: string): string => `${key}\n`
 
-/** Sixteen checksums weigh as much as a run. */
+/** The memory weight of a remembered message: one per entry range, and one per sixteen checksums. */
 const weightOf = ({ asked, finished }: Past): number =>
   (finished === undefined ? 0 : finished.known.runs.length + (finished.checksums.length >> 4)) +
   (asked?.seen.runs.length ?? 0)
@@ -106,36 +111,41 @@ export class AssemblyStep<M> {
     this.turn = state.turn
   }
 
-  /** The state after it. */
+  /** The state after this step. */
   end(): State<M> {
     const { bytes, past, pending, state, topic, turn } = this
     return { topics: HashMap.set(state.topics, topic, { pending, past }), bytes, turn }
   }
 
-  /** Takes a chunk, and gives its permit back unless it goes with the message. */
+  /** Processes a chunk, and returns its permit unless a `Deliver` or `Flow` output carries it. */
   chunk(chunk: Chunk<M>): void {
     if (this.accept(chunk)) return
     this.outputs.push({ _tag: "Permits", source: chunk.source, permits: permitsOf(chunk) })
   }
 
-  /** True when the chunk made its message whole: its permit is then with the message. */
+  /** Routes a chunk to its message. Returns true if a `Deliver` or `Flow` output carries its permit. */
   private accept(chunk: Chunk<M>): boolean {
     const key = keyOf(chunk.producerName, chunk.uuid)
     this.noticeTwin(key, chunk)
     const assembly = this.held(key)
     const past = assembly === undefined ? Memory.get(this.past, key) : undefined
-    const isCopy = past?.finished !== undefined && isNeedless(past.finished, chunk)
+    const isCopy = past?.finished !== undefined && isUnneededCopy(past.finished, chunk)
     if (!isCopy) this.reclaim(copiesOf(key), chunk.entry)
     if (assembly !== undefined) return this.next(assembly, chunk)
     if (isCopy) {
       this.remember(key, past)
-      this.gather(copiesOf(key), chunk, EntrySet.fromEntries([chunk.entry]), chunk.chunkId === chunk.numChunks - 1)
+      this.collectCopies(
+        copiesOf(key),
+        chunk,
+        EntrySet.fromEntries([chunk.entry]),
+        chunk.chunkId === chunk.numChunks - 1
+      )
       this.late(chunk)
     } else if (past?.givenUp !== undefined && chunk.chunkId !== 0) {
-      // A chunk 0 begins a new attempt; without it nothing can come of this one, and it would take another's place.
+      // Only chunk 0 restarts a given-up message. Any other chunk can't complete it, and must not evict a pending one.
       this.remember(key, past)
       if (!this.settle(chunk.source, [chunk.entry], chunk.redeliveryCount)) {
-        // Who settles entries himself gets all that comes late in one piece, as he got what came before.
+        // The caller settles incomplete messages, so collect the late chunks and pass them on in one piece.
         return this.begin({ ...this.open(key, chunk), isTail: true }, chunk)
       }
       this.late(chunk)
@@ -145,12 +155,15 @@ export class AssemblyStep<M> {
     return false
   }
 
-  /** Chunks that were taken for copies may be the equal beginning of a twin. Their bytes are gone, so they will be redelivered. */
+  /**
+   * Detects another message with a completed message's uuid, size and publish time. Chunks taken for duplicates may
+   * have been its identical start. Their bytes are dropped, so they are redelivered.
+   */
   private noticeTwin(key: string, chunk: Chunk<M>): void {
     const past = Memory.get(this.past, key)
     if (past?.finished === undefined) return
     const { finished } = past
-    if (finished.twinHeads === undefined && !isOfTwin(finished, chunk)) return
+    if (finished.twinHeads === undefined && !belongsToTwin(finished, chunk)) return
     const copies = EntrySet.toArray(this.held(copiesOf(key))?.stale ?? EntrySet.empty)
     const heads = EntrySet.addAll(finished.twinHeads ?? EntrySet.empty, [
       ...copies.slice(0, 1),
@@ -158,7 +171,7 @@ export class AssemblyStep<M> {
     ])
     this.remember(key, { ...past, finished: { ...finished, twinHeads: EntrySet.atMost(heads, maxTwinHeads) } })
     this.drop(copiesOf(key))
-    if (copies.length > 0) this.askAgain(chunk.source, copies, "now", 0)
+    if (copies.length > 0) this.requestRedelivery(chunk.source, copies, "now", 0)
   }
 
   private twinHeadsOf(key: string): EntrySet.EntrySet | undefined {
@@ -166,10 +179,11 @@ export class AssemblyStep<M> {
   }
 
   /**
-   * Copies of a message that is finished are acknowledged together, with its last chunk or when no more come: behind a part
-   * that is acknowledged the broker of a Shared subscription may not find its way. There are as many as messages at most.
+   * Collects the duplicates of a completed message, to acknowledge them together at their last chunk or at expiry.
+   * Acknowledging only some can stall the broker of a Shared subscription. At most `maxPendingChunkedMessages` groups
+   * are kept.
    */
-  private gather(key: string, chunk: Chunk<M>, entries: EntrySet.EntrySet, isEnd: boolean): void {
+  private collectCopies(key: string, chunk: Chunk<M>, entries: EntrySet.EntrySet, isEnd: boolean): void {
     const mayBeTwin = chunk.checksum !== undefined && (chunk.chunkId === 0 || this.held(key) !== undefined)
     const held = this.held(key) ?? { ...this.open(key, chunk), isTail: true, isCopy: true, flow: undefined }
     const isProgress = EntrySet.without(entries, held.seen).size > 0
@@ -186,7 +200,7 @@ export class AssemblyStep<M> {
     if (maxPendingChunkedMessages > 0 && all.length > maxPendingChunkedMessages) this.acknowledge(all[0])
   }
 
-  /** An entry that was gathered comes again, and is needed after all: the message is put together anew. */
+  /** Removes an entry from the collected duplicates, because a redelivery of the message needs it. */
   private reclaim(key: string, entry: EntryId): void {
     const copies = this.held(key)
     if (copies === undefined || !EntrySet.has(copies.stale, entry)) return
@@ -201,7 +215,7 @@ export class AssemblyStep<M> {
     if (entries.length > 0) this.outputs.push({ _tag: "AckStale", source: assembly.source, entries })
   }
 
-  /** Gives up what is overdue. */
+  /** Gives up the expired messages. */
   sweep(now: number): void {
     const { expireIncompleteAfter, maxIncompleteAge } = this.config
     for (const assembly of this.byProgress()) {
@@ -212,7 +226,9 @@ export class AssemblyStep<M> {
     }
   }
 
-  /** Asks for what makes no progress again, at once, and lets go of it; not for what waits for the application. */
+  /**
+   * Drops the stalled messages and requests their immediate redelivery. Messages that wait for the application stay.
+   */
   stalled(before: number): void {
     for (const assembly of this.byProgress()) {
       const { firstArrival, key, lastProgress, seen, source } = assembly
@@ -220,9 +236,9 @@ export class AssemblyStep<M> {
       this.drop(key)
       const entries = allEntriesOf(assembly)
       if (assembly.isCopy) {
-        // How long they have waited stays known here.
+        // Keep the empty record, so that the duplicates still expire on time.
         this.put({ ...assembly, stale: EntrySet.empty, seen: EntrySet.union(seen, entries) })
-        if (entries.size > 0) this.askAgain(source, EntrySet.toArray(entries), "now", 0)
+        if (entries.size > 0) this.requestRedelivery(source, EntrySet.toArray(entries), "now", 0)
         continue
       }
       const past = Memory.get(this.past, key)
@@ -232,12 +248,12 @@ export class AssemblyStep<M> {
         asked: { seen: EntrySet.addAll(seen, EntrySet.toArray(entries)), firstArrival, lastProgress }
       })
       this.lost(assembly, "stalled")
-      this.askAgain(source, EntrySet.toArray(entries), "now", redeliveriesOf(assembly))
+      this.requestRedelivery(source, EntrySet.toArray(entries), "now", redeliveriesOf(assembly))
       this.discarded(source, assembly.uuid, "stalled", assembly.slots.count, assembly.numChunks)
     }
   }
 
-  /** The application has taken a chunk of a message that it reads as it comes. */
+  /** Records that the application has read a chunk of a streamed message. */
   taken(
     key: string,
     { chunkId, flow, now }: { readonly flow: number; readonly chunkId: number; readonly now: number }
@@ -253,32 +269,33 @@ export class AssemblyStep<M> {
     })
   }
 
-  /** The application acknowledged a finished message. What is held of it, because it came again, is not needed. */
+  /** Records that a completed message is acknowledged, and drops the chunks of its redelivery. */
   acknowledged(key: string): void {
     const past = Memory.get(this.past, key)
     if (past?.finished === undefined) return
     const finished = { ...past.finished, acknowledged: true }
     this.remember(key, { ...past, finished })
     const assembly = this.held(key)
-    if (assembly === undefined || !collect(assembly, (chunk) => isOf(finished, chunk)).every(Boolean)) return
+    if (assembly === undefined || !collect(assembly, (chunk) => belongsTo(finished, chunk)).every(Boolean)) return
     const entries = allEntriesOf(assembly)
-    // What came again was acknowledged with the message, all of it. A copy that was written later is still coming.
+    // All redelivered entries were acknowledged with the message. Otherwise more chunks of a resent copy are still to
+    // come.
     if (EntrySet.without(entries, finished.known).size === 0) {
       this.lost(assembly, "settled")
       this.acknowledge(assembly)
     } else if ((assembly.flow?.out ?? 0) > 0) {
-      // The application has begun to read it: it is its own to settle.
+      // The application already has this copy as a stream, and must settle it itself.
       return
     } else {
       this.drop(key)
       const chunks = collect(assembly, (chunk) => chunk)
       const last = chunks[chunks.length - 1]
-      this.gather(copiesOf(key), last, entries, last.chunkId === assembly.numChunks - 1)
+      this.collectCopies(copiesOf(key), last, entries, last.chunkId === assembly.numChunks - 1)
     }
     this.discarded(assembly.source, assembly.uuid, "late", assembly.slots.count, assembly.numChunks)
   }
 
-  /** Forgets what the broker will deliver again. */
+  /** Drops all pending messages of the topic, which the broker will redeliver. */
   epoch(): void {
     for (const assembly of this.byProgress()) {
       this.drop(assembly.key)
@@ -296,7 +313,7 @@ export class AssemblyStep<M> {
     }
   }
 
-  /** A chunk of a message of which nothing is held. */
+  /** Starts an assembly with the first chunk that arrives of a message. */
   private begin(empty: Assembly<M>, chunk: Chunk<M>): boolean {
     const assembly = withChunk(empty, chunk, this.turn)
     const isRemnant = chunk.isCompactedRead === true && chunk.chunkId === chunk.numChunks - 1 && !empty.isTail
@@ -306,14 +323,14 @@ export class AssemblyStep<M> {
     return false
   }
 
-  /** One more message, or one more tail: another one has to go where there are too many. */
+  /** Adds a new assembly, and evicts another if `maxPendingChunkedMessages` is reached. */
   private enter(assembly: Assembly<M>, chunk: Chunk<M>): boolean {
     const { maxPendingChunkedMessages } = this.config
     const isFull = maxPendingChunkedMessages > 0 && HashMap.size(this.pending) >= maxPendingChunkedMessages
     if (isFull && !this.isTooLarge(assembly)) {
       const others = this.byProgress().filter(({ isCopy, isTail }) => !isCopy && isTail === assembly.isTail)
       if (others.length >= maxPendingChunkedMessages) {
-        // What somebody reads is not taken out of his hands: then there is no place for a new one.
+        // Never evict a message that the application is reading. If all are being read, give up the new one.
         const oldest = others.find((other) => !isRead(other))
         this.giveUp(oldest ?? assembly, "queue_full", chunk.now)
         if (oldest === undefined) return false
@@ -322,7 +339,10 @@ export class AssemblyStep<M> {
     return this.progress(assembly, chunk)
   }
 
-  /** Of a message that is too large only a tail is gathered, for whoever settles it. */
+  /**
+   * Whether a message exceeds `maxTotalSize`. Its late chunks are still collected for the caller, unless they are all
+   * its chunks.
+   */
   private isTooLarge({ isTail, numChunks, slots, totalSize }: Assembly<M>): boolean {
     return totalSize > this.config.maxTotalSize && (!isTail || slots.count === numChunks)
   }
@@ -332,10 +352,10 @@ export class AssemblyStep<M> {
   }
 
   /**
-   * Puts a message among the pending ones and hands out what can be. True when the chunk that came just now is among it:
-   * its permit goes with it.
+   * Stores a pending message, and emits its next chunks if it is streamed. Returns true if `chunk` was emitted with its
+   * permit.
    */
-  private handOut(assembly: Assembly<M>, chunk: Chunk<M>): boolean {
+  private storeAndStream(assembly: Assembly<M>, chunk: Chunk<M>): boolean {
     const { firstArrival, flow, numChunks, slots } = assembly
     if (flow === undefined) {
       this.put(assembly)
@@ -353,11 +373,11 @@ export class AssemblyStep<M> {
   }
 
   private lost({ flow, source }: Assembly<M>, reason: FlowLost["reason"]): void {
-    // Of which nothing was handed out, nobody knows.
+    // The application doesn't know of a stream that has emitted no chunk.
     if (flow !== undefined && flow.out > 0) this.outputs.push({ _tag: "FlowLost", source, flow: flow.id, reason })
   }
 
-  private askAgain(
+  private requestRedelivery(
     source: ConsumerSource,
     entries: ReadonlyArray<EntryId>,
     when: AskAgain["when"],
@@ -366,7 +386,7 @@ export class AssemblyStep<M> {
     this.outputs.push({ _tag: "AskAgain", source, entries, when, redeliveryCount })
   }
 
-  /** A chunk of a message of which some are held. */
+  /** Adds a chunk to a message that is already under assembly. */
   private next(assembly: Assembly<M>, chunk: Chunk<M>): boolean {
     const sound = isSound(this.config, chunk)
     const held = sound ? Slots.get(assembly.slots, chunk.chunkId) : undefined
@@ -376,42 +396,51 @@ export class AssemblyStep<M> {
     const head = Slots.get(assembly.slots, 0)
     const isBeforeHead = head !== undefined && EntrySet.compare(chunk.entry, head.entry) < 0
     const twinHeads = this.twinHeadsOf(assembly.key)
-    if (twinHeads !== undefined && !liesWith(assembly, chunk, twinHeads)) return this.separateTwins(assembly, chunk)
+    if (twinHeads !== undefined && !fitsPosition(assembly, chunk, twinHeads)) return this.separateTwins(assembly, chunk)
     if (isBeforeHead && chunk.publishTime < head.publishTime) {
-      // Another message, which had the uuid before this one. One at a time.
-      this.askAgain(chunk.source, [chunk.entry], "incomplete", chunk.redeliveryCount)
+      // The chunk belongs to an earlier message with the same uuid. Only one is assembled at a time, so redeliver it
+      // later.
+      this.requestRedelivery(chunk.source, [chunk.entry], "incomplete", chunk.redeliveryCount)
       this.late(chunk)
       return false
     }
     if (chunk.chunkId === 0 && order > 0) {
-      // It is older than the rest of its message. Where it isn't, the rest is of another one that had the uuid before.
+      // Chunk 0 is never published after the rest of its message. If this one was, the held chunks belong to an earlier
+      // message with the same uuid.
       const isOther = collect(assembly, (part) => part.publishTime < chunk.publishTime).some(Boolean)
       if (held !== undefined || isOther) return this.restart(assembly, chunk, isOther)
     }
     if (chunk.numChunks !== assembly.numChunks || chunk.totalSize !== assembly.totalSize) {
-      // A producer may cut a message anew for a smaller limit. What lies before our chunk 0 is of an older attempt.
+      // A producer may split a message again for a smaller limit. A chunk before the held chunk 0 belongs to an older
+      // attempt.
       return isBeforeHead ? this.stale(assembly, chunk) : this.contradiction(assembly, chunk)
     }
-    // What was handed out stands.
+    // A duplicate is stale if it is earlier than the held chunk, or if that chunk was already streamed.
     if (order < 0 || chunk.chunkId < (assembly.flow?.out ?? 0)) return this.stale(assembly, chunk)
     const filled = withChunk(assembly, chunk, ++this.turn)
     if (filled.payloadBytes > filled.totalSize) return this.contradiction(assembly, chunk)
-    // With its beginning a tail is a message again, and can become whole.
+    // With chunk 0, collected late chunks become a pending message again, which can complete.
     return assembly.isTail && chunk.chunkId === 0
       ? this.enter({ ...filled, isTail: false }, chunk)
       : this.progress(filled, chunk)
   }
 
-  /** Chunks of twins have met. Those that are held come again, since none of them is known to be a copy. */
+  /**
+   * Separates two messages with the same uuid, size and publish time. The held chunks are redelivered, since they may
+   * not be duplicates.
+   */
   private separateTwins(assembly: Assembly<M>, chunk: Chunk<M>): boolean {
     this.drop(assembly.key)
     this.lost(assembly, "restarted")
     const held = EntrySet.toArray(allEntriesOf(assembly))
-    this.askAgain(chunk.source, held, "incomplete", redeliveriesOf(assembly))
+    this.requestRedelivery(chunk.source, held, "incomplete", redeliveriesOf(assembly))
     return this.begin(this.open(assembly.key, chunk), chunk)
   }
 
-  /** What is held becomes stale; but of another message that is wanted again, or of which a part was asked for, it comes again. */
+  /**
+   * Restarts a message at a new chunk 0. The held chunks become stale, unless they belong to another message that
+   * awaits redelivery.
+   */
   private restart(assembly: Assembly<M>, chunk: Chunk<M>, isOther: boolean): boolean {
     this.discarded(chunk.source, chunk.uuid, "restarted", assembly.slots.count, assembly.numChunks)
     this.lost(assembly, "restarted")
@@ -420,7 +449,7 @@ export class AssemblyStep<M> {
     const past = Memory.get(this.past, key)
     const isWanted = isOther && past !== undefined &&
       (past.finished?.acknowledged === false || past.givenUp !== undefined || past.asked !== undefined)
-    if (isWanted) this.askAgain(chunk.source, EntrySet.toArray(held), "incomplete", redeliveriesOf(assembly))
+    if (isWanted) this.requestRedelivery(chunk.source, EntrySet.toArray(held), "incomplete", redeliveriesOf(assembly))
     const empty = { ...this.open(key, chunk), begun, stale: isWanted ? EntrySet.empty : held, firstArrival }
     return this.progress(withChunk(empty, chunk, this.turn), chunk)
   }
@@ -442,12 +471,12 @@ export class AssemblyStep<M> {
     }
     this.received(chunk)
     if (assembly.slots.count < assembly.numChunks) return this.keep(assembly, chunk)
-    // Chunks of two attempts that were cut differently can fill all slots; the sum gives them away.
+    // Chunks of two attempts with different chunk sizes can fill all slots. The total size reveals that.
     if (assembly.payloadBytes !== assembly.totalSize) {
       this.giveUp(assembly, "invalid", chunk.now)
       return false
     }
-    const isOut = this.handOut(assembly, chunk)
+    const isOut = this.storeAndStream(assembly, chunk)
     this.drop(assembly.key)
     const times = collect(assembly, (part) => part.publishTime)
     const finished = {
@@ -468,9 +497,11 @@ export class AssemblyStep<M> {
     return true
   }
 
-  /** Keeps a message on, unless it has gathered more stale copies than an honest one can: they are not free. */
+  /**
+   * Keeps a message pending. Gives it up if it has more stale duplicates than `maxChunks`, which bounds their memory.
+   */
   private keep(assembly: Assembly<M>, chunk: Chunk<M>): boolean {
-    if (assembly.stale.size <= this.config.maxChunks) return this.handOut(assembly, chunk)
+    if (assembly.stale.size <= this.config.maxChunks) return this.storeAndStream(assembly, chunk)
     this.giveUp(assembly, "invalid", chunk.now)
     return false
   }
@@ -482,7 +513,7 @@ export class AssemblyStep<M> {
   giveUp(assembly: Assembly<M>, reason: IncompleteReason, now: number): void {
     if (assembly.isCopy) return this.acknowledge(assembly)
     this.drop(assembly.key)
-    // A finished message that was given up on its way back stays finished: its copies must still be known.
+    // Keep the record of a completed message whose redelivery is given up, to still recognize its duplicates.
     const finished = Memory.get(this.past, assembly.key)?.finished
     this.remember(assembly.key, { finished, givenUp: reason })
     this.lost(assembly, reason)
@@ -503,11 +534,14 @@ export class AssemblyStep<M> {
     })
   }
 
-  /** Settles entries of a message that was given up, unless the shell does. */
+  /**
+   * Applies the `redeliver` or `ack` policy to a given-up message's entries. Returns false if the caller must settle
+   * them.
+   */
   private settle(source: ConsumerSource, entries: ReadonlyArray<EntryId>, redeliveryCount: number): boolean {
     switch (this.config.onIncomplete) {
       case "redeliver": {
-        this.askAgain(source, entries, "incomplete", redeliveryCount)
+        this.requestRedelivery(source, entries, "incomplete", redeliveryCount)
         return true
       }
       case "ack": {
@@ -520,7 +554,7 @@ export class AssemblyStep<M> {
     }
   }
 
-  /** Puts a message among the pending ones, in place of its earlier self. */
+  /** Adds or replaces a pending message, and updates the byte count. */
   private put(assembly: Assembly<M>): void {
     this.bytes += assembly.heldBytes - (this.held(assembly.key)?.heldBytes ?? 0)
     this.pending = HashMap.set(this.pending, assembly.key, assembly)

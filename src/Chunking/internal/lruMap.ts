@@ -1,14 +1,14 @@
 /**
- * What the reducer remembers of messages that are over: a bounded, immutable least-recently-used map.
+ * A bounded, immutable least-recently-used map, in which the reducer remembers completed and given-up messages.
  *
- * It is bounded twice, by messages and by what they weigh, because a message whose chunks lie scattered over the topic
- * takes more room than one whose chunks are neighbours.
+ * It is bounded by count and by weight, because a message with scattered chunks takes more memory than one with
+ * consecutive chunks.
  */
 import * as HashMap from "effect/HashMap"
 import * as Option from "effect/Option"
 
 interface Slot<A> {
-  /** When it was last put, on the memory's own count. */
+  /** The value of the map's counter when this key was last put. */
   readonly turn: number
   readonly weight: number
   readonly value: A
@@ -17,13 +17,13 @@ interface Slot<A> {
 export interface Memory<A> {
   readonly byKey: HashMap.HashMap<string, Slot<A>>
   readonly byTurn: HashMap.HashMap<number, string>
-  /** No slot is older than `first`; the next one gets `next`. */
+  /** No slot has a `turn` below `first`. The next `put` gets the turn `next`. */
   readonly first: number
   readonly next: number
   readonly weight: number
 }
 
-/** The bounds: so many messages, and so much weight. A single message that weighs more is remembered alone. */
+/** The most messages and the most total weight to keep. A single heavier message is kept alone. */
 export interface Bounds {
   readonly size: number
   readonly weight: number
@@ -52,7 +52,7 @@ export const remove = <A>(self: Memory<A>, key: string): Memory<A> => {
   }
 }
 
-/** Remembers `value` as the most recent one; forgets the least recent ones as far as `bounds` asks for. */
+/** Stores `value` as the most recent, and evicts the least recent values beyond `bounds`. */
 export const put = <A>(self: Memory<A>, bounds: Bounds, key: string, value: A, weight: number): Memory<A> => {
   if (bounds.size === 0) return self
   const without = remove(self, key)
@@ -72,7 +72,7 @@ export const put = <A>(self: Memory<A>, bounds: Bounds, key: string, value: A, w
   return memory
 }
 
-/** Puts another value in the place of one that is remembered; it gets no more recent by that. */
+/** Replaces an existing value, without making it more recent. */
 export const replace = <A>(self: Memory<A>, key: string, value: A, weight: number): Memory<A> => {
   const slot = Option.getOrUndefined(HashMap.get(self.byKey, key))
   if (slot === undefined) return self

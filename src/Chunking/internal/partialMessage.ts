@@ -1,13 +1,13 @@
 /**
- * One message under assembly, and the memory of one that is over: immutable records and the few functions that make the
- * next from the last. What becomes of them is decided in `assemblyStep.ts`.
+ * The immutable records of the reducer's state: a message under assembly, and what is remembered of a completed or
+ * given-up one. `assemblyStep.ts` makes the decisions.
  */
 import * as HashMap from "effect/HashMap"
 import * as Option from "effect/Option"
 import type { EntryId } from "../../MessageId.ts"
 import * as EntrySet from "../../MessageId/entrySet.ts"
 import type { ConsumerSource } from "../chunkTelemetry.ts"
-import type { Chunk, Config, IncompleteReason, OfTopic, Parts, State } from "../reducer.ts"
+import type { Chunk, Config, IncompleteReason, Parts } from "../model.ts"
 import * as Memory from "./lruMap.ts"
 import * as Slots from "./slots.ts"
 
@@ -21,66 +21,110 @@ export interface Assembly<out M> {
   readonly totalSize: number
   readonly slots: Slots.Slots<Chunk<M>>
   readonly stale: EntrySet.EntrySet
-  /** Sums over `slots`; `withChunk` and `withoutBytes` alone change them. What was taken stays in `payloadBytes`. */
+  /**
+   * Sums over `slots`, changed only by `withChunk` and `withoutBytes`. `payloadBytes` includes streamed chunks that
+   * were already read.
+   */
   readonly payloadBytes: number
   readonly heldBytes: number
   readonly firstArrival: number
   readonly lastProgress: number
-  /** When it was begun and when it last made progress, on a count of all messages' progress: no two are the same. */
+  /**
+   * The values of the state's `turn` counter at this message's start and at its last progress. They order the messages.
+   */
   readonly begun: number
   readonly turn: number
-  /** Entries that were held before they were asked for again: their coming back is no progress. */
+  /**
+   * The entries that were held before a stall made the consumer request them again. Their redelivery is not progress.
+   */
   readonly seen: EntrySet.EntrySet
-  /** What came of it before was given up already: it takes nobody's place, and is the first to go. */
+  /**
+   * Whether these are late chunks of a given-up or completed message. They never evict a pending message, and are
+   * evicted first.
+   */
   readonly isTail: boolean
-  /** Copies of a message that is finished: their entries, as `stale`, and nothing of their bytes. */
+  /** Whether these are duplicates of a completed message. Only their entries are kept, in `stale`. */
   readonly isCopy: boolean
-  /** With streaming: how many chunks were handed out, and taken. */
+  /** For a streamed message: its stream id, and how many chunks were emitted and read. */
   readonly flow: { readonly id: number; readonly out: number; readonly taken: number } | undefined
 }
 
 /**
- * What is remembered of a message that is over. It can have been finished *and* given up: when it was redelivered after it
- * was whole, and did not become whole again. `known` are all entries that it left with.
+ * What is remembered of a completed or given-up message. It can be both, if a redelivery of the completed message was
+ * given up. `known` has all entries that it was delivered with.
  */
 export interface Past {
   readonly finished:
     | {
       readonly known: EntrySet.EntrySet
       readonly totalSize: number
-      /** When its first and its last chunk were published: mostly the same, but there are clients that look at the clock for each. */
+      /**
+       * The publish times of the first and the last chunk. They differ for clients that read the clock for each chunk.
+       */
       readonly published: readonly [first: number, last: number]
-      /** Of each chunk; none when the entries have none. */
+      /** The checksum of each chunk. Empty if the entries have no checksums. */
       readonly checksums: ReadonlyArray<number>
       /**
-       * Set once a *twin* has come: another message with the same uuid, size and publish time. These entries are the first
-       * chunks seen since, and only they tell where one message ends.
+       * Set once a *twin* has arrived: another message with the same uuid, size and publish time. These are the first
+       * chunks seen since, which are the only boundaries between the twins.
        */
       readonly twinHeads: EntrySet.EntrySet | undefined
       readonly acknowledged: boolean
     }
     | undefined
   readonly givenUp: IncompleteReason | undefined
-  /** Asked for again because the broker had stalled; how long it waits counts on. */
+  /**
+   * Set when the message was requested again after a broker stall. It keeps the times, so that the message can still
+   * expire.
+   */
   readonly asked?:
     | { readonly seen: EntrySet.EntrySet; readonly firstArrival: number; readonly lastProgress: number }
     | undefined
 }
 
+/**
+ * The reducer's immutable state. Treat it as opaque, and read it with getters such as `pendingMessages` and
+ * `pendingBytes`.
+ *
+ * @category models
+ */
+export interface State<out M> {
+  /** The state of each topic, by its full name. */
+  readonly topics: HashMap.HashMap<string, OfTopic<M>>
+  /** The sum of `heldBytes` of all messages under assembly. */
+  readonly bytes: number
+  /** A counter that orders the messages by their last progress. */
+  readonly turn: number
+}
+
+/**
+ * The reducer's state for one topic.
+ *
+ * @category models
+ */
+export interface OfTopic<out M> {
+  /** The messages under assembly, by producer name and uuid. */
+  readonly pending: HashMap.HashMap<string, Assembly<M>>
+  /** The remembered messages that were completed or given up. */
+  readonly past: Memory.Memory<Past>
+}
+
 const nothing: OfTopic<never> = { pending: HashMap.empty(), past: Memory.empty() }
 
-/** What is held of a topic. */
+/** The state of one topic, or an empty state. */
 export const ofTopic = <M>(state: State<M>, topic: string): OfTopic<M> =>
   Option.getOrElse(HashMap.get(state.topics, topic), () => nothing)
 
-/** Tails, then the messages that are pending; of each the one without progress for longest first. */
+/**
+ * Sorts messages in eviction order: late chunks first, then pending messages, each by longest time without progress.
+ */
 export const byProgress = <M>(pending: Iterable<Assembly<M>>): Array<Assembly<M>> =>
   Array.from(pending).sort((a, b) => a.isTail === b.isTail ? a.turn - b.turn : a.isTail ? -1 : 1)
 
-/** A message among those of its topic. The producer's name could contain anything, hence its length. */
+/** The key of a message within its topic. The length prefix keeps producer names from colliding with uuids. */
 export const keyOf = (producerName: string, uuid: string): string => `${producerName.length}\n${producerName}${uuid}`
 
-/** What a header must satisfy on its own, before anything is looked up or allocated for it. */
+/** Whether a chunk's metadata is valid in itself. Check it before any lookup or allocation. */
 export const isSound = (config: Config, chunk: Chunk<unknown>): boolean =>
   chunk.uuid !== "" &&
   chunk.batchSize <= 1 &&
@@ -90,7 +134,7 @@ export const isSound = (config: Config, chunk: Chunk<unknown>): boolean =>
   chunk.chunkId < chunk.numChunks &&
   chunk.payload.length <= chunk.totalSize
 
-/** An assembly for this chunk's message, with nothing in it. `asked`: it goes on where an earlier one left. */
+/** Creates an empty assembly for this chunk's message. With `asked` it keeps the times from before a stall. */
 export const open = <M>(
   config: Config,
   key: string,
@@ -118,7 +162,7 @@ export const open = <M>(
   flow: config.streaming && chunk.isPlain ? { id: turn, out: 0, taken: 0 } : undefined
 })
 
-/** Puts a chunk into its slot; the one that was there becomes stale. */
+/** Puts a chunk into its slot. A chunk that was already there becomes stale. */
 export const withChunk = <M>(assembly: Assembly<M>, chunk: Chunk<M>, turn: number): Assembly<M> => {
   const replaced = Slots.get(assembly.slots, chunk.chunkId)
   return {
@@ -145,20 +189,20 @@ export const withChunk = <M>(assembly: Assembly<M>, chunk: Chunk<M>, turn: numbe
 
 const noBytes = new Uint8Array(0)
 
-/** A chunk's bytes are with the application. */
+/** Frees the payload of a streamed chunk that the application has read. */
 export const withoutBytes = <M>(assembly: Assembly<M>, chunk: Chunk<M>): Assembly<M> => ({
   ...assembly,
   slots: Slots.set(assembly.slots, chunk.chunkId, { ...chunk, payload: noBytes, heldBytes: 0 }),
   heldBytes: assembly.heldBytes - chunk.heldBytes
 })
 
-/** Whether the application has begun to read it. */
+/** Whether the application has begun to read the streamed message. */
 export const isRead = (assembly: Assembly<unknown>): boolean => (assembly.flow?.taken ?? 0) > 0
 
-/** Whether it is up to the application to go on: chunks were handed out that it has not taken. */
+/** Whether the streamed message has emitted chunks that the application has not read yet. */
 export const isUntaken = ({ flow }: Assembly<unknown>): boolean => flow !== undefined && flow.taken < flow.out
 
-/** One value of each chunk that is held, in the order of their ids. */
+/** Maps the held chunks, in the order of their ids. */
 export const collect = <M, A>(assembly: Assembly<M>, f: (chunk: Chunk<M>) => A): Array<A> => {
   const all: Array<A> = []
   Slots.forEach(assembly.slots, (chunk) => all.push(f(chunk)))
@@ -167,11 +211,11 @@ export const collect = <M, A>(assembly: Assembly<M>, f: (chunk: Chunk<M>) => A):
 
 export const entriesOf = <M>(assembly: Assembly<M>): Array<EntryId> => collect(assembly, (chunk) => chunk.entry)
 
-/** All entries that a message is responsible for. */
+/** All entries of a message, stale duplicates included. */
 export const allEntriesOf = <M>(assembly: Assembly<M>): EntrySet.EntrySet =>
   EntrySet.addAll(assembly.stale, entriesOf(assembly))
 
-/** How often it was delivered before, as far as the broker counts: the highest count over its chunks. */
+/** The highest redelivery count of a message's chunks. */
 export const redeliveriesOf = <M>(assembly: Assembly<M>): number =>
   collect(assembly, (chunk) => chunk.redeliveryCount).reduce((a, b) => Math.max(a, b), 0)
 

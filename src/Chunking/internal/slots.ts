@@ -1,21 +1,19 @@
 /**
- * The slots of one message's chunks: an immutable sparse vector, a radix tree 32 wide.
+ * The chunks of one message by chunk id: an immutable sparse vector, stored as a radix tree of width 32.
  *
- * Setting one of n slots copies log32(n) small nodes (16,384 slots: three), and a node exists only where a chunk has
- * arrived. So a step of the reducer costs about the same for the second chunk and for the sixteen-thousandth, states
- * before it stay as they were, and a header that claims a million chunks allocates nothing. An array copied a chunk
- * would be quadratic; a list with a bit set would be as cheap to extend, but finding the slot of a duplicate in it, or
- * putting thousands of slots in order at the end, is not.
+ * Setting one of n slots copies log32(n) small nodes, and nodes exist only for chunks that have arrived. So a step
+ * costs about the same for any number of chunks, and metadata that declares a million chunks allocates nothing. Copying
+ * an array per chunk would be quadratic, and a list would make lookups and the final sort slow.
  */
 
 /** A leaf holds values, a node above holds nodes; both may have holes. */
 type Node<A> = ReadonlyArray<Node<A> | A | undefined>
 
 export interface Slots<A> {
-  /** Bits to shift an index by to find its place in `root`. */
+  /** The bits by which an index is shifted to get its position in `root`. */
   readonly shift: number
   readonly root: Node<A>
-  /** Filled slots. */
+  /** The number of filled slots. */
   readonly count: number
 }
 
