@@ -3,12 +3,12 @@
  *
  * TypeScript accepts `{ ...order }` as an `Order`, but the class's own schema accepts only instances.
  */
-import type * as Result from "effect/Result"
 import * as Schema from "effect/Schema"
 import * as SchemaAST from "effect/SchemaAST"
 import * as SchemaParser from "effect/SchemaParser"
 import { isClass } from "./members.ts"
 import { copy, mapChildren, oncePerNode } from "./schemaNodes.ts"
+import { makeParser, type Parse } from "./schemaParser.ts"
 
 /** The parser of a class's fields, which are its one type parameter. */
 const parseFields: SchemaAST.Declaration["run"] = ([fields]) => {
@@ -31,15 +31,13 @@ const openClasses = oncePerNode((node): SchemaAST.AST => {
 })
 
 /** Makes the encoder. Only a value that the schema itself refuses takes the slower way. */
-export const makeSchemaEncoder = <A, I>(
-  schema: Schema.Codec<A, I>
-): (value: A) => Result.Result<I, Schema.SchemaError> => {
-  const encode = Schema.encodeResult(schema)
+export const makeSchemaEncoder = <A, I>(schema: Schema.Codec<A, I>): Parse<I> => {
+  const encode = makeParser<I>(SchemaAST.flip(schema.ast))
   let encodePlain: typeof encode | undefined
   return (value) => {
     const result = encode(value)
     if (result._tag === "Success") return result
-    encodePlain ??= Schema.encodeResult(Schema.make<Schema.Codec<A, I>>(openClasses(schema.ast)))
+    encodePlain ??= makeParser(SchemaAST.flip(openClasses(schema.ast)))
     try {
       // In a union of classes, the class that has all fields of the value wins over one that would drop some.
       const exact = encodePlain(value, { onExcessProperty: "error" })

@@ -17,6 +17,7 @@ import { formatJson, type PlainObject } from "../plainData.ts"
 import { makeBytesEncode } from "../pooledEncoding.ts"
 import { makeSchemaEncoder } from "../schemaEncoder.ts"
 import { type DecodeContext, javaProperties, perSchema, registerOf, type SchemaInfo } from "../schemaInfo.ts"
+import { makeParser, type Parse } from "../schemaParser.ts"
 import { encodeNeedsTopic, withRules } from "../topicRules.ts"
 import { withExactCases } from "../unionCases.ts"
 import { type BindOptions, bindType } from "./binding.ts"
@@ -83,11 +84,16 @@ const withoutWriter = (context: DecodeContext | undefined) =>
 
 type AnySchema = Schema.Codec<unknown, unknown>
 
+const valueOf = (result: ReturnType<Parse<unknown>>): unknown => {
+  if (Result.isFailure(result)) throw new Schema.SchemaError(result.failure)
+  return result.success
+}
+
 /** The steps between the user's values and the encoded side of the schema. */
 const conversionsOf = (schema: AnySchema | undefined, doubts: Doubts) => {
   if (schema === undefined) return { toEncoded: Result.succeed, fromEncoded: Result.succeed }
   const exact = Schema.make<AnySchema>(withExactCases(schema.ast, "AVRO", doubts))
-  return { toEncoded: makeSchemaEncoder(exact), fromEncoded: Schema.decodeUnknownResult(exact) }
+  return { toEncoded: makeSchemaEncoder(exact), fromEncoded: makeParser(exact.ast) }
 }
 
 /** Undefined for a codec that takes the topic's definition. */
@@ -124,7 +130,7 @@ export const makeAvro = (source: AnySchema | AvroDefinition, options: AvroOption
     const write = makeWriter(type, doubts, checksDefaults)
     return makeBytesEncode((value: unknown) => {
       try {
-        const encoded = Result.getOrThrow(toEncoded(envelope === undefined ? value : { [envelope]: value }))
+        const encoded = valueOf(toEncoded(envelope === undefined ? value : { [envelope]: value }))
         return doubts.logBefore(Exit.succeed(write(encoded)))
       } catch (thrown) {
         return doubts.logBefore(failEncoding("the value doesn't fit its schema", thrown))
@@ -143,7 +149,7 @@ export const makeAvro = (source: AnySchema | AvroDefinition, options: AvroOption
       const budget = new Budget(bytes, maxSize)
       const encoded = readerOf(writer)(bytes, budget)
       if (schema !== undefined && Budget.measures(bytes, maxSize)) spendOnDecoding(budget, encoded, schema.ast)
-      const value = Result.getOrThrow(fromEncoded(encoded))
+      const value = valueOf(fromEncoded(encoded))
       return Exit.succeed(envelope === undefined ? value : (value as PlainObject)[envelope])
     } catch (thrown) {
       return failDecoding("the message can't be read as AVRO", thrown)

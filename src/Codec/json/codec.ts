@@ -6,6 +6,7 @@
 import * as Effect from "effect/Effect"
 import * as Result from "effect/Result"
 import * as Schema from "effect/Schema"
+import type { Issue } from "effect/SchemaIssue"
 import { DecodeError, EncodeError } from "../../PulsarError.ts"
 import type { Type } from "../avro/type.ts"
 import { definitionOf } from "../avroDefinition.ts"
@@ -26,6 +27,7 @@ import { formatJson, utf8 } from "../plainData.ts"
 import { makeTextEncode } from "../pooledEncoding.ts"
 import { makeSchemaEncoder } from "../schemaEncoder.ts"
 import { type DecodeContext, perSchema, registerOf, type SchemaInfo } from "../schemaInfo.ts"
+import { makeParser } from "../schemaParser.ts"
 import { encodeNeedsTopic, type Finding, withRules } from "../topicRules.ts"
 import { withExactCases } from "../unionCases.ts"
 import { jsonFormOf } from "./effectForm.ts"
@@ -105,6 +107,18 @@ const typeOf = perSchema((schema): Type | undefined =>
 /** Numbers that `JSON.parse` would change without an error: a `long` beyond 2^53, and the whole seconds of an `Instant`. */
 const riskyNumber = /(?:[:,[]\s*-?\d{16,}|\.0{9})\s*[,}\]]/
 
+/** A quick first test for `riskyNumber`. V8 skips through a text only for a pattern without counted repetitions. */
+const manyDigits = new RegExp(`${"\\d".repeat(16)}|\\.${"0".repeat(9)}`)
+
+/** Undefined for a value that has no JSON. */
+const stringify = (json: unknown): string | undefined => {
+  try {
+    return JSON.stringify(json)
+  } catch {
+    return undefined
+  }
+}
+
 /** Undefined for a text that is no JSON. */
 const parse = (text: string): unknown => {
   try {
@@ -133,22 +147,29 @@ export const makeJson = <A, I>(schema: Schema.Codec<A, I>, options: JsonOptions)
     return {
       toJson: makeSchemaEncoder(json),
       toText: makeSchemaEncoder(text),
-      fromJson: Schema.decodeUnknownResult(json),
-      fromText: Schema.decodeUnknownResult(text)
+      fromJson: makeParser<A>(json.ast),
+      fromText: makeParser<A>(text.ast)
     }
   }
   // A suspended schema may name a constant that is defined after the codec. Only a strict codec has to look at once.
   let prepared = doubts.isStrict ? prepare() : undefined
   const steps = () => prepared ??= prepare()
 
+  /** Effect's own step from JSON to text starts a fiber, so it only words the failures. */
+  const toText = (value: A): Result.Result<string, Issue> => {
+    const json = steps().toJson(value)
+    const text = Result.isSuccess(json) ? stringify(json.success) : undefined
+    return text === undefined ? steps().toText(value) : Result.succeed(text)
+  }
+
   const encodeBy = (type: Type | undefined) =>
     makeTextEncode((value: A) => {
       try {
         const result = javaForms && type !== undefined
           ? Result.map(steps().toJson(value), (json) => JSON.stringify(toJavaForms(json, schema.ast, type)))
-          : steps().toText(value)
+          : toText(value)
         if (Result.isSuccess(result)) return doubts.logBefore(Effect.succeed(result.success))
-        const cause = result.failure
+        const cause = new Schema.SchemaError(result.failure)
         return Effect.fail(new EncodeError({ message: `the value doesn't fit its schema: ${cause}`, cause }))
       } catch (thrown) {
         if (!(thrown instanceof Mismatch) && !isStackOverflow(thrown)) throw thrown
@@ -170,8 +191,8 @@ export const makeJson = <A, I>(schema: Schema.Codec<A, I>, options: JsonOptions)
     bytes: Uint8Array,
     text: string,
     writer: SchemaInfo | undefined
-  ): Result.Result<A, Schema.SchemaError> => {
-    if (!isAlwaysExact && !riskyNumber.test(text)) {
+  ): Result.Result<A, Issue> => {
+    if (!isAlwaysExact && !(manyDigits.test(text) && riskyNumber.test(text))) {
       const result = attempt(bytes, () => parse(text)) ?? steps().fromText(text)
       if (Result.isSuccess(result)) return result
     }
@@ -200,7 +221,7 @@ export const makeJson = <A, I>(schema: Schema.Codec<A, I>, options: JsonOptions)
     try {
       const result = read(bytes, text, context?.schema)
       if (Result.isSuccess(result)) return doubts.logBefore(Effect.succeed(result.success))
-      const cause = result.failure
+      const cause = new Schema.SchemaError(result.failure)
       return Effect.fail(new DecodeError({ message: `the message doesn't fit its schema: ${cause}`, cause }))
     } catch (thrown) {
       if (!(thrown instanceof Mismatch) && !isStackOverflow(thrown)) throw thrown

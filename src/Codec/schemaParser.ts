@@ -1,0 +1,50 @@
+/**
+ * Runs an Effect Schema for a codec. A schema that is used often is compiled by Effect's `SchemaJITCompiler`.
+ *
+ * The compiler gets a private copy, so the application's own parsers of the schema stay as they are. The schema stays
+ * interpreted where the runtime forbids code generation, or where Effect lacks the module, which it marks as unstable.
+ */
+import type * as Result from "effect/Result"
+import * as Schema from "effect/Schema"
+import * as SchemaAST from "effect/SchemaAST"
+import type { Issue } from "effect/SchemaIssue"
+import * as SchemaParser from "effect/SchemaParser"
+import { copy, mapChildren, oncePerNode } from "./schemaNodes.ts"
+
+/** A failure is an issue. Making a `SchemaError` is slow, and needless where the codec has another way to try. */
+export type Parse<A> = (input: unknown, options?: SchemaAST.ParseOptions) => Result.Result<A, Issue>
+
+/** Loading and compiling take some milliseconds, which a program with a few messages would not win back. */
+export const callsBeforeCompiling = 100
+
+const privateCopyOf = (root: SchemaAST.AST): SchemaAST.AST => {
+  const change = oncePerNode((node): SchemaAST.AST => {
+    const links = node.encoding?.map(({ to, transformation }) => new SchemaAST.Link(change(to), transformation))
+    const changed = node._tag === "Declaration"
+      ? copy(node, { typeParameters: node.typeParameters.map(change) })
+      : mapChildren(node, change)
+    return copy(changed, { encoding: links as unknown as SchemaAST.Encoding | undefined })
+  })
+  return change(root)
+}
+
+const parserOf = <A>(ast: SchemaAST.AST): Parse<A> =>
+  SchemaParser.decodeUnknownResult(Schema.make<Schema.Codec<A>>(ast))
+
+export const compileParser = async <A>(ast: SchemaAST.AST): Promise<Parse<A>> => {
+  const { enable } = await import("effect/schema/SchemaJITCompiler")
+  const own = privateCopyOf(ast)
+  enable(own)
+  return parserOf(own)
+}
+
+/** Makes the decoder of a schema. The encoder is the decoder of the flipped schema. */
+export const makeParser = <A>(ast: SchemaAST.AST): Parse<A> => {
+  let parse = parserOf<A>(ast)
+  let calls = 0
+  const compile = () => compileParser<A>(ast).then((compiled) => parse = compiled, () => {})
+  return (input, options) => {
+    if (calls < callsBeforeCompiling && ++calls === callsBeforeCompiling) void compile()
+    return parse(input, options)
+  }
+}

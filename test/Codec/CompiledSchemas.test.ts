@@ -1,0 +1,123 @@
+/**
+ * A compiled schema gives the values and the errors of the interpreted one.
+ */
+import { assert, describe, it } from "@effect/vitest"
+import { Arbitrary, Effect, Exit, Result, Schema, SchemaAST, SchemaParser } from "effect"
+import { afterEach, vi } from "vitest"
+import * as Codec from "../../src/Codec.ts"
+import { jsonFormOf } from "../../src/Codec/json/effectForm.ts"
+import { callsBeforeCompiling, compileParser } from "../../src/Codec/schemaParser.ts"
+import { seeded } from "./randomDefinitions.ts"
+import { schemas } from "./randomSchemas.ts"
+import { programs } from "./released.ts"
+
+/** A copy of some JSON in which about one part in six is wrong, missing or too much. */
+const damaged = (json: unknown, random: (below: number) => number): unknown => {
+  if (random(6) === 0) return [null, undefined, 1.5, "text", true, [], {}][random(7)]
+  if (Array.isArray(json)) return json.map((item) => damaged(item, random))
+  if (typeof json !== "object" || json === null) return json
+  const entries = Object.entries(json).filter(() => random(8) > 0).map(([key, it]) => [key, damaged(it, random)])
+  return Object.fromEntries(random(4) === 0 ? [...entries, ["extra", 1]] : entries)
+}
+
+const inWords = Result.mapError((issue: Schema.SchemaError["issue"]) => new Schema.SchemaError(issue).message)
+
+const assertSameParser = async (ast: SchemaAST.AST, inputs: ReadonlyArray<unknown>) => {
+  const plain = SchemaParser.decodeUnknownResult(Schema.make<Schema.Codec<unknown>>(ast))
+  const compiled = await compileParser(ast)
+  for (const input of inputs) {
+    for (const options of [undefined, { onExcessProperty: "error" } as const]) {
+      assert.deepStrictEqual(inWords(compiled(input, options)), inWords(plain(input, options)))
+    }
+  }
+}
+
+const outcomeOf = <A>(effect: Effect.Effect<A, { readonly message: string }>) =>
+  Effect.runSyncExit(Effect.mapError(effect, ({ message }) => message))
+
+/** Everything that a codec makes of its values, of wrong values, and of their bytes with one byte changed. */
+const outcomesOf = (codec: Codec.Codec<any>, values: ReadonlyArray<unknown>) => {
+  const random = seeded(1)
+  return values.flatMap((value) => {
+    const bytes = Effect.runSync(codec.encode(value))!
+    return Array.from({ length: 40 }, (_, i) => {
+      const at = random(bytes.length)
+      const changed = i === 0 ? bytes : Buffer.from(bytes).fill(48 + random(10), at, at + 1)
+      return [
+        outcomeOf(codec.encode(i === 0 ? value : damaged(value, random))),
+        outcomeOf(codec.decode(changed, { schema: codec.schemaInfo }))
+      ]
+    })
+  })
+}
+
+/** Uses a codec until it asks for the compiler, and waits for that. */
+const warmUp = async (codec: Codec.Codec<any>, value: unknown) => {
+  for (let i = 0; i < callsBeforeCompiling; i++) {
+    Effect.runSync(Effect.flatMap(codec.encode(value), (bytes) => codec.decode(bytes, { schema: codec.schemaInfo })))
+  }
+  await vi.dynamicImportSettled()
+}
+
+class Item extends Schema.Class<Item>("Item")({ sku: Schema.String, count: Schema.Int }) {}
+const item = new Item({ sku: "a", count: 1 })
+const itemCodecs = { json: () => Codec.json(Item), avro: () => Codec.avro(Item) }
+
+afterEach(() => vi.unstubAllGlobals())
+
+describe("a compiled schema", () => {
+  it.effect.prop(
+    "decodes and encodes any value, and any damaged value, as the interpreted schema does",
+    {
+      given: Arbitrary.flatMap(
+        schemas,
+        (schema) => Arbitrary.map(Arbitrary.schema(schema), (value) => ({ value, schemaOf: () => schema }))
+      ),
+      seed: Schema.Int
+    },
+    ({ given: { schemaOf, value }, seed }) =>
+      Effect.promise(async () => {
+        const random = seeded(seed)
+        const ast = jsonFormOf(schemaOf())
+        const json = Schema.encodeUnknownSync(Schema.make<Schema.Codec<unknown>>(ast))(value)
+        const withDamaged = (right: unknown) => [right, ...Array.from({ length: 5 }, () => damaged(right, random))]
+        await assertSameParser(ast, withDamaged(json))
+        await assertSameParser(SchemaAST.flip(ast), withDamaged(value))
+      }),
+    { arbitrary: { runs: 300 } }
+  )
+
+  it.each(Object.keys(programs).filter((name) => !name.startsWith("Protobuf")))(
+    "changes no bytes, value or error of the codec %s",
+    async (name) => {
+      const { make, values } = programs[name]
+      // Nothing is compiled before the first await.
+      const interpreted = outcomesOf(make(Codec), values)
+      const codec = make(Codec)
+      await warmUp(codec, values[0])
+      assert.deepStrictEqual(outcomesOf(codec, values), interpreted)
+    }
+  )
+
+  it.each(["json", "avro"] as const)("is made once Codec.%s is used often, and only for the codec", async (format) => {
+    const generate = vi.fn(Function)
+    vi.stubGlobal("Function", generate)
+    const codec = itemCodecs[format]()
+    await warmUp(codec, item)
+    generate.mockClear()
+    Schema.encodeSync(Item)(Schema.decodeSync(Item)({ sku: "b", count: 2 }))
+    assert.strictEqual(generate.mock.calls.length, 0)
+    Effect.runSync(codec.encode(item))
+    assert.isAbove(generate.mock.calls.length, 0)
+  })
+
+  it.each(["json", "avro"] as const)("is not needed by Codec.%s where code generation is forbidden", async (format) => {
+    vi.stubGlobal("Function", () => {
+      throw new EvalError("code generation from strings is disallowed")
+    })
+    const codec = itemCodecs[format]()
+    await warmUp(codec, item)
+    const back = Effect.flatMap(codec.encode(item), (bytes) => codec.decode(bytes, { schema: codec.schemaInfo }))
+    assert.deepStrictEqual(outcomeOf(back), Exit.succeed(item))
+  })
+})
