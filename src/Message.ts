@@ -144,6 +144,7 @@ export class Envelope {
 
   /** The key as text; of a key that was sent as bytes, those bytes in base64. */
   get key(): string | undefined {
+    if (this.source instanceof BatchView) return this.source.keyAt(this.batchIndex)
     const source = this.single ?? (this.received.batchSize > 0 ? undefined : this.metadata)
     return source !== undefined && Object.hasOwn(source, "partitionKey") ? source.partitionKey : undefined
   }
@@ -171,6 +172,7 @@ export class Envelope {
   }
 
   get properties(): Readonly<Record<string, string>> {
+    if (this.source instanceof BatchView) return this.source.propertiesAt(this.batchIndex)
     const pairs = this.received.batchSize > 0 ? this.single?.properties ?? [] : this.metadata.properties
     return fromPairs(pairs)
   }

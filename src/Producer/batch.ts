@@ -60,7 +60,7 @@ export class KeyedBatches implements Gathering {
   takeAll(): ReadonlyArray<TakenBatch> {
     const taken: Array<TakenBatch> = []
     for (const batch of this.batches.values()) {
-      for (const one of batch.takeAll()) taken.push({ ...one, isKeyed: true })
+      taken.push(batch.take(true)!)
     }
     this.batches = new Map()
     this.count = 0
@@ -204,7 +204,10 @@ export class BatchContainer implements Gathering {
     const fields = item.fields
     if (item.payload !== null && isPlain(fields)) {
       this.writer.addPlain(sequenceId, payload)
-    } else {
+    } else if (
+      item.payload === null || !hasOnlyTexts(fields!) ||
+      !this.writer.addWithTexts(sequenceId, payload, fields!.partitionKey, fields!.properties)
+    ) {
       this.writer.add(
         encodeMetadata({
           payloadSize: payload.length,
@@ -223,10 +226,10 @@ export class BatchContainer implements Gathering {
   }
 
   /** Empties the container. Undefined when it is empty. */
-  take(): TakenBatch | undefined {
+  take(isKeyed = false): TakenBatch | undefined {
     if (this.count === 0) return undefined
     const taken: TakenBatch = {
-      isKeyed: false,
+      isKeyed,
       ranges: this.ranges,
       count: this.count,
       body: this.writer!.take(),
@@ -257,3 +260,7 @@ const isPlain = (fields: Fields | undefined): boolean =>
   fields === undefined ||
   (fields.partitionKey === undefined && fields.orderingKey === undefined && fields.properties === undefined &&
     fields.eventTime === undefined && fields.nullPartitionKey === undefined)
+
+const hasOnlyTexts = (fields: Fields): boolean =>
+  fields.orderingKey === undefined && fields.eventTime === undefined && fields.nullPartitionKey === undefined &&
+  fields.partitionKeyB64Encoded !== true

@@ -6,30 +6,33 @@
  */
 import * as Result from "effect/Result"
 import { asBuffer } from "../internal/bytes.ts"
+import { fromPairs, type Properties } from "../internal/properties.ts"
 import { OwningReader } from "./owningReader.ts"
 import { pulsar, type SingleMessageMetadata } from "./PulsarApiGenerated.js"
 import { maxProperties, tags, tooManyProperties } from "./singleMessage.ts"
 import { readU32 } from "./uint32.ts"
+import { UsualFields } from "./usualFields.ts"
 
 /** A message's traits are these flags, plus `oneProperty` for each property. */
 const hasMetadata = 1
 const isNull = 2
 const isCompactedOut = 4
-const oneProperty = 8
+const isUnusual = 8
+const oneProperty = 16
 
 const decodeMetadata = (bytes: Uint8Array, start: number): SingleMessageMetadata =>
   pulsar.proto.SingleMessageMetadata.decode(new OwningReader(bytes, start + 4), readU32(bytes, start))
 
 export class BatchView {
   /** A Buffer, or the generated codec would make one for each message. */
-  private readonly bytes: Uint8Array
+  private readonly bytes: Buffer
   readonly buffer: ArrayBufferLike
   /** One more than there are messages: the last one is the batch's end. */
   private readonly starts: Array<number>
   private readonly sequenceIds: Array<number>
   private readonly traits: Array<number>
 
-  private constructor(bytes: Uint8Array, count: number) {
+  private constructor(bytes: Buffer, count: number) {
     this.bytes = bytes
     this.buffer = bytes.buffer
     this.starts = new Array(count + 1)
@@ -82,6 +85,25 @@ export class BatchView {
   /** Undefined for a message that has nothing but a payload and a sequence id below 2^49. */
   metadataAt(index: number): SingleMessageMetadata | undefined {
     return (this.traits[index] & hasMetadata) === 0 ? undefined : decodeMetadata(this.bytes, this.starts[index])
+  }
+
+  /** Reads the key without the rest of the metadata. */
+  keyAt(index: number): string | undefined {
+    const fields = this.usualFieldsAt(index)
+    if (fields !== undefined) return fields.readKey()
+    const metadata = this.metadataAt(index)
+    return metadata !== undefined && Object.hasOwn(metadata, "partitionKey") ? metadata.partitionKey : undefined
+  }
+
+  /** Reads the properties without the rest of the metadata. */
+  propertiesAt(index: number): Properties {
+    return this.usualFieldsAt(index)?.readProperties() ?? fromPairs(this.metadataAt(index)?.properties ?? [])
+  }
+
+  private usualFieldsAt(index: number): UsualFields | undefined {
+    if ((this.traits[index] & (hasMetadata | isUnusual)) !== hasMetadata) return undefined
+    const start = this.starts[index] + 4
+    return new UsualFields(this.bytes, start, start + readU32(this.bytes, start - 4))
   }
 
   /** -1 when the message doesn't say. */
@@ -141,7 +163,7 @@ class MetadataScanner {
     const { compactedOut, nullValue, payloadSize, properties, sequenceId } = metadata
     this.payloadSize = payloadSize
     this.sequenceId = Object.hasOwn(metadata, "sequenceId") ? sequenceId.high * 2 ** 32 + (sequenceId.low >>> 0) : -1
-    this.traits = hasMetadata + (nullValue ? isNull : 0) + (compactedOut ? isCompactedOut : 0) +
+    this.traits = hasMetadata + isUnusual + (nullValue ? isNull : 0) + (compactedOut ? isCompactedOut : 0) +
       properties.length * oneProperty
   }
 

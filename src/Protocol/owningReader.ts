@@ -7,6 +7,7 @@
  */
 import protobuf from "protobufjs/minimal.js"
 import { asBuffer } from "../internal/bytes.ts"
+import { readShortText } from "../internal/shortText.ts"
 
 const BufferReader: new(bytes: Uint8Array) => protobuf.Reader = protobuf.BufferReader
 
@@ -15,6 +16,15 @@ export class OwningReader extends BufferReader {
   constructor(bytes: Uint8Array, position: number) {
     super(asBuffer(bytes))
     this.pos = position
+  }
+
+  override string(): string {
+    const { buf, pos } = this
+    const end = pos + 1 + buf[pos]
+    const short = end <= this.len ? readShortText(buf, pos + 1, buf[pos]) : undefined
+    if (short === undefined) return super.string()
+    this.pos = end
+    return short
   }
 
   /** What every field of bytes is read with. */

@@ -2,11 +2,11 @@
  * The messages inside a batch entry: `[size u32][SingleMessageMetadata][payload]`, one behind the other, compressed as
  * a whole when the batch is.
  *
- * Written by hand where it pays: a client spends most of its time here. A message with nothing but a payload
- * and a sequence id is a dozen bytes of metadata; anything more goes through the generated codec. A property test
- * holds both against it. `batchView.ts` reads batches.
+ * A client spends much of its time here, so the usual metadata is written by hand: a sequence id, a short key and short
+ * properties. Anything else goes through the generated codec, and a property test compares the two. `batchView.ts` reads batches.
  */
 import { Buffer } from "node:buffer"
+import { maxShortLength, writeShortText } from "../internal/shortText.ts"
 import type { SingleMessageMetadataInput } from "./PulsarApiGenerated.js"
 import { pulsar } from "./PulsarApiGenerated.js"
 import { writeU32 } from "./uint32.ts"
@@ -42,12 +42,28 @@ const writeVarint = (bytes: Uint8Array, at: number, value: number): number => {
   return at
 }
 
+type Pairs = ReadonlyArray<{ readonly key: string; readonly value: string }>
+
+/** Limits the room that is reserved for properties before their lengths are known. */
+const maxShortProperties = 16
+
+/** Two short texts and their headers stay below 128 bytes, so each length takes one byte. */
+const writeField = (bytes: Uint8Array, at: number, tag: number, text: string): boolean => {
+  bytes[at] = tag
+  bytes[at + 1] = text.length
+  return writeShortText(bytes, at + 2, text)
+}
+
 /** The size of the buffers that are used again: a full batch of the default size fits. Fresh memory costs more than filling it. */
 const pooledBytes = 160 * 1024
 const maxPooled = 128
 const pool: Array<ArrayBufferLike> = []
 
+/** Up to this size a batch shares Node's pool. Batches by key are mostly that small, and many. */
+const sharedBytes = 2048
+
 const allocate = (size: number): Buffer => {
+  if (size <= sharedBytes) return Buffer.allocUnsafe(size)
   if (size > pooledBytes || size < pooledBytes / 5) return Buffer.allocUnsafeSlow(size)
   return pool.length > 0 ? Buffer.from(pool.pop()!) : Buffer.allocUnsafeSlow(pooledBytes)
 }
@@ -80,12 +96,36 @@ export class BatchWriter {
   /** Adds a message that has just a payload. */
   addPlain(sequenceId: number, payload: Uint8Array): void {
     this.reserve(plainOverhead + payload.length)
-    const start = this.length + 4
-    this.bytes[start] = tags.payloadSize
-    let at = writeVarint(this.bytes, start + 1, payload.length)
+    this.finish(this.length + 4, sequenceId, payload)
+  }
+
+  /** Adds a message with a key or properties. Adds nothing, and returns false, unless all their texts are short ASCII. */
+  addWithTexts(sequenceId: number, payload: Uint8Array, key: string | undefined, properties: Pairs = []): boolean {
+    if (properties.length > maxShortProperties) return false
+    this.reserve(plainOverhead + (2 * properties.length + 1) * (3 + maxShortLength) + payload.length)
+    const { bytes } = this
+    let at = this.length + 4
+    for (const { key, value } of properties) {
+      bytes[at] = tags.properties
+      bytes[at + 1] = 4 + key.length + value.length
+      at += 2
+      if (!writeField(bytes, at, tags.propertyKey, key)) return false
+      at += 2 + key.length
+      if (!writeField(bytes, at, tags.propertyValue, value)) return false
+      at += 2 + value.length
+    }
+    if (key !== undefined && !writeField(bytes, at, tags.partitionKey, key)) return false
+    this.finish(key === undefined ? at : at + 2 + key.length, sequenceId, payload)
+    return true
+  }
+
+  /** Writes the last two fields of the metadata from `at` on, and the payload. */
+  private finish(at: number, sequenceId: number, payload: Uint8Array): void {
+    this.bytes[at] = tags.payloadSize
+    at = writeVarint(this.bytes, at + 1, payload.length)
     this.bytes[at] = tags.sequenceId
     at = writeVarint(this.bytes, at + 1, sequenceId)
-    writeU32(this.bytes, this.length, at - start)
+    writeU32(this.bytes, this.length, at - this.length - 4)
     this.bytes.set(payload, at)
     this.length = at + payload.length
   }

@@ -16,6 +16,15 @@ export const pairsOf = (
   return Object.keys(record).map((key) => ({ key, value: record[key] }))
 }
 
-/** The properties of a message or a command. A key like `__proto__` becomes a property like any other. */
-export const fromPairs = (pairs: ReadonlyArray<{ readonly key: string; readonly value: string }>): Properties =>
-  Object.fromEntries(pairs.map(({ key, value }) => [key, value]))
+/** A name like `__proto__` becomes a property like any other. */
+export const setProperty = (properties: Record<string, string>, name: string, value: string): void => {
+  if (!(name in properties)) properties[name] = value
+  else Object.defineProperty(properties, name, { value, enumerable: true, writable: true, configurable: true })
+}
+
+/** The properties of a message or a command. */
+export const fromPairs = (pairs: ReadonlyArray<{ readonly key: string; readonly value: string }>): Properties => {
+  const properties: Record<string, string> = {}
+  for (const { key, value } of pairs) setProperty(properties, key, value)
+  return properties
+}

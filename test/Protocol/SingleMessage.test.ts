@@ -5,7 +5,11 @@ import { assert, describe, it } from "@effect/vitest"
 import * as Result from "effect/Result"
 import * as Schema from "effect/Schema"
 import { BatchView, readBatch } from "../../src/Protocol/batchView.ts"
-import { pulsar, type SingleMessageMetadataInput } from "../../src/Protocol/PulsarApiGenerated.js"
+import {
+  pulsar,
+  type SingleMessageMetadata,
+  type SingleMessageMetadataInput
+} from "../../src/Protocol/PulsarApiGenerated.js"
 import { BatchWriter, encodeMetadata, plainOverhead } from "../../src/Protocol/singleMessage.ts"
 
 const codec = pulsar.proto.SingleMessageMetadata
@@ -28,6 +32,16 @@ const success = (bytes: Uint8Array, count: number) => {
 }
 
 const sequence = Schema.Int.check(Schema.isBetween({ minimum: 0, maximum: Number.MAX_SAFE_INTEGER }))
+
+const text = Schema.Union([
+  Schema.String,
+  Schema.Literals(["", "a", "b", "ä", "Ā", "__proto__", "toString", "x".repeat(40), "x".repeat(41), "y".repeat(200)])
+])
+
+const keyOf = (metadata: SingleMessageMetadata) =>
+  Object.hasOwn(metadata, "partitionKey") ? metadata.partitionKey : undefined
+const propertiesOf = ({ properties }: SingleMessageMetadata) =>
+  Object.fromEntries(properties.map(({ key, value }) => [key, value]))
 
 describe("SingleMessage", () => {
   it.prop("plain messages are written as the generated codec writes them", {
@@ -58,6 +72,29 @@ describe("SingleMessage", () => {
       if (sequenceId < 2 ** 49) assert.isUndefined(read[i].metadata)
     })
   }, { arbitrary: { runs: 200 } })
+
+  it.prop("keys and properties are written and read as the generated codec does it", {
+    messages: Schema.Array(Schema.Struct({
+      partitionKey: Schema.optionalKey(text),
+      properties: Schema.Array(Schema.Struct({ key: text, value: text })),
+      payload: Schema.Uint8Array
+    })).check(Schema.isMinLength(1))
+  }, ({ messages }) => {
+    const writer = new BatchWriter(1)
+    const written = messages.map(({ payload, ...fields }, sequenceId) => {
+      const metadata = { ...fields, payloadSize: payload.length, sequenceId }
+      if (!writer.addWithTexts(sequenceId, payload, fields.partitionKey, fields.properties)) {
+        writer.add(encodeMetadata(metadata), payload)
+      }
+      return { metadata, payload }
+    })
+    assert.deepStrictEqual(Buffer.from(writer.take()), Buffer.from(reference(written)))
+    const view = Result.getOrThrow(BatchView.read(writer.take(), messages.length))
+    written.forEach(({ metadata }, i) => {
+      const expected = codec.decode(codec.encode(metadata).finish())
+      assert.deepStrictEqual([view.keyAt(i), view.propertiesAt(i)], [keyOf(expected), propertiesOf(expected)])
+    })
+  }, { arbitrary: { runs: 500 } })
 
   it("plain messages at the edges of the varint", () => {
     for (const sequenceId of [0, 127, 128, 2 ** 31 - 1, 2 ** 31, 2 ** 32, 2 ** 49 - 1, 2 ** 49, 2 ** 53 - 1]) {
@@ -147,6 +184,8 @@ describe("SingleMessage", () => {
             : undefined,
           `byte ${at} is ${byte}`
         )
+        if (view === undefined) continue
+        assert.deepStrictEqual([view.keyAt(0), view.propertiesAt(0)], [keyOf(expected!), propertiesOf(expected!)])
       }
     }
   })

@@ -4,16 +4,13 @@
  * `Input` checks every length against the bytes that are left. It allocates nothing by an announced size.
  */
 import { Buffer } from "node:buffer"
+import { maxShortLength, readShortText, writeShortText } from "../../internal/shortText.ts"
 import type { Budget } from "../budget.ts"
 import { maxDepth, mismatch, tooDeep } from "../mismatch.ts"
 import { utf8 } from "../plainData.ts"
 
 const floatBytes = new Uint8Array(8)
 const floats = new DataView(floatBytes.buffer)
-/** Up to this length a loop over ASCII is faster than a call into the runtime. */
-const shortText = 32
-/** A reusable list of character codes for each length. */
-const codesByLength = Array.from({ length: shortText + 1 }, (_, length) => Array.from({ length }, () => 0))
 
 const endsEarly = (): never => mismatch("the bytes end too early")
 
@@ -118,12 +115,8 @@ export class Input {
   readString(): string {
     const length = this.readInt()
     const start = this.skip(length)
-    if (length <= shortText) {
-      const codes = codesByLength[length]
-      let bits = 0
-      for (let i = 0; i < length; i++) bits |= codes[i] = this.bytes[start + i]
-      if (bits < 0x80) return String.fromCharCode.apply(null, codes)
-    }
+    const short = readShortText(this.bytes, start, length)
+    if (short !== undefined) return short
     try {
       return utf8.decode(this.bytes.subarray(start, this.at))
     } catch {
@@ -208,15 +201,10 @@ export class Output {
   }
 
   writeString(text: string): void {
-    if (text.length <= shortText) {
-      const buffer = this.reserve(1 + text.length)
-      let bits = 0
-      for (let i = 0; i < text.length; i++) bits |= buffer[this.at + 1 + i] = text.charCodeAt(i)
-      if (bits < 0x80) {
-        buffer[this.at] = 2 * text.length
-        this.at += 1 + text.length
-        return
-      }
+    if (writeShortText(this.reserve(1 + maxShortLength), this.at + 1, text)) {
+      this.buffer[this.at] = 2 * text.length
+      this.at += 1 + text.length
+      return
     }
     if (!text.isWellFormed()) mismatch("the text has a lone surrogate, which UTF-8 can't hold")
     const length = Buffer.byteLength(text)

@@ -1,0 +1,85 @@
+/**
+ * Reads the key or the properties from a batched message's metadata, which `batchView.ts` has checked and found usual.
+ *
+ * The generated codec makes an object for each field. Those objects would live as long as the message, and a handler that
+ * calls `Effect.gen` keeps its message until the next full garbage collection.
+ */
+import { type Properties, setProperty } from "../internal/properties.ts"
+import { readShortText } from "../internal/shortText.ts"
+import { tags } from "./singleMessage.ts"
+
+const lengthDelimited = 2
+
+/** The last short texts at each position of the properties. Most messages repeat them, and V8 has to look up a new name. */
+const recentTexts = Array.from({ length: 32 }, () => "")
+
+export class UsualFields {
+  private readonly bytes: Buffer
+  private readonly end: number
+  private at: number
+
+  constructor(bytes: Buffer, start: number, end: number) {
+    this.bytes = bytes
+    this.at = start
+    this.end = end
+  }
+
+  /** Of two keys the last one counts, as in the generated codec. */
+  readKey(): string | undefined {
+    let key: string | undefined
+    while (this.skipTo(tags.partitionKey)) key = this.readText(this.readLength())
+    return key
+  }
+
+  readProperties(): Properties {
+    const properties: Record<string, string> = {}
+    for (let position = 0; this.skipTo(tags.properties); position += 2) {
+      this.readLength()
+      setProperty(properties, this.readPart(position), this.readPart(position + 1))
+    }
+    return properties
+  }
+
+  /** Moves behind the next field's tag, if there is such a field. */
+  private skipTo(wanted: number): boolean {
+    while (this.at < this.end) {
+      const tag = this.bytes[this.at++]
+      if (tag === wanted) return true
+      const length = this.readLength()
+      if ((tag & 7) === lengthDelimited) this.at += length
+    }
+    return false
+  }
+
+  /** Reads a varint. The result is exact up to 2^32. */
+  private readLength(): number {
+    let length = 0
+    for (let shift = 0, byte = 128; byte >= 128; shift += 7) length |= ((byte = this.bytes[this.at++]) & 127) << shift
+    return length >>> 0
+  }
+
+  /** Reads the name or the value of a property. */
+  private readPart(position: number): string {
+    this.at++
+    const length = this.readLength()
+    const recent = recentTexts[position]
+    if (recent?.length === length && this.skipIfEqual(recent)) return recent
+    const short = readShortText(this.bytes, this.at, length)
+    if (short === undefined) return this.readText(length)
+    this.at += length
+    if (recent !== undefined) recentTexts[position] = short
+    return short
+  }
+
+  private skipIfEqual(ascii: string): boolean {
+    for (let i = 0; i < ascii.length; i++) if (this.bytes[this.at + i] !== ascii.charCodeAt(i)) return false
+    this.at += ascii.length
+    return true
+  }
+
+  private readText(length: number): string {
+    const start = this.at
+    this.at += length
+    return readShortText(this.bytes, start, length) ?? this.bytes.toString("utf8", start, this.at)
+  }
+}

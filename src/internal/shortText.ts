@@ -1,0 +1,24 @@
+/**
+ * Reads and writes short ASCII text in a loop. For a few characters that is faster than a call into the runtime.
+ */
+export const maxShortLength = 40
+
+/** A reusable list of character codes for each length. */
+const codesByLength = Array.from({ length: maxShortLength + 1 }, (_, length) => Array.from({ length }, () => 0))
+
+/** Undefined for text that is longer, or not ASCII. The caller has checked the bounds. */
+export const readShortText = (bytes: Uint8Array, start: number, length: number): string | undefined => {
+  if (length > maxShortLength) return undefined
+  const codes = codesByLength[length]
+  let bits = 0
+  for (let i = 0; i < length; i++) bits |= codes[i] = bytes[start + i]
+  return bits < 0x80 ? String.fromCharCode.apply(null, codes) : undefined
+}
+
+/** False for text that is longer, or not ASCII. Up to `maxShortLength` bytes are overwritten in either case. */
+export const writeShortText = (bytes: Uint8Array, start: number, text: string): boolean => {
+  if (text.length > maxShortLength) return false
+  let bits = 0
+  for (let i = 0; i < text.length; i++) bits |= bytes[start + i] = text.charCodeAt(i)
+  return bits < 0x80
+}
