@@ -1,7 +1,5 @@
 /**
- * This client under the driver contract of the peers bench (README.md beside this file): public API only, one JSON line
- * of figures. `--variant sendAll` (default) hands arrays to `sendAll`; `--variant send` runs one `send` a message.
- * A consumer reads `messages`, unless the variant is `run` or `receiveBatch`. The variant `poolMessages` sets that option.
+ * The byte workloads with this client, through its public API. bench/README.md has the arguments and the output.
  */
 import { Codec, Consumer, type Message, NodeTransport, Producer, PulsarClient, Topic } from "effect-pulsar"
 import * as Effect from "effect/Effect"

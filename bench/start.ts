@@ -1,7 +1,7 @@
 /**
  * Measures the start of new processes: the import of the package, the first receipt, and the command line.
  *
- *     node scripts/bench-start.ts SERVICE_URL [OTHER_CHECKOUT...]
+ *     node bench/start.ts SERVICE_URL [OTHER_CHECKOUT...]
  *
  * Each checkout must be built. The checkouts take turns, and each figure is a median. "cached" has Node's compile cache,
  * and "bundled" is the same program in one file with all its imports. "trimmed" bundles only the code of this package that
@@ -13,7 +13,7 @@ import { join, resolve } from "node:path"
 import { build } from "rolldown"
 
 const [serviceUrl, ...others] = process.argv.slice(2)
-if (serviceUrl === undefined) throw new Error("usage: node scripts/bench-start.ts SERVICE_URL [OTHER_CHECKOUT...]")
+if (serviceUrl === undefined) throw new Error("usage: node bench/start.ts SERVICE_URL [OTHER_CHECKOUT...]")
 const checkouts = [join(import.meta.dirname, ".."), ...others.map((folder) => resolve(folder))]
 const rounds = 15
 

@@ -1,0 +1,81 @@
+/**
+ * Builds the drivers and the stub broker. A peer whose tools are missing is left out, with a line that says so.
+ */
+import { cpSync, globSync, mkdirSync } from "node:fs"
+import { basename, delimiter, join, resolve } from "node:path"
+import { javaCommand, maven, run } from "../test/pulsar/cache.ts"
+import type { Client, Command } from "./table.ts"
+
+const root = join(import.meta.dirname, "..")
+export const buildFolder = join(root, ".cache/bench")
+
+export interface Clients {
+  /** Java first, because the other rows are compared with it. */
+  readonly peers: (driver: "bytes" | "service") => ReadonlyArray<Client>
+  /** This checkout, and those that are measured beside it. */
+  readonly own: (driver: "bytes" | "service") => ReadonlyArray<Client>
+  /** A program that does the work without a client. */
+  readonly floor: (driver: "chunks" | "service") => Command
+  readonly stubBroker: string | undefined
+}
+
+export interface Settings {
+  readonly clients: Clients
+  /** Chooses workloads by their names. */
+  readonly only: RegExp
+  readonly rounds: number
+  /** A factor for the counts of messages. */
+  readonly scale: number
+  readonly maxPending: number
+}
+
+const optional = async <A>(name: string, build: () => Promise<A>): Promise<A | undefined> => {
+  try {
+    return await build()
+  } catch (error) {
+    console.error(`${name} is left out: ${(error as Error).message}`)
+    return undefined
+  }
+}
+
+const buildJava = async (): Promise<Command> => {
+  const [jars, classes] = [join(buildFolder, "java/lib"), join(buildFolder, "java/classes")]
+  const pom = join(root, "test/interop/java/pom.xml")
+  await maven("copy-dependencies", { outputDirectory: jars, includeScope: "runtime" }, pom)
+  const sources = globSync(join(root, "bench/drivers/java/*.java"))
+  await run(javaCommand("javac"), ["-proc:none", "-cp", join(jars, "*"), "-d", classes, ...sources])
+  return [javaCommand(), "-Dorg.slf4j.simpleLogger.defaultLogLevel=off", "-cp", classes + delimiter + join(jars, "*")]
+}
+
+const buildGo = async (folder: string): Promise<string> => {
+  const program = join(buildFolder, basename(folder))
+  await run("go", ["build", "-C", join(root, "bench", folder), "-o", program, "."])
+  return program
+}
+
+/** `checkouts` must be built. Each gets a copy of the drivers, so that `effect-pulsar` names its own code. */
+export const buildClients = async (checkouts: ReadonlyArray<string>): Promise<Clients> => {
+  mkdirSync(buildFolder, { recursive: true })
+  await run("npm", ["run", "-s", "bench:build"], { cwd: root })
+  const drivers = join(buildFolder, "drivers")
+  const others = checkouts.map((checkout) => {
+    const copy = resolve(checkout, ".cache/bench/drivers")
+    cpSync(drivers, copy, { recursive: true })
+    return { label: basename(checkout), folder: copy }
+  })
+  const java = await optional("Java", buildJava)
+  const go = await optional("Go", () => buildGo("drivers/go"))
+  return {
+    peers: (driver) => [
+      ...java === undefined ? [] : [{ label: "Java", command: [...java, driver === "bytes" ? "Bytes" : "Service"] }],
+      ...go === undefined || driver !== "bytes" ? [] : [{ label: "Go", command: [go] }]
+    ],
+    own: (driver) =>
+      [{ label: "effect-pulsar", folder: drivers }, ...others].map(({ folder, label }) => ({
+        label,
+        command: [process.execPath, join(folder, `${driver}.js`)]
+      })),
+    floor: (driver) => [process.execPath, join(drivers, `${driver}Floor.js`)],
+    stubBroker: await optional("The stub broker", () => buildGo("stub-broker"))
+  }
+}

@@ -1,0 +1,57 @@
+/**
+ * The typed service with this client: `service.js URL TOPIC MODE FORMAT COUNT [CA_FILE]`. bench/README.md describes the work.
+ */
+import { Effect, Latch, Layer } from "effect"
+import { Codec, Consumer, NodeTransport, Producer, PulsarClient, Topic } from "effect-pulsar"
+import { readFileSync } from "node:fs"
+import { makeHandler, Order, orders } from "./orders.js"
+import { startRound } from "./round.js"
+
+const [serviceUrl, name, mode, format, countText, caFile] = process.argv.slice(2)
+const count = Number(countText)
+const byKey = mode.endsWith("by-key")
+const topic = Topic.make(name, { codec: format === "avro" ? Codec.avro(Order) : Codec.json(Order) })
+
+const produce = Effect.gen(function*() {
+  const producer = yield* Producer.make({ topic, batching: { byKey }, compression: "lz4", maxPendingMessages: 1000 })
+  let next = 0
+  const sendUntil = (end: number) =>
+    Effect.replicateEffect(
+      Effect.gen(function*() {
+        while (next < end) {
+          const order = orders[next++ % orders.length]
+          yield* producer.send(order, { key: order.customer, properties: { tenant: "north", source: "shop" } })
+        }
+      }),
+      1000,
+      { concurrency: "unbounded", discard: true }
+    )
+  yield* sendUntil(count)
+  const endRound = startRound(count)
+  yield* sendUntil(2 * count)
+  endRound()
+})
+
+const consume = Effect.gen(function*() {
+  const consumer = yield* Consumer.make({
+    topic,
+    subscription: `s${process.pid}`,
+    type: byKey ? "keyShared" : "shared",
+    initialPosition: "earliest",
+    deadLetter: { maxRedeliverCount: 5 }
+  })
+  const done = yield* Latch.make()
+  yield* Effect.forkScoped(consumer.run(makeHandler(count, done.open), { concurrency: 64 }))
+  yield* done.await
+})
+
+const client = PulsarClient.layer({
+  serviceUrl,
+  tls: caFile === undefined ? undefined : { ca: readFileSync(caFile, "utf8") },
+  tracing: mode.endsWith("traced")
+})
+
+await Effect.runPromise((mode.startsWith("produce") ? produce : consume).pipe(
+  Effect.scoped,
+  Effect.provide(client.pipe(Layer.provide(NodeTransport.layer)))
+))

@@ -1,0 +1,70 @@
+/**
+ * `npm run bench`: builds the clients, starts the brokers and prints the tables. README.md has the arguments.
+ */
+import { spawn } from "node:child_process"
+import { once } from "node:events"
+import { availableParallelism } from "node:os"
+import { parseArgs } from "node:util"
+import { admin } from "../test/pulsar/admin.ts"
+import { startBroker } from "../test/pulsar/broker.ts"
+import { exec } from "../test/pulsar/cache.ts"
+import { compareBytes } from "./bytesWorkloads.ts"
+import { buildClients, type Settings } from "./clients.ts"
+import { compareServices } from "./serviceWorkloads.ts"
+import { type Command, printHeader } from "./table.ts"
+
+const { values: args } = parseArgs({
+  options: {
+    tables: { type: "string", default: "service,stub,real" },
+    only: { type: "string", default: "" },
+    rounds: { type: "string", default: "5" },
+    scale: { type: "string", default: "1" },
+    "max-pending": { type: "string", default: "1000" },
+    beside: { type: "string", multiple: true, default: [] }
+  }
+})
+
+const tables = args.tables.split(",")
+const settings: Settings = {
+  clients: await buildClients(args.beside),
+  only: new RegExp(args.only),
+  rounds: Number(args.rounds),
+  scale: Number(args.scale),
+  maxPending: Number(args["max-pending"])
+}
+
+const canPin = availableParallelism() > 1 && await exec("taskset", ["-c", "1", "true"]).then(
+  ({ code }) => code === 0,
+  () => false
+)
+const onCore = (core: number): Command => canPin ? ["taskset", "-c", String(core)] : []
+
+const compareOnStub = async (stubBroker: string) => {
+  const [program, ...rest] = [...onCore(0), stubBroker, "-port", "0"]
+  const stub = spawn(program, rest, { stdio: ["ignore", "ignore", "pipe"] })
+  try {
+    const [line] = await once(stub.stderr, "data")
+    printHeader("Bytes on one core")
+    await compareBytes(settings, `pulsar://${/127\.0\.0\.1:\d+/.exec(String(line))![0]}`, undefined, onCore(1))
+  } finally {
+    stub.kill()
+  }
+}
+
+if (tables.includes("service") || tables.includes("real")) {
+  const broker = await startBroker({ tls: true })
+  try {
+    if (tables.includes("service")) {
+      printHeader("A typed service")
+      await compareServices(settings, broker)
+    }
+    if (tables.includes("real")) {
+      printHeader("Bytes on a real broker")
+      await compareBytes({ ...settings, scale: settings.scale / 2 }, broker.serviceUrl, admin(broker.adminUrl), [])
+    }
+  } finally {
+    await broker.stop()
+  }
+}
+const { stubBroker } = settings.clients
+if (tables.includes("stub") && stubBroker !== undefined) await compareOnStub(stubBroker)

@@ -1,0 +1,42 @@
+/**
+ * The workloads of the typed service. In each round a client fills a new topic, and reads it.
+ */
+import { randomUUID } from "node:crypto"
+import { admin } from "../test/pulsar/admin.ts"
+import type { RunningBroker } from "../test/pulsar/broker.ts"
+import type { Settings } from "./clients.ts"
+import { Results } from "./table.ts"
+
+const workloads = [
+  { name: "JSON", format: "json", count: 400_000, kind: "" },
+  { name: "Avro", format: "avro", count: 400_000, kind: "" },
+  { name: "JSON by key", format: "json", count: 100_000, kind: "-by-key" },
+  { name: "JSON with TLS", format: "json", count: 200_000, kind: "-tls" },
+  { name: "JSON with tracing", format: "json", count: 100_000, kind: "-traced" }
+]
+
+export const compareServices = async ({ clients, only, rounds, scale }: Settings, broker: RunningBroker) => {
+  const api = admin(broker.adminUrl)
+  for (const { format, kind, name, ...workload } of workloads.filter(({ name }) => only.test(name))) {
+    const count = Math.ceil(workload.count * scale)
+    const [url, ...caFile] = kind === "-tls" ? [broker.tlsServiceUrl!, broker.caFile!] : [broker.serviceUrl]
+    const results = Object.entries({ produce: new Results(), consume: new Results() })
+    // The Java driver has no tracing.
+    const drivers = [...kind === "-traced" ? [] : clients.peers("service"), ...clients.own("service")]
+    for (let round = 0; round < rounds; round++) {
+      for (const { command, label } of drivers) {
+        const topic = `bench-${randomUUID()}`
+        await api.createPartitionedTopic(topic, 8)
+        await api.createSubscription(topic, "keep", "earliest")
+        for (const [mode, result] of results) {
+          await result.measure(label, [...command, url, topic, mode + kind, format, String(count), ...caFile])
+        }
+        await api.deleteTopic(topic, true)
+      }
+      for (const [mode, result] of kind === "" ? results : []) {
+        await result.measure("no client", [...clients.floor("service"), mode, format, String(count)])
+      }
+    }
+    for (const [mode, result] of results) result.print(`${mode} ${name}`, count)
+  }
+}

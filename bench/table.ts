@@ -1,0 +1,77 @@
+/**
+ * Runs drivers in turns, and prints the medians of their figures as rows of a Markdown table.
+ */
+import { exec } from "../test/pulsar/cache.ts"
+
+export type Command = ReadonlyArray<string>
+
+export interface Client {
+  readonly label: string
+  readonly command: Command
+}
+
+export interface Figures {
+  readonly msgs_per_s: number
+  readonly cpu_s: number
+  readonly peak_rss_mb: number
+}
+
+/** Undefined when the driver fails. */
+export const runDriver = async ([program, ...args]: Command): Promise<Figures | undefined> => {
+  const { stderr, stdout } = await exec(program, args, { timeoutMs: 300_000 })
+    .catch((error) => ({ stderr: String(error), stdout: "" }))
+  const line = stdout.split("\n").findLast((line) => line.startsWith(`{"`))
+  if (line !== undefined) return JSON.parse(line) as Figures
+  console.error(`${program} ${args.join(" ")} failed: ${stderr.slice(-300)}`)
+  process.exitCode = 1
+  return undefined
+}
+
+/** The figures of each client, by its label. */
+export class Results {
+  private readonly runs = new Map<string, Array<Figures | undefined>>()
+
+  async measure(label: string, command: Command): Promise<void> {
+    const runs = this.runs.get(label) ?? []
+    this.runs.set(label, runs)
+    if (!runs.includes(undefined)) runs.push(await runDriver(command))
+  }
+
+  print(workload: string, count: number): void {
+    const java = this.runs.get("Java")
+    for (const [i, [label, runs]] of [...this.runs].entries()) {
+      console.log(`| ${[i === 0 ? workload : "", label, ...cellsOf(runs, java, count)].join(" | ")} |`)
+    }
+  }
+}
+
+export const printHeader = (title: string): void => {
+  console.log(`\n## ${title}\n`)
+  console.log("| workload | client | messages a second | CPU a message | range | CPU to Java's | peak RSS |")
+  console.log("| --- | --- | ---: | ---: | ---: | ---: | ---: |")
+}
+
+type Runs = ReadonlyArray<Figures | undefined>
+
+const isWhole = (runs: Runs | undefined): runs is ReadonlyArray<Figures> =>
+  runs !== undefined && !runs.includes(undefined)
+
+const sorted = (runs: ReadonlyArray<Figures>, figure: keyof Figures) =>
+  runs.map((run) => run[figure]).sort((a, b) => a - b)
+
+const median = (runs: ReadonlyArray<Figures>, figure: keyof Figures) => sorted(runs, figure)[runs.length >> 1]
+
+const format = (value: number) => value.toLocaleString("en", { maximumSignificantDigits: 3 })
+
+const cellsOf = (runs: Runs, java: Runs | undefined, count: number): ReadonlyArray<string> => {
+  if (!isWhole(runs)) return ["failed", "", "", "", ""]
+  const cpu = median(runs, "cpu_s")
+  const [scale, unit] = cpu / count < 1e-3 ? [1e6 / count, "µs"] : [1e3 / count, "ms"]
+  return [
+    format(median(runs, "msgs_per_s")),
+    `${format(cpu * scale)} ${unit}`,
+    [0, -1].map((at) => format(sorted(runs, "cpu_s").at(at)! * scale)).join(" to "),
+    isWhole(java) ? (cpu / median(java, "cpu_s")).toFixed(2) : "",
+    `${Math.round(median(runs, "peak_rss_mb"))} MB`
+  ]
+}
