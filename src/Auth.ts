@@ -1,8 +1,6 @@
 /**
- * Who the client says it is. A secret is `Redacted`, or an Effect that is asked at every connection and at every
- * challenge of the broker, so that a rotated token needs no restart.
- *
- * @since 0.1.0
+ * Authentication methods for the client. A secret is a `Redacted` value or an Effect. The Effect runs for every
+ * connection and every authentication challenge of the broker, so a rotated token needs no restart.
  */
 import * as Effect from "effect/Effect"
 import * as FileSystem from "effect/FileSystem"
@@ -18,19 +16,18 @@ import * as O from "./internal/options.ts"
 import type * as PulsarError from "./PulsarError.ts"
 
 /**
- * An authentication method as the protocol knows it.
+ * An authentication method: its protocol name and its credentials.
  *
  * @category models
- * @since 0.1.0
  */
 export interface Auth {
   /** The method's name on the wire: `none`, `token`, `basic`, `tls`. */
   readonly method: string
-  /** The bytes for CONNECT and AUTH_RESPONSE. */
+  /** Loads the credentials that the client sends in CONNECT and AUTH_RESPONSE. */
   readonly data: Effect.Effect<Redacted.Redacted<Uint8Array> | undefined, PulsarError.PulsarError>
   /**
-   * For methods that keep what `data` gave: the broker refuses this, or wants something fresher. Gives whether it had been
-   * kept, so that `data` has something else now.
+   * For a method that caches its credentials. The client calls it when the broker refuses `data` or asks for fresh
+   * credentials. Returns whether that data was cached, which means that the next attempt has different credentials.
    */
   readonly forget?: ((data: Redacted.Redacted<Uint8Array>) => boolean) | undefined
 }
@@ -39,7 +36,6 @@ export interface Auth {
  * No authentication. The default.
  *
  * @category constructors
- * @since 0.1.0
  */
 export const none: Auth = { method: "none", data: Effect.succeed(undefined) }
 
@@ -48,12 +44,11 @@ const encode = (text: string): Redacted.Redacted<Uint8Array> => Redacted.make(ne
 const encodeToken = (token: Redacted.Redacted) => encode(cleanToken(Redacted.value(token)))
 
 /**
- * A bearer token (a JWT, for most brokers): a secret, or an Effect that is asked for it each time one is needed. When
- * the Effect fails, the connection attempt fails with an `AuthenticationError` that holds the failure as its cause.
- * White space and quotes around the token are dropped, and so is `Bearer ` or `token:` in front of it.
+ * Authenticates with a bearer token, which for most brokers is a JWT. Pass the token, or an Effect that runs whenever a
+ * token is needed. If the Effect fails, the connection attempt fails with an `AuthenticationError` whose cause is that
+ * failure.
  *
- * **Example** (A token from the environment)
- *
+ * @example A token from the environment
  * ```ts
  * import { Config } from "effect"
  * import { Auth } from "effect-pulsar"
@@ -62,7 +57,6 @@ const encodeToken = (token: Redacted.Redacted) => encode(cleanToken(Redacted.val
  * ```
  *
  * @category constructors
- * @since 0.1.0
  */
 export const token = <E = never>(secret: Redacted.Redacted | Effect.Effect<Redacted.Redacted, E>): Auth => ({
   method: "token",
@@ -75,11 +69,10 @@ export const token = <E = never>(secret: Redacted.Redacted | Effect.Effect<Redac
 })
 
 /**
- * A bearer token in a file, which is read for every connection and every challenge: what rotates tokens only has to
- * replace the file. The file may be UTF-8 or UTF-16, and its text is cleaned as in {@link token}.
+ * Authenticates with a bearer token from a file. The file is read for every connection and every challenge, so you
+ * rotate the token by replacing the file. The file may be UTF-8 or UTF-16, and its text is cleaned as in {@link token}.
  *
- * **Example** (A token that is mounted into a container)
- *
+ * @example A token that is mounted into a container
  * ```ts
  * import { Effect, Layer } from "effect"
  * import { Auth, PulsarClient } from "effect-pulsar"
@@ -93,7 +86,6 @@ export const token = <E = never>(secret: Redacted.Redacted | Effect.Effect<Redac
  * ```
  *
  * @category constructors
- * @since 0.1.0
  */
 export const tokenFile = (path: string): Effect.Effect<Auth, never, FileSystem.FileSystem> =>
   Effect.map(FileSystem.FileSystem, (files) => ({
@@ -110,10 +102,9 @@ export const tokenFile = (path: string): Effect.Effect<Auth, never, FileSystem.F
   }))
 
 /**
- * A user name and a password. They travel as they are: use it with TLS only.
+ * Authenticates with a user name and a password. They are sent in plain text, so use this method only with TLS.
  *
  * @category constructors
- * @since 0.1.0
  */
 export const basic = (user: string, password: Redacted.Redacted): Auth => ({
   method: "basic",
@@ -121,49 +112,54 @@ export const basic = (user: string, password: Redacted.Redacted): Auth => ({
 })
 
 /**
- * Who the client is, says its certificate: the client's options need `tls.cert` and `tls.key`. To be renewed without a
- * restart, give `tls` as an Effect; it is asked at every connection.
+ * Authenticates with a TLS client certificate. The client's options need `tls.cert` and `tls.key`. To renew the
+ * certificate without a restart, give `tls` as an Effect, which runs for every connection.
  *
  * @category constructors
- * @since 0.1.0
  */
 export const tls: Auth = { method: "tls", data: Effect.succeed(Redacted.make(new Uint8Array())) }
 
 /**
- * OAuth 2 client credentials.
+ * The settings of the OAuth 2 client credentials flow.
  *
  * @category models
- * @since 0.1.0
  */
 export interface OAuth2Options {
-  /** The issuer; where it gives tokens is read from its `/.well-known/openid-configuration`. */
+  /** The issuer's URL. The token endpoint is read from its `/.well-known/openid-configuration`. */
   readonly issuerUrl: string
+  /** The OAuth 2 client id. */
   readonly clientId: string
+  /** The OAuth 2 client secret. */
   readonly clientSecret: Redacted.Redacted
   /** The service that the token is for. StreamNative Cloud needs `urn:sn:pulsar:<organisation>:<instance>`. */
   readonly audience?: string | undefined
-  /** Scopes, with blanks between them. The default of {@link oauth2KeyFile} is the file's `scope`. */
+  /** The scopes to request, separated by spaces. Default: none; with {@link oauth2KeyFile}, the file's `scope`. */
   readonly scope?: string | undefined
-  /** The path of the issuer's configuration. An issuer of RFC 8414 has `/.well-known/oauth-authorization-server`. */
+  /**
+   * The path of the issuer's configuration. Default `/.well-known/openid-configuration`. An RFC 8414 issuer uses
+   * `/.well-known/oauth-authorization-server`.
+   */
   readonly wellKnownPath?: string | undefined
-  /** The URL that gives tokens, for an issuer that publishes no configuration. `issuerUrl` is not asked then. */
+  /**
+   * The URL of the token endpoint, for an issuer that publishes no configuration. `issuerUrl` is then not contacted.
+   */
   readonly tokenEndpoint?: string | undefined
   /**
-   * Whether the secret may travel by `http://` to another machine. By default {@link oauth2} sends it and warns once, and
-   * {@link oauth2KeyFile} fails with an `InvalidConfigError`.
+   * Whether the client secret may be sent over `http://` to another machine. By default {@link oauth2} sends it and
+   * warns once, and {@link oauth2KeyFile} fails with an `InvalidConfigError`.
    */
   readonly allowInsecure?: boolean | undefined
 }
 
 /**
- * A bearer token of an OAuth 2 issuer, by client credentials. All connections share one token. A new one is fetched when the
- * old one is about to end, when the broker refuses it, and when the broker asks for fresh credentials.
+ * Authenticates with a bearer token from an OAuth 2 issuer, using the client credentials flow. All connections share
+ * one token. A new token is fetched when the old one is about to expire, when the broker refuses it, and when the
+ * broker asks for fresh credentials.
  *
- * A failure is an `AuthenticationError` with the issuer's address and its own words, and without the secret. Certificates
- * and proxies for the issuer are settings of the `HttpClient`.
+ * A failure is an `AuthenticationError` that has the issuer's address and response, but not the secret. Configure
+ * certificates and proxies for the issuer on the `HttpClient`.
  *
  * @category constructors
- * @since 0.1.0
  */
 export const oauth2 = (options: OAuth2Options): Effect.Effect<Auth, never, HttpClient.HttpClient> =>
   O.check(oauth2Rules, options, { operation: "Auth.oauth2" }).pipe(
@@ -191,10 +187,9 @@ const keyFileRules = O.struct<OAuth2KeyFileOptions>()(issuerFields)
  * The settings of OAuth 2 that a key file doesn't hold.
  *
  * @category models
- * @since 0.1.0
  */
 export interface OAuth2KeyFileOptions extends Omit<OAuth2Options, "issuerUrl" | "clientId" | "clientSecret"> {
-  /** Replaces the file's `issuer_url`. */
+  /** Overrides the key file's `issuer_url`. */
   readonly issuerUrl?: string | undefined
 }
 
@@ -204,8 +199,7 @@ export interface OAuth2KeyFileOptions extends Omit<OAuth2Options, "issuerUrl" | 
  * `file` is a path, `file:///path`, `data:application/json;base64,...` or the JSON itself. The file is read for every new
  * token, so a rotated secret needs no restart.
  *
- * **Example** (A service account)
- *
+ * @example A service account
  * ```ts
  * import { Effect, Layer } from "effect"
  * import { Auth, PulsarClient } from "effect-pulsar"
@@ -219,7 +213,6 @@ export interface OAuth2KeyFileOptions extends Omit<OAuth2Options, "issuerUrl" | 
  * ```
  *
  * @category constructors
- * @since 0.1.0
  */
 export const oauth2KeyFile = Effect.fnUntraced(function*(
   file: string | Redacted.Redacted,

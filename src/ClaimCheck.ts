@@ -1,11 +1,9 @@
 /**
- * Claim check: values too large for a topic are kept in a store, and the message carries the key.
+ * Claim check: a large value is written to a store, and the message carries only its key.
  *
- * {@link wrap} puts it around any codec. A small value travels in the message as ever, a large one is stored before the
- * message is sent and fetched when it is received; a reader tells the two apart by the message alone. It refuses to hand
- * out bytes that are not those that were stored: the key says their length and SHA-256.
- *
- * @since 0.1.0
+ * {@link wrap} adds a claim check to any codec. A small value stays inline in the message. A large value is stored
+ * before the message is sent, and fetched when the message is received. The payload itself tells a consumer which case
+ * applies. The key contains the object's length and SHA-256, and fetched bytes that don't match them are refused.
  */
 import * as Cause from "effect/Cause"
 import * as Duration from "effect/Duration"
@@ -41,45 +39,13 @@ import { runDetached } from "./internal/runDetached.ts"
 import { DecodeError, EncodeError } from "./PulsarError.ts"
 
 export {
-  /**
-   * @category errors
-   * @since 0.1.0
-   */
   type ClaimCheckError,
-  /**
-   * @category errors
-   * @since 0.1.0
-   */
   ClaimDigestError,
-  /**
-   * @category errors
-   * @since 0.1.0
-   */
   ClaimFramingError,
-  /**
-   * @category errors
-   * @since 0.1.0
-   */
   ClaimKeyError,
-  /**
-   * @category errors
-   * @since 0.1.0
-   */
   ClaimLengthError,
-  /**
-   * @category errors
-   * @since 0.1.0
-   */
   ClaimNoStoreError,
-  /**
-   * @category errors
-   * @since 0.1.0
-   */
   ClaimNotFoundError,
-  /**
-   * @category errors
-   * @since 0.1.0
-   */
   ClaimStoreError
 }
 
@@ -87,60 +53,71 @@ export {
  * The default of `threshold`, in bytes.
  *
  * @category constants
- * @since 0.1.0
  */
 export const defaultThreshold = 65_536
 
 /**
+ * The options of {@link wrap}.
+ *
  * @category models
- * @since 0.1.0
  */
 export type Options =
   & {
     /**
-     * Encoded values of at least this many bytes are stored, smaller ones travel in the message. Default 65536; 0 stores
-     * everything. It may change at any time, and differ between senders: readers don't need it.
+     * The encoded size in bytes from which a value is stored. Smaller values stay inline in the message. Default 65536;
+     * 0 stores every value. Consumers don't need this option, so it may change at any time and differ between
+     * producers.
      */
     readonly threshold?: number | undefined
-    /** The store. Default: the `ClaimCheckStore` service of whoever sends or receives, or of the producer or consumer. */
+    /**
+     * The store to use. Default: the `ClaimCheckStore` service of the effect that sends or receives, or of the producer
+     * or consumer.
+     */
     readonly store?: Store | undefined
     /**
-     * How long the store may take to put or to get one object; of a value that is sent as a stream, for each piece, and at
-     * the end for each 64 MiB. A codec inside that has no limit of its own may take as long to encode. Default 1 minute.
+     * The time limit for the store to put or get one object. For a value that is sent as a stream, it applies to each
+     * piece, and at the end once per 64 MiB. It also limits the encoding of a wrapped codec that has no timeout of its
+     * own. Default 1 minute.
      */
     readonly timeout?: Duration.Input | undefined
   }
   & ({
-    /** Equal values are one object (`"content"`, the default), or each has an object of its own (`"unique"`). */
+    /**
+     * With `"content"`, the default, equal values share one object. With `"unique"`, each message has its own object.
+     */
     readonly keys?: "content" | undefined
     /**
-     * What becomes of the object when its message was not sent: `"keep"` it (the default) and log a warning that names
-     * the key, or `"remove"` it when it is certain that the message was not stored. Only objects that nobody shares can be
-     * removed.
+     * What happens to the stored object when its message was not sent. `"keep"`, the default, keeps it and logs a
+     * warning with the key. `"remove"` deletes it if it is certain that the broker did not store the message.
+     * `"remove"` needs `keys: "unique"`, because other messages may share an object.
      */
     readonly onSendFailed?: "keep" | undefined
   } | {
+    /** Each message has its own object, even if its value equals another one. */
     readonly keys: "unique"
+    /** With `"remove"`, the object is deleted if its message was certainly not stored. Default `"keep"`. */
     readonly onSendFailed?: "keep" | "remove" | undefined
   })
 
 /**
+ * A codec that writes large values to a store. {@link wrap} creates it.
+ *
  * @category models
- * @since 0.1.0
  */
 export interface ClaimCheck<A> extends Codec<A> {
-  /** The codec of the values. Content type, schema and `canDecode` are its own. */
+  /** The wrapped codec. It also provides the content type, the schema and `canDecode`. */
   readonly delegate: Codec<A>
+  /** The encoded size in bytes from which a value is stored. */
   readonly threshold: number
-  /** What this is, for people. */
+  /** Describes the codec by its content type and threshold. */
   toString(): string
 }
 
 /**
- * What the bytes of a message are: the value itself, a claim on an object, or nothing that a claim check has written.
+ * A parsed payload: an `Inline` value, a `Claim` with the key of a stored object, or `Foreign` bytes that are no valid
+ * claim-check frame.
  *
  * @category models
- * @since 0.1.0
  */
 export type Framed =
   | { readonly _tag: "Inline"; readonly bytes: Uint8Array }
@@ -148,20 +125,18 @@ export type Framed =
   | { readonly _tag: "Foreign"; readonly problem: string; readonly key: string }
 
 /**
- * Looks at a message's payload without fetching anything. Never fails: whatever isn't framed is `Foreign`, with what is
- * wrong about it, and as much of a key as can be read.
+ * Parses a message's payload without fetching anything. It never fails. A payload that is no valid frame is `Foreign`,
+ * with the problem and as much of the key as is readable.
  *
  * @category inspection
- * @since 0.1.0
  */
 export const parse = (bytes: Uint8Array): Framed => Framing.parse(bytes)
 
 /**
- * The key of the object that a message's payload claims, without fetching it. Undefined for a value that travels in the
- * message, and for bytes that no claim check has written.
+ * Returns the object key in a message's payload, without fetching the object. Returns `undefined` for an inline value,
+ * and for a payload that is no claim-check frame.
  *
  * @category inspection
- * @since 0.1.0
  */
 export const keyOf = (bytes: Uint8Array | null): string | undefined => {
   const framed = bytes === null ? undefined : Framing.parse(bytes)
@@ -169,18 +144,17 @@ export const keyOf = (bytes: Uint8Array | null): string | undefined => {
 }
 
 /**
- * The length that a key of this package says of its object, in bytes; undefined for keys of others.
+ * Returns the object's length in bytes, which keys made by this package contain. Returns `undefined` for other keys.
  *
  * @category inspection
- * @since 0.1.0
  */
 export const lengthOf = (key: string): number | undefined => Content.parse(key)?.length
 
 /**
- * One line about a message's payload: `claim of sha256-… (41943040 bytes)`, `inline, 300 bytes`, `not a claim check: …`.
+ * Describes a message's payload in one line: `claim of sha256-… (41943040 bytes)`, `inline, 300 bytes` or
+ * `not a claim check: …`.
  *
  * @category inspection
- * @since 0.1.0
  */
 export const describe = (bytes: Uint8Array | null): string => {
   if (bytes === null) return "no value (a tombstone)"
@@ -198,7 +172,7 @@ export const describe = (bytes: Uint8Array | null): string => {
   }
 }
 
-const theStore = (options: { readonly store?: Store | undefined }, key: string, what: string) =>
+const findStore = (options: { readonly store?: Store | undefined }, key: string, what: string) =>
   options.store !== undefined
     ? Effect.succeed(options.store)
     : Effect.flatMap(Effect.serviceOption(ClaimCheckStore), (found) =>
@@ -218,7 +192,7 @@ const notFound = (key: string) =>
     message: `the object ${Framing.shown(key)} is not in the store: removed, stored elsewhere, or not there yet`
   })
 
-/** Whether this is the object that the key names; keys of others say nothing about theirs. */
+/** Checks an object's length and SHA-256 against its key. Keys in another format carry neither, and always pass. */
 const mismatch = (key: string, actual: Content.Content): ClaimLengthError | ClaimDigestError | undefined => {
   const expected = Content.parse(key)
   if (expected === undefined) return undefined
@@ -274,12 +248,12 @@ class Wrapped<A> implements ClaimCheck<A> {
   readonly loaded: Codec<A>["loaded"]
   readonly autoProduce: Codec<A>["autoProduce"]
   readonly encode: Codec<A>["encode"]
-  /** That of the store, which is one for the delegate as well. */
+  /** The store's `timeout` limits the encoding, including that of the wrapped codec. */
   readonly hasOwnTimeout = true
   readonly decode: Codec<A>["decode"]
   readonly onUnsent: (bytes: Uint8Array, unsent: Unsent) => Effect.Effect<void>
   readonly encodeStream: NonNullable<Codec<A>["encodeStream"]>
-  /** What the delegate encoded, by the message made of it. Only for one that wants to hear of what wasn't sent. */
+  /** Maps each framed payload to the wrapped codec's bytes. Filled only if that codec has an `onUnsent`. */
   private readonly own = new WeakMap<Uint8Array, Uint8Array>()
   private readonly options: NonNullable<O.Checked<typeof rules>>
   private readonly timeout: Duration.Duration
@@ -299,7 +273,7 @@ class Wrapped<A> implements ClaimCheck<A> {
     this.encodeKey = delegate.encodeKey
     this.loaded = delegate.loaded
     this.autoProduce = delegate.autoProduce
-    // Fields, not methods: other codecs are made of this one by spreading it.
+    // These are fields, not methods, because other codecs are derived from this one by spreading it.
     this.encode = (value) => {
       const frame = (bytes: Uint8Array | null) =>
         bytes === null
@@ -309,7 +283,7 @@ class Wrapped<A> implements ClaimCheck<A> {
       const encoded = delegate.encode(value)
       const exit = immediateExit(encoded)
       return exit === undefined
-        ? Effect.flatMap(delegate.hasOwnTimeout === true ? encoded : this.inTime(encoded), frame)
+        ? Effect.flatMap(delegate.hasOwnTimeout === true ? encoded : this.withEncodeTimeout(encoded), frame)
         : Exit.isSuccess(exit)
         ? frame(exit.value)
         : exit
@@ -325,7 +299,7 @@ class Wrapped<A> implements ClaimCheck<A> {
     }
   }
 
-  private inTime<B>(encoding: Effect.Effect<B, EncodeError>): Effect.Effect<B, EncodeError> {
+  private withEncodeTimeout<B>(encoding: Effect.Effect<B, EncodeError>): Effect.Effect<B, EncodeError> {
     return Effect.timeoutOrElse(runDetached(encoding), {
       duration: this.timeout,
       orElse: () =>
@@ -349,7 +323,7 @@ class Wrapped<A> implements ClaimCheck<A> {
       const head = Framing.inline(new Uint8Array(0))
       return Effect.succeed({ bytes: Stream.concat(Stream.succeed(head), bytes), length: head.length + length })
     }
-    return theStore(this.options, "", `a value of ${length} bytes is to be stored`).pipe(
+    return findStore(this.options, "", `a value of ${length} bytes is to be stored`).pipe(
       Effect.mapError(notStored),
       Effect.flatMap((store) =>
         StoreCalls.write({ operation: "put", key: "", timeout: this.timeout }, store, bytes, this.keyOf, notStored)
@@ -368,7 +342,7 @@ class Wrapped<A> implements ClaimCheck<A> {
   private store(bytes: Uint8Array): Effect.Effect<string, StoreError | ClaimNoStoreError> {
     return Effect.flatMap(contentOf(bytes), (content) => {
       const key = this.keyOf(content)
-      return theStore(this.options, key, `a value of ${bytes.length} bytes is to be stored as`).pipe(
+      return findStore(this.options, key, `a value of ${bytes.length} bytes is to be stored as`).pipe(
         Effect.flatMap((store) => this.call("put", key, () => store.put(key, bytes))),
         Effect.as(key)
       )
@@ -392,7 +366,7 @@ class Wrapped<A> implements ClaimCheck<A> {
 
   private fetch(key: string): Effect.Effect<Uint8Array, ClaimCheckError> {
     return Effect.gen({ self: this }, function*() {
-      const store = yield* theStore(this.options, key, "the value is the object")
+      const store = yield* findStore(this.options, key, "the value is the object")
       const object = yield* this.call("get", key, () => store.get(key))
       if (object === undefined) return yield* notFound(key)
       const wrong = mismatch(key, yield* contentOf(object))
@@ -404,16 +378,16 @@ class Wrapped<A> implements ClaimCheck<A> {
     const own = this.own.get(bytes)
     const told = own === undefined ? Effect.void : this.delegate.onUnsent!(own, { error, isCertain })
     const key = keyOf(bytes)
-    return key === undefined ? told : Effect.andThen(told, this.letGo(key, { error, isCertain }))
+    return key === undefined ? told : Effect.andThen(told, this.releaseObject(key, { error, isCertain }))
   }
 
-  private letGo(key: string, { error, isCertain }: Unsent): Effect.Effect<void> {
+  private releaseObject(key: string, { error, isCertain }: Unsent): Effect.Effect<void> {
     const why = error === undefined ? "its send was interrupted" : error.message
     const keep = Effect.logWarning(
       `the object ${key} was stored, and its message ${isCertain ? "was not" : "was perhaps not"} sent: ${why}`
     )
     if (!(this.options.onSendFailed === "remove" && this.options.keys === "unique" && isCertain)) return keep
-    return theStore(this.options, key, "to be removed is").pipe(
+    return findStore(this.options, key, "to be removed is").pipe(
       Effect.flatMap((store) => this.call("remove", key, () => store.remove(key))),
       Effect.catch((error) => Effect.andThen(keep, Effect.logWarning(error.message)))
     )
@@ -433,18 +407,18 @@ class Wrapped<A> implements ClaimCheck<A> {
 }
 
 /**
- * A codec whose large values are stored, and whose messages then carry the key.
+ * Adds a claim check to a codec: large values are written to a store, and their messages carry the key.
  *
- * The object is in the store before the message is sent. A value that can't be stored is an `EncodeError`, and nothing
- * is sent; one that can't be fetched is a `DecodeError` of its message, which is not acknowledged unless the consumer's
- * `onUndecodable` says so. The `cause` of both is a {@link ClaimCheckError}, which names the key.
+ * The object is stored before the message is sent. If a value can't be stored, the send fails with an `EncodeError` and
+ * nothing is sent. If an object can't be fetched, its message has a `DecodeError`, and is not acknowledged unless the
+ * consumer's `onUndecodable` says so. The `cause` of both errors is a {@link ClaimCheckError}, which names the key.
  *
- * A message that doesn't begin with the frame's mark goes to the inner codec as it is, so a topic in use can get a claim check.
+ * A payload without the claim-check header is passed to the wrapped codec unchanged. So you can add a claim check to a
+ * topic that is already in use.
  *
- * Throws a `TypeError` for options that can't be right.
+ * Throws a `TypeError` for invalid options.
  *
- * **Example** (Documents in a folder)
- *
+ * @example Documents in a folder
  * ```ts
  * import { NodeServices } from "@effect/platform-node"
  * import { Layer, Schema } from "effect"
@@ -457,27 +431,30 @@ class Wrapped<A> implements ClaimCheck<A> {
  * ```
  *
  * @category constructors
- * @since 0.1.0
  */
 export const wrap = <A>(codec: Codec<A>, options: Lenient<Options> = {}): ClaimCheck<A> =>
   wrapWithRules(codec, (delegate) => new Wrapped(delegate, options))
 
 /**
+ * The options of {@link putStream} and {@link getStream}.
+ *
  * @category models
- * @since 0.1.0
  */
 export interface StreamOptions {
-  /** How long the store may take for each piece, and for each 64 MiB at the end of a stream that is put. Default 1 minute. */
+  /**
+   * The store's time limit for each piece. After the last piece of a put, it applies once per 64 MiB. Default 1 minute.
+   */
   readonly timeout?: Duration.Input | undefined
 }
 
 /**
- * Stores what a stream brings, and gives the bytes of the message that claims it: to be sent as they are, by a producer
- * whose codec is `Codec.bytes` or `Codec.encoded` of the topic's. `sendStream` of a producer with the claim check does both.
- * Nothing of the stream is held in memory, where the store can stream.
+ * Writes a stream to the store, and returns the payload of the message that refers to the object. Send that payload
+ * unchanged, with `Codec.bytes` or with `Codec.encoded` of the topic's codec. A producer with a claim check does both
+ * steps in `sendStream`.
+ *
+ * If the store supports streaming, the stream is not buffered in memory.
  *
  * @category streaming
- * @since 0.1.0
  */
 export const putStream = <E, R>(
   bytes: Stream.Stream<Uint8Array, E, R>,
@@ -492,12 +469,11 @@ export const putStream = <E, R>(
   })
 
 /**
- * The encoded value of a message's payload as a stream, whether it has no frame, travels in one, or is claimed. The payload may
- * itself be a stream: the value of a consumer whose `assembly` is `"stream"`. The stream fails at its end when the object
- * was not what its key says: what came before is not to be relied on until then.
+ * Reads a message's encoded value as a stream, whether the value is unframed, inline or stored. The payload may itself
+ * be a stream, as from a consumer with `assembly: "stream"`. If the object doesn't match its key, the stream fails at
+ * its end, so don't trust the bytes before the stream has ended.
  *
  * @category streaming
- * @since 0.1.0
  */
 export const getStream = <E = never, R = never>(
   payload: Uint8Array | Stream.Stream<Uint8Array, E, R>,
@@ -525,13 +501,13 @@ export const getStream = <E = never, R = never>(
   }))
 }
 
-/** Reads as much of a message as it takes to tell what it is: its first bytes, or all of a key. */
+/** Buffers only enough of a streamed payload to classify it: the header, or the whole key of a claim. */
 const fromStream = <E, R>(payload: Stream.Stream<Uint8Array, E, R>, options: StreamOptions) =>
   Stream.unwrap(Effect.gen(function*() {
     const pull = yield* Stream.toPull(payload)
     let head: Uint8Array = new Uint8Array(0)
     let isAll = false
-    while (!isAll && !Framing.isTold(head)) {
+    while (!isAll && !Framing.isClassifiable(head)) {
       const more = yield* Effect.catchIf(pull, Cause.isDone, () => Effect.succeed(undefined))
       if (more === undefined) isAll = true
       else head = asPlain(Buffer.concat([head, ...more]))

@@ -1,9 +1,7 @@
 /**
- * Where claim-checked values are kept: four functions over keys and bytes, and what can be made of them.
+ * Stores for claim-checked values. A store maps keys to bytes with `put`, `get`, `has` and `remove`.
  *
- * A store never shows half an object: what `get` gives was put whole. It may be shared by any number of processes.
- *
- * @since 0.1.0
+ * A store never exposes a partly written object. Any number of processes may share a store.
  */
 import * as Clock from "effect/Clock"
 import * as Context from "effect/Context"
@@ -16,76 +14,42 @@ import type * as PlatformError from "effect/PlatformError"
 import * as Stream from "effect/Stream"
 import { Buffer } from "node:buffer"
 import * as Content from "./ClaimCheck/content.ts"
-import { ClaimNotFoundError, ClaimStoreError, type StoreError } from "./ClaimCheck/errors.ts"
+import { ClaimNotFoundError, ClaimStoreError } from "./ClaimCheck/errors.ts"
 import * as FileSystemStore from "./ClaimCheck/fileSystemStore.ts"
 import { shown } from "./ClaimCheck/framing.ts"
+import type { Store } from "./ClaimCheck/store.ts"
 
-export type {
-  /**
-   * @category errors
-   * @since 0.1.0
-   */
-  StoreError
-} from "./ClaimCheck/errors.ts"
+export type { StoreError } from "./ClaimCheck/errors.ts"
 
-/**
- * An object as a store lists it.
- *
- * @category models
- * @since 0.1.0
- */
-export interface StoredObject {
-  readonly key: string
-  /** In bytes; undefined where the store doesn't know it without fetching. */
-  readonly size: number | undefined
-  /** When it was last put, in milliseconds since 1970; undefined where the store doesn't know. */
-  readonly putAt: number | undefined
-}
-
-/**
- * @category models
- * @since 0.1.0
- */
-export interface Store {
-  /** Stores an object whole, or not at all. One that is there already is the same afterwards, and counts as put now. */
-  readonly put: (key: string, bytes: Uint8Array) => Effect.Effect<void, StoreError>
-  /** The object; undefined when it isn't there. */
-  readonly get: (key: string) => Effect.Effect<Uint8Array | undefined, StoreError>
-  readonly has: (key: string) => Effect.Effect<boolean, StoreError>
-  /** Removes the object, if it is there. */
-  readonly remove: (key: string) => Effect.Effect<void, StoreError>
-  /** The object's size in bytes; undefined when it isn't there. */
-  readonly size: (key: string) => Effect.Effect<number | undefined, StoreError>
-  /** Stores what a stream brings, under a key that is made from all of it, and gives the key. */
-  readonly putStream: <E, R>(
-    bytes: Stream.Stream<Uint8Array, E, R>,
-    keyOf: (content: { readonly sha256: string; readonly length: number }) => string
-  ) => Effect.Effect<string, StoreError | E, R>
-  /** The object's bytes, in pieces; a `ClaimNotFoundError` when it isn't there. */
-  readonly getStream: (key: string) => Stream.Stream<Uint8Array, StoreError>
-  /** All objects. */
-  readonly list: Stream.Stream<StoredObject, StoreError>
-  /**
-   * Removes the object unless it was put after this time (milliseconds since 1970), and says whether it did. Safe beside
-   * others that put the same key. A store that doesn't know the times removes nothing.
-   */
-  readonly removeUnused: (key: string, putBefore: number) => Effect.Effect<boolean, StoreError>
-}
+export type { Store, StoredObject } from "./ClaimCheck/store.ts"
 
 /**
  * The store that claim-checked topics use.
  *
  * @category services
- * @since 0.1.0
  */
 export class ClaimCheckStore extends Context.Service<ClaimCheckStore, Store>()("effect-pulsar/ClaimCheckStore") {}
 
 /**
- * A store from its four functions. What else is given replaces what is made of them: without `putStream` and `getStream`
- * a stream is gathered in memory, and without `list` and `removeUnused` nobody can look for orphans in it.
+ * Creates a store from `put`, `get`, `has` and `remove`. The other operations are optional. Without `putStream` and
+ * `getStream`, streams are buffered in memory. Without `list` and `removeUnused`, orphaned objects can't be found or
+ * removed.
+ *
+ * @example A store over a Map
+ * ```ts
+ * import { Effect } from "effect"
+ * import { ClaimCheckStore } from "effect-pulsar"
+ *
+ * const objects = new Map<string, Uint8Array>()
+ * const store = ClaimCheckStore.make({
+ *   put: (key, bytes) => Effect.sync(() => void objects.set(key, new Uint8Array(bytes))),
+ *   get: (key) => Effect.sync(() => objects.get(key)),
+ *   has: (key) => Effect.sync(() => objects.has(key)),
+ *   remove: (key) => Effect.sync(() => void objects.delete(key))
+ * })
+ * ```
  *
  * @category constructors
- * @since 0.1.0
  */
 export const make = (
   functions: Pick<Store, "put" | "get" | "has" | "remove"> & Partial<Store>
@@ -108,17 +72,16 @@ export const make = (
           : Effect.succeed(bytes)
     )),
   list: Stream.fail(
-    new ClaimStoreError({ key: "", operation: "list", message: "this store can't say what it holds" })
+    new ClaimStoreError({ key: "", operation: "list", message: "this store can't list its objects" })
   ),
   removeUnused: () => Effect.succeed(false),
   ...functions
 })
 
 /**
- * A store in memory, gone with the process. For tests.
+ * Creates an in-memory store for tests. Its objects are lost when the process ends.
  *
  * @category constructors
- * @since 0.1.0
  */
 export const makeMemory: Effect.Effect<Store> = Effect.map(Clock.Clock, (clock) => {
   const objects = new Map<string, { readonly bytes: Uint8Array; readonly putAt: number }>()
@@ -147,41 +110,44 @@ export const makeMemory: Effect.Effect<Store> = Effect.map(Clock.Clock, (clock) 
 })
 
 /**
+ * Provides an in-memory store for tests.
+ *
  * @category layers
- * @since 0.1.0
  */
 export const layerMemory: Layer.Layer<ClaimCheckStore> = Layer.effect(ClaimCheckStore, makeMemory)
 
 /**
- * A store in a folder: a file an object, written under another name, synced and renamed, in subfolders by the first
- * digits of a digest. The folder is made where it is missing; several processes may share it, also over a network file
- * system whose renames are atomic. Leftovers of writes that a crash has cut off are removed when it is opened, once they
- * are a day old.
+ * Provides a store in a folder, with one file per object. Each file is written under a temporary name, synced and
+ * renamed, into subfolders named after the first digits of a digest. The folder is created if it is missing. Several
+ * processes may share it, also over a network file system whose renames are atomic. Opening the store removes temporary
+ * files that a crash left behind more than a day ago.
  *
- * Keys are those that `ClaimCheck` makes, and others of lower-case letters, digits, dots, hyphens and underscores, up
- * to 200, that begin and end with a letter or digit. Every other key is a `ClaimKeyError`: none leads out of the folder.
+ * The store accepts the keys that `ClaimCheck` makes. It also accepts other keys of up to 200 lower-case letters,
+ * digits, dots, hyphens and underscores that begin and end with a letter or digit. Any other key fails with a
+ * `ClaimKeyError`, so no key can escape the folder.
  *
  * @category layers
- * @since 0.1.0
  */
 export const layerFileSystem = (options: {
   readonly folder: string
 }): Layer.Layer<ClaimCheckStore, PlatformError.PlatformError, FileSystem.FileSystem | Path.Path> =>
   Layer.effect(ClaimCheckStore, Effect.map(FileSystemStore.make(options), make))
 
-/** Effect's service, by its key. Its module would load Effect's SQL client at every start. */
+/**
+ * Refers to Effect's `KeyValueStore` by its key, because importing its module would load Effect's SQL client at
+ * startup.
+ */
 const keyValueStore = Context.Service<KeyValueStore.KeyValueStore>("effect/persistence/KeyValueStore")
 const keyPrefix = "claim-check/"
 
 /**
- * Any `KeyValueStore` of Effect as a store. Its keys there begin with `claim-check/`, and nothing else in it is ever
- * looked at: whoever may write to a topic chooses the keys that readers ask for.
+ * Provides a store on top of any Effect `KeyValueStore`. It touches only keys that begin with `claim-check/`, because
+ * anyone who can write to a topic chooses the keys that consumers fetch.
  *
- * Whether it shows half of a value after a crash, and whether others see what is put, is that store's doing; half a value
- * is a `ClaimLengthError`. It knows no times: `claim orphans` can't remove anything from it.
+ * Atomic writes and visibility to other processes depend on the underlying store. A partly written value fails with a
+ * `ClaimLengthError`. This store records no put times, so `claim orphans` can't remove anything from it.
  *
  * @category layers
- * @since 0.1.0
  */
 export const layerKeyValueStore: Layer.Layer<ClaimCheckStore, never, KeyValueStore.KeyValueStore> = Layer.effect(
   ClaimCheckStore,

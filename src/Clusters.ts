@@ -1,8 +1,6 @@
 /**
  * Several clusters for one client. The client uses one cluster at a time, and its producers, consumers and readers follow
  * each switch. The client's option `clusters` takes {@link failover}, {@link poll} or any Stream of clusters.
- *
- * @since 0.1.0
  */
 import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
@@ -13,39 +11,39 @@ import * as O from "./internal/options.ts"
 import type { TlsOptions } from "./Transport.ts"
 
 /**
- * The address of a cluster with its credentials. The client shows the credentials to this cluster only.
+ * The address of a cluster, with its credentials. The client sends the credentials to this cluster only.
  *
  * @category models
- * @since 0.1.0
  */
 export interface Cluster {
-  /** `pulsar://host:port` or `pulsar+ssl://host:port`; several hosts with commas. */
+  /** `pulsar://host:port` or `pulsar+ssl://host:port`. Separate several hosts with commas. */
   readonly serviceUrl: string
-  /** Default `Auth.none`. */
+  /** The authentication for this cluster. Default `Auth.none`. */
   readonly auth?: Auth | undefined
-  /** As the client's option `tls`. */
+  /** The TLS settings for this cluster, in the form of the client's option `tls`. */
   readonly tls?: TlsOptions | Effect.Effect<TlsOptions, unknown> | undefined
-  /** Default: the client's option `listenerName`. */
+  /** The advertised listener to use on this cluster. Default: the client's option `listenerName`. */
   readonly listenerName?: string | undefined
 }
 
 /**
- * The cluster that a client uses, and how it came there.
+ * The cluster that a client currently uses, and the reason for the last switch.
  *
  * @category models
- * @since 0.1.0
  */
 export interface ClusterInUse {
+  /** The service URL of the current cluster. */
   readonly serviceUrl: string
   /** The service URL before the last switch. */
   readonly previous: string | undefined
-  /** `"requested"`: by `switchTo`, or by the Stream in the option `clusters`. */
+  /** Why the client uses this cluster. `"requested"` means by `switchTo`, or by the Stream in the option `clusters`. */
   readonly reason: "start" | "failover" | "switchBack" | "requested"
 }
 
 /**
+ * The options of {@link failover}.
+ *
  * @category models
- * @since 0.1.0
  */
 export interface FailoverOptions {
   /** How long the cluster in use must be down before the client leaves it. Default 30 seconds. */
@@ -57,29 +55,28 @@ export interface FailoverOptions {
   readonly switchBackDelay?: Duration.Input | undefined
   /** The longest pause between two rounds of probes. Default 10 seconds. */
   readonly checkInterval?: Duration.Input | undefined
-  /** The time for one host to connect and to answer a lookup. Default 3 seconds. */
+  /** The time limit for one host to accept a connection and answer a lookup. Default 3 seconds. */
   readonly probeTimeout?: Duration.Input | undefined
   /** The topic that probes look up. It need not exist, and is not created. Default `effect-pulsar-probe`. */
   readonly probeTopic?: string | undefined
 }
 
 /**
- * Made by {@link failover}.
+ * A failover configuration for the client's option `clusters`. {@link failover} creates it.
  *
  * @category models
- * @since 0.1.0
  */
 export interface Failover extends FailoverOptions {
   readonly _tag: "Failover"
+  /** The clusters, in order of preference. */
   readonly clusters: ReadonlyArray<Cluster>
 }
 
 /**
- * Automatic failover between clusters, given in the order of preference. A cluster is up when it accepts the credentials
- * and answers a lookup.
+ * Configures automatic failover between clusters, given in order of preference. A cluster is up when it accepts the
+ * credentials and answers a lookup.
  *
- * **Example** (A primary and a standby)
- *
+ * @example A primary and a standby
  * ```ts
  * import { Clusters, PulsarClient } from "effect-pulsar"
  *
@@ -92,7 +89,6 @@ export interface Failover extends FailoverOptions {
  * ```
  *
  * @category constructors
- * @since 0.1.0
  */
 export const failover = (clusters: ReadonlyArray<Cluster>, options: FailoverOptions = {}): Failover => ({
   ...options,
@@ -101,11 +97,10 @@ export const failover = (clusters: ReadonlyArray<Cluster>, options: FailoverOpti
 })
 
 /**
- * Asks an Effect for the cluster to use: at once, and then after each `interval` (default 30 seconds). A failure, or no
- * answer within `timeout` (default 30 seconds), is a warning, and the client stays on its cluster.
+ * Runs an Effect to learn which cluster to use: at once, and then after each `interval` (default 30 seconds). If the
+ * Effect fails or exceeds `timeout` (default 30 seconds), a warning is logged and the client stays on its cluster.
  *
  * @category constructors
- * @since 0.1.0
  */
 export const poll = <E, R>(
   ask: Effect.Effect<Cluster, E, R>,

@@ -1,9 +1,8 @@
 /**
- * Whether a producer, a consumer or a whole client is connected, and since when: as a value, as a stream, and as
- * telemetry. Each producer or consumer has one entry a partition; what is told is the worst of them.
+ * The connection state of a producer, a consumer or a whole client, as a value, a stream and telemetry events. Each
+ * partition has its own state, and the worst of them is reported.
  *
- * **Example** (A health check)
- *
+ * @example A health check
  * ```ts
  * import { Clock, Effect } from "effect"
  * import type { PulsarClient } from "effect-pulsar"
@@ -15,8 +14,6 @@
  *     return state._tag !== "Reconnecting" || (yield* Clock.currentTimeMillis) - state.since < 60_000
  *   })
  * ```
- *
- * @since 0.1.0
  */
 import type * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
@@ -28,39 +25,40 @@ import { callUserCode } from "./internal/callUserCode.ts"
 import type * as PulsarError from "./PulsarError.ts"
 
 /**
- * Why a connected consumer got no messages. The consumer mends the first three by itself. The last one ends when the
- * application acknowledges.
+ * Why a connected consumer received no messages. The consumer recovers from the first three causes by itself.
+ * `too_many_unacknowledged` ends when the application acknowledges messages.
  *
  * @category models
- * @since 0.1.0
  */
 export type SilenceCause = "consumer_forgotten" | "permits_forgotten" | "dispatch_stopped" | "too_many_unacknowledged"
 
 /**
- * A silence that a consumer noticed, `at` milliseconds since 1970.
+ * A period in which a connected consumer received no messages although some were due.
  *
  * @category models
- * @since 0.1.0
  */
 export interface Silence {
+  /** When the consumer noticed the silence, in milliseconds since 1970. */
   readonly at: number
+  /** The topic or partition that was silent. */
   readonly topic: string
+  /** Why no messages arrived. */
   readonly cause: SilenceCause
 }
 
 /**
- * Times are milliseconds since 1970; `topics` are those that are in this state, a partition each.
+ * The state of a connection. Times are in milliseconds since 1970. `topics` lists the topics or partitions that are in
+ * this state.
  *
  * - `Idle`: a client without producers and consumers, or a consumer whose pattern matches no topic.
- * - `Connecting`: being made, never connected before.
- * - `Connected`: all of it is open on a broker. `lastSilence` is the latest silence since then, if there was one.
- * - `Reconnecting`: was connected and tries to be again, `since` when, after so many attempts that failed. It goes on
- *   until it works, or can't work any more.
- * - `Failed`: can't be connected any more; what uses it fails with this error.
- * - `Closed`: its scope has ended.
+ * - `Connecting`: the first connection is being established.
+ * - `Connected`: every partition is connected to its broker. `lastSilence` is the latest silence since then, if any.
+ * - `Reconnecting`: the connection was lost at `since`, and `attempts` reconnects have failed. The client keeps trying
+ *   until it succeeds or meets a permanent error.
+ * - `Failed`: reconnecting has failed permanently, and operations fail with `error`.
+ * - `Closed`: the scope has closed.
  *
  * @category models
- * @since 0.1.0
  */
 export type ConnectionState =
   | { readonly _tag: "Idle" }
@@ -70,7 +68,7 @@ export type ConnectionState =
     readonly _tag: "Reconnecting"
     readonly since: number
     readonly attempts: number
-    /** Absent when the broker closed it in an orderly way, as for an unload. */
+    /** The most recent error. `undefined` after an orderly close by the broker, such as a topic unload. */
     readonly lastError: PulsarError.PulsarError | undefined
     readonly topics: ReadonlyArray<string>
   }
@@ -83,35 +81,37 @@ export type ConnectionState =
   | { readonly _tag: "Closed" }
 
 /**
+ * Gives access to the connection state of a producer, a consumer or a client.
+ *
  * @category models
- * @since 0.1.0
  */
 export interface Connection {
+  /** The current connection state. */
   readonly state: Effect.Effect<ConnectionState>
   /**
-   * The state now, and each one that follows it: an outage is one `Reconnecting`, however many attempts it takes; what has
-   * become of them is in `state`. A silence is one more `Connected`.
-   * Ends with `Closed`. Whoever falls far behind misses states in between, and never the last
-   * one.
+   * The current state, and then each change. An outage is one `Reconnecting`, however many attempts it takes; read
+   * `state` for the latest attempt. A silence emits one more `Connected`. The stream ends with `Closed`. A subscriber
+   * that falls far behind misses intermediate states, but never the latest.
    */
   readonly changes: Stream.Stream<ConnectionState>
 }
 
 /**
- * A producer or consumer (one partition of it) was connected, lost its connection, failed to get it back, or failed for
- * good.
+ * Emitted when one partition of a producer or consumer connects, loses its connection, fails to reconnect, or fails
+ * permanently.
  *
  * @category models
- * @since 0.1.0
  */
 export interface ConnectionStateChanged {
   readonly _tag: "ConnectionStateChanged"
+  /** The duration of the previous state, and the number of failed reconnects. */
   readonly measurements: {
-    /** How long it was in the state before, in milliseconds. */
+    /** The time spent in the previous state, in milliseconds. */
     readonly previous_ms: number
-    /** Attempts that failed since it was lost. */
+    /** The number of failed attempts since the connection was lost. */
     readonly attempts: number
   }
+  /** The kind of session, its topic, its new state, and the error text if there is an error. */
   readonly attributes: {
     readonly kind: "producer" | "consumer"
     readonly topic: string
@@ -121,25 +121,27 @@ export interface ConnectionStateChanged {
 }
 
 /**
- * The event loop did not come round for so long. Nothing was read, written or pinged meanwhile; a broker takes an
- * exclusive place away from a client that doesn't answer for 5 seconds.
+ * Emitted after the event loop was blocked. During that time the client could not read, write or ping. A broker revokes
+ * exclusive access from a client that doesn't answer for 5 seconds.
  *
  * @category models
- * @since 0.1.0
  */
 export interface EventLoopBlocked {
   readonly _tag: "EventLoopBlocked"
+  /** How long the event loop was blocked, in milliseconds. */
   readonly measurements: { readonly blocked_ms: number }
+  /** The number of the client's connections. */
   readonly attributes: { readonly connections: number }
 }
 
 /**
+ * The telemetry events about connections.
+ *
  * @category models
- * @since 0.1.0
  */
 export type ConnectionEvent = ConnectionStateChanged | EventLoopBlocked
 
-/** @internal What one session says about itself. */
+/** @internal A state change that one producer or consumer session reports. */
 export type Change =
   | { readonly _tag: "Connected" }
   | { readonly _tag: "Silent"; readonly cause: SilenceCause }
@@ -155,7 +157,7 @@ interface Entry {
   readonly error: PulsarError.PulsarError | undefined
 }
 
-/** @internal The state of these entries together: the worst there is, since when the first of them is in it. */
+/** @internal Combines the states of several sessions into the worst one, with the time at which that state began. */
 export const combine = (entries: Iterable<Entry>): ConnectionState => {
   const all = [...entries]
   if (all.length === 0) return { _tag: "Idle" }
@@ -179,11 +181,11 @@ export const combine = (entries: Iterable<Entry>): ConnectionState => {
   const connecting = of("Connecting")
   if (connecting.length > 0) return { _tag: "Connecting", since: connecting[0].since }
   const lastSilence = all.flatMap(({ silence }) => silence ?? []).sort((a, b) => a.at - b.at).at(-1)
-  // The whole is connected since the last of it is.
+  // The combined state is Connected since the last session connected.
   return { _tag: "Connected", since: of("Connected").at(-1)!.since, ...(lastSilence && { lastSilence }) }
 }
 
-/** @internal */
+/** @internal Applies a reported change to a session's state. */
 export const next = (entry: Entry, change: Change, now: number): Entry => {
   switch (change._tag) {
     case "Connected":
@@ -207,24 +209,26 @@ export const next = (entry: Entry, change: Change, now: number): Entry => {
 
 const silenceOf = (state: ConnectionState) => state._tag === "Connected" ? state.lastSilence : undefined
 
-/** States that a slow watcher may be behind. */
-const behind = 16
+/** How many states are buffered for a slow subscriber of `changes`. */
+const bufferedStates = 16
 
-/** @internal The entries of a producer, a consumer or a client, and who watches them. */
+/** @internal Holds the session states of a producer, a consumer or a client, and publishes their combined state. */
 export class Board extends Inspectable.Class implements Connection {
   private readonly entries = new Map<number, Entry>()
   private readonly pubsub: PubSub.PubSub<ConnectionState>
-  /** Undefined until somebody asks: combining thousands of entries for each change would take quadratic time. */
+  /**
+   * The combined state, computed on demand. Combining thousands of entries at each change would take quadratic time.
+   */
   private combined: ConnectionState | undefined = { _tag: "Idle" }
-  /** The entries in each state, the worst first. */
+  /** The number of sessions in each state, worst state first. */
   private readonly counts = { Failed: 0, Reconnecting: 0, Connecting: 0, Connected: 0 }
-  /** The tag that watchers have heard last; none when there is news beside the tag. */
-  private told: ConnectionState["_tag"] | undefined = "Idle"
+  /** The tag of the last published state. Undefined forces the next publish, as after a silence. */
+  private publishedTag: ConnectionState["_tag"] | undefined = "Idle"
   private serial = 0
-  /** Whether the current state has still to be published. */
-  private isNews = false
+  /** Whether a microtask is scheduled to publish the current state. */
+  private isPublishScheduled = false
 
-  /** Without it, one that has no entries any more is about to be closed. */
+  /** Whether `Idle` is a valid state. If not, losing the last session means that the owner is closing. */
   private readonly canIdle: boolean
 
   constructor(pubsub: PubSub.PubSub<ConnectionState>, canIdle: boolean) {
@@ -260,7 +264,7 @@ export class Board extends Inspectable.Class implements Connection {
   set(id: number, entry: Entry): void {
     const before = this.entries.get(id)
     if (before !== undefined) this.counts[before.tag]--
-    if (before?.silence !== entry.silence) this.told = undefined
+    if (before?.silence !== entry.silence) this.publishedTag = undefined
     this.counts[entry.tag]++
     this.entries.set(id, entry)
     this.onChanged(undefined)
@@ -282,31 +286,31 @@ export class Board extends Inspectable.Class implements Connection {
   }
 
   private onChanged(state: ConnectionState | undefined): void {
-    // The end is the end: entries that go afterwards are no news.
+    // Closed is final: sessions that are removed afterwards don't change the state.
     if (this.combined?._tag === "Closed") return
     this.combined = state
-    if (this.isNews) return
-    this.isNews = true
-    // All that is lost with a connection is one change.
+    if (this.isPublishScheduled) return
+    this.isPublishScheduled = true
+    // Publish in a microtask, so that all sessions lost with one connection cause a single change.
     queueMicrotask(() => {
-      this.isNews = false
+      this.isPublishScheduled = false
       const tag = this.combined?._tag ?? Object.entries(this.counts).find(([, count]) => count > 0)?.[0] ?? "Idle"
-      if (tag !== this.told) this.publish()
+      if (tag !== this.publishedTag) this.publish()
     })
   }
 
   private publish(): void {
     const state = this.current
-    this.told = state._tag
+    this.publishedTag = state._tag
     callUserCode(() => PubSub.publishUnsafe(this.pubsub, state))
   }
 }
 
-/** @internal A board that says `Closed` at the scope's end. */
+/** @internal Creates a state board that reports `Closed` when the scope closes. */
 export const board = (options: { readonly canIdle: boolean }): Effect.Effect<Board, never, Scope.Scope> =>
   Effect.acquireRelease(
     Effect.map(
-      PubSub.sliding<ConnectionState>({ capacity: behind, replay: 1 }),
+      PubSub.sliding<ConnectionState>({ capacity: bufferedStates, replay: 1 }),
       (pubsub) => new Board(pubsub, options.canIdle)
     ),
     (board) => Effect.sync(() => board.close())
@@ -320,8 +324,8 @@ export interface Watch {
 }
 
 /**
- * @internal An entry for one session on these boards, for as long as the scope is open; gives what the session tells its
- * changes to.
+ * @internal Registers one session on the given boards until the scope closes. Returns the function with which the
+ * session reports its state changes.
  */
 export const entry = (
   boards: ReadonlyArray<Board>,
@@ -337,12 +341,12 @@ export const entry = (
         attempts: 0,
         error: undefined
       }
-      const places = boards.map((board) => ({ board, id: board.add(entry) }))
-      const tell = (change: Change): void => {
+      const registrations = boards.map((board) => ({ board, id: board.add(entry) }))
+      const report = (change: Change): void => {
         const before = entry
         const now = clock.currentTimeMillisUnsafe()
         entry = next(before, change, now)
-        for (const { board, id } of places) board.set(id, entry)
+        for (const { board, id } of registrations) board.set(id, entry)
         if (change._tag === "Silent") return
         emit?.({
           _tag: "ConnectionStateChanged",
@@ -355,7 +359,7 @@ export const entry = (
           }
         })
       }
-      return { places, tell }
+      return { registrations, report }
     }),
-    ({ places }) => Effect.sync(() => places.forEach(({ board, id }) => board.remove(id)))
-  ).pipe(Effect.map(({ tell }) => tell))
+    ({ registrations }) => Effect.sync(() => registrations.forEach(({ board, id }) => board.remove(id)))
+  ).pipe(Effect.map(({ report }) => report))

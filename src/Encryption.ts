@@ -1,12 +1,11 @@
 /**
- * End-to-end encryption: producers encrypt what they send for the owners of public keys, consumers decrypt it with their
- * private keys, and the broker sees neither values nor keys. Compatible with the Java client.
+ * End-to-end encryption, compatible with the Java client. Producers encrypt messages with the recipients' public keys,
+ * and consumers decrypt them with their private keys. The broker sees neither the payloads nor the encryption keys.
  *
- * Keys have names, and a key source knows the keys behind the names: PEM texts, files, or whatever asks a key management
- * service. A message tells the names of its recipients' keys. Keys, ordering keys, properties and times of messages are
- * not encrypted: brokers and other clients work with them. In a batch those of single messages are.
- *
- * @since 0.1.0
+ * Each key has a name. A key source resolves names to keys, from PEM texts, files or a key management service. A
+ * message lists the names of its recipients' keys. Message keys, ordering keys, properties and timestamps are not
+ * encrypted, because brokers and other clients use them. Inside a batch, those of the individual messages are
+ * encrypted.
  */
 import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
@@ -21,34 +20,34 @@ import * as PulsarError from "./PulsarError.ts"
  * A recipient's public key: RSA, or EC on the curves P-256, P-384, P-521 and secp256k1.
  *
  * @category models
- * @since 0.1.0
  */
 export interface PublicKey {
-  /** PEM: a public key or a certificate. */
+  /** The public key or a certificate, in PEM format. */
   readonly pem: string
-  /** Travels with every message, for whoever looks for the private key: its version, say. */
+  /** Sent with every message to help consumers find the private key, for example the key's version. */
   readonly metadata?: Readonly<Record<string, string>> | undefined
 }
 
 /**
- * Knows public keys by name. Asked when a producer is made, and each time it renews its data key.
+ * A source of public keys. A producer queries it when it is created, and whenever it renews its data key.
  *
  * @category models
- * @since 0.1.0
  */
 export interface PublicKeys {
+  /** Returns the public key with this name. */
   readonly publicKey: (name: string) => Effect.Effect<PublicKey, unknown>
 }
 
 /**
- * Knows private keys (in PEM) by name. Asked for each data key that a consumer meets for the first time, which is once
- * a producer and renewal, for each partition; fails for a key it hasn't got. `metadata` is what the producer's key
- * source said of the public key.
+ * A source of private keys. A consumer queries it for each new data key: once per producer, renewal and partition.
  *
  * @category models
- * @since 0.1.0
  */
 export interface PrivateKeys {
+  /**
+   * Returns the private key with this name in PEM format, and fails if there is none. `metadata` is the metadata that
+   * the producer's key source attached to the public key.
+   */
   readonly privateKey: (
     name: string,
     metadata: Readonly<Record<string, string>>
@@ -56,25 +55,26 @@ export interface PrivateKeys {
 }
 
 /**
+ * A source of both public and private keys.
+ *
  * @category models
- * @since 0.1.0
  */
 export interface KeySource extends PublicKeys, PrivateKeys {}
 
 /**
- * How a producer encrypts.
+ * The `encryption` option of a producer.
  *
  * @category models
- * @since 0.1.0
  */
 export interface ProducerOptions {
-  /** The recipients: whoever has one of these keys can read the messages. */
+  /** The names of the recipients' public keys. Any one of the matching private keys can decrypt the messages. */
   readonly keyNames: readonly [string, ...Array<string>]
+  /** The source of the public keys. */
   readonly keys: PublicKeys
   /**
-   * What becomes of sends when the data key has to be renewed and a public key can't be had: they fail with an
-   * `EncryptionError` (`"fail"`, the default; the next ones ask again), or are **sent in plain text** (`"send"`), with a
-   * warning. Making the producer fails in any case.
+   * What happens to sends when the data key must be renewed and a public key is unavailable. With `"fail"`, the
+   * default, they fail with an `EncryptionError`, and the next send tries again. With `"send"` they are **sent in plain
+   * text**, with a warning. Creating the producer fails in both cases.
    */
   readonly onFailure?: "fail" | "send" | undefined
   /** How long one data key is used. Default 4 hours, as in Java. */
@@ -84,27 +84,24 @@ export interface ProducerOptions {
 }
 
 /**
- * How a consumer or reader decrypts.
+ * The `encryption` option of a consumer or reader.
  *
  * @category models
- * @since 0.1.0
  */
 export interface ConsumerOptions {
+  /** The source of the private keys. */
   readonly keys: PrivateKeys
   /**
-   * What becomes of a message that can't be decrypted, because none of its keys can be had, or because its bytes were
-   * changed:
+   * What happens to a message that can't be decrypted, because none of its keys is available or its bytes were altered:
    *
-   * - `"fail"`, the default: it isn't handed over. It is asked for again after `nackDelay` or `nackBackoff` (a second
-   *   at least), and comes when the key is there, here or at another consumer.
-   * - `"discard"`: it is acknowledged. It is lost.
-   * - `"consume"`: `deliveries` hands it over as it is, as an `Undecodable` with an {@link EncryptionContext}; for
-   *   everything else `onUndecodable` decides.
+   * - `"fail"`, the default: the message is not delivered. The consumer requests redelivery after `nackDelay` or
+   *   `nackBackoff` (at least a second), until this or another consumer has the key.
+   * - `"discard"`: the message is acknowledged, and so is lost.
+   * - `"consume"`: `deliveries` delivers the message still encrypted, as an `Undecodable` with an
+   *   {@link EncryptionContext}. For all other ways of receiving, `onUndecodable` decides.
    */
   readonly onFailure?: "fail" | "discard" | "consume" | undefined
-  /**
-   * How long the key source may take for one data key. What comes behind the message waits as long. Default 10 seconds.
-   */
+  /** The key source's time limit for one data key. Later messages wait while the key is fetched. Default 10 seconds. */
   readonly timeout?: Duration.Input | undefined
 }
 
@@ -112,12 +109,13 @@ export interface ConsumerOptions {
  * A data key, encrypted for one recipient.
  *
  * @category models
- * @since 0.1.0
  */
 export interface EncryptedKey {
+  /** The name of the recipient's public key. */
   readonly name: string
+  /** The data key, encrypted with that public key. */
   readonly value: Uint8Array
-  /** What the producer's key source said of the public key. */
+  /** The metadata that the producer's key source attached to the public key. */
   readonly metadata: Readonly<Record<string, string>>
 }
 
@@ -125,37 +123,39 @@ export interface EncryptedKey {
  * How one entry was encrypted: a message, a batch, or a chunk.
  *
  * @category models
- * @since 0.1.0
  */
 export interface EncryptedPart {
-  /** The data key, once for each recipient. */
+  /** The data key, encrypted once for each recipient. */
   readonly keys: ReadonlyArray<EncryptedKey>
+  /** The initialization vector for AES-GCM. */
   readonly iv: Uint8Array
-  /** The bytes of the encrypted payload, its tag included. */
+  /** The size of the encrypted payload in bytes, including its authentication tag. */
   readonly size: number
 }
 
 /**
- * How a message was encrypted. A message that still is can be decrypted with what is here: `payload` are its parts one
- * behind the other, each to be decrypted on its own (AES-256-GCM, the tag behind it); then all of it is decompressed
- * (`compression`, `uncompressedSize`) and, with `batchSize` above 0, is a batch of so many messages.
+ * Describes how a message was encrypted, with everything needed to decrypt it later.
+ *
+ * The `payload` of a message that is still encrypted is the concatenation of its `parts`. Decrypt each part separately
+ * with AES-256-GCM; the tag follows the ciphertext. Then decompress the whole (`compression`, `uncompressedSize`). If
+ * `batchSize` is above 0, the result is a batch of that many messages.
  *
  * @category models
- * @since 0.1.0
  */
 export interface EncryptionContext {
   /** Whether the payload is still encrypted. */
   readonly isEncrypted: boolean
-  /** The keys of the first part. Those of others are the same, unless a producer does it in its own way. */
+  /** The encrypted data keys of the first part. Other parts have the same keys, unless a producer chose differently. */
   readonly keys: ReadonlyArray<EncryptedKey>
-  /** One, or one for each chunk. */
+  /** The encrypted parts: one for a plain message or a batch, one per chunk for a chunked message. */
   readonly parts: ReadonlyArray<EncryptedPart>
-  /** By its name; a number of the protocol that isn't known here as text. */
+  /** The name of the compression type. An unknown type is given as its protocol number, in text. */
   readonly compression: string
+  /** The size of the decrypted payload after decompression, in bytes. */
   readonly uncompressedSize: number
-  /** 0 outside a batch. */
+  /** The number of messages in the batch, or 0 if the entry is not a batch. */
   readonly batchSize: number
-  /** Why it could not be decrypted. Undefined when it was, and when the consumer has no option `encryption`. */
+  /** Why decryption failed. `undefined` if it succeeded, or if the consumer has no `encryption` option. */
   readonly error?: PulsarError.EncryptionError | undefined
 }
 
@@ -165,10 +165,9 @@ const unknown = (kind: "private" | "public", keyName: string) =>
   )
 
 /**
- * Keys that are at hand, as PEM texts by name.
+ * Creates a key source from PEM texts, given by key name.
  *
- * **Example** (A key pair from the environment)
- *
+ * @example A key pair from the environment
  * ```ts
  * import { Config, Effect } from "effect"
  * import { Encryption } from "effect-pulsar"
@@ -182,7 +181,6 @@ const unknown = (kind: "private" | "public", keyName: string) =>
  * ```
  *
  * @category constructors
- * @since 0.1.0
  */
 export const fromPem = (options: {
   readonly publicKeys?: Readonly<Record<string, string>> | undefined
@@ -198,11 +196,10 @@ export const fromPem = (options: {
 }
 
 /**
- * Keys in PEM files, by name. A file is read each time its key is needed: keys that are replaced in place need no
- * restart, and one that comes later is found.
+ * Creates a key source from PEM files, given by key name. A file is read each time its key is needed, so a key can be
+ * replaced or added without a restart.
  *
  * @category constructors
- * @since 0.1.0
  */
 export const fromFiles = (options: {
   readonly publicKeys?: Readonly<Record<string, string>> | undefined

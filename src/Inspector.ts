@@ -2,8 +2,6 @@
  * A read-only web page that shows what a client does: connections, producers, consumers, chunked messages and incidents.
  *
  * The page shows names and numbers, and no payloads, keys, properties or credentials. It has no login of its own.
- *
- * @since 0.1.0
  */
 import * as Effect from "effect/Effect"
 import type { HttpRouter } from "effect/http/HttpRouter"
@@ -19,8 +17,7 @@ export { type ConnectionView, type Snapshot, snapshot } from "./Inspector/snapsh
 /**
  * Adds the page to the application's router, at `/pulsar` by default. The same path with `?json` gives the page's data.
  *
- * **Example** (The page on a port of its own)
- *
+ * @example The page on a port of its own
  * ```ts
  * import { NodeHttpServer } from "@effect/platform-node"
  * import { Layer } from "effect"
@@ -34,14 +31,14 @@ export { type ConnectionView, type Snapshot, snapshot } from "./Inspector/snapsh
  * ```
  *
  * @category layers
- * @since 0.1.0
  */
 export function layer(
   options?: Options & { readonly topics?: undefined }
 ): Layer.Layer<never, never, HttpRouter | PulsarClient>
+/** Adds the page with the option `topics`, which needs a `PulsarAdmin`. */
 export function layer(options: Options): Layer.Layer<never, never, HttpRouter | PulsarClient | PulsarAdmin>
 export function layer(options: Options = {}): Layer.Layer<never, never, HttpRouter | PulsarClient | PulsarAdmin> {
-  // Loaded here, so that programs without the page do not load an HTTP server.
+  // Import lazily, so that programs without the page don't load an HTTP server.
   return Layer.unwrap(
     Effect.map(Effect.promise(() => import("./Inspector/routes.ts")), ({ routes }) => routes(options))
   )

@@ -1,8 +1,6 @@
 /**
- * What a consumer receives: whole messages with a decoded value, and, visibly apart from them, what could not be
- * decoded or put together.
- *
- * @since 0.1.0
+ * The messages that a consumer or reader delivers. A {@link Message} has a decoded value. Messages that could not be
+ * decoded or assembled have types of their own.
  */
 import type * as Effect from "effect/Effect"
 import * as Equal from "effect/Equal"
@@ -24,13 +22,7 @@ import type { MessageMetadata, SingleMessageMetadata } from "./Protocol/PulsarAp
 import * as Uint64 from "./Protocol/uint64.ts"
 import type { DecodeError, PulsarError } from "./PulsarError.ts"
 
-export type {
-  /**
-   * @category models
-   * @since 0.1.0
-   */
-  ChunkInfo
-}
+export type { ChunkInfo }
 
 /** Caches a value in a message, unless the application has frozen it. `#` fields would break a Proxy or a copy of the message. */
 const remember = <A>(message: Envelope, field: "source" | "id", value: A): A => {
@@ -39,31 +31,33 @@ const remember = <A>(message: Envelope, field: "source" | "id", value: A): A => 
 }
 
 /**
- * Everything about a message but its value. The three kinds of {@link Delivery} have it in common.
+ * The metadata and payload of a received message, without its value. All three kinds of {@link Delivery} extend it.
  *
  * @category models
- * @since 0.1.0
  */
 export class Envelope {
   declare readonly _tag: Delivery<unknown>["_tag"]
   /** @internal */
   readonly received: DeliveredEntry
-  /** The index in the batch, -1 outside a batch. */
+  /** The message's index in its batch, or -1 if it was not batched. */
   readonly batchIndex: number
   /**
-   * The bytes as they were sent, decrypted and decompressed. `null` for a tombstone, and for a streamed message.
+   * The payload, decrypted and decompressed. It is `null` for a tombstone and for a streamed message.
+   *
+   * The array is a view: its `buffer` may hold other bytes from the broker. Copy it with `slice()` before you keep it
+   * for long or pass it to a worker thread.
    *
    * This is a view: its `buffer` may hold other bytes from the broker. Copy it with `slice()` before you keep it for long, or
    * pass it to a worker thread.
    */
   payload: Uint8Array | null
-  /** The message's own metadata in a batch, or the batch until somebody looks. */
+  /** A batched message's own metadata. It starts as the whole batch, and is parsed on first access. */
   private readonly source: SingleMessageMetadata | BatchView | undefined
   private readonly ownSequenceId: number
   private readonly id: MessageId | undefined
-  /** @internal The broker's permits that are given back when the message is handed over. */
+  /** @internal The flow permits to return to the broker when this message is delivered to the application. */
   permits: number
-  /** @internal What it counts for in the bytes that wait for the application; 0 once it is handed over. */
+  /** @internal The bytes that this message counts against the receive queue's limit; 0 once it is delivered. */
   heldBytes = 0
   /** @internal Whether the payload is decompressed. */
   isReady = false
@@ -85,14 +79,14 @@ export class Envelope {
     this.permits = permits
   }
 
-  /** @internal The same message, without a value. */
+  /** @internal Returns a copy of this message that carries a decode error in place of a value. */
   undecodable(error: DecodeError): UndecodableMessage {
     const { batchIndex, isReady, ownSequenceId, payload, received } = this
     const message = new UndecodableMessage(received, batchIndex, payload, this.source, ownSequenceId, 0)
     return Object.assign(message, { error, isReady })
   }
 
-  /** @internal The same message as it waited in the queue: it keeps no value in memory. */
+  /** @internal Returns a copy of this message without its decoded value, so that the value can be garbage collected. */
   undecoded(): Message<never> {
     const { batchIndex, ownSequenceId, payload, received } = this
     const message = new Message<never>(received, batchIndex, payload, this.source, ownSequenceId, 0)
@@ -100,7 +94,7 @@ export class Envelope {
     return message
   }
 
-  /** @internal As `undecoded`, and it keeps no other message's bytes in memory either. */
+  /** @internal Like `undecoded`, but also copies the payload out of a buffer that it shares with other messages. */
   compacted(): Message<never> {
     const { batchIndex, ownSequenceId, payload, received, single } = this
     const bytes = payload === null ? null : standalone(payload)
@@ -109,7 +103,7 @@ export class Envelope {
     return message
   }
 
-  /** @internal The bytes that it keeps in memory: all of a buffer that it shares. */
+  /** @internal The buffer that this message keeps alive, which other messages may share. */
   get buffer(): ArrayBufferLike | undefined {
     return this.source instanceof BatchView ? this.source.buffer : this.payload?.buffer
   }
@@ -124,11 +118,11 @@ export class Envelope {
   }
 
   /**
-   * Covers every chunk: acknowledging by it settles the whole message. Of one that is read as it comes (`assembly:
-   * "stream"`) those that have come.
+   * The message's id. For a chunked message it covers every chunk, so acknowledging the id acknowledges the whole
+   * message. For a streamed message (`assembly: "stream"`) it covers the chunks received so far.
    */
   get messageId(): MessageId {
-    // One that is read as it comes grows until it is whole.
+    // A streamed message's id grows with each chunk, so the cached id is valid only once the message is complete.
     if (this.id !== undefined && this.received.streamed?.isComplete !== false) return this.id
     const { batchSize, chunk, entries, partition } = this.received
     const { entryId, ledgerId } = entries[entries.length - 1]
@@ -137,19 +131,19 @@ export class Envelope {
     return remember(this, "id", id)
   }
 
-  /** The topic, with its partition on a partitioned one. */
+  /** The topic's full name, with the suffix `-partition-N` on a partitioned topic. */
   get topic(): string {
     return this.received.topic
   }
 
-  /** The key as text; of a key that was sent as bytes, those bytes in base64. */
+  /** The message key as text. A key that was sent as bytes is given in base64. */
   get key(): string | undefined {
     if (this.source instanceof BatchView) return this.source.keyAt(this.batchIndex)
     const source = this.single ?? (this.received.batchSize > 0 ? undefined : this.metadata)
     return source !== undefined && Object.hasOwn(source, "partitionKey") ? source.partitionKey : undefined
   }
 
-  /** @internal The key as a producer takes it: bytes when it was sent as bytes. */
+  /** @internal The key in the form that `send` accepts: bytes if it was sent as bytes, otherwise text. */
   get sentKey(): string | Uint8Array | undefined {
     return (this.single ?? this.metadata).partitionKeyB64Encoded ? this.keyBytes : this.key
   }
@@ -159,95 +153,108 @@ export class Envelope {
     return (this.received.batchSize > 0 ? this.single : this.metadata)?.nullPartitionKey === true
   }
 
-  /** The key as bytes. */
+  /** The message key as bytes. A text key is given in UTF-8. */
   get keyBytes(): Uint8Array | undefined {
     const { key } = this
     if (key === undefined) return undefined
     return Buffer.from(key, (this.single ?? this.metadata).partitionKeyB64Encoded ? "base64" : "utf8")
   }
 
+  /** The ordering key that the producer set. Key_Shared subscriptions dispatch by it in place of the message key. */
   get orderingKey(): Uint8Array | undefined {
     const source = this.single ?? (this.received.batchSize > 0 ? undefined : this.metadata)
     return source !== undefined && Object.hasOwn(source, "orderingKey") ? source.orderingKey : undefined
   }
 
+  /** The properties that the producer set. */
   get properties(): Readonly<Record<string, string>> {
     if (this.source instanceof BatchView) return this.source.propertiesAt(this.batchIndex)
     const pairs = this.received.batchSize > 0 ? this.single?.properties ?? [] : this.metadata.properties
     return fromPairs(pairs)
   }
 
-  /** When the producer sent it, in milliseconds since 1970. */
+  /** The time at which the producer published the message, in milliseconds since 1970. */
   get publishTime(): number {
     return Uint64.toNumber(this.metadata.publishTime)
   }
 
-  /** When what it tells of happened, in milliseconds since 1970, if the producer said. */
+  /** The event time that the producer set, in milliseconds since 1970. `undefined` if it set none. */
   get eventTime(): number | undefined {
     const source = this.received.batchSize > 0 ? this.single : this.metadata
     const time = source === undefined ? 0 : Uint64.toNumber(source.eventTime)
     return time === 0 ? undefined : time
   }
 
-  /** The broker's version of the schema that the producer registered; undefined when it registered none. */
+  /**
+   * The version that the broker assigned to the producer's schema. `undefined` if the producer registered no schema.
+   */
   get schemaVersion(): Uint8Array | undefined {
     const { schemaVersion } = this.metadata
     return schemaVersion.length === 0 ? undefined : schemaVersion
   }
 
   /**
-   * The schema that the message was written with; undefined when its producer registered none. A consumer asks the broker
-   * once for each version. Fails with a `DecodeError` when the schema was deleted or can't be read.
+   * The schema that the message was written with, or `undefined` if its producer registered none. A consumer fetches
+   * each version from the broker once. Fails with a `DecodeError` if the schema was deleted or is unreadable.
    */
   get schema(): Effect.Effect<SchemaInfo | undefined, PulsarError> {
     return this.received.session.schemas.schemaOf(this.received)
   }
 
+  /** The name of the producer that sent the message. */
   get producerName(): string {
     return this.metadata.producerName
   }
 
+  /** The sequence id that the producer assigned to the message. */
   get sequenceId(): number {
     return this.ownSequenceId >= 0
       ? this.ownSequenceId
       : Uint64.toNumber(this.metadata.sequenceId) + Math.max(0, this.batchIndex)
   }
 
-  /** How often the broker has delivered it before, as far as the broker counts; the highest over the chunks. */
+  /**
+   * The broker's count of earlier deliveries of this message. For a chunked message, the highest count of its chunks.
+   */
   get redeliveryCount(): number {
     return this.received.redeliveryCount
   }
 
-  /** Absent for a message of one entry. */
+  /** Details of a chunked message's chunks. `undefined` if the message was not chunked. */
   get chunk(): ChunkInfo | undefined {
     return this.received.chunk
   }
 
+  /** Whether the message was sent in chunks. */
   get isChunked(): boolean {
     return this.received.chunk !== undefined
   }
 
+  /** Whether the message is complete. It is `false` only for a chunked message that lacks chunks. */
   get isComplete(): boolean {
     return this.received.chunk?.complete !== false
   }
 
-  /** The broker messages it was: 1, or its chunks (those that arrived, when it is incomplete). */
+  /** The number of broker entries that were received for this message: 1, or the number of chunks that arrived. */
   get numBrokerMessages(): number {
     return this.received.chunk?.receivedChunks ?? 1
   }
 
-  /** The position on the topic that a broker with broker entry metadata gives, counted in messages. */
+  /**
+   * The message's index on the topic, counted in messages. `undefined` unless the broker sends broker entry metadata.
+   */
   get brokerIndex(): bigint | undefined {
     const { batchSize, brokerEntryMetadata } = this.received
-    // The entry has the index of its last message.
-    const behind = batchSize > 0 ? batchSize - 1 - this.batchIndex : 0
+    // The broker's index for a batch is that of its last message.
+    const laterInBatch = batchSize > 0 ? batchSize - 1 - this.batchIndex : 0
     return brokerEntryMetadata !== undefined && Object.hasOwn(brokerEntryMetadata, "index")
-      ? Uint64.toBigInt(brokerEntryMetadata.index) - BigInt(behind)
+      ? Uint64.toBigInt(brokerEntryMetadata.index) - BigInt(laterInBatch)
       : undefined
   }
 
   /**
-   * How it was encrypted, and whether it still is. Undefined when it wasn't.
+   * How the message was encrypted, and whether it still is. `undefined` if it was sent unencrypted. After decryption,
+   * `raw` has no encryption fields.
    *
    * Of a message that is decrypted `raw` says nothing of encryption.
    */
@@ -255,12 +262,12 @@ export class Envelope {
     return contextOf(this.received.metadata, this.received.batchSize)
   }
 
-  /** The metadata of the entry, or of each chunk in order, as they travelled; see `encryption`. */
+  /** The protocol metadata of the entry, or of each chunk in order. For the encryption fields see `encryption`. */
   get raw(): ReadonlyArray<MessageMetadata> {
     return this.received.metadata
   }
 
-  /** What logs show of it: neither its value nor its payload, which may be large and nobody else's business. */
+  /** Returns the metadata for logs. It omits the value and the payload, which may be large or confidential. */
   toJSON(): object {
     const { _tag, chunk, eventTime, key, messageId, payload, producerName, properties } = this
     return {
@@ -280,6 +287,7 @@ export class Envelope {
     }
   }
 
+  /** Formats the metadata of `toJSON` as text. */
   toString(): string {
     return Formatter.format(this.toJSON())
   }
@@ -301,53 +309,51 @@ export class Envelope {
 }
 
 /**
- * A whole message.
+ * A complete message with a decoded value.
  *
  * @category models
- * @since 0.1.0
  */
 export class Message<out A> extends Envelope {
   override readonly _tag = "Message"
-  /** What the topic's codec made of the payload. */
+  /** The value that the topic's codec decoded from the payload. */
   declare readonly value: A
 }
 
 /**
- * A message whose bytes the topic's codec could not turn into a value, or that is still encrypted (see `encryption`).
- * Nothing has been acknowledged.
+ * A message that the topic's codec could not decode, or that is still encrypted (see `encryption`). It has not been
+ * acknowledged.
  *
  * @category models
- * @since 0.1.0
  */
 export class UndecodableMessage extends Envelope {
   override readonly _tag = "Undecodable"
-  /** Why there is no value. */
+  /** Why the payload could not be decoded. */
   declare readonly error: DecodeError
 
+  /** Returns the metadata and the error text for logs. */
   override toJSON(): object {
     return { ...super.toJSON(), error: this.error.message }
   }
 }
 
 /**
- * What arrived of a chunked message that can't be completed. `payload` are its chunks in order, one behind the other,
- * still compressed: opaque bytes, never the message. Nothing has been acknowledged.
+ * The received part of a chunked message that can't be completed. `payload` is the concatenation of those chunks, still
+ * compressed, and can't be decoded. The chunks have not been acknowledged.
  *
  * @category models
- * @since 0.1.0
  */
 export class IncompleteMessage extends Envelope {
   override readonly _tag = "Incomplete"
 
+  /** Why the message could not be completed. */
   get reason(): IncompleteReason {
     return this.received.chunk!.reason!
   }
 }
 
 /**
- * Everything that a consumer can be handed.
+ * Anything that a consumer can deliver: a decoded message, an undecodable message or an incomplete chunked message.
  *
  * @category models
- * @since 0.1.0
  */
 export type Delivery<A> = Message<A> | UndecodableMessage | IncompleteMessage

@@ -1,13 +1,13 @@
 /**
- * The name of a message on a topic: ledger, entry, partition and, for a message of a batch, its index.
+ * Message ids. An id consists of a ledger id, an entry id, a partition and, for a batched message, a batch index.
  *
- * A chunked message spans several entries. Its id is the last chunk's, and knows the others: `chunks` lists all of
- * them for a message that this process sent or received, `firstChunk` alone survives the trip through bytes.
+ * A chunked message spans several entries, and its id is that of the last chunk. For a message that this process sent
+ * or received, `chunks` lists all entries. Only `firstChunk` survives serialization to bytes. Order and equality
+ * compare ledger, entry, partition and batch index. So a chunked id equals the plain id of its last chunk, and has the
+ * same hash.
  *
  * Order and equality look at (ledger, entry, partition, batch index), so a chunked id equals the plain id of its last
  * chunk, and their hashes agree.
- *
- * @since 0.1.0
  */
 import * as Equal from "effect/Equal"
 import * as Hash from "effect/Hash"
@@ -19,30 +19,35 @@ import { pulsar } from "./Protocol/PulsarApiGenerated.js"
 import * as Uint64 from "./Protocol/uint64.ts"
 
 /**
+ * The property that marks an object as a {@link MessageId}.
+ *
  * @category type IDs
- * @since 0.1.0
  */
 export const TypeId = "~effect-pulsar/MessageId"
 
 /**
- * The place of one entry on a topic.
+ * The position of one entry on a topic.
  *
  * @category models
- * @since 0.1.0
  */
 export interface EntryId {
+  /** The id of the BookKeeper ledger that holds the entry. */
   readonly ledgerId: bigint
+  /** The entry's number within its ledger. */
   readonly entryId: bigint
 }
 
 /**
+ * Identifies a message on a topic. Use it to acknowledge, to seek, or to start a reader.
+ *
  * @category models
- * @since 0.1.0
  */
 export class MessageId implements EntryId, Equal.Equal {
   readonly [TypeId] = TypeId
   readonly _tag = "MessageId"
+  /** The id of the BookKeeper ledger that holds the message. */
   readonly ledgerId: bigint
+  /** The number of the message's entry within its ledger. */
   readonly entryId: bigint
   /** The partition's index, -1 on a topic without partitions. */
   readonly partition: number
@@ -50,9 +55,9 @@ export class MessageId implements EntryId, Equal.Equal {
   readonly batchIndex: number
   /** The number of messages in the batch, 0 outside a batch. */
   readonly batchSize: number
-  /** Every chunk's entry in order, the last being this id's own; absent for a message of one entry. */
+  /** The entries of all chunks in order, ending with this id's own entry. `undefined` if the message is not chunked. */
   readonly chunks: ReadonlyArray<EntryId> | undefined
-  /** The first chunk's entry; absent for a message of one entry. */
+  /** The entry of the first chunk. `undefined` if the message is not chunked. */
   readonly firstChunk: EntryId | undefined
 
   constructor(
@@ -81,7 +86,7 @@ export class MessageId implements EntryId, Equal.Equal {
     return Hash.string(`${signed(this.ledgerId)}:${signed(this.entryId)}:${this.partition}:${this.batchIndex}`)
   }
 
-  /** `ledger:entry:partition`, with `:batchIndex` for a message of a batch, as the Java client writes it. */
+  /** Formats the id as `ledger:entry:partition`, plus `:batchIndex` for a batched message, as the Java client does. */
   toString(): string {
     const text = `${signed(this.ledgerId)}:${signed(this.entryId)}:${this.partition}`
     const own = this.batchIndex < 0 ? text : `${text}:${this.batchIndex}`
@@ -90,6 +95,7 @@ export class MessageId implements EntryId, Equal.Equal {
       : `${signed(this.firstChunk.ledgerId)}:${signed(this.firstChunk.entryId)}:${this.partition};${own}`
   }
 
+  /** Returns the same text as `toString`. */
   toJSON(): string {
     return this.toString()
   }
@@ -100,7 +106,7 @@ export class MessageId implements EntryId, Equal.Equal {
   }
 }
 
-/** @internal By place on the topic: negative when `a` lies before `b`. */
+/** @internal Compares entries by position on the topic: negative if `a` comes before `b`. */
 export const compareEntries = (a: EntryId, b: EntryId): number =>
   a.ledgerId !== b.ledgerId
     ? a.ledgerId < b.ledgerId ? -1 : 1
@@ -110,27 +116,31 @@ export const compareEntries = (a: EntryId, b: EntryId): number =>
     ? -1
     : 1
 
-/** @internal The place just before an entry; of a ledger's first entry it is -1, which a broker understands. */
+/**
+ * @internal The position just before an entry. Before a ledger's first entry that is entry -1, which brokers accept.
+ */
 export const before = ({ entryId, ledgerId }: EntryId): EntryId => ({ ledgerId, entryId: entryId - 1n })
 
-/** @internal The entry that lies furthest in front on the topic. */
+/** @internal The earliest of the given entries. */
 export const firstOf = (entries: ReadonlyArray<EntryId>): EntryId =>
   entries.reduce((first, entry) => compareEntries(entry, first) < 0 ? entry : first)
 
-/** @internal The entry that lies furthest back. */
+/** @internal The latest of the given entries. */
 export const lastOf = (entries: ReadonlyArray<EntryId>): EntryId =>
   entries.reduce((last, entry) => compareEntries(last, entry) < 0 ? entry : last)
 
-/** @internal An entry as a key of a map. */
+/** @internal Formats an entry id for use as a map key. */
 export const keyOf = ({ entryId, ledgerId }: EntryId): string => `${ledgerId}:${entryId}`
 
-/** @internal The one of two that lies further back. */
+/** @internal The later of two entries. */
 export const further = (a: EntryId | undefined, b: EntryId): EntryId =>
   a === undefined || compareEntries(a, b) < 0 ? b : a
 
 const signed = (value: bigint): bigint => BigInt.asIntN(64, value)
 
-/** 2^64-1 is a broker's -1, as in the last id of an empty topic: before 0, not behind everything. */
+/**
+ * Compares as signed numbers. A broker sends -1 as 2^64-1, as in an empty topic's last id, and it must sort before 0.
+ */
 const compareSigned = (self: bigint, that: bigint): -1 | 0 | 1 => {
   if (self === that) return 0
   const a = signed(self)
@@ -138,11 +148,13 @@ const compareSigned = (self: bigint, that: bigint): -1 | 0 | 1 => {
   return a === b ? 0 : a < b ? -1 : 1
 }
 
-/** @internal Compares a broker's positions, where entry -1 lies in front of a ledger's first entry. */
+/** @internal Compares broker positions, in which entry -1 comes before a ledger's first entry. */
 export const comparePositions = (a: EntryId, b: EntryId): number =>
   compareSigned(a.ledgerId, b.ledgerId) || compareSigned(a.entryId, b.entryId)
 
-/** @internal Whether a broker's position names an entry. Entry -1 lies in front of a ledger, as in an empty topic. */
+/**
+ * @internal Whether a broker position names a real entry. Entry -1, as on an empty topic, is before the ledger's start.
+ */
 export const isEntry = ({ entryId }: EntryId): boolean => signed(entryId) >= 0n
 
 const compare = (self: MessageId, that: MessageId): -1 | 0 | 1 => {
@@ -156,44 +168,41 @@ const compare = (self: MessageId, that: MessageId): -1 | 0 | 1 => {
 }
 
 /**
+ * Tells whether a value is a {@link MessageId}.
+ *
  * @category guards
- * @since 0.1.0
  */
 export const isMessageId = (u: unknown): u is MessageId => typeof u === "object" && u !== null && TypeId in u
 
 /**
- * By ledger, entry, partition, batch index.
+ * Orders message ids by ledger, then entry, partition and batch index.
  *
  * @category instances
- * @since 0.1.0
  */
 export const Order: Order_.Order<MessageId> = Order_.make(compare)
 
 /**
- * Before every message of a topic.
+ * The position before every message of a topic.
  *
  * @category constants
- * @since 0.1.0
  */
 export const earliest: MessageId = new MessageId(Uint64.max, Uint64.max)
 
 /**
- * Behind every message of a topic.
+ * The position after every message of a topic.
  *
  * @category constants
- * @since 0.1.0
  */
 export const latest: MessageId = new MessageId(0x7fffffffffffffffn, 0x7fffffffffffffffn)
 
 /**
- * The bytes of an id, the same that the Java client writes (`MessageIdData`; a chunked id holds its first chunk).
+ * Serializes an id to the same bytes as the Java client (`MessageIdData`). A chunked id includes its first chunk.
  *
  * @category encoding
- * @since 0.1.0
  */
 export const toBytes = (self: MessageId): Uint8Array => {
   const { firstChunkMessageId, ...own } = toProto(self)
-  // Java (4.2.4) writes the batch size always, so that equal ids have equal bytes only if we do too
+  // Java (4.2.4) always writes the batch size. Do the same, so that equal ids have equal bytes in both clients.
   return pulsar.proto.MessageIdData.encode({
     ...own,
     batchSize: self.batchSize,
@@ -202,10 +211,9 @@ export const toBytes = (self: MessageId): Uint8Array => {
 }
 
 /**
- * An id from its bytes. Of a chunked message it knows the first and the last chunk only.
+ * Parses a serialized id. The id of a chunked message then knows only its first and last chunk.
  *
  * @category encoding
- * @since 0.1.0
  */
 export const fromBytes = (bytes: Uint8Array): Result.Result<MessageId, Error> =>
   Result.try({

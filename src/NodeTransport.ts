@@ -1,7 +1,5 @@
 /**
- * TCP and TLS sockets of Node.js for the client. The only module of the client that imports platform-node.
- *
- * @since 0.1.0
+ * The TCP and TLS transport for Node.js. It is the only module of the client that imports `@effect/platform-node`.
  */
 import * as NodeSocket from "@effect/platform-node/NodeSocket"
 import * as Effect from "effect/Effect"
@@ -16,18 +14,20 @@ import { makeSecureContext } from "./NodeTransport/secureContext.ts"
 import * as PulsarError from "./PulsarError.ts"
 import { type TlsOptions, Transport } from "./Transport.ts"
 
-/** How long a socket that is closed may take to get rid of what was written. A peer that reads nothing would keep it. */
+/**
+ * How long a closing socket may take to flush its writes. Without a limit, a peer that never reads would keep it open.
+ */
 const lingerMillis = 1000
 
-/** What one read of a plain socket may bring. At Node's own 64 KiB large messages arrive a fifth slower. */
+/** The read buffer size of a plain socket. With Node's default of 64 KiB, large messages arrive a fifth slower. */
 const readBytes = 256 * 1024
 
 /**
- * `onread` is for Node itself. Effect's socket listens for `readable`, and Bun reads a socket that has both only once.
+ * Use `onread` only on Node itself. Effect's socket listens for `readable`, and Bun reads a socket with both only once.
  */
 const hasOnread = !("Bun" in globalThis || "Deno" in globalThis)
 
-/** Ends a socket behind what was written. */
+/** Closes a socket after its pending writes are flushed. */
 const end = (socket: Net.Socket): void => {
   if (socket.closed) return
   socket.destroySoon()
@@ -36,7 +36,7 @@ const end = (socket: Net.Socket): void => {
   socket.once("close", () => clearTimeout(timer))
 }
 
-/** Dials; the scope's end closes the socket. `ready` is the event after which it can be used. */
+/** Opens a socket that closes with the scope. `ready` names the event after which the socket is usable. */
 const dial = (
   connect: () => Net.Socket,
   ready: "connect" | "secureConnect"
@@ -54,7 +54,7 @@ const dial = (
         isReady = true
         resume(Effect.succeed(opening))
       })
-      // It stays: an error without a listener would end the process.
+      // Keep this listener after connecting: an error event without a listener would crash the process.
       opening.on("error", (cause) => {
         resume(Effect.fail(new Socket.SocketError({ reason: new Socket.SocketOpenError({ kind: "Unknown", cause }) })))
       })
@@ -63,32 +63,32 @@ const dial = (
   })
 
 /**
- * A plain socket whose reads all go into one buffer: what a pull gives is good until the next pull. Node's own streams make
- * two new buffers a read, and what comes in large messages leaves a hundred megabytes of them to be collected.
+ * A plain TCP socket that reads into one reused buffer, so a pull's bytes are valid only until the next pull. Node's
+ * streams allocate two buffers per read, which leaves a hundred megabytes of garbage with large messages.
  */
 const plain = (host: string, port: number): Effect.Effect<Socket.Socket> => {
   type Resume = (effect: Effect.Effect<readonly [Uint8Array], Socket.SocketError>) => void
   const buffer = Buffer.allocUnsafeSlow(readBytes)
   let socket: Net.Socket | undefined
   let waiting: Resume | undefined
-  /** Read, and not pulled: the pull that waited for it was interrupted. */
+  /** Bytes that were read after the waiting pull was interrupted. The next pull returns them. */
   let ready: Uint8Array | undefined
   let pull: Effect.Effect<readonly [Uint8Array], Socket.SocketError>
   const connect = () =>
     socket = Net.connect({
       host,
       port,
-      // Frames are written once a microtask as one write: Nagle has nothing to gather.
+      // Frames are already combined into one write per microtask, so Nagle's algorithm would only add delay.
       noDelay: true,
       onread: {
-        // Node asks after each read. A target's room is up to date only when its owner waits for more.
+        // Node asks for the next buffer after each read. A read target's free space is current only while a pull waits.
         buffer: () => (waiting && readTargets.get(pull)?.room?.subarray(0, readBytes)) ?? buffer,
         callback: (count, filled) => {
           const resume = waiting
           waiting = undefined
           if (resume === undefined) ready = filled.subarray(0, count)
           else resume(Effect.succeed([filled.subarray(0, count)]))
-          // Nothing is read into the buffer before the next pull, which may have come already.
+          // Pause the socket unless the next pull is already waiting, so that unread bytes aren't overwritten.
           return waiting !== undefined
         }
       }
@@ -99,7 +99,7 @@ const plain = (host: string, port: number): Effect.Effect<Socket.Socket> => {
       reader: Effect.gen(function*() {
         const reader = yield* inner.reader
         let end: Socket.SocketError | undefined
-        // The other reader isn't asked: it would start the next read while this one is looked at.
+        // Don't pull from the inner reader: it would start the next read while the buffer is still in use.
         const ended = (reason: Socket.SocketErrorReason) => {
           end ??= new Socket.SocketError({ reason })
           waiting?.(Effect.fail(end))
@@ -128,8 +128,9 @@ const secureContext = (tls: TlsOptions): Effect.Effect<Tls.SecureContext, Pulsar
   Effect.mapError(Effect.fromResult(makeSecureContext(tls)), (message) => PulsarError.invalidConfig("connect", message))
 
 /**
+ * Provides a `Transport` that opens TCP and TLS sockets with Node.js.
+ *
  * @category layers
- * @since 0.1.0
  */
 export const layer: Layer.Layer<Transport> = Layer.succeed(Transport, {
   connect: ({ host, port, tls }) => {

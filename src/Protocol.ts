@@ -1,12 +1,11 @@
 /**
- * The messages of Pulsar's protocol as types, under its own names: what `raw` of a received message holds, and what a
- * `TestBroker` is scripted with. `PulsarApi.proto` in the package explains them. There is nothing to call.
- *
- * @since 0.1.0
+ * The types of Pulsar's binary protocol, under the protocol's own names. They describe `raw` of a received message, and
+ * the commands in a `TestBroker` script. `PulsarApi.proto` in the package documents them. This module has only types.
  */
 
 /**
+ * The generated types of all protocol messages.
+ *
  * @category models
- * @since 0.1.0
  */
 export type * from "./Protocol/PulsarApiGenerated.js"

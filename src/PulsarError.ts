@@ -1,26 +1,24 @@
 /**
- * The one error of this package: {@link PulsarError}, with a `reason` that says what kind of failure it is and whether
- * trying again can help. Programs match on the reason with `Effect.catchReason("PulsarError", ...)`.
+ * The error of this package: {@link PulsarError}. Its `reason` gives the kind of failure, and tells whether a retry can
+ * help. Match on the reason with `Effect.catchReason("PulsarError", ...)`.
  *
- * A failure to encode or decode a user's value is a reason too ({@link EncodeError}, {@link DecodeError}), so that a
- * send has one error channel.
- *
- * @since 0.1.0
+ * A failure to encode or decode a value is a reason too ({@link EncodeError}, {@link DecodeError}), so a send has a
+ * single error type.
  */
 import * as Schema from "effect/Schema"
 
 const id = "effect-pulsar/PulsarError"
 
 /**
- * No connection to a broker could be made, or one broke.
+ * A connection to a broker could not be established, or was lost.
  *
  * @category errors
- * @since 0.1.0
  */
 export class ConnectionError extends Schema.TaggedError<ConnectionError>(`${id}/ConnectionError`)("ConnectionError", {
   message: Schema.String,
   cause: Schema.optional(Schema.Defect())
 }) {
+  /** Whether retrying the same operation later can succeed. */
   get isRetryable(): boolean {
     return true
   }
@@ -30,45 +28,44 @@ export class ConnectionError extends Schema.TaggedError<ConnectionError>(`${id}/
  * The broker did not answer a request, or acknowledge a message, in time.
  *
  * @category errors
- * @since 0.1.0
  */
 export class TimeoutError extends Schema.TaggedError<TimeoutError>(`${id}/TimeoutError`)("TimeoutError", {
   message: Schema.String,
-  /** How long was waited, in milliseconds. */
+  /** The time limit that was exceeded, in milliseconds. */
   afterMillis: Schema.Number
 }) {
+  /** Whether retrying the same operation later can succeed. */
   get isRetryable(): boolean {
     return true
   }
 }
 
 /**
- * The broker did not accept who we say we are, or no credentials could be had.
+ * The broker rejected the client's credentials, or the credentials could not be loaded.
  *
  * @category errors
- * @since 0.1.0
  */
 export class AuthenticationError
   extends Schema.TaggedError<AuthenticationError>(`${id}/AuthenticationError`)("AuthenticationError", {
     message: Schema.String,
-    /** The credentials had been kept from an earlier connection; the next attempt has fresh ones. */
+    /** The rejected credentials were cached from an earlier connection. The next attempt uses fresh ones. */
     outdated: Schema.optional(Schema.Boolean),
     /** The source of the credentials is unreachable or overloaded at the moment. */
     temporary: Schema.optional(Schema.Boolean),
     cause: Schema.optional(Schema.Defect())
   })
 {
+  /** Whether retrying the same operation later can succeed. */
   get isRetryable(): boolean {
     return this.outdated === true || this.temporary === true
   }
 }
 
 /**
- * TLS was refused: the broker's certificate is not accepted here (another authority, another name, expired), or the
- * client's is not accepted there. `code` is the name that OpenSSL or Node.js has for it.
+ * The TLS handshake failed. Either the client rejected the broker's certificate (unknown authority, wrong name,
+ * expired), or the broker rejected the client's. `code` is the error code of OpenSSL or Node.js.
  *
  * @category errors
- * @since 0.1.0
  */
 export class CertificateError
   extends Schema.TaggedError<CertificateError>(`${id}/CertificateError`)("CertificateError", {
@@ -77,22 +74,23 @@ export class CertificateError
     cause: Schema.optional(Schema.Defect())
   })
 {
+  /** Whether retrying the same operation later can succeed. */
   get isRetryable(): boolean {
     return false
   }
 }
 
 /**
- * The broker knows us and does not allow this operation.
+ * The client is authenticated, but its role is not permitted to do this operation.
  *
  * @category errors
- * @since 0.1.0
  */
 export class AuthorizationError
   extends Schema.TaggedError<AuthorizationError>(`${id}/AuthorizationError`)("AuthorizationError", {
     message: Schema.String
   })
 {
+  /** Whether retrying the same operation later can succeed. */
   get isRetryable(): boolean {
     return false
   }
@@ -103,13 +101,13 @@ export class AuthorizationError
  * this reason for a missing cluster, subscription or schema.
  *
  * @category errors
- * @since 0.1.0
  */
 export class TopicNotFoundError
   extends Schema.TaggedError<TopicNotFoundError>(`${id}/TopicNotFoundError`)("TopicNotFoundError", {
     message: Schema.String
   })
 {
+  /** Whether retrying the same operation later can succeed. */
   get isRetryable(): boolean {
     return false
   }
@@ -119,63 +117,64 @@ export class TopicNotFoundError
  * The topic was terminated: it can be read to its end, never written again.
  *
  * @category errors
- * @since 0.1.0
  */
 export class TopicTerminatedError
   extends Schema.TaggedError<TopicTerminatedError>(`${id}/TopicTerminatedError`)("TopicTerminatedError", {
     message: Schema.String
   })
 {
+  /** Whether retrying the same operation later can succeed. */
   get isRetryable(): boolean {
     return false
   }
 }
 
 /**
- * Somebody else holds what can be held only once: a producer name, or the exclusive place on a topic or subscription.
+ * Another client already uses the producer name, or has exclusive access to the topic or subscription.
  *
  * @category errors
- * @since 0.1.0
  */
 export class BusyError extends Schema.TaggedError<BusyError>(`${id}/BusyError`)("BusyError", {
   message: Schema.String,
+  /** Whether a producer or a consumer is in the way. */
   holder: Schema.Literals(["producer", "consumer"])
 }) {
+  /** Whether retrying the same operation later can succeed. */
   get isRetryable(): boolean {
     return true
   }
 }
 
 /**
- * Another producer took over with exclusive access; this one may not write any more.
+ * Another producer took exclusive access to the topic, so this producer can't send any more.
  *
  * @category errors
- * @since 0.1.0
  */
 export class ProducerFencedError
   extends Schema.TaggedError<ProducerFencedError>(`${id}/ProducerFencedError`)("ProducerFencedError", {
     message: Schema.String
   })
 {
+  /** Whether retrying the same operation later can succeed. */
   get isRetryable(): boolean {
     return false
   }
 }
 
 /**
- * The namespace's backlog quota is used up. With the policy `"producer_request_hold"` sends wait for it to be drained,
- * up to their timeout; with `"producer_exception"` they fail, and producers can't be made.
+ * The namespace's backlog quota is exceeded. With the policy `"producer_request_hold"`, sends wait for the backlog to
+ * shrink, up to their timeout. With `"producer_exception"`, sends fail and producers can't be created.
  *
  * @category errors
- * @since 0.1.0
  */
 export class QuotaExceededError
   extends Schema.TaggedError<QuotaExceededError>(`${id}/QuotaExceededError`)("QuotaExceededError", {
     message: Schema.String,
-    /** What the namespace has chosen for producers. */
+    /** The namespace's backlog quota policy. */
     policy: Schema.Literals(["producer_request_hold", "producer_exception"])
   })
 {
+  /** Whether retrying the same operation later can succeed. */
   get isRetryable(): boolean {
     return true
   }
@@ -185,7 +184,6 @@ export class QuotaExceededError
  * The message does not fit into one broker entry, and was not (or could not be) sent in chunks.
  *
  * @category errors
- * @since 0.1.0
  */
 export class MessageTooLargeError
   extends Schema.TaggedError<MessageTooLargeError>(`${id}/MessageTooLargeError`)("MessageTooLargeError", {
@@ -196,46 +194,47 @@ export class MessageTooLargeError
     limit: Schema.Number
   })
 {
+  /** Whether retrying the same operation later can succeed. */
   get isRetryable(): boolean {
     return false
   }
 }
 
 /**
- * The stream of a `sendStream` failed, or had not as many bytes as was said. The topic may have the beginning of the
- * message, which no consumer takes for a whole one. This is what a `flush` hears; the `sendStream` itself fails with
- * the stream's own failure, if it has one.
+ * The source stream of a `sendStream` failed, or its length differed from the declared one. The topic may hold the
+ * first chunks, which no consumer delivers as a complete message. `flush` fails with this reason. The `sendStream` call
+ * itself fails with the stream's own error, if there is one.
  *
  * @category errors
- * @since 0.1.0
  */
 export class StreamError extends Schema.TaggedError<StreamError>(`${id}/StreamError`)("StreamError", {
   message: Schema.String,
-  /** The length that was said, in bytes. */
+  /** The declared length, in bytes. */
   length: Schema.Number,
-  /** The bytes that came, up to that length. */
+  /** The number of bytes that the stream emitted, up to the declared length. */
   received: Schema.Number,
   /** The stream's failure. */
   cause: Schema.optional(Schema.Defect())
 }) {
+  /** Whether retrying the same operation later can succeed. */
   get isRetryable(): boolean {
     return false
   }
 }
 
 /**
- * The bytes of a message that was being read as it came (`assembly: "stream"`) end in the middle: its other chunks did
- * not come, or it was cut off by a reconnect. What was read is not a message. It comes again from its beginning, unless
- * it was acknowledged, by the application or by `chunks.onIncomplete`.
+ * A streamed message (`assembly: "stream"`) ended early, because its remaining chunks did not arrive or the consumer
+ * reconnected. Discard the bytes that were read. The message is redelivered from its start, unless the application or
+ * `chunks.onIncomplete` has acknowledged it.
  *
  * @category errors
- * @since 0.1.0
  */
 export class IncompleteError extends Schema.TaggedError<IncompleteError>(`${id}/IncompleteError`)("IncompleteError", {
   message: Schema.String,
   /**
-   * Why; `epoch` is a reconnect, a seek, or all being asked for again, `restarted` the producer that began anew, and
-   * `settled` that the message was acknowledged or asked for again while it was being read.
+   * Why the message ended early. `epoch` means a reconnect, a seek or a redelivery of all messages. `restarted` means
+   * that the producer started the message again. `settled` means that the message was acknowledged or nacked while it
+   * was being read.
    */
   reason: Schema.Literals([
     "queue_full",
@@ -248,38 +247,39 @@ export class IncompleteError extends Schema.TaggedError<IncompleteError>(`${id}/
     "settled"
   ])
 }) {
+  /** Whether retrying the same operation later can succeed. */
   get isRetryable(): boolean {
     return true
   }
 }
 
 /**
- * `onQueueFull: "fail"` was chosen and no place or memory was free for this send.
+ * The send exceeded `maxPendingMessages` or `memoryLimit`, and the producer has `onQueueFull: "fail"`.
  *
  * @category errors
- * @since 0.1.0
  */
 export class QueueFullError extends Schema.TaggedError<QueueFullError>(`${id}/QueueFullError`)("QueueFullError", {
   message: Schema.String,
-  /** Which bound was reached. */
+  /** The limit that was reached. */
   bound: Schema.Literals(["maxPendingMessages", "memoryLimit"])
 }) {
+  /** Whether retrying the same operation later can succeed. */
   get isRetryable(): boolean {
     return true
   }
 }
 
 /**
- * The schema does not fit the ones that the topic has already.
+ * The schema is incompatible with the topic's existing schemas.
  *
  * @category errors
- * @since 0.1.0
  */
 export class IncompatibleSchemaError
   extends Schema.TaggedError<IncompatibleSchemaError>(`${id}/IncompatibleSchemaError`)("IncompatibleSchemaError", {
     message: Schema.String
   })
 {
+  /** Whether retrying the same operation later can succeed. */
   get isRetryable(): boolean {
     return false
   }
@@ -289,15 +289,15 @@ export class IncompatibleSchemaError
  * The broker is overloaded, starting, or moving the topic: a later attempt may work.
  *
  * @category errors
- * @since 0.1.0
  */
 export class ServiceNotReadyError
   extends Schema.TaggedError<ServiceNotReadyError>(`${id}/ServiceNotReadyError`)("ServiceNotReadyError", {
     message: Schema.String,
-    /** The broker turns requests down because it has too many. */
+    /** The broker rejects requests because it has too many of them. */
     overloaded: Schema.optional(Schema.Boolean)
   })
 {
+  /** Whether retrying the same operation later can succeed. */
   get isRetryable(): boolean {
     return true
   }
@@ -307,29 +307,29 @@ export class ServiceNotReadyError
  * The broker refuses this operation for a reason that repeating it will not change.
  *
  * @category errors
- * @since 0.1.0
  */
 export class NotAllowedError extends Schema.TaggedError<NotAllowedError>(`${id}/NotAllowedError`)("NotAllowedError", {
   message: Schema.String,
   /** Set by the admin client: the thing to create `exists`, or the present `state` forbids the change. */
   conflict: Schema.optional(Schema.Literals(["exists", "state"]))
 }) {
+  /** Whether retrying the same operation later can succeed. */
   get isRetryable(): boolean {
     return false
   }
 }
 
 /**
- * An option or argument can't be right. Nothing was sent or dialled.
+ * An option or argument is invalid. Nothing was sent, and no connection was attempted.
  *
  * @category errors
- * @since 0.1.0
  */
 export class InvalidConfigError
   extends Schema.TaggedError<InvalidConfigError>(`${id}/InvalidConfigError`)("InvalidConfigError", {
     message: Schema.String
   })
 {
+  /** Whether retrying the same operation later can succeed. */
   get isRetryable(): boolean {
     return false
   }
@@ -339,106 +339,108 @@ export class InvalidConfigError
  * The producer, consumer or client was closed.
  *
  * @category errors
- * @since 0.1.0
  */
 export class AlreadyClosedError
   extends Schema.TaggedError<AlreadyClosedError>(`${id}/AlreadyClosedError`)("AlreadyClosedError", {
     message: Schema.String
   })
 {
+  /** Whether retrying the same operation later can succeed. */
   get isRetryable(): boolean {
     return false
   }
 }
 
 /**
- * The peer does not speak the protocol as this client knows it.
+ * The peer sent data that violates the Pulsar protocol as this client knows it.
  *
  * @category errors
- * @since 0.1.0
  */
 export class ProtocolError extends Schema.TaggedError<ProtocolError>(`${id}/ProtocolError`)("ProtocolError", {
   message: Schema.String
 }) {
+  /** Whether retrying the same operation later can succeed. */
   get isRetryable(): boolean {
     return true
   }
 }
 
-/** A codec that asks a service may fail for now only; then its own error says so. */
+/** A codec that calls a service may fail temporarily. It signals this with `isRetryable` on the error's cause. */
 const isRetryableCause = (cause: unknown): boolean =>
   typeof cause === "object" && cause !== null && "isRetryable" in cause && cause.isRetryable === true
 
 /**
- * A value could not be turned into bytes. Nothing was sent.
+ * A value could not be encoded. Nothing was sent.
  *
  * @category errors
- * @since 0.1.0
  */
 export class EncodeError extends Schema.TaggedError<EncodeError>(`${id}/EncodeError`)("EncodeError", {
   message: Schema.String,
   cause: Schema.optional(Schema.Defect())
 }) {
+  /** Whether retrying the same operation later can succeed. */
   get isRetryable(): boolean {
     return isRetryableCause(this.cause)
   }
 }
 
 /**
- * A message's bytes could not be turned into a value: a wrong schema, or bytes that were damaged.
+ * A message's payload could not be decoded, for example because its schema is wrong or its bytes are damaged.
  *
  * @category errors
- * @since 0.1.0
  */
 export class DecodeError extends Schema.TaggedError<DecodeError>(`${id}/DecodeError`)("DecodeError", {
   message: Schema.String,
   cause: Schema.optional(Schema.Defect())
 }) {
+  /** Whether retrying the same operation later can succeed. */
   get isRetryable(): boolean {
     return isRetryableCause(this.cause)
   }
 }
 
 /**
- * A message could not be encrypted or decrypted. `kind` says what is wrong: the key `source` failed, hangs, or has no
- * key of this name; what it gave is no `key` that fits; or the `payload` is not what was encrypted with the data key.
+ * A message could not be encrypted or decrypted.
  *
  * @category errors
- * @since 0.1.0
  */
 export class EncryptionError extends Schema.TaggedError<EncryptionError>(`${id}/EncryptionError`)("EncryptionError", {
   message: Schema.String,
+  /**
+   * `source`: the key source failed, timed out, or has no key of this name. `key`: the source returned an unsuitable
+   * key. `payload`: the payload doesn't decrypt with the data key.
+   */
   kind: Schema.Literals(["source", "key", "payload"]),
-  /** The key that it is about. */
+  /** The name of the key that caused the failure. */
   keyName: Schema.optional(Schema.String),
   cause: Schema.optional(Schema.Defect())
 }) {
+  /** Whether retrying the same operation later can succeed. */
   get isRetryable(): boolean {
     return this.kind === "source"
   }
 }
 
 /**
- * An error number of the broker that has no reason of its own here. `code` is that number, also one newer than this
- * client.
+ * A broker error that has no more specific reason in this client. `code` is the protocol's error number, which may be
+ * newer than this client.
  *
  * @category errors
- * @since 0.1.0
  */
 export class ServerError extends Schema.TaggedError<ServerError>(`${id}/ServerError`)("ServerError", {
   message: Schema.String,
   code: Schema.Number
 }) {
+  /** Whether retrying the same operation later can succeed. */
   get isRetryable(): boolean {
     return true
   }
 }
 
 /**
- * Every kind of failure.
+ * The schema of all reasons that a {@link PulsarError} can have.
  *
  * @category errors
- * @since 0.1.0
  */
 export const Reason = Schema.Union([
   ConnectionError,
@@ -468,24 +470,35 @@ export const Reason = Schema.Union([
 ])
 
 /**
+ * The union of all reasons that a {@link PulsarError} can have.
+ *
  * @category errors
- * @since 0.1.0
  */
 export type Reason = typeof Reason.Type
 
 /**
- * What every operation of this package fails with.
+ * The error with which the operations of this package fail. `reason` gives the kind of failure.
+ *
+ * @example Handling one reason
+ * ```ts
+ * import { Effect } from "effect"
+ * import type { Producer } from "effect-pulsar"
+ *
+ * const send = (producer: Producer.Producer<string>, text: string) =>
+ *   producer.send(text).pipe(
+ *     Effect.catchReason("PulsarError", "MessageTooLargeError", ({ limit }) => Effect.log(`over ${limit} bytes`))
+ *   )
+ * ```
  *
  * @category errors
- * @since 0.1.0
  */
 export class PulsarError extends Schema.TaggedError<PulsarError>(id)("PulsarError", {
   reason: Reason,
-  /** What was being done: `connect`, `lookup`, `createProducer`, `subscribe`, `send`, `ack`, ... */
+  /** The operation that failed, such as `connect`, `lookup`, `createProducer`, `subscribe`, `send` or `ack`. */
   operation: Schema.String,
   topic: Schema.optional(Schema.String)
 }) {
-  /** What the reason goes back to, if anything. Not the reason itself, whose text would be printed twice. */
+  /** The underlying cause of the reason, if any. It is not the reason itself, whose text would be printed twice. */
   override get cause(): unknown {
     return "cause" in this.reason ? this.reason.cause : undefined
   }
@@ -496,23 +509,23 @@ export class PulsarError extends Schema.TaggedError<PulsarError>(id)("PulsarErro
     return `${this.operation}${topic}: ${this.reason.message || this.reason._tag}`
   }
 
-  /** Whether the same operation can work when it is tried again later. */
+  /** Whether retrying the same operation later can succeed. */
   get isRetryable(): boolean {
     return this.reason.isRetryable
   }
 }
 
 /**
+ * Tells whether a value is a {@link PulsarError}.
+ *
  * @category guards
- * @since 0.1.0
  */
 export const isPulsarError = (u: unknown): u is PulsarError => u instanceof PulsarError
 
 /**
- * The transaction was aborted: none of its sends and acknowledgements has happened.
+ * The transaction was aborted: none of its sends and acknowledgements took effect.
  *
  * @category errors
- * @since 0.1.0
  */
 export class TransactionAbortedError
   extends Schema.TaggedError<TransactionAbortedError>(`${id}/TransactionAbortedError`)("TransactionAbortedError", {
@@ -528,45 +541,52 @@ export class TransactionAbortedError
     kind: Schema.Literals(["timeout", "conflict", "disconnected", "duplicate", "nested", "broker"])
   })
 {
+  /** Whether retrying the same operation later can succeed. */
   get isRetryable(): boolean {
     return this.kind !== "conflict" && this.kind !== "nested"
   }
 }
 
 /**
- * The commit got no answer while the transaction lived. All of the transaction has happened, or nothing.
+ * The commit got no response before the transaction expired. Either the whole transaction took effect, or none of it.
  *
  * @category errors
- * @since 0.1.0
  */
 export class TransactionUnknownError
   extends Schema.TaggedError<TransactionUnknownError>(`${id}/TransactionUnknownError`)("TransactionUnknownError", {
     message: Schema.String,
-    /** The transaction acknowledged messages. A second try with the same messages commits or conflicts, and so is safe. */
+    /**
+     * Whether the transaction acknowledged messages. If so, a retry with the same messages is safe: it commits or
+     * conflicts.
+     */
     hasAcknowledged: Schema.Boolean
   })
 {
+  /** Whether retrying the same operation later can succeed. */
   get isRetryable(): boolean {
     return this.hasAcknowledged
   }
 }
 
 /**
- * The failure of a transaction's end. It has the tag and the fields of a {@link PulsarError}, so
- * `Effect.catchReason("PulsarError", "TransactionAbortedError", ...)` catches it. It is a type of its own because no other
- * operation has these two reasons: code that matches every {@link Reason} needs no case for them.
+ * The error of a transaction that did not commit, or whose outcome is unknown. It has the tag and the fields of a
+ * {@link PulsarError}, so `Effect.catchReason("PulsarError", "TransactionAbortedError", ...)` catches it. It is a
+ * separate type because no other operation has these two reasons. Code that matches every {@link Reason} needs no case
+ * for them.
  *
  * @category errors
- * @since 0.1.0
  */
 export class TransactionError extends Schema.TaggedError<TransactionError>(`${id}/TransactionError`)("PulsarError", {
   reason: Schema.Union([TransactionAbortedError, TransactionUnknownError]),
-  /** The id as brokers write it: `(coordinator,number)`. */
+  /** The transaction id in the broker's format: `(coordinator,number)`. */
   transactionId: Schema.String
 }) {
+  /** Always `"transaction"`. */
   readonly operation = "transaction"
+  /** Always `undefined`, because a transaction can span several topics. */
   readonly topic = undefined
 
+  /** The transaction id and what went wrong, in one line. */
   override get message(): string {
     return `transaction ${this.transactionId}: ${this.reason.message}`
   }
@@ -578,8 +598,9 @@ export class TransactionError extends Schema.TaggedError<TransactionError>(`${id
 }
 
 /**
+ * Tells whether a value is a {@link TransactionError}.
+ *
  * @category guards
- * @since 0.1.0
  */
 export const isTransactionError = (u: unknown): u is TransactionError => u instanceof TransactionError
 

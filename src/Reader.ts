@@ -1,11 +1,9 @@
 /**
- * Readers: typed, scoped resources that read a topic from a position of their own. The broker keeps nothing of a reader
- * once it is gone; while it is there it goes on, after a reconnect, behind what it has handed over.
+ * Readers read a topic from a position that you choose. A reader is typed and scoped, and the broker keeps no state for
+ * it once it is closed. After a reconnect it resumes after the last message that it delivered.
  *
- * What is read is read: there is nothing to acknowledge, and nothing comes twice. An application that must not lose a
- * message when it stops in the middle of it wants a consumer, or keeps the position by itself.
- *
- * @since 0.1.0
+ * A reader has no acknowledgements, and delivers no message twice. If your application must not lose a message when it
+ * stops while processing it, use a consumer, or store the position yourself.
  */
 import * as Cause from "effect/Cause"
 import * as Clock from "effect/Clock"
@@ -47,132 +45,150 @@ import type { Readable } from "./Topic.ts"
 export type { Destination, Position } from "./Consumer/position.ts"
 
 /**
+ * The options of a reader.
+ *
  * @category models
- * @since 0.1.0
  */
 export interface Options<A> {
-  /** One topic, or several; see the consumer's option. */
+  /** The topic or topics to read. See the consumer's option `topic`. */
   readonly topic: Readable<A> | ReadonlyArray<Readable<A>>
   /**
-   * Where to begin: an end of the topic, a message id, a time (a `Date`, milliseconds since 1970, `{ ago: "2 hours" }`:
-   * what was published then or later). Where there are partitions, or several topics, a message id is of one of them; a
-   * function gives each its position.
+   * Where to start: `"earliest"`, `"latest"`, a message id or a time. A time is a `Date`, milliseconds since 1970 or
+   * `{ ago: "2 hours" }`, and selects the messages published then or later. A message id belongs to one partition of
+   * one topic. With several partitions or topics, pass a function that returns the position for each.
    */
   readonly start: Destination
   /**
-   * Whether the message that `start` names is read: a message id's, or with `"latest"` the last one that is there.
-   * Default false: the one behind it is the first.
+   * Whether to read the message that `start` names: the message with that id, or with `"latest"` the topic's last
+   * message. Default false: reading starts after it.
    */
   readonly inclusive?: boolean | undefined
-  /** The subscription's name. Only one reader can have it at a time. Default: `subscriptionPrefix` and a random part. */
+  /**
+   * The subscription name, which only one reader can use at a time. Default: `subscriptionPrefix` and a random suffix.
+   */
   readonly subscription?: string | undefined
   /** `false`: a missing topic is a `TopicNotFoundError`, even where the broker would create it. Default true. */
   readonly createTopic?: boolean | undefined
-  /** Default `"reader"`. */
+  /** The prefix of the generated subscription name. Default `"reader"`. */
   readonly subscriptionPrefix?: string | undefined
-  /** Shown in the broker's statistics. Default: the host's name and the process id. */
+  /** The reader's name in the broker's statistics. Default: the host name and the process id. */
   readonly readerName?: string | undefined
   /** Another name for `readerName`. */
   readonly name?: string | undefined
   /** Read the compacted topic: only the last message of each key. Default false. */
   readonly readCompacted?: boolean | undefined
-  /** Messages that the broker may send ahead of a partition, over all partitions at most 50,000. Default 1000. */
+  /** The number of messages to prefetch per partition, at most 50,000 over all partitions. Default 1000. */
   readonly receiverQueueSize?: number | undefined
-  /** Bytes that may wait here, not yet read, over all partitions. 0: any number. Default 64 MiB. */
+  /** The limit on received but unread bytes, over all partitions. 0 means no limit. Default 64 MiB. */
   readonly maxReceiveBytes?: number | undefined
   /** The largest size that a message or batch is decompressed to, in bytes. A larger one is undecodable. Default 2 GiB. */
   readonly maxUncompressedSize?: number | undefined
   /**
-   * How encrypted messages are decrypted, see the consumer's option. With `onFailure: "fail"`, the default, a message that
-   * can't be is asked for again, for as long as the reader is there, and `messagesToEnd` waits for it.
+   * How to decrypt messages; see the consumer's option. With `onFailure: "fail"`, the default, the reader requests
+   * redelivery of an undecryptable message for as long as it is open, and `messagesToEnd` waits for that message.
    */
   readonly encryption?: Encryption.ConsumerOptions | undefined
   /**
-   * How chunked messages are put together. `onIncomplete` says what `readNext` and `messages` do with one that can't be:
-   * `"ack"` passes over it, `"redeliver"` asks for it again, for ever if need be. By default it is asked for again when
-   * there was no room for it, and passed over, with a warning, when it is broken or its chunks don't come.
+   * How chunked messages are assembled. `onIncomplete` decides what `readNext` and `messages` do with an incomplete
+   * message: `"ack"` skips it, and `"redeliver"` requests redelivery, without limit. By default a message is
+   * redelivered if the reader lacked capacity for it. It is skipped with a warning if it is invalid or its chunks don't
+   * arrive.
    */
   readonly chunks?: ChunkAssembler.ChunkOptions | undefined
   /**
-   * What `readNext` and `messages` do with a message that the codec can't decode: fail with a `DecodeError` (the default;
-   * the reader stands behind it then and can go on) or pass over it with a warning.
+   * What `readNext` and `messages` do with a message that the codec can't decode. `"fail"`, the default, fails with a
+   * `DecodeError`, and the next read continues after that message. `"skip"` skips it with a warning.
    */
   readonly onUndecodable?: "fail" | "skip" | undefined
   /**
-   * How often a partitioned topic is looked at for new partitions, which are then read from their beginning, or from where
-   * a `start` that is a function says; `Duration.infinity`: never. Default 1 minute.
+   * How often to check a partitioned topic for new partitions. A new partition is read from its beginning, or from the
+   * position that a `start` function returns. `Duration.infinity` turns the check off. Default 1 minute.
    */
   readonly partitionUpdateInterval?: Duration.Input | undefined
   /** Gives the reader its own connection to each of its brokers; see the consumer's option. Default false. */
   readonly dedicatedConnection?: boolean | undefined
-  /** Shown in the broker's statistics. */
+  /** Metadata for the reader in the broker's statistics. Default none. */
   readonly properties?: Readonly<Record<string, string>> | undefined
 }
 
 /**
- * Everything that reads takes from the same place: of two streams, or a stream and a `readNext`, each gets some messages.
- * A stream that ends early leaves what it hasn't emitted to whoever reads next.
+ * An open reader. All its reads share one position: two streams, or a stream and a `readNext`, each get a part of the
+ * messages. If a stream ends early, the next read gets the messages that it didn't emit.
  *
  * @category models
- * @since 0.1.0
  */
 export interface Reader<out A> {
-  /** The topic's whole name; of several topics their names, with commas. */
+  /** The topic's full name. With several topics, their names separated by commas. */
   readonly topic: string
+  /** The name of the reader's non-durable subscription. */
   readonly subscription: string
-  /** Whether it is connected, and since when; on a partitioned topic all of its partitions together. */
+  /** The reader's connection state, combined over all partitions. */
   readonly connection: ConnectionState.Connection
-  /** The next message. Waits for it; an interrupted wait takes nothing. */
+  /** Waits for the next message and returns it. Interrupting the wait loses no message. */
   readonly readNext: Effect.Effect<Message<A>, PulsarError.PulsarError>
   /**
-   * Whether the topic has a message that wasn't read. Asks the broker, and never waits for a message. True also for
-   * something that will be passed over: `messagesToEnd` knows better than a loop of `hasNext` and `readNext`.
+   * Tells whether the topic has an unread message. It asks the broker, and never waits for a message to be published.
+   * It is also true for a message that will be skipped, so prefer `messagesToEnd` to a loop of `hasNext` and
+   * `readNext`.
    */
   readonly hasNext: Effect.Effect<boolean, PulsarError.PulsarError>
-  /** From here on, for as long as the topic is not terminated. */
+  /** Streams the messages from the current position. The stream ends only if the topic is terminated. */
   readonly messages: Stream.Stream<Message<A>, PulsarError.PulsarError>
   /**
-   * Up to the messages that are the last ones when the stream begins to run, of each partition; then it ends. With several
-   * partitions some that came meanwhile may be among them.
+   * Streams the messages up to the end that each partition has when the stream starts, and then ends. With several
+   * partitions it may also emit some messages that were published later.
    */
   readonly messagesToEnd: Stream.Stream<Message<A>, PulsarError.PulsarError>
-  /** As `messages`, and also what can't be decoded or put together. */
+  /** Like `messages`, but also emits undecodable and incomplete messages. */
   readonly deliveries: Stream.Stream<Delivery<A>, PulsarError.PulsarError>
-  /** As `deliveries`, with the end of `messagesToEnd`. */
+  /** Like `deliveries`, but ends as `messagesToEnd` does. */
   readonly deliveriesToEnd: Stream.Stream<Delivery<A>, PulsarError.PulsarError>
   /**
-   * Moves the reader; see `Consumer.seek`. Done when it reads from there. With `"latest"` and `inclusive` the last message
-   * is the next one.
+   * Moves the reader to another position; see `Consumer.seek`. It completes when reading continues from there. With
+   * `"latest"` and `inclusive`, the topic's last message is read next.
    */
   readonly seek: Consumer.Consumer<A>["seek"]
-  /** See `Consumer.lastMessageIds`. */
+  /** Fetches the id of the last message of each partition. See `Consumer.lastMessageIds`. */
   readonly lastMessageIds: Consumer.Consumer<A>["lastMessageIds"]
-  /** Bytes that have come and were not read yet. */
+  /** The number of bytes that were received and not yet read. */
   readonly queuedBytes: Effect.Effect<number>
 }
 
 /**
- * Makes a reader. Succeeds when the broker has accepted its subscription (one on each partition) and it stands at its
- * start; from then on it reconnects by itself. The scope's end closes it, and nothing of it stays on the broker.
+ * Creates a reader. It succeeds when the broker has accepted the subscription on each partition and the reader is at
+ * its start position. From then on the reader reconnects automatically. Closing the scope closes the reader and removes
+ * its subscription from the broker.
  *
- * Fails with an `InvalidConfigError`, `TopicNotFoundError`, `AuthorizationError`, `BusyError` (there is a reader of that
- * name), and whatever else keeps the broker from answering within the operation timeout.
+ * Fails with an `InvalidConfigError`, a `TopicNotFoundError`, an `AuthorizationError`, a `BusyError` (another reader
+ * uses the subscription name), or any other error that prevents the broker from answering within the operation timeout.
+ *
+ * @example Reading a topic to its end
+ * ```ts
+ * import { Effect, Stream } from "effect"
+ * import { Codec, Reader, Topic } from "effect-pulsar"
+ *
+ * const audit = Topic.make("audit", { codec: Codec.string })
+ *
+ * const program = Effect.scoped(Effect.gen(function*() {
+ *   const reader = yield* Reader.make({ topic: audit, start: "earliest" })
+ *   yield* Stream.runForEach(reader.messagesToEnd, (message) => Effect.log(message.value))
+ * }))
+ * ```
  *
  * @category constructors
- * @since 0.1.0
  */
 export const make = <A>(
   options: Lenient<Options<A>>
 ): Effect.Effect<Reader<A>, PulsarError.PulsarError, PulsarClient | Scope.Scope> =>
   Effect.map(makeWithInternals(options), ({ reader }) => reader)
 
-/** @internal A reader, and what a table view needs of it. */
+/** @internal A reader, with the internals that a table view needs. */
 export interface Internals<out A> {
   readonly reader: Reader<A>
   readonly sessions: ReadonlyArray<ConsumerSession>
-  /** Called whenever something has arrived. */
+  /** Callbacks that run whenever a session has received entries. */
   readonly listeners: Set<() => void>
-  /** Calls `use` in the step that takes the message, so an interruption loses none. */
+  /** Calls `use` synchronously as each message is taken, so an interruption loses no message. */
   readonly forEach: (use: (message: Message<A>) => void, toEnd: boolean) => Effect.Effect<void, PulsarError.PulsarError>
 }
 
@@ -180,7 +196,7 @@ export interface Internals<out A> {
 export const makeWithInternals = <A>(
   options: Lenient<Options<A>>
 ): Effect.Effect<Internals<A>, PulsarError.PulsarError, PulsarClient | Scope.Scope> =>
-  // A reader that can't be moved to its start is not to be left open.
+  // Close the reader again if it can't seek to its start position.
   Effect.flatMap(PulsarClient, (client) =>
     Supervisor.allOrNothing(Effect.provideService(open(options), PulsarClient, client)))
 
@@ -204,8 +220,8 @@ const open = Effect.fnUntraced(function*<A>(
   const { inclusive, onUndecodable, start, subscriptionPrefix } = options
   const subscription = options.subscription ?? `${subscriptionPrefix}-${randomUUID().slice(0, 10)}`
 
-  /** A stream that waits for its end looks whether it is there. */
-  const waiting = new Set<() => void>()
+  /** One callback per stream that waits for the topic's end. Each checks whether the end has been reached. */
+  const endChecks = new Set<() => void>()
   const { consumer, deadline, receiveQueue, queue, sessions } = yield* openConsumer<A>({
     topic: given.topic,
     subscription,
@@ -223,31 +239,33 @@ const open = Effect.fnUntraced(function*<A>(
     dedicatedConnection: options.dedicatedConnection,
     deliverIncomplete: true,
     properties: options.properties,
-    // Nothing is to come from where it doesn't begin.
+    // Stay paused until the reader is at its start position, so that nothing arrives from another position.
     startPaused: true
   }, {
     name: options.subscription ?? subscriptionPrefix,
     startOf: (partitions) => startsOf(partitions, start, inclusive, clock.currentTimeMillisUnsafe()),
     startOfNew: (partition) => {
-      // All of it is new, unless a function knows better. A time from before it was there says nothing.
+      // Read a new partition from its beginning, unless a `start` function returns a position. A time is ignored here.
       if (typeof start !== "function") return TopicPosition.everything
-      const said = startsOf([partition], start, inclusive, clock.currentTimeMillisUnsafe())
-      const place = Result.isSuccess(said) ? said.success[0] : TopicPosition.everything
+      const requested = startsOf([partition], start, inclusive, clock.currentTimeMillisUnsafe())
+      const place = Result.isSuccess(requested) ? requested.success[0] : TopicPosition.everything
       return place._tag === "Place" ? place : TopicPosition.everything
     },
-    onRead: () => waiting.forEach((look) => look())
+    onRead: () => endChecks.forEach((checkEnd) => checkEnd())
   })
   const { connection, topic } = consumer
   const limit = internals.operationTimeout
 
-  /** The last message of each partition, where there is one. */
-  const lasts = Effect.suspend(() => TopicEnds.askForEnds(sessions, limit))
+  /** Fetches the last message id of each partition that has messages. */
+  const lastIds = Effect.suspend(() => TopicEnds.askForEnds(sessions, limit))
 
   const confirmEnd = Effect.suspend(() => requireNotMigrated(sessions[0], internals))
   const finish = Effect.andThen(confirmEnd, Cause.done())
 
-  /** Undefined while an old broker's last entry may be a marker: then a message comes, or the mark moves. */
-  const askForNext = Effect.map(lasts, (ends) => {
+  /**
+   * Whether an unread message exists. Undefined while an old broker's last entry may be a marker: the caller retries.
+   */
+  const askForNext = Effect.map(lastIds, (ends) => {
     if (!queue.isEmpty) return true
     const left = ends.filter((end) => !TopicEnds.isReached(end, true))
     return left.length > 0 &&
@@ -266,9 +284,9 @@ const open = Effect.fnUntraced(function*<A>(
   })
 
   const seekToLast = Effect.flatMap(
-    lasts,
-    (lasts) =>
-      consumer.seek(({ topic }) => lasts.find(({ session }) => session.settings.topic === topic)?.last ?? "latest", {
+    lastIds,
+    (lastIds) =>
+      consumer.seek(({ topic }) => lastIds.find(({ session }) => session.settings.topic === topic)?.last ?? "latest", {
         inclusive: true
       })
   )
@@ -298,12 +316,12 @@ const open = Effect.fnUntraced(function*<A>(
   const warn = (delivery: Delivery<A>, why: string): void =>
     void runFork(Effect.logWarning(`${delivery.topic}: message ${delivery.messageId} is skipped: ${why}`))
 
-  /** What is read is done, as far as the broker is concerned. Before a seek it is of no interest any more. */
+  /** Acknowledges a message as soon as it is read. The ack of a message from before a seek is ignored. */
   const settle = (delivery: Delivery<A>): void => void delivery.received.ack(delivery.batchIndex)
 
   type Admitted<B> = B | undefined | PulsarError.PulsarError
 
-  const whole = (delivery: Delivery<A>): Admitted<Message<A>> => {
+  const admitDecoded = (delivery: Delivery<A>): Admitted<Message<A>> => {
     switch (delivery._tag) {
       case "Message":
         settle(delivery)
@@ -327,9 +345,9 @@ const open = Effect.fnUntraced(function*<A>(
         const why = isRemnant
           ? "only its last chunk is left, probably because compaction has removed the others"
           : `incomplete (${reason}): ${ChunkAssembler.explain(reason, size, maxChunkedMessageSize)}`
-        // For one that is too large there never is.
-        const noRoom = reason === "queue_full" || (reason === "memory_limit" && size <= maxChunkedMessageSize)
-        if (noRoom ? onIncomplete !== "ack" : onIncomplete === "redeliver") {
+        // A message above `maxChunkedMessageSize` can never fit, so it doesn't count as a temporary lack of capacity.
+        const lacksCapacity = reason === "queue_full" || (reason === "memory_limit" && size <= maxChunkedMessageSize)
+        if (lacksCapacity ? onIncomplete !== "ack" : onIncomplete === "redeliver") {
           void runFork(Effect.logWarning(`${topic}: message ${messageId} will be redelivered: ${why}`))
           receiveQueue.nack(delivery)
         } else {
@@ -351,7 +369,7 @@ const open = Effect.fnUntraced(function*<A>(
     const take: Effect.Effect<Message<A>, PulsarError.PulsarError | Cause.Done> = Effect.flatMap(
       receiveQueue.take(1, ([delivery]) => delivery),
       (delivery) => {
-        const admitted = whole(delivery)
+        const admitted = admitDecoded(delivery)
         if (admitted === undefined) return take
         return PulsarError.isPulsarError(admitted) ? Effect.fail(admitted) : Effect.succeed(taken = admitted)
       }
@@ -364,10 +382,10 @@ const open = Effect.fnUntraced(function*<A>(
     toEnd: boolean
   ): Stream.Stream<B, PulsarError.PulsarError> =>
     Stream.unwrap(Effect.gen(function*() {
-      // One at a time from what was taken together: where a stream is left, the next one goes on.
+      // Emit a taken group one message at a time, so that the next reader continues exactly where this stream stopped.
       let taken: ReadonlyArray<Delivery<A>> = []
       let at = 0
-      let targets: ReadonlyArray<TopicEnds.TopicEnd> = toEnd ? yield* lasts : []
+      let targets: ReadonlyArray<TopicEnds.TopicEnd> = toEnd ? yield* lastIds : []
       const emitted = new Map<ConsumerSession, MessageId.MessageId>()
       const isDone = (): boolean =>
         targets.every((end) => {
@@ -378,12 +396,12 @@ const open = Effect.fnUntraced(function*<A>(
             (at === taken.length && TopicEnds.isReached(end, queue.isEmpty))
         })
 
-      const updateTargets = Effect.map(lasts, (now) => {
+      const updateTargets = Effect.map(lastIds, (now) => {
         if (targets.some(TopicEnds.isForeign)) emitted.clear()
         targets = TopicEnds.remainingEnds(targets, now)
       })
 
-      // They are the stream's at once, whatever becomes of a race that they come out of.
+      // Store the messages in the same step that takes them, so that none is lost if `take` loses a race.
       const take = Effect.map(receiveQueue.take(receiveQueue.most, (deliveries) => deliveries), (deliveries) => {
         taken = deliveries
         at = 0
@@ -392,15 +410,15 @@ const open = Effect.fnUntraced(function*<A>(
         ? take
         : Effect.suspend(() => {
           const end = Deferred.makeUnsafe<void>()
-          const look = () => {
+          const checkEnd = () => {
             if (isDone()) resolve(end, Effect.void)
           }
-          const refresh = Effect.map(updateTargets, look)
-          waiting.add(look)
+          const refresh = Effect.map(updateTargets, checkEnd)
+          endChecks.add(checkEnd)
           return Effect.raceFirst(
             take,
             Effect.raceFirst(Deferred.await(end), Effect.schedule(refresh, TopicEnds.askAgain(sessions)))
-          ).pipe(Effect.ensuring(Effect.sync(() => waiting.delete(look))))
+          ).pipe(Effect.ensuring(Effect.sync(() => endChecks.delete(checkEnd))))
         })
 
       const pull: Effect.Effect<readonly [B, ...Array<B>], PulsarError.PulsarError | Cause.Done> = Effect.suspend(
@@ -426,7 +444,7 @@ const open = Effect.fnUntraced(function*<A>(
 
   const forEach: Internals<A>["forEach"] = (use, toEnd) =>
     Stream.runDrain(stream((delivery) => {
-      const admitted = whole(delivery)
+      const admitted = admitDecoded(delivery)
       if (admitted !== undefined && !PulsarError.isPulsarError(admitted)) use(admitted)
       return admitted
     }, toEnd))
@@ -442,21 +460,21 @@ const open = Effect.fnUntraced(function*<A>(
         topic
       ))),
     hasNext,
-    messages: stream(whole, false),
-    messagesToEnd: stream(whole, true),
+    messages: stream(admitDecoded, false),
+    messagesToEnd: stream(admitDecoded, true),
     deliveries: stream(all, false),
     deliveriesToEnd: stream(all, true),
     seek,
     lastMessageIds: consumer.lastMessageIds,
     queuedBytes: consumer.queuedBytes
   }, () => ({ _id: "Reader", topic, subscription, connection }))
-  return { reader, sessions, listeners: waiting, forEach }
+  return { reader, sessions, listeners: endChecks, forEach }
 })
 
 const isLatest = (to: Destination): boolean =>
   TopicPosition.endOf(to) === "latest" || (MessageId.isMessageId(to) && MessageId.Order(to, MessageId.latest) === 0)
 
-/** Every partition needs a start. */
+/** Resolves the start position of each partition. Fails if `start` leaves a partition without one. */
 const startsOf = (
   partitions: ReadonlyArray<{ readonly topic: string; readonly partition: number }>,
   start: Destination,
@@ -471,7 +489,7 @@ const startsOf = (
     const move = moves.success.find((move) => move.session === session)
     if (move === undefined) {
       return Result.fail(
-        `start says nothing of ${session.settings.topic}; a function can give each partition its position`
+        `start gives no position for ${session.settings.topic}; a function can give each partition its position`
       )
     }
     starts.push(move.to)
@@ -480,10 +498,9 @@ const startsOf = (
 }
 
 /**
- * A reader as a layer for a service of yours.
+ * Creates a layer that provides a reader as the given service.
  *
- * **Example** (A reader as a service)
- *
+ * @example A reader as a service
  * ```ts
  * import { Context } from "effect"
  * import { Codec, Reader, Topic } from "effect-pulsar"
@@ -496,7 +513,6 @@ const startsOf = (
  * ```
  *
  * @category layers
- * @since 0.1.0
  */
 export const layer = <I, A>(
   service: Context.Key<I, Reader<A>>,
@@ -504,10 +520,9 @@ export const layer = <I, A>(
 ): Layer.Layer<I, PulsarError.PulsarError, PulsarClient> => Layer.effect(service, make(options))
 
 /**
- * A reader as a layer, its options made from Config.
+ * Like {@link layer}, with options that come from a `Config`.
  *
- * **Example** (How far back, from the environment)
- *
+ * @example How far back, from the environment
  * ```ts
  * import { Config, Context } from "effect"
  * import { Codec, Reader, Topic } from "effect-pulsar"
@@ -523,7 +538,6 @@ export const layer = <I, A>(
  * ```
  *
  * @category layers
- * @since 0.1.0
  */
 export const layerConfig = <I, A>(
   service: Context.Key<I, Reader<A>>,

@@ -1,10 +1,9 @@
 /**
- * Table views: the last value of each key of a topic, in memory and up to date. For what every instance of a service has to
- * know and somebody decides by sending a message: prices, settings, who is blocked.
+ * Table views keep the latest value of each key of a topic in memory. Use one for data that every instance of a service
+ * needs and that is updated by messages, such as prices, settings or block lists.
  *
- * A view holds the values of all keys. `changes` tells how they change; for every message of the topic use a `Reader`.
- *
- * @since 0.1.0
+ * A view holds the values of all keys, and `changes` streams their updates. To see every message of the topic, use a
+ * `Reader`.
  */
 import * as Cause from "effect/Cause"
 import type * as Config from "effect/Config"
@@ -32,65 +31,81 @@ import * as Reader from "./Reader.ts"
 import type { Readable } from "./Topic.ts"
 
 /**
- * Beside the topic those of its reader.
+ * The options of a table view: the topic, and most options of the underlying reader.
  *
  * @category models
- * @since 0.1.0
  */
 export interface Options<A>
   extends Omit<Reader.Options<A>, "topic" | "start" | "inclusive" | "readCompacted" | "onUndecodable">
 {
-  /** Messages without a value, or with an empty payload, delete their key, whether or not the codec is made for them. */
+  /** The topic to read. A tombstone or an empty payload deletes its key, even if the codec is not nullable. */
   readonly topic: Readable<A | null>
   /**
-   * What becomes of a message that the codec can't decode: it is passed over with a warning, and its key keeps the value that it
-   * had (`"skip"`, the default), or the view fails with it, now and from then on (`"fail"`).
+   * What happens with a message that the codec can't decode. With `"skip"`, the default, it is skipped with a warning,
+   * and its key keeps its previous value. With `"fail"`, the view fails permanently.
    */
   readonly onUndecodable?: "skip" | "fail" | undefined
 }
 
 /**
- * A key's new value; undefined when the key was deleted.
+ * An update of one key in a table view.
  *
  * @category models
- * @since 0.1.0
  */
 export interface Change<out A> {
+  /** The key that changed. */
   readonly key: string
+  /** The new value, or `undefined` if the key was deleted. */
   readonly value: A | undefined
 }
 
 /**
- * Once the view has failed, or its scope is closed, all of it fails: what it knew may be wrong by then. Between connections it
- * gives what it knows; `connection` tells since when.
+ * An open table view. After it has failed or its scope has closed, every operation fails, because its values may be
+ * stale. While it reconnects it serves its last values; `connection` tells since when.
  *
  * @category models
- * @since 0.1.0
  */
 export interface TableView<out A> {
-  /** The topic's whole name. */
+  /** The topic's full name. */
   readonly topic: string
+  /** The connection state of the underlying reader. */
   readonly connection: ConnectionState.Connection
-  /** The last value of a key; undefined when it has none, or was deleted. Keys are as in `message.key`. */
+  /** Returns the latest value of a key, or `undefined` if it has none or was deleted. Keys are as in `message.key`. */
   readonly get: (key: string) => Effect.Effect<A | undefined, PulsarError.PulsarError>
-  /** A copy of all of it, as it is now. */
+  /** Returns a snapshot of all keys and values. */
   readonly entries: Effect.Effect<ReadonlyMap<string, A>, PulsarError.PulsarError>
+  /** Returns the number of keys. */
   readonly size: Effect.Effect<number, PulsarError.PulsarError>
-  /** The present entries, and then each change. A value may come twice. Changes wait in memory for a slow Stream. */
+  /**
+   * Streams the current entries, and then each change. A value may repeat. Changes are buffered in memory for a slow
+   * Stream.
+   */
   readonly changes: Stream.Stream<Change<A>, PulsarError.PulsarError>
   /**
-   * Succeeds when the view has every message that was stored before the call. Fails if the broker can't be asked within the
-   * operation timeout; the view goes on then.
+   * Waits until the view has applied every message that was stored before the call. Fails if the broker doesn't answer
+   * within the operation timeout; the view keeps working in that case.
    */
   readonly refresh: Effect.Effect<void, PulsarError.PulsarError>
 }
 
 /**
- * Makes a table view: reads the topic, compacted where it is, to its end, and follows it until the scope's end. Succeeds when
- * everything is known that was there at first. Fails as `Reader.make` does.
+ * Creates a table view. It reads the topic to its end, using the compacted topic where there is one, and then follows
+ * the topic until the scope closes. It succeeds when all existing messages are applied. Fails as `Reader.make` does.
+ *
+ * @example Looking up a price
+ * ```ts
+ * import { Effect } from "effect"
+ * import { Codec, TableView, Topic } from "effect-pulsar"
+ *
+ * const prices = Topic.make("prices", { codec: Codec.double })
+ *
+ * const program = Effect.scoped(Effect.gen(function*() {
+ *   const view = yield* TableView.make({ topic: prices })
+ *   yield* Effect.log(yield* view.get("apples"))
+ * }))
+ * ```
  *
  * @category constructors
- * @since 0.1.0
  */
 export const make = Effect.fnUntraced(function*<A>(
   options: Lenient<Options<A>>
@@ -106,7 +121,8 @@ export const make = Effect.fnUntraced(function*<A>(
       codec: {
         schemaInfo: codec.schemaInfo,
         needsSchema: codec.needsSchema,
-        // What deletes a key for the broker's compaction deletes it here. A value may be a view, and must not keep its batch.
+        // An empty payload deletes the key, as in the broker's compaction. Copy other payloads: a decoded value may be
+        // a view, which would keep its whole batch in memory.
         decode: (bytes: Uint8Array | null, context?: DecodeContext) =>
           bytes === null || bytes.length === 0 ? Effect.succeed(null) : codec.decode(standalone(bytes), context)
       }
@@ -120,7 +136,7 @@ export const make = Effect.fnUntraced(function*<A>(
   const follower = new Follower(source, table)
   yield* follower.load
   yield* Effect.forkScoped(follower.follow)
-  // Runs before the follower is interrupted, so that a waiting refresh fails.
+  // This finalizer runs before the follower is interrupted, so that a pending refresh fails.
   const closed = new PulsarError.AlreadyClosedError({ message: "the table view is closed" })
   yield* Effect.addFinalizer(() => Effect.sync(() => table.fail(PulsarError.make("read", closed, topic))))
   return withInspection<TableView<A>>({
@@ -134,7 +150,7 @@ export const make = Effect.fnUntraced(function*<A>(
   }, () => ({ _id: "TableView", topic, size: table.size, connection }))
 })
 
-/** The values of a view, and the Streams that hear of their changes. */
+/** Holds a table view's values, and notifies the `changes` Streams. */
 class Table<A> {
   private readonly values = new Map<string, A>()
   private readonly queues = new Set<Queue.Queue<Change<A>, PulsarError.PulsarError | Cause.Done>>()
@@ -161,14 +177,14 @@ class Table<A> {
     )
   )
 
-  /** `null` deletes the key. */
+  /** Sets a key's value. `null` deletes the key. */
   set(key: string, value: A | null): void {
     if (value !== null) this.values.set(key, value)
     else if (!this.values.delete(key)) return
     for (const queue of this.queues) Queue.offerUnsafe(queue, { key, value: value ?? undefined })
   }
 
-  /** Takes over what a new read of the topic has found. Returns the number of keys that are gone. */
+  /** Replaces all values with the result of a reload. Returns the number of keys that were removed. */
   replace(found: ReadonlyMap<string, A>): number {
     const gone = [...this.values.keys()].filter((key) => !found.has(key))
     for (const key of gone) this.set(key, null)
@@ -183,18 +199,19 @@ class Table<A> {
 }
 
 /**
- * Keeps a table equal to its topic. Compaction removes tombstones, so only the first read uses the compacted topic, and the
- * view then follows the stored messages. When the broker no longer has those, or the cluster is another one, it reads anew.
- * No answer of a broker tells a trimmed topic from a new one of the same name, so that read replaces all keys.
+ * Keeps a table in sync with its topic. Compaction removes tombstones, so only the initial load reads the compacted
+ * topic, and the view then follows the uncompacted messages. If the broker has trimmed those, or the client has
+ * switched clusters, the view reloads. A trimmed topic looks the same as a recreated one, so a reload replaces all
+ * keys.
  */
 class Follower<A> {
   private readonly source: Reader.Internals<A | null>
   private readonly table: Table<A>
   private readonly wakeUp = Latch.makeUnsafe()
   private readonly refreshes = new Set<Deferred.Deferred<void, PulsarError.PulsarError>>()
-  /** The sessions' counts when the table was last read anew. */
+  /** The sessions' counts of trims and cluster switches at the last load. A difference triggers a reload. */
   private known = { trims: 0, switches: 0 }
-  /** A new read is due or has begun, so the reader is not at the table's position. */
+  /** Whether a reload is due or running. The reader's position then doesn't match the table. */
   private isReloading = false
   private isOver = false
   private watched = 0
@@ -215,7 +232,7 @@ class Follower<A> {
         this.isReloading = this.isOutdated
         this.wakeUp.openUnsafe()
       }
-      // An added partition has nothing compacted yet.
+      // A newly added partition has no compacted data yet.
       if (this.watched > 0) session.subscription.readsCompacted = false
     }
     this.watched = sessions.length
@@ -239,7 +256,9 @@ class Follower<A> {
     if (key !== undefined && !this.isReloading) this.table.set(key, value)
   }
 
-  /** Reads the topic to its end, and anew as long as the cluster changes meanwhile. The table changes in one step. */
+  /**
+   * Loads the topic to its end, and starts over if the cluster changes meanwhile. The table is replaced in one step.
+   */
   readonly load: Effect.Effect<void, PulsarError.PulsarError> = Effect.gen({ self: this }, function*() {
     while (true) {
       if (this.isReloading) yield* this.rewind
@@ -255,11 +274,11 @@ class Follower<A> {
       }
       yield* this.source.forEach(note, true)
       for (const session of this.stored) session.stopReadingCompacted()
-      // Deleted keys may have their last messages after the last compacted one.
+      // Read on without compaction: the tombstones of deleted keys may come after the last compacted message.
       yield* this.source.forEach(note, true)
       if (switches !== this.counts.switches) continue
       this.known = this.counts
-      // A compacted read can't notice that the topic became another one while the client was away.
+      // Reload after a reconnect: a compacted read can't detect that the topic was replaced in the meantime.
       this.isReloading = (yield* state) !== before && this.stored.length > 0
       const gone = this.table.replace(found)
       if (gone === 0) return
@@ -271,7 +290,7 @@ class Follower<A> {
   })
 
   private readonly rewind = Effect.gen({ self: this }, function*() {
-    // After a switch a session seeks by time, and that must not come after the seek here.
+    // After a cluster switch each session seeks by time. Wait for that, or it would undo the seek below.
     while (this.stored.some((session) => session.isResuming && !session.subscription.life.isClosed)) {
       yield* Effect.sleep("50 millis")
     }
@@ -307,7 +326,7 @@ class Follower<A> {
     }
   })
 
-  /** A broker that is away fails the waiting refreshes, and not the view. */
+  /** Reads to the topic's end, or reloads. An unreachable broker fails the pending refreshes, but not the view. */
   private readonly catchUp = Effect.gen({ self: this }, function*() {
     const waiting = [...this.refreshes]
     this.isReloading = this.isOutdated
@@ -342,10 +361,9 @@ class Follower<A> {
 }
 
 /**
- * A table view as a layer for a service of yours.
+ * Creates a layer that provides a table view as the given service.
  *
- * **Example** (Prices that every instance knows)
- *
+ * @example Prices that every instance knows
  * ```ts
  * import { Context, Schema } from "effect"
  * import { Codec, TableView, Topic } from "effect-pulsar"
@@ -358,7 +376,6 @@ class Follower<A> {
  * ```
  *
  * @category layers
- * @since 0.1.0
  */
 export const layer = <I, A>(
   service: Context.Key<I, TableView<A>>,
@@ -366,10 +383,9 @@ export const layer = <I, A>(
 ): Layer.Layer<I, PulsarError.PulsarError, PulsarClient> => Layer.effect(service, make(options))
 
 /**
- * A table view as a layer, its options made from Config.
+ * Like {@link layer}, with options that come from a `Config`.
  *
  * @category layers
- * @since 0.1.0
  */
 export const layerConfig = <I, A>(
   service: Context.Key<I, TableView<A>>,

@@ -1,17 +1,14 @@
 /**
- * Events about the client's work. {@link layer} runs an effect for each event, and {@link layerStream} reads them as a Stream.
- * While nobody listens, no event is made.
+ * Telemetry events of the client. {@link layer} runs an effect for each event, and {@link layerStream} provides them as
+ * a Stream. Without a listener, no events are created.
  *
- * **Example** (Logging every event)
- *
+ * @example Logging every event
  * ```ts
  * import { Effect } from "effect"
  * import { Telemetry } from "effect-pulsar"
  *
  * const logging = Telemetry.layer((event) => Effect.log(event._tag, event.measurements))
  * ```
- *
- * @since 0.1.0
  */
 import * as Context from "effect/Context"
 import type * as Duration from "effect/Duration"
@@ -26,13 +23,7 @@ import * as O from "./internal/options.ts"
 import type { PulsarError } from "./PulsarError.ts"
 import * as EventBuffer from "./Telemetry/eventBuffer.ts"
 
-export type {
-  /**
-   * @category models
-   * @since 0.1.0
-   */
-  EncryptionEvent
-} from "./Encryption/encryptionTelemetry.ts"
+export type { EncryptionEvent } from "./Encryption/encryptionTelemetry.ts"
 
 export { MetricConvention } from "./internal/metricNames.ts"
 
@@ -40,46 +31,48 @@ export { MetricConvention } from "./internal/metricNames.ts"
  * Why a message becomes a dead letter.
  *
  * @category models
- * @since 0.1.0
  */
 export type LetterReason = "redelivered" | "reconsumed" | "undecodable" | "incomplete" | "requested"
 
 /**
- * What every event of letters carries. `topic` is the message's own, with `-partition-n` on a partitioned one;
- * `message_id` is its id there, as text.
+ * The attributes of every event about a dead letter or a retry message.
  *
  * @category models
- * @since 0.1.0
  */
 export interface LetterAttributes {
+  /** The original message's topic, with `-partition-n` on a partitioned topic. */
   readonly topic: string
+  /** The subscription that received the original message. */
   readonly subscription_name: string
+  /** The original message's id, as text. */
   readonly message_id: string
-  /** Where the letter goes. */
+  /** The dead letter topic or retry topic that the message is written to. */
   readonly letter_topic: string
 }
 
 /**
- * A message is on the dead letter topic, and acknowledged. `size` is its payload in bytes.
+ * Emitted when a message was written to the dead letter topic and acknowledged.
  *
  * @category models
- * @since 0.1.0
  */
 export interface ConsumerDeadLettered {
   readonly _tag: "ConsumerDeadLettered"
+  /** The payload size in bytes, and the message's redelivery count. */
   readonly measurements: { readonly size: number; readonly redelivery_count: number }
+  /** The original message, the dead letter topic, and the reason. */
   readonly attributes: LetterAttributes & { readonly reason: LetterReason }
 }
 
 /**
- * A message could not be written to the dead letter topic (or the retry topic). It is not acknowledged.
+ * Emitted when a message could not be written to the dead letter topic or the retry topic. It stays unacknowledged.
  *
  * @category models
- * @since 0.1.0
  */
 export interface ConsumerLetterFailed {
   readonly _tag: "ConsumerLetterFailed"
+  /** The payload size in bytes, and the message's redelivery count. */
   readonly measurements: { readonly size: number; readonly redelivery_count: number }
+  /** The original message, the target topic, the reason (`"later"` for the retry topic), and the error text. */
   readonly attributes: LetterAttributes & {
     readonly reason: LetterReason | "later"
     readonly error: string
@@ -87,37 +80,40 @@ export interface ConsumerLetterFailed {
 }
 
 /**
- * A message is on the retry topic, and acknowledged. `times` counts its retries, this one included.
+ * Emitted when a message was written to the retry topic and acknowledged.
  *
  * @category models
- * @since 0.1.0
  */
 export interface ConsumerReconsumedLater {
   readonly _tag: "ConsumerReconsumedLater"
+  /** The payload size in bytes, the number of retries including this one, and the delay in milliseconds. */
   readonly measurements: { readonly size: number; readonly times: number; readonly delay_ms: number }
+  /** The original message and the retry topic. */
   readonly attributes: LetterAttributes
 }
 
 /**
+ * The events about dead letters and retry messages.
+ *
  * @category models
- * @since 0.1.0
  */
 export type LetterEvent = ConsumerDeadLettered | ConsumerLetterFailed | ConsumerReconsumedLater
 
 /**
- * A consumer has granted `permits` more to the broker. The other measurements are those of `consumer.permits` after the grant.
+ * Emitted when a consumer has granted flow permits to the broker.
  *
  * @category models
- * @since 0.1.0
  */
 export interface ConsumerPermitsGranted {
   readonly _tag: "ConsumerPermitsGranted"
+  /** The number of permits granted, and the values of `consumer.permits` after the grant. */
   readonly measurements: {
     readonly permits: number
     readonly available: number
     readonly queued: number
     readonly queued_bytes: number
   }
+  /** The consumer's topic and subscription. */
   readonly attributes: { readonly topic: string; readonly subscription_name: string }
 }
 
@@ -125,7 +121,6 @@ export interface ConsumerPermitsGranted {
  * The events of a plain {@link Telemetry} listener. This union gets no new members.
  *
  * @category models
- * @since 0.1.0
  */
 export type TelemetryEvent = ChunkEvent | ConnectionEvent | LetterEvent | EncryptionEvent
 
@@ -133,35 +128,34 @@ export type TelemetryEvent = ChunkEvent | ConnectionEvent | LetterEvent | Encryp
  * All events. Later versions may add members, so give a `switch` over them a default.
  *
  * @category models
- * @since 0.1.0
  */
 export type Event = TelemetryEvent | ConsumerPermitsGranted
 
 /**
- * A plain listener. The client calls it in the middle of its work, so it should be quick. If it throws, only the event is lost.
- * An Effect that it returns is run as by {@link layer}.
+ * A plain callback for events. The client calls it synchronously, so keep it quick. If it throws, only that event is
+ * lost. If it returns an Effect, that Effect runs as in {@link layer}.
  *
  * @category services
- * @since 0.1.0
  */
 export const Telemetry: Context.Reference<((event: TelemetryEvent) => void) | undefined> = Context.Reference<
   ((event: TelemetryEvent) => void) | undefined
 >("effect-pulsar/Telemetry", { defaultValue: () => undefined })
 
-/** @internal Never throws and never waits. */
+/** @internal Publishes a telemetry event. It never throws and never blocks. */
 export type Emit = (event: Event) => void
 
-/** The buffers of the telemetry layers that are provided. */
+/** The event buffers of all telemetry layers that are provided. */
 const Buffers = Context.Reference<ReadonlyArray<Emit>>("effect-pulsar/Telemetry/Buffers", { defaultValue: () => [] })
 
 /**
+ * The options of {@link layer} and {@link layerStream}.
+ *
  * @category models
- * @since 0.1.0
  */
 export interface Options {
-  /** The events that may wait for the handler. Newer ones are dropped and counted. Default 10,000. */
+  /** How many events may wait for the handler. Further events are dropped and counted. Default 10,000. */
   readonly bufferSize?: number | undefined
-  /** The handler's time for the waiting events when the layer closes. Default 3 seconds. */
+  /** How long the handler may take for the buffered events when the layer closes. Default 3 seconds. */
   readonly drainTimeout?: Duration.Input | undefined
 }
 
@@ -171,10 +165,9 @@ const rules = O.struct<Options>()({
 })
 
 /**
- * Gives the events to `read` as one Stream, which ends when the layer closes. Otherwise it works as {@link layer} does.
+ * Passes the events to `read` as one Stream, which ends when the layer closes. Otherwise it works like {@link layer}.
  *
  * @category layers
- * @since 0.1.0
  */
 export const layerStream = <X, E, R>(
   read: (events: Stream.Stream<Event>) => Effect.Effect<X, E, R>,
@@ -189,12 +182,12 @@ export const layerStream = <X, E, R>(
   )
 
 /**
- * Runs the handler for one event after the other, in its own fiber. A slow or failing handler holds up no message.
+ * Runs the handler for each event in order, in its own fiber. A slow or failing handler delays no message.
  *
- * Provide this layer to the layers of the client, the producers and the consumers. They look for it when they are made.
+ * Provide this layer to the layers of the client, the producers and the consumers. They look it up when they are
+ * created.
  *
  * @category layers
- * @since 0.1.0
  */
 export const layer = <X, E, R>(
   handler: (event: Event) => Effect.Effect<X, E, R>,
@@ -203,7 +196,7 @@ export const layer = <X, E, R>(
 
 type Work = Effect.Effect<unknown, unknown>
 
-/** One buffer for each listener, while anybody uses it. That gives its effects one order, and its end one time limit. */
+/** One shared buffer per plain listener, so that its effects run in order and have a single drain timeout. */
 const listenerBuffers = new WeakMap<
   object,
   { readonly run: (work: Work) => void; readonly scope: Scope.Closeable; users: number }
@@ -240,12 +233,12 @@ const emitToListener = Effect.fnUntraced(function*(listener: (event: TelemetryEv
       const result = listener(event)
       if (Effect.isEffect(result)) run(Effect.setContext(result as Work, context))
     } catch {
-      // The listener's fault is not the message's.
+      // Ignore a listener that throws: it must not fail the message that caused the event.
     }
   }
 })
 
-/** @internal The way to all who listen, for a client, a producer or a consumer. Undefined when nobody does. */
+/** @internal Creates the function that sends an event to all listeners. Undefined if there is no listener. */
 export const emitter: Effect.Effect<Emit | undefined, never, Scope.Scope> = Effect.gen(function*() {
   const listener = yield* Telemetry
   const all = [...yield* Buffers, ...listener === undefined ? [] : [yield* emitToListener(listener)]]

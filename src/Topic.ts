@@ -1,46 +1,49 @@
 /**
- * A topic as a typed resource: its name and how its values travel, shared by the producer's and the consumer's end.
- *
- * @since 0.1.0
+ * Typed topics: a topic name with its codec, shared by producers and consumers.
  */
 import type * as Codec from "./Codec.ts"
 
 /**
+ * A topic whose messages have values of type `A`. {@link make} creates it.
+ *
  * @category models
- * @since 0.1.0
  */
 export interface Topic<A> {
+  /** The topic's name, in full or short form. */
   readonly name: string
+  /** The codec that encodes and decodes the topic's values. */
   readonly codec: Codec.Codec<A>
 }
 
 /**
- * What a consumer or reader needs of a topic. Any topic will do; one of orders is one of orders or invoices, too.
+ * The part of a {@link Topic} that a consumer or reader needs. It is covariant, so a topic of `A` is also a readable
+ * topic of `A | B`.
  *
  * @category models
- * @since 0.1.0
  */
 export interface Readable<out A> {
+  /** The topic's name, in full or short form. */
   readonly name: string
+  /** The decoding half of the topic's codec. */
   readonly codec: Pick<Codec.Codec<A>, "decode" | "schemaInfo" | "needsSchema">
 }
 
 /**
- * All topics of a namespace whose names match, those that come later among them.
+ * All topics of a namespace whose names match a pattern, including topics that are created later.
  *
  * @category models
- * @since 0.1.0
  */
 export interface Pattern<out A> {
+  /** The regular expression that a topic's name must match. */
   readonly pattern: string
+  /** The codec that decodes the messages of all matching topics. */
   readonly codec: Readable<A>["codec"]
 }
 
 /**
- * Names a topic and its codec. The name is checked when a producer or consumer is made.
+ * Defines a topic by its name and codec. The name is validated when a producer or consumer is created.
  *
- * **Example** (A topic of JSON orders)
- *
+ * @example A topic of JSON orders
  * ```ts
  * import { Schema } from "effect"
  * import { Codec, Topic } from "effect-pulsar"
@@ -50,7 +53,6 @@ export interface Pattern<out A> {
  * ```
  *
  * @category constructors
- * @since 0.1.0
  */
 export const make = <A>(name: string, options: { readonly codec: Codec.Codec<A> }): Topic<A> => ({
   name,
@@ -58,11 +60,11 @@ export const make = <A>(name: string, options: { readonly codec: Codec.Codec<A> 
 })
 
 /**
- * All topics of a namespace whose names match a regular expression of JavaScript, as a whole. Tenant and namespace are
- * plain names. A topic's partitions go by its name. The pattern is checked when a consumer is made.
+ * Selects all topics of a namespace whose whole name matches a JavaScript regular expression. The tenant and the
+ * namespace are literal names. A partitioned topic is matched by its name without the partition suffix. The pattern is
+ * validated when a consumer is created.
  *
- * **Example** (The orders of every shop)
- *
+ * @example The orders of every shop
  * ```ts
  * import { Codec, Consumer, Topic } from "effect-pulsar"
  *
@@ -71,7 +73,6 @@ export const make = <A>(name: string, options: { readonly codec: Codec.Codec<A> 
  * ```
  *
  * @category constructors
- * @since 0.1.0
  */
 export const matching = <A>(pattern: string, options: { readonly codec: Codec.Codec<A> }): Pattern<A> => ({
   pattern,

@@ -1,33 +1,35 @@
 /**
- * Topic names: `persistent://tenant/namespace/topic`, with `-partition-N` for a partition. Pure.
- *
- * @since 0.1.0
+ * Parses and formats topic names: `persistent://tenant/namespace/topic`, with `-partition-N` for a partition.
  */
 import * as Result from "effect/Result"
 
 /**
+ * The parts of a topic name.
+ *
  * @category models
- * @since 0.1.0
  */
 export interface TopicName {
+  /** `true` for a `persistent://` topic, `false` for a `non-persistent://` one. */
   readonly persistent: boolean
+  /** The tenant, such as `public`. */
   readonly tenant: string
+  /** The namespace within the tenant, such as `default`. */
   readonly namespace: string
+  /** The topic's local name, including any `-partition-N` suffix. */
   readonly topic: string
   /** The partition's index, -1 when the name doesn't name a partition. */
   readonly partition: number
 }
 
-/** @internal The end of every error about a scalable topic. */
+/** @internal The advice that ends every error message about a scalable topic. */
 export const scalableUnsupported =
   "scalable topics are not supported by this client, so use a classic topic, or Pulsar's Java client for this one"
 
 /**
- * Reads a topic name. The short forms of other clients are taken too: `orders` is
- * `persistent://public/default/orders`, `tenant/namespace/orders` is persistent. The failure is a sentence for the user.
+ * Parses a topic name. It accepts the usual short forms: `orders` means `persistent://public/default/orders`, and
+ * `tenant/namespace/orders` is persistent. The failure is an error message for the user.
  *
  * @category parsing
- * @since 0.1.0
  */
 export const parse = (text: string): Result.Result<TopicName, string> => {
   if (/^(?:topic|segment):\/\//.test(text)) {
@@ -55,34 +57,32 @@ export const parse = (text: string): Result.Result<TopicName, string> => {
 }
 
 /**
- * The whole name, as brokers want it.
+ * Formats the full topic name, as brokers expect it.
  *
  * @category formatting
- * @since 0.1.0
  */
 export const format = (name: TopicName): string =>
   `${name.persistent ? "persistent" : "non-persistent"}://${name.tenant}/${name.namespace}/${name.topic}`
 
 /**
- * The name of one partition of a partitioned topic.
+ * Returns the name of one partition of a partitioned topic.
  *
  * @category formatting
- * @since 0.1.0
  */
 export const partitionOf = (base: string, index: number): string => `${base}-partition-${index}`
 
-// As brokers read it: -partition-01 is a name like any other.
+// As on the broker, a suffix with a leading zero, such as -partition-01, doesn't name a partition.
 const partitionSuffix = /-partition-(0|[1-9]\d{0,8})$/
 
-/** @internal The partition that a name names, -1 when it names none. */
+/** @internal The partition index in a topic name, or -1 if the name has no partition suffix. */
 export const partitionIn = (name: string): number => Number(partitionSuffix.exec(name)?.[1] ?? -1)
 
-/** @internal The topic that a name's partition belongs to; a name without one as it is. */
+/** @internal Removes the partition suffix from a topic name, if it has one. */
 export const baseOf = (name: string): string => name.replace(partitionSuffix, "")
 
 const scalableNameOf = (name: string): string => baseOf(name).replace(/^persistent:/, "topic:")
 
-/** @internal The error text for a whole classic name that only a scalable topic has. */
+/** @internal The error text for a classic topic name that is taken by a scalable topic. */
 export const scalableText = (name: string): string =>
   `this name belongs to ${scalableNameOf(name)}; ${scalableUnsupported}`
 

@@ -1,10 +1,8 @@
 /**
  * The schema versions of a topic, and a check of a codec against them.
  *
- * Run the check in CI: it tells whether a codec reads every version and may write, and names the fields that are in the way.
- * Nothing here registers a schema or creates a topic.
- *
- * @since 0.1.0
+ * Run the check in CI. It tells whether a codec can read every version and may write to the topic, and names the
+ * incompatible fields. Nothing in this module registers a schema or creates a topic.
  */
 import * as Effect from "effect/Effect"
 import { fetchSchemas } from "./Client/storedSchemas.ts"
@@ -20,34 +18,13 @@ import * as PulsarError from "./PulsarError.ts"
 import type { Topic } from "./Topic.ts"
 import * as TopicName from "./TopicName.ts"
 
-export type {
-  /**
-   * @category models
-   * @since 0.1.0
-   */
-  Finding,
-  /**
-   * @category models
-   * @since 0.1.0
-   */
-  Policy,
-  /**
-   * @category models
-   * @since 0.1.0
-   */
-  Report,
-  /**
-   * @category models
-   * @since 0.1.0
-   */
-  Version
-}
+export type { Finding, Policy, Report, Version }
 
 const fullNameOf = (operation: string, topic: string): Effect.Effect<string, PulsarError.PulsarError> => {
   const name = TopicName.parse(topic)
   return name._tag === "Success"
     ? Effect.succeed(TopicName.baseOf(TopicName.format(name.success)))
-    : Effect.fail(PulsarError.invalidConfig(operation, `${JSON.stringify(topic)} is no name of a topic`))
+    : Effect.fail(PulsarError.invalidConfig(operation, `${JSON.stringify(topic)} is not a topic name`))
 }
 
 /**
@@ -56,7 +33,6 @@ const fullNameOf = (operation: string, topic: string): Effect.Effect<string, Pul
  * Fails with a `TopicNotFoundError` when the topic doesn't exist.
  *
  * @category versions
- * @since 0.1.0
  */
 export const versions: (topic: string) => Effect.Effect<ReadonlyArray<Version>, PulsarError.PulsarError, PulsarClient> =
   Effect.fnUntraced(function*(topic: string) {
@@ -76,7 +52,6 @@ export const versions: (topic: string) => Effect.Effect<ReadonlyArray<Version>, 
  * Reads a topic's rules for new schemas from the admin API, for {@link check}.
  *
  * @category checks
- * @since 0.1.0
  */
 export const policy: (topic: string) => Effect.Effect<Policy, PulsarError.PulsarError, PulsarAdmin> = Effect.fnUntraced(
   function*(topic: string) {
@@ -85,7 +60,7 @@ export const policy: (topic: string) => Effect.Effect<Policy, PulsarError.Pulsar
       .map(encodeURIComponent)
     const answer = yield* admin.request("GET", `namespaces/${tenant}/${namespace}`)
     const shared = isObject(answer) ? answer : {}
-    // Only this answer includes the broker's default. Brokers without topic policies refuse the question.
+    // Only this endpoint includes the broker's default strategy. Brokers without topic policies refuse the request.
     const applied = yield* admin.request(
       "GET",
       `persistent/${tenant}/${namespace}/${local}/schemaCompatibilityStrategy?applied=true`
@@ -105,8 +80,7 @@ export const policy: (topic: string) => Effect.Effect<Policy, PulsarError.Pulsar
  *
  * Fails with a `TopicNotFoundError` when the topic doesn't exist. A topic without a schema passes neither check.
  *
- * **Example** (A check for CI)
- *
+ * @example A check for CI
  * ```ts
  * import { Effect, Schema } from "effect"
  * import { Codec, Topic, TopicSchema } from "effect-pulsar"
@@ -120,7 +94,6 @@ export const policy: (topic: string) => Effect.Effect<Policy, PulsarError.Pulsar
  * ```
  *
  * @category checks
- * @since 0.1.0
  */
 export const check = <A>(
   topic: Topic<A>,
@@ -135,7 +108,6 @@ export const check = <A>(
  * Throws a `PulsarError` with an `InvalidConfigError` for a broken definition.
  *
  * @category checks
- * @since 0.1.0
  */
 export const checkDefinitions = <A>(
   codec: Codec<A>,

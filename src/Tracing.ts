@@ -1,11 +1,10 @@
 /**
- * Traces that go on from the sender of a message to its receiver, in the properties `traceparent` and `tracestate` of the
- * W3C. Spans are named and described by the messaging conventions of OpenTelemetry.
+ * Propagates traces from producer to consumer, in the W3C message properties `traceparent` and `tracestate`. Span names
+ * and attributes follow OpenTelemetry's messaging conventions.
  *
- * With `tracing: true` a producer makes a span for each call and sends its context along, and `run` of a consumer handles
- * each message in a span that is a child of it. Without that option nothing is made, and nothing costs anything.
- *
- * @since 0.1.0
+ * With `tracing: true`, a producer creates a span for each call and sends its context with the message. A consumer's
+ * `run` handles each message in a child of that span. Without the option no spans are created, and tracing costs
+ * nothing.
  */
 import * as Cause from "effect/Cause"
 import * as Context from "effect/Context"
@@ -22,15 +21,14 @@ import { isPulsarError, isTransactionError } from "./PulsarError.ts"
 export const parentProperty = "traceparent"
 const stateProperty = "tracestate"
 
-/** What others have added to a trace. It is passed on as it came. */
+/** The `tracestate` that other systems added to a trace. It is forwarded unchanged. */
 class TraceState extends Context.Service<TraceState, string>()("effect-pulsar/Tracing/TraceState") {}
 
 /**
- * The span in which a message was sent, if it says so: the parent for a span of yours, where messages are not handled by
- * `run`. For a span about several messages it is a link.
+ * Returns the span in which a message was sent, if the message carries one. Use it as the parent of your own span when
+ * you don't handle messages with `run`. For a span that covers several messages, use it as a link.
  *
- * **Example** (A span for each message of a stream)
- *
+ * @example A span for each message of a stream
  * ```ts
  * import { Effect, Stream } from "effect"
  * import { type Consumer, Tracing } from "effect-pulsar"
@@ -44,7 +42,6 @@ class TraceState extends Context.Service<TraceState, string>()("effect-pulsar/Tr
  * ```
  *
  * @category conversions
- * @since 0.1.0
  */
 export const parentOf = (
   { properties }: { readonly properties: Readonly<Record<string, string>> }
@@ -66,7 +63,7 @@ const stateOf = (span: Tracer.AnySpan): string | undefined => {
   return undefined
 }
 
-/** @internal The properties by which a receiver finds this span; none where tracing is switched off. */
+/** @internal The message properties that carry this span's context. Undefined if propagation is disabled. */
 export const propertiesOf = (span: Tracer.Span): Readonly<Record<string, string>> | undefined => {
   if (Context.get(span.annotations, Tracer.DisablePropagation)) return undefined
   const { traceparent } = HttpTraceContext.toHeaders(span)
@@ -92,7 +89,7 @@ export const attributesOf = (operation: "send" | "process", topic: string, servi
   "messaging.destination.name": topic
 })
 
-/** A name for the kind of an error. */
+/** The value of a span's `error.type` attribute for an error. */
 const typeOf = (error: unknown): string => {
   if (isPulsarError(error) || isTransactionError(error)) return error.reason._tag
   if (typeof error === "object" && error !== null) {
@@ -102,7 +99,7 @@ const typeOf = (error: unknown): string => {
   return "_OTHER"
 }
 
-/** @internal Notes the kind of an error or defect in the span that it ends. */
+/** @internal Sets `error.type` on the span if the effect fails or dies. */
 export const withErrorType = <A, E, R>(effect: Effect.Effect<A, E, R>, span: Tracer.Span): Effect.Effect<A, E, R> =>
   Effect.tapCauseIf(
     effect,

@@ -1,8 +1,6 @@
 /**
- * Transactions: sends and acknowledgements that happen together or not at all, over any topics and subscriptions of one
- * cluster. `consumer.runTransactions` is the loop around them.
- *
- * @since 0.1.0
+ * Transactions make sends and acknowledgements atomic, across any topics and subscriptions of one cluster. For a
+ * consume-and-produce loop, use `consumer.runTransactions`.
  */
 import type * as Context from "effect/Context"
 import * as Duration from "effect/Duration"
@@ -15,13 +13,14 @@ import { CurrentTransaction } from "./Transaction/openTransaction.ts"
 import { timeoutRule, transact } from "./Transaction/transact.ts"
 
 /**
+ * The options of {@link withTransaction}.
+ *
  * @category models
- * @since 0.1.0
  */
 export interface Options {
   /**
-   * The work is interrupted and aborted after this time. When the process crashes, readers of the transaction's topics wait
-   * this long, plus the client's `operationTimeout`, plus 5 seconds. Default 1 minute.
+   * After this time the effect is interrupted and the transaction is aborted. If the process crashes, consumers of the
+   * transaction's topics wait this long, plus the client's `operationTimeout`, plus 5 seconds. Default 1 minute.
    */
   readonly timeout?: Duration.Input | undefined
 }
@@ -29,8 +28,9 @@ export interface Options {
 const rules = O.struct<Options>()({ timeout: timeoutRule })
 
 /**
- * Runs an effect in a transaction. Every send and acknowledgement inside takes part. Success commits; a failure, a defect
- * and an interruption abort. After an abort the received messages are still yours: try again, or `nack` them.
+ * Runs an effect in a transaction, which includes every send and acknowledgement inside it. Success commits. A failure,
+ * a defect or an interruption aborts. After an abort the received messages stay unacknowledged with their consumer: try
+ * again, or `nack` them.
  *
  * A nested call joins the outer transaction and its timeout. There are no savepoints: a failure of the inner effect aborts
  * the whole transaction, even when it is caught.
@@ -38,8 +38,7 @@ const rules = O.struct<Options>()({ timeout: timeoutRule })
  * Fails with the effect's own error, or with the reason `TransactionAbortedError` (nothing has happened),
  * `TransactionUnknownError` (the commit got no answer) or `NotAllowedError` (the cluster has no transactions).
  *
- * **Example** (Move one message)
- *
+ * @example Move one message
  * ```ts
  * import { Effect } from "effect"
  * import { type Consumer, type Producer, Transaction } from "effect-pulsar"
@@ -53,7 +52,6 @@ const rules = O.struct<Options>()({ timeout: timeoutRule })
  * ```
  *
  * @category combinators
- * @since 0.1.0
  */
 export const withTransaction: {
   (options?: Options): <A, E, R>(
@@ -80,10 +78,10 @@ export const withTransaction: {
 )
 
 /**
- * Runs an effect outside the current transaction. Its sends and acknowledgements count at once, and stay after an abort.
+ * Runs an effect outside the current transaction. Its sends and acknowledgements take effect at once, and survive an
+ * abort.
  *
  * @category combinators
- * @since 0.1.0
  */
 export const outside = <A, E, R>(self: Effect.Effect<A, E, R>): Effect.Effect<A, E, R> =>
   Effect.provideService(self, CurrentTransaction, undefined)
@@ -95,7 +93,6 @@ export const outside = <A, E, R>(self: Effect.Effect<A, E, R>): Effect.Effect<A,
  * A call after the end of the transaction is a defect.
  *
  * @category combinators
- * @since 0.1.0
  */
 export const afterCommit = <R>(effect: Effect.Effect<unknown, never, R>): Effect.Effect<void, never, R> =>
   Effect.withFiber((fiber) => {

@@ -1,8 +1,6 @@
 /**
- * The seam to the network: everything above asks this service for a socket and knows no sockets of its own.
- * `NodeTransport.layer` gives real ones; tests give one that ends in a TestBroker.
- *
- * @since 0.1.0
+ * The client's interface to the network: it opens all its sockets through this service. `NodeTransport.layer` provides
+ * real sockets, and `TestBroker.layerTransport` provides in-memory ones.
  */
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
@@ -14,10 +12,10 @@ import { decodePemFile } from "./internal/credentialText.ts"
 import { invalidConfig, type PulsarError } from "./PulsarError.ts"
 
 /**
- * TLS settings of a connection. The broker's certificate is verified against the name that was dialled.
+ * The TLS settings of a connection. The broker's certificate is verified against the host name that the client connects
+ * to.
  *
  * @category models
- * @since 0.1.0
  */
 export interface TlsOptions {
   /** Certificates (PEM) to trust instead of the system's. */
@@ -26,9 +24,9 @@ export interface TlsOptions {
   readonly cert?: string | undefined
   /** The private key (PEM) of `cert`. */
   readonly key?: Redacted.Redacted | undefined
-  /** Accept any certificate. For tests only: the connection is then open to anybody in between. Default false. */
+  /** Accepts any certificate. Use it only in tests: it allows man-in-the-middle attacks. Default false. */
   readonly allowInsecure?: boolean | undefined
-  /** The name to verify instead of the one that was dialled. */
+  /** The name to verify in the broker's certificate. Default: the host name that the client connects to. */
   readonly serverName?: string | undefined
 }
 
@@ -36,11 +34,13 @@ export interface TlsOptions {
  * TLS settings with the names of files in place of their contents.
  *
  * @category models
- * @since 0.1.0
  */
 export interface TlsFiles extends Pick<TlsOptions, "allowInsecure" | "serverName"> {
+  /** The path of the PEM file with the certificates to trust. Default: the system's certificates. */
   readonly ca?: string | undefined
+  /** The path of the PEM file with the client's certificate. */
   readonly cert?: string | undefined
+  /** The path of the PEM file with the private key of `cert`. */
   readonly key?: string | undefined
 }
 
@@ -49,7 +49,6 @@ export interface TlsFiles extends Pick<TlsOptions, "allowInsecure" | "serverName
  * that is empty or can't be read fails the connection with an `InvalidConfigError`.
  *
  * @category constructors
- * @since 0.1.0
  */
 export const tlsFiles = (
   options: TlsFiles
@@ -68,23 +67,24 @@ export const tlsFiles = (
   })
 
 /**
- * What to dial. `tls` absent: plain text.
+ * The address of a broker or proxy to connect to.
  *
  * @category models
- * @since 0.1.0
  */
 export interface Address {
+  /** The host name or IP address. */
   readonly host: string
+  /** The TCP port. */
   readonly port: number
+  /** The TLS settings, or `undefined` for a plain-text connection. */
   readonly tls: TlsOptions | undefined
 }
 
 /**
- * Makes sockets. The effect dials nothing: acquiring the socket's `reader` does. It fails when the address can't be
- * dialled as it is, with an `InvalidConfigError`; whether anybody answers there is the reader's concern.
+ * The service that creates sockets. `connect` doesn't open the connection: acquiring the socket's `reader` does. So
+ * `connect` fails only for unusable settings, with an `InvalidConfigError`, and the reader reports an unreachable host.
  *
  * @category services
- * @since 0.1.0
  */
 export class Transport extends Context.Service<Transport, {
   readonly connect: (address: Address) => Effect.Effect<Socket.Socket, PulsarError>

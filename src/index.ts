@@ -1,7 +1,5 @@
 /**
- * An Apache Pulsar client for Effect: one namespace a module.
- *
- * @since 0.1.0
+ * An Apache Pulsar client for Effect. Each module is exported as a namespace.
  */
 export * as Auth from "./Auth.ts"
 export * as Chunking from "./Chunking.ts"

@@ -1,6 +1,6 @@
 /**
- * Keys that say what they name: the SHA-256 and the length of the object's bytes, so that whoever fetches it can tell
- * whether it got the right ones, and equal objects have one key.
+ * Content-addressed object keys. A key contains the object's SHA-256 and length, so a consumer can verify the bytes
+ * that it fetched, and equal objects share one key.
  *
  *     sha256-<64 hex digits>-<length>            one object for equal bytes
  *     sha256-<64 hex digits>-<length>-<uuid>     an object of its own
@@ -15,19 +15,19 @@ export interface Content {
 
 const pattern = /^sha256-([0-9a-f]{64})-(0|[1-9]\d{0,14})(?:-[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})?$/
 
-/** From this size on the digest is made on another thread. */
+/** From this size on, the digest is computed on another thread. */
 const asyncDigestBytes = 256 * 1024
 
 export const keyOf = ({ length, sha256 }: Content, uuid?: string): string =>
   `sha256-${sha256}-${length}${uuid === undefined ? "" : `-${uuid}`}`
 
-/** What a key says of its object; undefined for keys of other kinds. */
+/** Extracts the digest and the length from a key. Returns undefined for a key in another format. */
 export const parse = (key: string): Content | undefined => {
   const match = pattern.exec(key)
   return match === null ? undefined : { sha256: match[1], length: Number(match[2]) }
 }
 
-/** The content of some bytes: at once, or as a promise for many. */
+/** Computes the digest and length of the bytes: synchronously for small inputs, as a promise for large ones. */
 export const of = (bytes: Uint8Array): Content | Promise<Content> =>
   bytes.length < asyncDigestBytes
     ? { sha256: createHash("sha256").update(bytes).digest("hex"), length: bytes.length }
@@ -36,7 +36,7 @@ export const of = (bytes: Uint8Array): Content | Promise<Content> =>
       length: bytes.length
     }))
 
-/** Counts and digests bytes that come one after another. */
+/** Computes the length and digest of a stream, piece by piece. */
 export class Meter {
   private readonly hash = createHash("sha256")
   length = 0
@@ -46,7 +46,7 @@ export class Meter {
     this.length += bytes.length
   }
 
-  /** Once, at the end. */
+  /** Returns the digest and length. Call it only once, after the last piece. */
   content(): Content {
     return { sha256: this.hash.digest("hex"), length: this.length }
   }

@@ -1,7 +1,5 @@
 /**
- * The ways in which a claim can fail. Each names the key, as the message or the store's caller had it.
- *
- * @since 0.1.0
+ * The errors of a claim check. Each has the object key, as given in the message or by the store's caller.
  */
 import * as Schema from "effect/Schema"
 
@@ -11,37 +9,36 @@ const id = "effect-pulsar/ClaimCheck"
  * A message names an object, or a value is large enough to be stored, and no store was provided.
  *
  * @category errors
- * @since 0.1.0
  */
 export class ClaimNoStoreError extends Schema.TaggedError<ClaimNoStoreError>(`${id}/ClaimNoStoreError`)(
   "ClaimNoStoreError",
   { key: Schema.String, message: Schema.String }
 ) {
+  /** Whether retrying the same operation later can succeed. */
   get isRetryable(): boolean {
     return false
   }
 }
 
 /**
- * The store has no object of this key: removed too early, in another store, or not there yet.
+ * The store has no object with this key. It was removed too early, is in another store, or is not visible yet.
  *
  * @category errors
- * @since 0.1.0
  */
 export class ClaimNotFoundError extends Schema.TaggedError<ClaimNotFoundError>(`${id}/ClaimNotFoundError`)(
   "ClaimNotFoundError",
   { key: Schema.String, message: Schema.String }
 ) {
+  /** Whether retrying the same operation later can succeed. */
   get isRetryable(): boolean {
     return true
   }
 }
 
 /**
- * The store failed, or took longer than it may.
+ * A store operation failed or timed out.
  *
  * @category errors
- * @since 0.1.0
  */
 export class ClaimStoreError extends Schema.TaggedError<ClaimStoreError>(`${id}/ClaimStoreError`)("ClaimStoreError", {
   key: Schema.String,
@@ -49,97 +46,96 @@ export class ClaimStoreError extends Schema.TaggedError<ClaimStoreError>(`${id}/
   message: Schema.String,
   cause: Schema.optional(Schema.Defect())
 }) {
+  /** Whether retrying the same operation later can succeed. */
   get isRetryable(): boolean {
     return true
   }
 }
 
 /**
- * The store takes no such keys. A key comes from whoever wrote the message: it may be a path to somewhere else.
+ * The store rejects the key as unsafe. The key comes from the message's sender, and could be a path outside the store.
  *
  * @category errors
- * @since 0.1.0
  */
 export class ClaimKeyError extends Schema.TaggedError<ClaimKeyError>(`${id}/ClaimKeyError`)("ClaimKeyError", {
   key: Schema.String,
   message: Schema.String
 }) {
+  /** Whether retrying the same operation later can succeed. */
   get isRetryable(): boolean {
     return false
   }
 }
 
 /**
- * The message is not framed as a claim check is: something else wrote it, or it is damaged. The key is what can be read
- * of it, empty when the message names none.
+ * The payload is no valid claim-check frame: another program wrote it, or it is damaged. `key` is the readable part of
+ * the key, or empty if there is none.
  *
  * @category errors
- * @since 0.1.0
  */
 export class ClaimFramingError extends Schema.TaggedError<ClaimFramingError>(`${id}/ClaimFramingError`)(
   "ClaimFramingError",
   { key: Schema.String, message: Schema.String }
 ) {
+  /** Whether retrying the same operation later can succeed. */
   get isRetryable(): boolean {
     return false
   }
 }
 
 /**
- * The object does not have the length that its key says.
+ * The fetched object's length differs from the length in its key.
  *
  * @category errors
- * @since 0.1.0
  */
 export class ClaimLengthError extends Schema.TaggedError<ClaimLengthError>(`${id}/ClaimLengthError`)(
   "ClaimLengthError",
   {
     key: Schema.String,
     message: Schema.String,
-    /** In bytes. */
+    /** The length in the key, in bytes. */
     expected: Schema.Number,
     actual: Schema.Number
   }
 ) {
+  /** Whether retrying the same operation later can succeed. */
   get isRetryable(): boolean {
     return false
   }
 }
 
 /**
- * The object does not have the SHA-256 that its key says: it was changed, or damaged.
+ * The fetched object's SHA-256 differs from the digest in its key: the object was changed or damaged.
  *
  * @category errors
- * @since 0.1.0
  */
 export class ClaimDigestError extends Schema.TaggedError<ClaimDigestError>(`${id}/ClaimDigestError`)(
   "ClaimDigestError",
   {
     key: Schema.String,
     message: Schema.String,
-    /** In hex. */
+    /** The digest in the key, in hex. */
     expected: Schema.String,
     actual: Schema.String
   }
 ) {
+  /** Whether retrying the same operation later can succeed. */
   get isRetryable(): boolean {
     return false
   }
 }
 
 /**
- * What a store fails with.
+ * The errors with which a store's operations can fail.
  *
  * @category errors
- * @since 0.1.0
  */
 export type StoreError = ClaimStoreError | ClaimKeyError | ClaimNotFoundError
 
 /**
- * Everything that keeps a claim from being stored or fetched. It is the `cause` of the `EncodeError` or `DecodeError`
- * that the producer or consumer gives.
+ * All errors of storing or fetching a claim-checked value. Such an error is the `cause` of the producer's `EncodeError`
+ * or the consumer's `DecodeError`.
  *
  * @category errors
- * @since 0.1.0
  */
 export type ClaimCheckError = StoreError | ClaimNoStoreError | ClaimFramingError | ClaimLengthError | ClaimDigestError

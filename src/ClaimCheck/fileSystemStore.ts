@@ -1,8 +1,8 @@
 /**
  * Objects as files: `<folder>/ab/cd/<key>`, `ab` and `cd` the first digits of the key's digest.
  *
- * A file appears under its name by a rename, when all of it is on the disk: nobody ever reads half of one, also after a
- * crash. What is being written, and what is being removed, has another name in `<folder>/.incoming`.
+ * A file is renamed into place only after it is fully on disk, so no reader sees a partial file, even after a crash.
+ * Files that are being written or removed have temporary names in `<folder>/.incoming`.
  */
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
@@ -13,20 +13,20 @@ import type { PlatformError } from "effect/PlatformError"
 import type * as Scope from "effect/Scope"
 import * as Stream from "effect/Stream"
 import { createHash, randomUUID } from "node:crypto"
-import type { make as makeStore } from "../ClaimCheckStore.ts"
 import * as Content from "./content.ts"
 import { ClaimKeyError, ClaimNotFoundError, ClaimStoreError, type StoreError } from "./errors.ts"
 import { shown } from "./framing.ts"
+import type { Store } from "./store.ts"
 
 const incoming = ".incoming"
 const leftoverMillis = 24 * 60 * 60 * 1000
 const safeKey = /^[a-z0-9](?:[a-z0-9._-]{0,198}[a-z0-9])?$/
 const shardName = /^[0-9a-f]{2}$/
 
-/** What every store has in its folder. */
+/** The subfolder that every file store has, by which a folder is recognized as a store. */
 export const markOf = (folder: string): string => `${folder}/${incoming}`
 
-/** The folders of a key; undefined when it is none of ours. */
+/** The two subfolder names for a key. Undefined for a key that this store rejects. */
 export const shardsOf = (key: string): readonly [string, string] | undefined => {
   if (!safeKey.test(key)) return undefined
   const digest = Content.parse(key)?.sha256 ?? createHash("sha256").update(key).digest("hex")
@@ -36,7 +36,7 @@ export const shardsOf = (key: string): readonly [string, string] | undefined => 
 export const make = Effect.fnUntraced(function*(
   options: { readonly folder: string }
 ): Effect.fn.Return<
-  Parameters<typeof makeStore>[0],
+  Store,
   PlatformError,
   FileSystem.FileSystem | Path.Path
 > {
@@ -57,7 +57,7 @@ export const make = Effect.fnUntraced(function*(
       cause
     })
 
-  /** Runs on the path of a key, if it has one. Nothing else makes paths of keys. */
+  /** Validates a key and calls `use` with its file path. No other code turns keys into paths. */
   const at = <A, E, R>(
     key: string,
     use: (file: string, shards: readonly [string, string]) => Effect.Effect<A, E, R>
@@ -65,7 +65,10 @@ export const make = Effect.fnUntraced(function*(
     const shards = shardsOf(key)
     return shards === undefined
       ? Effect.fail(
-        new ClaimKeyError({ key, message: `${shown(key)} is no key of this store, and nothing was looked up` })
+        new ClaimKeyError({
+          key,
+          message: `${shown(key)} is not a valid key for this store, and nothing was looked up`
+        })
       )
       : use(path.join(root, ...shards, key), shards)
   }
@@ -75,13 +78,13 @@ export const make = Effect.fnUntraced(function*(
 
   const putAtOf = (info: FileSystem.File.Info): number => Option.getOrElse(info.mtime, () => new Date(0)).getTime()
 
-  /** A file that is gone at the end of the scope, unless it was renamed. */
+  /** A temporary file path. The file is removed when the scope closes, unless it was renamed. */
   const temporary: Effect.Effect<string, never, Scope.Scope> = Effect.acquireRelease(
     Effect.sync(() => path.join(writing, randomUUID())),
     (file) => Effect.ignore(fs.remove(file, { force: true }))
   )
 
-  /** What a folder says is only on the disk when the folder is. Not every system can open one. */
+  /** Syncs a folder, which makes a rename durable. Errors are ignored, because some systems can't open a folder. */
   const syncFolder = (folder: string) =>
     Effect.ignore(Effect.scoped(Effect.flatMap(fs.open(folder, { flag: "r" }), (file) => file.sync)))
 
@@ -113,8 +116,8 @@ export const make = Effect.fnUntraced(function*(
   const put = (key: string, bytes: Uint8Array) =>
     at(key, (target, shards) =>
       Effect.scoped(Effect.gen(function*() {
-        // One that is there counts as put now, so that who removes old ones leaves it. It may go in this moment, or be
-        // another user's, who alone may set its time or read it: then it is written anew.
+        // If the same object exists, renew its modification time so that cleanup keeps it. If that fails, write it
+        // again: it may have just been removed, or belong to another user.
         const now = new Date(clock.currentTimeMillisUnsafe())
         const kept = yield* isSame(target, bytes).pipe(
           Effect.flatMap((same) => same ? Effect.as(fs.utimes(target, now, now), true) : Effect.succeed(false)),
@@ -180,8 +183,8 @@ export const make = Effect.fnUntraced(function*(
     at(key, (file) => Effect.mapError(fs.remove(file, { force: true }), failed(key, "remove")))
 
   /**
-   * Taken aside, looked at again, and put back when somebody has put it meanwhile: between a look and a removal in
-   * place, a message could be sent that relies on it.
+   * Moves an old object aside, checks its time again, and restores it if it was put meanwhile. With a plain check and
+   * removal, a producer could send a message that relies on the object between the two steps.
    */
   const removeUnused = (key: string, putBefore: number) =>
     at(key, (file) =>
@@ -233,7 +236,7 @@ export const make = Effect.fnUntraced(function*(
     Stream.mapError(failed("", "list"))
   )
 
-  /** What a crash has cut off. Nobody takes a day over the next bytes of a write. */
+  /** Removes temporary files that a crash left behind. No live write pauses for a whole day. */
   yield* Effect.gen(function*() {
     const before = clock.currentTimeMillisUnsafe() - leftoverMillis
     for (const name of yield* fs.readDirectory(writing)) {

@@ -1,8 +1,8 @@
 /**
- * The first bytes of a claim-checked message, which say what follows: `AC 01 00` the value itself, `AC 01 01` the key of
- * the object that holds it, in UTF-8. A reader needs nothing else to tell them apart.
+ * The three-byte header of a claim-checked payload. `AC 01 00` is followed by the value itself. `AC 01 01` is followed
+ * by the UTF-8 key of the stored object.
  *
- * Pure; any bytes are answered, nothing throws.
+ * These functions are pure, accept any bytes, and never throw.
  */
 
 const magic = 0xac
@@ -11,10 +11,10 @@ const inlineFlag = 0x00
 const claimFlag = 0x01
 const headerLength = 3
 
-/** The longest key, in bytes. A frame that is longer isn't one. */
+/** The maximum key length in bytes. A frame with a longer key is invalid. */
 export const maxKeyLength = 1024
 
-/** What the bytes of a message are. */
+/** A parsed payload: an inline value, a claim on a stored object, or an invalid frame. */
 export type Framed =
   | { readonly _tag: "Inline"; readonly bytes: Uint8Array }
   | { readonly _tag: "Claim"; readonly key: string }
@@ -33,7 +33,7 @@ export const inline = (bytes: Uint8Array): Uint8Array => {
   return framed
 }
 
-/** Why a text can't be a key, if it can't. */
+/** Describes why a text is not a valid key. Undefined for a valid key. */
 export const keyProblem = (key: string): string | undefined =>
   key === ""
     ? "the key is empty"
@@ -45,7 +45,7 @@ export const keyProblem = (key: string): string | undefined =>
     ? undefined
     : "the key is not well-formed text"
 
-/** The key has no `keyProblem`. */
+/** Builds the payload that refers to a stored object. The key must have no `keyProblem`. */
 export const claim = (key: string): Uint8Array => {
   const bytes = encoder.encode(key)
   const framed = new Uint8Array(headerLength + bytes.length)
@@ -60,7 +60,9 @@ const foreign = (problem: string, key = ""): Framed => ({ _tag: "Foreign", probl
 
 const hex = (byte: number): string => byte.toString(16).toUpperCase().padStart(2, "0")
 
-/** Whether the bytes begin as a frame does. All others were written without a claim check. */
+/**
+ * Whether a payload begins with the claim-check magic and version. Other payloads were written without a claim check.
+ */
 export const isMarked = (bytes: Uint8Array): boolean => bytes[0] === magic && bytes[1] === version
 
 export const parse = (bytes: Uint8Array): Framed => {
@@ -82,10 +84,13 @@ export const parse = (bytes: Uint8Array): Framed => {
   }
 }
 
-/** Whether the first bytes of a message say what it is. A key is only known when it is whole, or too long to be one. */
-export const isTold = (head: Uint8Array): boolean =>
+/**
+ * Whether the start of a streamed payload is enough to classify it. A claim must be read to its end, or past the key
+ * limit.
+ */
+export const isClassifiable = (head: Uint8Array): boolean =>
   head.length >= headerLength &&
   (!isMarked(head) || head[2] === inlineFlag || head.length > headerLength + maxKeyLength)
 
-/** A key as it is shown to people: it came from somebody else, and may be anything. */
+/** Quotes and shortens a key for an error message. The key is untrusted, and may contain anything. */
 export const shown = (key: string): string => JSON.stringify(key.length > 200 ? `${key.slice(0, 200)}…` : key)

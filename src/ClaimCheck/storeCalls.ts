@@ -1,6 +1,6 @@
 /**
- * Calls of a store that may hang, die, or not let itself be interrupted: all of that is a failure of the store, and never
- * holds up who called it. A write to a hung network mount, say, ends when it likes.
+ * Guards calls to a store that may hang, die or ignore interruption, such as a write to a hung network mount. Each of
+ * these becomes a store error, and never blocks the caller.
  */
 import * as Cause from "effect/Cause"
 import * as Duration from "effect/Duration"
@@ -8,13 +8,13 @@ import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
 import * as Queue from "effect/Queue"
 import * as Stream from "effect/Stream"
-import type { Store } from "../ClaimCheckStore.ts"
 import { useRunDetached } from "../internal/runDetached.ts"
 import type { Content } from "./content.ts"
 import { ClaimStoreError, type StoreError } from "./errors.ts"
 import { shown } from "./framing.ts"
+import type { Store } from "./store.ts"
 
-/** What is asked of the store, and how long it may take. The key of a stream that is being put isn't known yet: `""`. */
+/** A store operation and its time limit. The key is `""` while a stream is being put, because it isn't known yet. */
 export interface Call {
   readonly key: string
   readonly operation: ClaimStoreError["operation"]
@@ -41,7 +41,7 @@ const typed = <E>(call: Call, cause: Cause.Cause<E>): E | ClaimStoreError => {
 const inTime = <A, E, R>(call: Call, effect: Effect.Effect<A, E, R>): Effect.Effect<A, E | ClaimStoreError, R> =>
   Effect.timeoutOrElse(effect, { duration: call.timeout, orElse: () => Effect.fail(tookTooLong(call)) })
 
-/** Starts the store's work, for `use`. What is wrong with the store is a failure. */
+/** Runs a store operation in a detached fiber, and passes the fiber to `use`. Defects become store errors. */
 const start = <A, E, R, B, E2, R2>(
   call: Call,
   work: () => Effect.Effect<A, E, R>,
@@ -49,11 +49,11 @@ const start = <A, E, R, B, E2, R2>(
 ): Effect.Effect<B, E2, R | R2> =>
   useRunDetached(Effect.catchCause(Effect.suspend(work), (cause) => Effect.fail(typed(call, cause))), use)
 
-/** One call, in time. */
+/** Runs one store operation within the call's time limit. */
 export const once = <A, E>(call: Call, work: () => Effect.Effect<A, E>): Effect.Effect<A, E | ClaimStoreError> =>
   start(call, work, (fiber) => inTime(call, Fiber.join(fiber)))
 
-/** An object in pieces. The store has the time of the call for each of them. */
+/** Streams an object from the store. The call's time limit applies to each piece. */
 export const read = (call: Call, store: Store): Stream.Stream<Uint8Array, StoreError> =>
   Stream.unwrap(Effect.gen(function*() {
     const pieces = yield* Queue.bounded<Uint8Array, StoreError | Cause.Done>(1)
@@ -67,12 +67,12 @@ export const read = (call: Call, store: Store): Stream.Stream<Uint8Array, StoreE
     )
   }))
 
-/** The end of a stream may mean all of it: it is synced then, or put as a whole. The time is for so many bytes. */
+/** At a stream's end the store may sync or upload the whole object. It gets one time limit per this many bytes. */
 const bytesInTime = 64 * 1024 * 1024
 
 /**
- * Puts a stream. The store has the time of the call for each piece, and at the end for each 64 MiB; the stream itself has
- * any. `failed` makes the error of what the store does wrong.
+ * Writes a stream to the store. The call's time limit applies to each piece, and at the end once per 64 MiB. The source
+ * stream has no time limit. `failed` maps the store's errors.
  */
 export const write = <E, R, E2>(
   call: Call,
@@ -96,7 +96,7 @@ export const write = <E, R, E2>(
           const timeout = Duration.times(call.timeout, 1 + Math.floor(length / bytesInTime))
           return yield* Effect.mapError(inTime({ ...call, timeout }, key), failed)
         })
-        // A store that fails is heard at once, whatever the stream is waiting for.
+        // Report a store failure at once, even while the source stream is waiting for data.
         return Effect.raceFirst(feed, Effect.andThen(Effect.mapError(key, failed), Effect.never))
       })
   )

@@ -1,8 +1,8 @@
 /**
- * The cluster that a client uses now, and the switch to another one. `clusterSource.ts` decides when to switch.
+ * The cluster that a client currently uses, and the switch to another one. `clusterSource.ts` decides when to switch.
  *
- * Open transactions get a moment to end. The switch itself is one synchronous step: the old connections end, every session
- * forgets the old cluster, and then the supervisors go on with the new link.
+ * Open transactions get a moment to finish. The switch itself is one synchronous step: the old connections close, every
+ * session drops its state of the old cluster, and then the supervisors continue with the new link.
  */
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
@@ -28,18 +28,18 @@ export interface ClusterSwitch {
 
 export interface ActiveCluster {
   readonly link: ClusterLink
-  /** Puts each question to the cluster that is in use at that moment. */
+  /** A lookup service that sends each request to the cluster in use at that moment. */
   readonly lookup: Lookup
   readonly changes: Stream.Stream<ClusterInUse>
-  /** Whether automatic failover has another cluster to go to. It is assumed until the first probes have ended. */
+  /** Whether automatic failover has another healthy cluster. It is assumed until the first probes have finished. */
   hasStandby: boolean
-  /** The latest settings for a cluster in the list of automatic failover. Probes and sessions use the same ones. */
+  /** The latest settings of a cluster in the failover list, so that probes and sessions use the same ones. */
   readonly listed: (key: string) => CheckedCluster | undefined
-  /** Calls `forget` in each switch, until the scope closes. The caller has no connection at that moment. */
+  /** Calls `forget` during each cluster switch, until the scope closes. The caller has no connection at that moment. */
   readonly onSwitch: (forget: (change: ClusterSwitch) => void) => Effect.Effect<void, never, Scope.Scope>
-  /** A new owner of connections, on every cluster. They are closed with the scope. */
+  /** Allocates an owner id for dedicated connections, valid on every cluster. Its connections close with the scope. */
   readonly newOwner: Effect.Effect<Owner, never, Scope.Scope>
-  /** `why` is for the log. The cluster that is in use already only gets the new credentials. */
+  /** Switches to a cluster, and logs `why`. Switching to the current cluster only updates its credentials. */
   readonly switchTo: (
     cluster: CheckedCluster,
     reason: ClusterInUse["reason"],
@@ -107,7 +107,7 @@ export const make = Effect.fnUntraced(function*(
 
     yield* link.coordinators.leave(message)
     current = yield* open(to)
-    // Callers that hear of the error may open sessions at once, and those have nothing to forget.
+    // Copy the listeners first: code that receives the error may open new sessions at once, and those need no reset.
     const sessions = [...listeners]
     link.coordinators.abandon(message)
     link.pool.abandon(error)

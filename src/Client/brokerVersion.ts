@@ -1,10 +1,10 @@
 /**
- * The version that a broker names in its handshake, and the abilities that only the version tells. Pure.
+ * Infers a broker's capabilities from the version in its handshake, where the protocol has no feature flag.
  *
- * A peer that names no version of Pulsar counts as new. A proxy may name its own version instead of the broker's.
+ * A peer that reports no Pulsar version counts as recent. A proxy may report its own version instead of the broker's.
  */
 
-/** The oldest version that this client is tested on. */
+/** The oldest Pulsar version that this client is tested with. */
 export const oldestSupported = "2.10"
 
 const rankOf = (version: string): number => {
@@ -18,7 +18,10 @@ export const isBefore = (serverVersion: string, version: string): boolean => {
   return match !== null && rankOf(match[1] ?? "0") < rankOf(version)
 }
 
-/** Whether deduplication knows chunks. Otherwise it drops each chunk behind the first, because all have one sequence id. */
+/**
+ * Whether the broker's deduplication supports chunks. Older brokers drop all chunks but the first, which share a
+ * sequence id.
+ */
 export const deduplicatesChunks = (serverVersion: string): boolean =>
   !isBefore(serverVersion, isBefore(serverVersion, "3.1") ? "3.0.2" : "3.2")
 
@@ -28,5 +31,5 @@ export const keepsChunksTogether = (serverVersion: string): boolean => !isBefore
 /** Whether the broker knows the access mode ExclusiveWithFencing. Otherwise it reads the mode as Shared. */
 export const fencesProducers = (serverVersion: string): boolean => !isBefore(serverVersion, "2.11")
 
-/** Whether the id of a topic's last message is never that of a marker, which no consumer gets. */
+/** Whether the broker never reports a marker entry, which consumers don't receive, as a topic's last message id. */
 export const hidesMarkers = (serverVersion: string): boolean => !isBefore(serverVersion, "3.2.3")

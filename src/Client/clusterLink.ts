@@ -1,8 +1,8 @@
 /**
  * Everything that a client has on one cluster: connections, lookups and transaction coordinators.
  *
- * A link serves from one switch to the next. The addresses that its lookup finds are dialled by its own pool only, so no
- * cluster sees the credentials of another.
+ * A link lives from one cluster switch to the next. Only the link's own pool connects to the addresses that its lookups
+ * return, so no cluster sees another cluster's credentials.
  */
 import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
@@ -17,22 +17,22 @@ import * as Lookup from "./lookup.ts"
 import * as ServiceUrl from "./serviceUrl.ts"
 import type * as Supervisor from "./supervisor.ts"
 
-/** A cluster whose settings are checked. */
+/** A cluster whose settings have been validated. */
 export interface CheckedCluster extends Pick<ConnectionPool.Options, "auth" | "tls"> {
   readonly serviceUrl: string
   readonly url: ServiceUrl.ServiceUrl
-  /** The same text for all spellings of one service URL. */
+  /** A normalized form of the service URL, equal for all its spellings. */
   readonly key: string
   readonly listenerName: string | undefined
 }
 
 export const checkCluster = (cluster: Cluster): Effect.Effect<CheckedCluster, PulsarError.PulsarError> => {
-  // A Stream of clusters may come from a file or a web service, and hold anything.
+  // Don't trust the type: a Stream of clusters may come from a file or a web service.
   const parsed = ServiceUrl.parse(cluster?.serviceUrl)
   if (parsed._tag === "Failure") return Effect.fail(PulsarError.invalidConfig("client", parsed.failure))
   const url = parsed.success
   if (!url.tls && cluster.tls !== undefined) {
-    // Settings that say "encrypt" must not end in plain text.
+    // Refuse TLS settings with a plain URL, so that a user who asked for encryption never gets plain text.
     return Effect.fail(PulsarError.invalidConfig("client", "tls is set, and pulsar:// has none; write pulsar+ssl://"))
   }
   return Effect.succeed({
@@ -45,7 +45,7 @@ export const checkCluster = (cluster: Cluster): Effect.Effect<CheckedCluster, Pu
   })
 }
 
-/** The client's settings that hold for every cluster. */
+/** The client's settings that apply to every cluster. */
 export interface LinkSettings extends Pick<Supervisor.Options, "backoff" | "outages"> {
   readonly connections: Omit<ConnectionPool.Options, "auth" | "serviceHosts" | "tls">
   readonly lookups: Omit<Lookup.Options, "serviceUrl">
@@ -55,7 +55,7 @@ export interface LinkSettings extends Pick<Supervisor.Options, "backoff" | "outa
 export interface ClusterLink extends Supervisor.Route {
   readonly cluster: CheckedCluster
   readonly coordinators: Coordinators.Coordinators
-  /** Takes new settings for the same service URL. They serve later connections and lookups. */
+  /** Replaces the settings for the same service URL. Later connections and lookups use them. */
   readonly update: (cluster: CheckedCluster) => void
 }
 

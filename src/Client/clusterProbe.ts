@@ -1,9 +1,8 @@
 /**
- * Finds out whether a cluster is up: one of its hosts accepts the credentials and answers a lookup. An open port is not
+ * Probes whether a cluster is up: one of its hosts must accept the credentials and answer a lookup. An open port is not
  * enough, because a load balancer in front of dead brokers has one too.
  *
- * Every check dials a connection of its own. That connection stays open until the next check, so a break between two checks
- * is noticed.
+ * Every probe opens a new connection and keeps it until the next probe, so an outage between two probes is detected.
  */
 import * as Clock from "effect/Clock"
 import * as Duration from "effect/Duration"
@@ -22,24 +21,26 @@ import type { HostPort } from "./serviceUrl.ts"
 
 export const defaultProbeTopic = "persistent://public/default/effect-pulsar-probe"
 
-/** An attempt that ends so long after its time limit was held up by this process, and says nothing of the host. */
+/**
+ * If a probe ends this long after its timeout, this process was stalled, and the failure says nothing about the host.
+ */
 const overdueMillis = 1000
 
 export interface ProbeSettings extends Pick<LinkSettings, "connections" | "lookups"> {
   readonly topic: string
-  /** For each host. */
+  /** The time limit for probing one host. */
   readonly timeout: Duration.Duration
 }
 
-/** One check. It fails when the cluster is down. `wasBroken`: the connection of the check before was lost. */
+/** One probe, which fails if the cluster is down. `wasBroken` means that the previous probe's connection was lost. */
 export type Probe = Effect.Effect<{ readonly wasBroken: boolean }, PulsarError, Transport>
 
-/** A refusal that shows a working broker. A cluster without the client's listener is of no use to it. */
-const isAnswer = (error: PulsarError): boolean =>
+/** Whether a lookup error still shows a working broker. A cluster that lacks the client's listener counts as down. */
+const provesBrokerUp = (error: PulsarError): boolean =>
   ["TopicNotFoundError", "AuthorizationError", "NotAllowedError"].includes(error.reason._tag) &&
   !isOfMissingListener(error)
 
-/** `cluster` gives the present settings for one service URL. */
+/** Creates the probe for one service URL. `cluster` returns its current settings. */
 export const makeProbe = Effect.fnUntraced(function*(
   cluster: () => CheckedCluster,
   { connections, lookups, timeout, topic }: ProbeSettings
@@ -48,7 +49,7 @@ export const makeProbe = Effect.fnUntraced(function*(
   const parent = yield* Scope.fork(yield* Effect.scope)
   let scope = yield* Scope.fork(parent)
   let kept: Connection.Connection | undefined
-  /** The host that answered last stands first. */
+  /** The hosts to probe, starting with the one that answered last. */
   let hosts: ReadonlyArray<HostPort> = cluster().url.hosts
 
   const ask = Effect.fnUntraced(function*(address: HostPort) {
@@ -60,7 +61,7 @@ export const makeProbe = Effect.fnUntraced(function*(
     yield* kept.request("lookup", undefined, (requestId) => ({
       type: Frame.CommandType.LOOKUP,
       lookupTopic: { topic, requestId, advertisedListenerName: listenerName }
-    })).pipe(Effect.catchIf(isAnswer, () => Effect.void))
+    })).pipe(Effect.catchIf(provesBrokerUp, () => Effect.void))
     hosts = [address, ...hosts.filter((host) => host !== address)]
   }, Effect.timeoutOrElse({ duration: timeout, orElse: () => Effect.fail(unanswered("probe", undefined, timeout)) }))
 

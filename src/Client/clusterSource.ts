@@ -1,5 +1,5 @@
 /**
- * Who chooses a client's cluster: a fixed service URL, automatic failover, a Stream, or a call of `switchTo`.
+ * Selects a client's cluster: from a fixed service URL, automatic failover, a Stream, or a call of `switchTo`.
  */
 import * as Cause from "effect/Cause"
 import * as Deferred from "effect/Deferred"
@@ -18,7 +18,7 @@ import { checkFailover, runFailover } from "./failover.ts"
 import * as ServerError from "./serverError.ts"
 
 interface Source extends Cluster {
-  /** When it is given, `serviceUrl` is missing. */
+  /** The client's option `clusters`, which replaces `serviceUrl`. */
   readonly clusters: Failover | Stream.Stream<Cluster, unknown> | undefined
 }
 
@@ -56,7 +56,9 @@ const followStream = Effect.fnUntraced(function*(clusters: Stream.Stream<Cluster
   return active
 })
 
-/** Checks the options, begins with their first cluster, and follows them until the scope closes. */
+/**
+ * Validates the cluster options, starts with their first cluster, and follows later switches until the scope closes.
+ */
 export const openClusters = Effect.fnUntraced(function*(
   source: Source,
   settings: LinkSettings
@@ -77,7 +79,10 @@ export const openClusters = Effect.fnUntraced(function*(
   return active
 })
 
-/** Switches, and waits until the new cluster answers. A listed cluster keeps the settings that `to` leaves out. */
+/**
+ * Implements `switchTo`: switches, and waits until the new cluster answers. Settings that `to` omits come from the
+ * failover list.
+ */
 export const switchByHand = Effect.fnUntraced(
   function*(active: ActiveCluster.ActiveCluster, to: Cluster, { connections, lookups }: LinkSettings) {
     const { connectTimeout, operationTimeout } = connections

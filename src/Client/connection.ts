@@ -1,11 +1,11 @@
 /**
- * One session with one broker: handshake, request table, keep-alive, and the dispatch of everything the broker sends.
+ * One connection to a broker: the handshake, pending requests, keep-alive, and the dispatch of incoming commands.
  *
- * The scope is the connection: acquiring dials and shakes hands, closing the scope closes the socket. There is no
- * reconnecting here; whoever uses a connection is told once that it is gone and asks the pool for another.
+ * The connection lives as long as its scope: acquiring it connects and completes the handshake, and closing the scope
+ * closes the socket. It never reconnects. Its users are notified once when it is lost, and get a new one from the pool.
  *
- * Dispatch is synchronous and plain: bytes come in, handlers are called, frames that handlers write are gathered and
- * leave as one write at the end of the microtask.
+ * Dispatch is synchronous plain code. Frames that handlers write are collected, and sent as one write at the end of the
+ * microtask.
  */
 import * as Cause from "effect/Cause"
 import * as Deferred from "effect/Deferred"
@@ -32,14 +32,17 @@ import { explainRefusal } from "./scalableTopics.ts"
 import * as ServerError from "./serverError.ts"
 import * as ServiceUrl from "./serviceUrl.ts"
 
-/** The version of the protocol that is spoken. */
+/** The protocol version that this client announces in CONNECT. */
 export const protocolVersion = 21
-/** An older broker closes the connection for the schema type AutoConsume. */
+/**
+ * The first protocol version with the schema type AutoConsume. An older broker closes the connection when it sees that
+ * type.
+ */
 const autoConsumeSince = 21
-/** The version of the protocol that brought ACK_RESPONSE. */
+/** The first protocol version with ACK_RESPONSE. */
 const ackReceiptsSince = 17
 
-/** How to reach and greet one broker. */
+/** The address, credentials and timeouts for connecting to one broker. */
 export interface ConnectionOptions {
   readonly address: ServiceUrl.HostPort
   readonly tls: TlsOptions | Effect.Effect<TlsOptions, unknown> | undefined
@@ -50,7 +53,7 @@ export interface ConnectionOptions {
   readonly operationTimeout: Duration.Duration
   readonly keepAliveInterval: Duration.Duration
   readonly clientVersion: string
-  /** Called once, when the connection is of no use any more. */
+  /** Called once, when the connection is lost or closed. */
   readonly onLost: () => void
 }
 
@@ -59,52 +62,55 @@ type OnAnswer = (exit: Exit.Exit<BaseCommand, PulsarError.PulsarError>) => void
 interface PendingRequest {
   readonly operation: string
   readonly topic: string | undefined
-  /** The type of the command that answers it; a refusal aside. */
+  /** The command type of a successful response. */
   readonly answer: number
   readonly onAnswer: OnAnswer
-  /** The broker queued us (WaitForExclusive): the answer has no deadline any more. */
+  /** Whether the broker has queued this request (WaitForExclusive). The request then has no timeout. */
   queued: boolean
 }
 
-/** The broker's word that it wants fresh credentials on a live connection is an AUTH_CHALLENGE; any data is answered alike. */
+/**
+ * The feature flags sent in CONNECT. With `supportsAuthRefresh` the broker may ask for fresh credentials by
+ * AUTH_CHALLENGE.
+ */
 const clientFeatures = {
   supportsAuthRefresh: true,
   supportsBrokerEntryMetadata: true,
   supportsPartialProducer: true
 }
-/** A timer may fire before bytes that have arrived are read; how long to look again before a peer counts as silent. */
+/** A timer may fire before received bytes are read. Wait this much longer before declaring the peer silent. */
 const silenceGraceMillis = 100
 /** How long a peer may stay silent after the ping that follows a pause of the process. */
 const recheckMillis = 1000
-/** How long a connection that is closed waits for its peer to take what is still queued. */
+/** How long a closing connection waits for the socket to accept the frames that are still queued. */
 const drainMillis = 1000
-/** The largest list of topics. Brokers send a list as one frame, whatever their limit for messages is. */
+/** The frame size limit for a topic list. Brokers send a list as one frame, regardless of their message size limit. */
 const maxTopicListBytes = 128 * 1024 * 1024
 const topicLists: ReadonlySet<number> = new Set([
   Frame.CommandType.GET_TOPICS_OF_NAMESPACE_RESPONSE,
   Frame.CommandType.WATCH_TOPIC_LIST_SUCCESS
 ])
-/** Lookups that are turned down count together within this time. */
+/** The time window in which rejected lookups are counted against `maxRejectedLookups`. */
 const rejectedWindowMillis = 60_000
 
-/** A live session. `state` goes one way: Handshaking, Ready, Lost. */
+/** A connection to a broker. Its `state` only moves forward: Handshaking, Ready, Lost. */
 export class Connection {
   readonly options: ConnectionOptions
-  /** `host:port` that was dialled, and the broker behind it. */
+  /** The connection's name in errors and logs: `host:port`, plus the target broker if the host is a proxy. */
   readonly name: string
-  /** The largest entry this broker takes, in bytes. */
+  /** The broker's maximum message size in bytes, from its handshake. */
   maxMessageSize: number = Frame.defaultMaxMessageSize
   serverVersion = ""
-  /** Whether this broker can confirm acknowledgements. An older one doesn't answer them. */
+  /** Whether the broker supports ack receipts. An older broker doesn't respond to acknowledgements. */
   confirmsAcks = false
   knowsAutoConsume = false
-  /** Whether this broker tells of topics that come and go. */
+  /** Whether the broker supports watching a namespace's topic list. */
   watchesTopics = false
-  /** Whether this broker can say that a topic is missing when it is asked for partitions. */
+  /** Whether the broker can report a missing topic in response to a partition metadata request. */
   reportsMissingTopics = false
   knowsScalableTopics = false
   state: "Handshaking" | "Ready" | "Lost" = "Handshaking"
-  /** Why the connection is lost. */
+  /** The error that ended the connection, once it is lost. */
   lost: PulsarError.PulsarError | undefined
   /** A handler sets this during a read, so that the application gets a turn before the next read. */
   yieldsAfterRead = false
@@ -113,7 +119,7 @@ export class Connection {
   readonly outbox: Outbox
   readonly splitter = new FrameSplitter()
   private readonly requests = new Map<number, PendingRequest>()
-  /** The requests for lists of topics that have no answer yet, also those that nobody waits for any more. */
+  /** The ids of unanswered topic list requests, including abandoned ones: their large responses may still arrive. */
   private readonly awaitedLists = new Set<number>()
   private readonly handshake = Deferred.makeUnsafe<void, PulsarError.PulsarError>()
   private readonly runFork: (effect: Effect.Effect<unknown>) => unknown
@@ -124,7 +130,7 @@ export class Connection {
   private rejectedLookups = 0
   private rejectedSince = -Infinity
   private readonly credentials: Credentials
-  /** What the handshake waits for. */
+  /** The current step of the handshake, which a timeout error names. */
   private stage: "dial" | "credentials" | "answer" = "dial"
 
   constructor(
@@ -148,8 +154,8 @@ export class Connection {
   // ---- requests ------------------------------------------------------------------------------------------------
 
   /**
-   * Sends a command that the broker answers by its request id. Fails with the broker's error, after the timeout, or at
-   * once when the connection is lost. A late answer is ignored.
+   * Sends a request and waits for the response with the same request id. Fails with the broker's error, after the
+   * timeout, or as soon as the connection is lost. A late response is ignored.
    */
   request(
     operation: string,
@@ -177,8 +183,8 @@ export class Connection {
   }
 
   /**
-   * A request in plain code, on a connection that isn't lost. `onAnswer` is told once: the answer, the refusal, or that
-   * the connection is lost; and nothing when the broker never answers. Whoever stops waiting says so with `forget`.
+   * The callback form of `request`, without a timeout. The connection must not be lost. `onAnswer` is called at most
+   * once: with the response, the broker's error, or the loss of the connection. Call `forget` to stop waiting.
    */
   ask(
     operation: string,
@@ -203,12 +209,12 @@ export class Connection {
     this.splitter.limit = Math.max(this.maxMessageSize + Frame.frameOverhead, forLists)
   }
 
-  /** The answer to this request, should one come, concerns nobody. */
+  /** Stops waiting for a request. A later response to it is ignored. */
   forget(requestId: number): void {
     this.requests.delete(requestId)
   }
 
-  /** A request id that no answer will be matched to. */
+  /** Allocates a request id without registering a pending request, for commands whose response is ignored. */
   takeRequestId(): number {
     return this.nextRequestId++
   }
@@ -216,7 +222,7 @@ export class Connection {
   private onAnswer({ objection, requestId }: Answer, command: BaseCommand): void {
     if (this.awaitedLists.delete(requestId)) this.limitFrames()
     const pending = this.requests.get(requestId)
-    // Unknown: timed out, interrupted, or the answer to a CLOSE that nobody waits for.
+    // No pending request: it timed out, was interrupted, or was a CLOSE whose response nobody awaits.
     if (pending === undefined) return
     if (objection === "queued") {
       pending.queued = true
@@ -224,7 +230,7 @@ export class Connection {
     }
     if (objection !== undefined) return this.reject(requestId, objection.error, objection.message)
     if (command.type !== pending.answer) {
-      // Whoever waits would look for fields that aren't there.
+      // A response of the wrong type lacks the fields that the caller reads, so treat it as a protocol error.
       return this.die(
         Errors.nonsense(this.name, `${pending.operation} was answered by a command of type ${command.type}`)
       )
@@ -248,8 +254,8 @@ export class Connection {
   }
 
   /**
-   * Counts a lookup that the broker turned down or left unanswered. Too many within a minute, and the connection is
-   * given up: another one may lead to a broker with room.
+   * Counts a lookup that the broker rejected or left unanswered. After too many within a minute the connection is
+   * closed, because a new one may reach a less loaded broker.
    */
   lookupRejected(limit: number, now: number): void {
     if (now - this.rejectedSince >= rejectedWindowMillis) {
@@ -263,7 +269,7 @@ export class Connection {
 
   // ---- reading -------------------------------------------------------------------------------------------------
 
-  /** Takes what one read of the socket gave. */
+  /** Splits the bytes of one socket read into frames, and dispatches them. */
   onRead(chunks: ReadonlyArray<Uint8Array>): void {
     this.reads++
     this.yieldsAfterRead = false
@@ -275,7 +281,7 @@ export class Connection {
     this.handlers.onReadEnd()
   }
 
-  /** A large frame's bytes have been copied, and nobody looks at them any more. */
+  /** Returns a large frame's buffer for reuse. The caller must have copied its bytes, and keep no view of them. */
   recycle(view: Uint8Array): void {
     this.splitter.recycle(view)
   }
@@ -287,7 +293,7 @@ export class Connection {
     this.handlers.dispatch(decoded.success.command, decoded.success.body)
   }
 
-  /** A command that is for no session. */
+  /** Handles a command that is addressed to the connection itself, not to a producer or consumer. */
   private onCommand(command: BaseCommand): void {
     switch (command.type) {
       case Frame.CommandType.PING:
@@ -297,7 +303,7 @@ export class Connection {
         return
       case Frame.CommandType.CONNECTED: {
         const connected = command.connected!
-        // Absent or 0 means the old fixed limit.
+        // If the broker reports no maximum message size, keep the protocol's old fixed default.
         if (connected.maxMessageSize > 0) this.maxMessageSize = connected.maxMessageSize
         this.limitFrames()
         this.serverVersion = connected.serverVersion
@@ -315,7 +321,7 @@ export class Connection {
       case Frame.CommandType.ERROR: {
         const { error, message, requestId } = command.error!
         const isGreeting = this.state === "Handshaking"
-        // Nobody asked: the broker says why it is about to close the connection.
+        // An error that answers no request explains why the broker is about to close the connection.
         if (isGreeting || Uint64.isMax(requestId)) {
           const reason = this.credentials.refused(ServerError.toReason(error, message ?? ""))
           return this.die(PulsarError.make(isGreeting ? "connect" : "connection", reason))
@@ -325,7 +331,7 @@ export class Connection {
       default: {
         const answer = readAnswer(command)
         if (answer !== undefined) return this.onAnswer(answer, command)
-        // A command of a newer protocol, or one that this client never asks for.
+        // Ignore a command from a newer protocol version, or a response to a request that this client never sends.
         this.runFork(Effect.logDebug(`ignoring a command of type ${command.type} from ${this.name}`))
       }
     }
@@ -333,7 +339,7 @@ export class Connection {
 
   // ---- handshake, credentials, keep-alive ------------------------------------------------------------------------
 
-  /** Sends CONNECT and waits for CONNECTED. Nothing else is written before. */
+  /** Sends CONNECT and waits for CONNECTED. No other frame is written before CONNECT. */
   greet(writer: Socket.Writer): Effect.Effect<void, PulsarError.PulsarError> {
     const { clientVersion, proxyToBroker } = this.options
     this.stage = "credentials"
@@ -367,11 +373,11 @@ export class Connection {
         ),
       onFailure: (error) => Effect.sync(() => this.die(error))
     })
-    // In the scope: a supplier that never answers ends with the connection.
+    // Fork into the connection's scope, so that a hanging credential supplier ends with the connection.
     this.runFork(Effect.forkIn(answer, this.scope))
   }
 
-  /** Why a connection that was not made in time wasn't. */
+  /** Builds the error for `connectTimeout`, naming the handshake step that was in progress. */
   timedOut(): PulsarError.PulsarError {
     const afterMillis = Duration.toMillis(this.options.connectTimeout)
     const what = {
@@ -386,15 +392,15 @@ export class Connection {
   }
 
   /**
-   * Pings once an interval, and gives the peer up when nothing at all arrived since the ping before. A peer that falls
-   * silent is found after one interval to two.
+   * Sends a ping once per keep-alive interval, and closes the connection if nothing has arrived since the previous
+   * ping. So a silent peer is detected after one to two intervals.
    */
   readonly keepAlive: Effect.Effect<void> = Effect.gen({ self: this }, function*() {
     const intervalMillis = Duration.toMillis(this.options.keepAliveInterval)
     yield* Effect.sleep(intervalMillis)
     while (this.state !== "Lost") {
       this.ping()
-      yield* this.expectLife(intervalMillis, "after a ping")
+      yield* this.requireTrafficWithin(intervalMillis, "after a ping")
     }
   })
 
@@ -408,7 +414,7 @@ export class Connection {
       const { pongs } = this
       this.ping()
       while (this.state !== "Lost" && this.pongs === pongs) {
-        yield* this.expectLife(recheckMillis, "after a pause of this process")
+        yield* this.requireTrafficWithin(recheckMillis, "after a pause of this process")
       }
     })
     this.runFork(Effect.forkIn(test, this.scope))
@@ -418,8 +424,8 @@ export class Connection {
     this.send({ type: Frame.CommandType.PING, ping: {} })
   }
 
-  /** Waits for so long, and gives the peer up if nothing has arrived meanwhile. */
-  private expectLife(millis: number, occasion: string): Effect.Effect<void> {
+  /** Waits for the given time, and closes the connection if no bytes have arrived meanwhile. */
+  private requireTrafficWithin(millis: number, occasion: string): Effect.Effect<void> {
     const { reads } = this
     return Effect.gen({ self: this }, function*() {
       yield* Effect.sleep(millis)
@@ -428,14 +434,17 @@ export class Connection {
     })
   }
 
-  /** Ends the session: every request fails, every handler is told, the socket is closed. The first reason stands. */
+  /**
+   * Ends the connection with an error: fails all requests, notifies all handlers, closes the socket. The first error
+   * wins.
+   */
   die(error: PulsarError.PulsarError): void {
     if (this.end(error)) this.runFork(Scope.close(this.scope, Exit.void))
   }
 
   /**
-   * The end that the scope asks for. Everybody is told before anything is torn down, and what was queued until then is
-   * written, if the peer takes it.
+   * Closes the connection in order, as its scope's finalizer. It notifies all handlers before tearing anything down,
+   * and then flushes the queued frames if the peer accepts them in time.
    */
   readonly close: Effect.Effect<void> = Effect.suspend(() => {
     const writeRest = this.outbox.close()
@@ -448,7 +457,7 @@ export class Connection {
     this.state = "Lost"
     this.lost = error
     this.outbox.close()
-    // Out of the pool before anybody is told: whoever hears of it may ask for another connection at once.
+    // Leave the pool before notifying anyone: a notified session may ask the pool for a connection at once.
     this.options.onLost()
     resolve(this.handshake, Effect.fail(error))
     for (const { onAnswer } of this.requests.values()) callUserCode(() => onAnswer(Exit.fail(error)))
@@ -459,16 +468,16 @@ export class Connection {
 }
 
 /**
- * Dials, shakes hands, and keeps the session alive until the scope closes or the peer is lost. Fails with a
- * `ConnectionError`, a `CertificateError`, an `AuthenticationError`, an `InvalidConfigError` for TLS settings that can't be used, or a
- * `TimeoutError` when one of the steps takes too long.
+ * Connects, completes the handshake, and keeps the connection alive until the scope closes or the peer is lost. Fails
+ * with a `ConnectionError`, a `CertificateError`, an `AuthenticationError`, an `InvalidConfigError` for unusable TLS
+ * settings, or a `TimeoutError`.
  */
 export const make = Effect.fnUntraced(function*(
   options: ConnectionOptions
 ): Effect.fn.Return<Connection, PulsarError.PulsarError, Scope.Scope | Transport> {
   const transport = yield* Transport
   const context = yield* Effect.context<never>()
-  // A scope of its own: a connection that is lost closes its socket at once, not when its last user lets go.
+  // Use a child scope, so that a lost connection closes its socket at once and not when its last user releases it.
   const scope = yield* Scope.fork(yield* Effect.scope, "sequential")
   const connection = new Connection(options, scope, Effect.runForkWith(context))
   yield* Scope.addFinalizer(scope, connection.close)
@@ -497,7 +506,7 @@ export const make = Effect.fnUntraced(function*(
           )
         )
       ),
-      // Nothing in the dispatch should throw; if it does, the session is not to be trusted and must not fall silent.
+      // Dispatch should never throw. If it does, fail the connection, so that it doesn't stall silently.
       Effect.catchDefect((defect) =>
         Effect.sync(() => connection.die(Errors.lost(connection.name, `a handler failed: ${defect}`, defect)))
       )
@@ -505,7 +514,7 @@ export const make = Effect.fnUntraced(function*(
     yield* Effect.forkIn(read, scope, { startImmediately: true })
     yield* connection.greet(writer)
     yield* Effect.forkIn(connection.keepAlive, scope)
-    // Added last, so it runs first: before the fibers that read and ping, and the socket, are taken away.
+    // This finalizer is added last, so it runs before the read fiber, the ping fiber and the socket are torn down.
     yield* Effect.addFinalizer(() => connection.close)
     return connection
   })

@@ -1,5 +1,5 @@
 /**
- * The errors of a connection, which name its peer: what ended it, and what it didn't answer.
+ * Constructors for connection errors. The messages name the peer where it is known.
  */
 import * as Duration from "effect/Duration"
 import type * as Socket from "effect/socket/Socket"
@@ -24,10 +24,12 @@ export const closed = (name: string): PulsarError.PulsarError =>
 export const nonsense = (name: string, what: string): PulsarError.PulsarError =>
   PulsarError.make(
     "connection",
-    new PulsarError.ProtocolError({ message: `${name} sent bytes that make no sense: ${what}` })
+    new PulsarError.ProtocolError({ message: `${name} sent invalid protocol data: ${what}` })
   )
 
-/** A failure to reach an address that the user never wrote, with the address's origin and the cure. */
+/**
+ * Extends a failure to reach a broker's advertised address: says that a lookup returned the address, and how to fix it.
+ */
 export const ofAdvertised = (address: string, error: PulsarError.PulsarError): PulsarError.PulsarError => {
   const { operation, reason, topic } = error
   const message = `${reason.message}; a lookup gave the address ${address}, and if this client can't use it, ` +
@@ -42,10 +44,10 @@ export const ofAdvertised = (address: string, error: PulsarError.PulsarError): P
   return explained === undefined ? error : PulsarError.make(operation, explained, topic)
 }
 
-/** `HTTP`, read as the size of a frame. */
+/** The ASCII bytes `HTTP`, as they appear when an HTTP response is read as a frame size. */
 const http = 0x48_54_54_50
 
-/** Bytes that can't be cut into frames. */
+/** The error for bytes that can't be split into frames. It recognizes an HTTP server. */
 export const notFrames = (name: string, { message, size }: FrameError): PulsarError.PulsarError => {
   if (size !== http) return nonsense(name, message)
   const text = `${name} speaks HTTP; the service URL needs the port for clients, 6650 by default, or 6651 with TLS`
@@ -65,14 +67,14 @@ export const unanswered = (
   )
 }
 
-/** The codes of Node.js and OpenSSL that say that a certificate is the trouble: the broker's here, or ours there. */
+/** The error codes of Node.js and OpenSSL that mean a rejected certificate, either the broker's or the client's. */
 const certificateCode = new RegExp(
   "^(CERT_\\w+|UNABLE_TO_(GET|VERIFY|DECRYPT|DECODE)_\\w+|DEPTH_ZERO_\\w+|SELF_SIGNED_\\w+|INVALID_(CA|PURPOSE)|" +
     "PATH_LENGTH_EXCEEDED|HOSTNAME_MISMATCH|ERR_TLS_CERT_\\w+|ERR_SSL_\\w+_ALERT_(BAD_CERTIFICATE|UNKNOWN_CA|" +
     "CERTIFICATE_(REQUIRED|EXPIRED|REVOKED|UNKNOWN)|UNSUPPORTED_CERTIFICATE|ACCESS_DENIED|HANDSHAKE_FAILURE))$"
 )
 
-/** What a socket's failure is: of the network, or of certificates, which a further attempt doesn't change. */
+/** Classifies a socket failure as a network error, or as a certificate error, which a retry won't fix. */
 export const ofSocket = (name: string, error: Socket.SocketError): PulsarError.PulsarError => {
   const text = describe(error)
   const cause = "cause" in error.reason ? error.reason.cause : undefined
@@ -85,14 +87,14 @@ export const ofSocket = (name: string, error: Socket.SocketError): PulsarError.P
   return PulsarError.make("connect", new PulsarError.CertificateError({ message, code, cause }))
 }
 
-/** As `ofSocket`, for a connection whose broker has said nothing yet. */
+/** Like `ofSocket`, for a failure during the handshake. A close at that point suggests a TLS port. */
 export const ofHandshake = (name: string, error: Socket.SocketError, hasTls: boolean): PulsarError.PulsarError => {
   if (error.reason._tag !== "SocketCloseError") return ofSocket(name, error)
   const hint = hasTls ? "" : "; a port with TLS does that, write pulsar+ssl:// for one"
   return lost(name, `closed in the handshake${hint}`)
 }
 
-/** What a peer's answer looks like to TLS when it doesn't speak it. A broker closes the connection without a word. */
+/** The errors that TLS reports when the peer doesn't speak TLS. A plain broker port just closes the connection. */
 const withoutTls = /before secure TLS connection|wrong version number|packet length too long/
 
 const describe = (error: Socket.SocketError): string => {
@@ -106,7 +108,7 @@ const describe = (error: Socket.SocketError): string => {
       const cause = error.reason.cause
       // A host with several addresses fails with an AggregateError that has no message of its own.
       const first = cause instanceof AggregateError ? cause.errors[0] : cause
-      // OpenSSL ends its sentences with a line break.
+      // OpenSSL ends its messages with a line break.
       const text = (first instanceof Error ? first.message : String(first)).split("\n")[0].trim()
       return withoutTls.test(text) ? `${text}; a port without TLS does that, write pulsar:// for one` : text
     }

@@ -1,9 +1,9 @@
 /**
- * One connection per broker, shared by everything that talks to it, dialled when first needed. An owner has its own
- * connection to each broker instead.
+ * The connection pool: one shared connection per broker, opened on first use. A producer or consumer with
+ * `dedicatedConnection` has its own connection to each broker instead.
  *
- * A connection that is lost leaves the pool in the same moment, so the next `get` dials anew while old borrowers see
- * theirs fail. One that nobody borrows is closed after `connectionMaxIdle`.
+ * A lost connection leaves the pool immediately, so the next `get` opens a new one while the old one's users see it
+ * fail. An unused connection is closed after `connectionMaxIdle`.
  */
 import * as Cause from "effect/Cause"
 import * as Context from "effect/Context"
@@ -21,7 +21,7 @@ import * as Connection from "./connection.ts"
 import * as Errors from "./connectionErrors.ts"
 import * as ServiceUrl from "./serviceUrl.ts"
 
-/** What all connections of a client have in common. */
+/** The settings that all connections of a client share. */
 export interface Options {
   /** The hosts of the service URL. Every other address comes from a broker. */
   readonly serviceHosts: ReadonlyArray<ServiceUrl.HostPort>
@@ -34,32 +34,35 @@ export interface Options {
   readonly clientVersion: string
 }
 
-/** Where a broker is: what to dial, and the broker behind it when that is a proxy. */
+/** How to reach a broker: the address to connect to and, if that address is a proxy, the broker behind it. */
 export interface Target {
   readonly address: ServiceUrl.HostPort
   readonly proxyToBroker: string | undefined
 }
 
-/** Stands for a producer or consumer with the option `dedicatedConnection`. */
+/** The id of a producer or consumer that has the option `dedicatedConnection`. */
 export type Owner = number
 
 export interface ConnectionPool {
-  /** What waits until the next connection is made, to whomever; counted from this call on. */
+  /** Returns an effect that completes when the pool next opens a connection to any broker, counted from this call. */
   readonly nextConnection: () => Effect.Effect<void>
   /** Ends every connection with this error, at once. Later calls of `get` fail with it too. */
   readonly abandon: (error: PulsarError.PulsarError) => void
-  /** Tests every connection soon, and ends those that don't answer. */
+  /** Pings every connection soon, and closes those that don't answer. */
   readonly recheck: () => void
-  /** How many there are, those that are being made among them. */
+  /** The number of connections in the pool, including those still connecting. */
   readonly size: () => number
   /** The connection to a broker, held until the caller's scope closes. Fails at once when the pool's scope has closed. */
   readonly get: (
     target: Target,
     owner?: Owner
   ) => Effect.Effect<Connection.Connection, PulsarError.PulsarError, Scope.Scope>
-  /** Adds the origin of the target's address to a failure to reach it. `get` does that to its own failures. */
+  /**
+   * If the target's address came from a lookup, adds that fact to a connection error. `get` does this for its own
+   * errors.
+   */
   readonly explain: (target: Target, error: PulsarError.PulsarError) => PulsarError.PulsarError
-  /** Closes an owner's connections, without the wait of `connectionMaxIdle`. */
+  /** Closes an owner's dedicated connections without waiting for `connectionMaxIdle`. */
   readonly release: (owner: Owner) => Effect.Effect<void>
 }
 
@@ -67,11 +70,11 @@ const nameOf = (target: Target, owner: Owner | undefined): string =>
   `${owner ?? ""}/${target.proxyToBroker ?? ""}@${ServiceUrl.format(target.address)}`
 
 /**
- * One connection's place, from its dialling to its end. It is the key in the map and never used again: what belongs to
- * a connection that is gone (a failure that is still cached, an end that takes its time) can't hit the one after it.
+ * The RcMap key of one connection. A key is never reused, so the remains of an old connection (a cached failure, a slow
+ * close) can't affect its successor.
  */
-interface Place {
-  /** The map compares keys by what they hold; this tells one connection from the next. */
+interface ConnectionKey {
+  /** RcMap compares keys structurally, so this number distinguishes successive connections to one broker. */
   readonly serial: number
   readonly target: Target
   readonly owner: Owner | undefined
@@ -82,7 +85,7 @@ export const make = Effect.fnUntraced(function*(
 ): Effect.fn.Return<ConnectionPool, never, Scope.Scope | Transport> {
   const context = yield* Effect.context<Transport>()
   const runFork = Effect.runForkWith(context)
-  const places = new Map<string, Place>()
+  const currentKeys = new Map<string, ConnectionKey>()
   const open = new Set<Connection.Connection>()
   let abandoned: PulsarError.PulsarError | undefined
   let serial = 0
@@ -101,28 +104,28 @@ export const make = Effect.fnUntraced(function*(
     const address = ServiceUrl.format(target.address)
     return written.has(address.toLowerCase()) ? error : Errors.ofAdvertised(address, error)
   }
-  const leave = (place: Place): void => {
-    const name = nameOf(place.target, place.owner)
-    if (places.get(name) === place) places.delete(name)
+  const leave = (key: ConnectionKey): void => {
+    const name = nameOf(key.target, key.owner)
+    if (currentKeys.get(name) === key) currentKeys.delete(name)
   }
-  const connections: RcMap.RcMap<Place, Connection.Connection, PulsarError.PulsarError> = yield* RcMap.make({
-    lookup: (place: Place) =>
+  const connections: RcMap.RcMap<ConnectionKey, Connection.Connection, PulsarError.PulsarError> = yield* RcMap.make({
+    lookup: (key: ConnectionKey) =>
       Effect.gen(function*() {
         const connection = yield* Connection.make({
           ...options,
-          ...place.target,
+          ...key.target,
           onLost: () => {
-            leave(place)
-            runFork(RcMap.invalidate(connections, place))
+            leave(key)
+            runFork(RcMap.invalidate(connections, key))
           }
-        }).pipe(Effect.mapError((error) => explain(place.target, error)))
+        }).pipe(Effect.mapError((error) => explain(key.target, error)))
         if (abandoned !== undefined) connection.die(abandoned)
         yield* Effect.acquireRelease(Effect.sync(() => open.add(connection)), () =>
           Effect.sync(() => open.delete(connection)))
-        // Added last, so it runs first when the connection is closed for being idle: closing may take a moment, and
-        // nobody should get it meanwhile.
+        // This finalizer is added last, so it runs first when an idle connection closes. Closing may take a moment, and
+        // `get` must not return the connection meanwhile.
         yield* Effect.addFinalizer(() =>
-          Effect.sync(() => leave(place))
+          Effect.sync(() => leave(key))
         )
         yield* checkVersion(connection)
         const before = made
@@ -130,7 +133,7 @@ export const make = Effect.fnUntraced(function*(
         resolve(before, Effect.void)
         return connection
       }).pipe(
-        // RcMap would prefer the services of whoever happens to ask first, such as another Transport.
+        // Pin the pool's own context. RcMap would otherwise use the first caller's services, such as another Transport.
         Effect.provideContext(Context.omit(Scope.Scope)(context))
       ),
     idleTimeToLive: options.connectionMaxIdle
@@ -153,13 +156,13 @@ export const make = Effect.fnUntraced(function*(
       for (const connection of open) connection.die(error)
     },
     recheck: () => open.forEach((connection) => connection.recheck()),
-    size: () => places.size,
+    size: () => currentKeys.size,
     explain,
     release: (owner) =>
       Effect.suspend(() =>
         Effect.forEach(
-          [...places.values()].filter((place) => place.owner === owner),
-          (place) => RcMap.invalidate(connections, place),
+          [...currentKeys.values()].filter((key) => key.owner === owner),
+          (key) => RcMap.invalidate(connections, key),
           { concurrency: "unbounded", discard: true }
         )
       ),
@@ -167,16 +170,16 @@ export const make = Effect.fnUntraced(function*(
       Effect.suspend(() => {
         if (closed) return closedError()
         const name = nameOf(target, owner)
-        let place = places.get(name)
-        if (place === undefined) {
-          place = { serial: serial++, target, owner }
-          places.set(name, place)
+        let key = currentKeys.get(name)
+        if (key === undefined) {
+          key = { serial: serial++, target, owner }
+          currentKeys.set(name, key)
         }
-        return RcMap.get(connections, place)
+        return RcMap.get(connections, key)
       }).pipe(
-        // Closed while it dialled: for the map that is an interruption, but nobody interrupted the caller.
+        // If the pool closes while connecting, RcMap interrupts the caller. Report that as an error instead.
         Effect.catchCauseIf((cause) => abandoned !== undefined || (closed && Cause.hasInterrupts(cause)), closedError),
-        // Lost between its last sign of life and now: a later attempt finds a fresh one.
+        // The connection may have been lost just now. Fail, so that the caller's retry gets a new one.
         Effect.tap((connection) => connection.lost === undefined ? Effect.void : Effect.fail(connection.lost))
       )
   }

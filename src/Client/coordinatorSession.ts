@@ -1,8 +1,8 @@
 /**
- * The session with one transaction coordinator. The supervisor finds the coordinator's broker and opens the session again
- * after each loss, as it does for a producer.
+ * The session with one transaction coordinator. The supervisor looks up the coordinator's broker and reopens the
+ * session after each disconnect, as it does for a producer.
  *
- * The session sends a request once. `Transaction/commands.ts` decides what is asked again.
+ * The session sends each request once. `Transaction/commands.ts` decides which requests are retried.
  */
 import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
@@ -18,7 +18,7 @@ import { SessionState } from "./sessionState.ts"
 /** The topic whose partitions stand for the coordinators. The broker of partition N runs coordinator N. */
 export const assignTopic = "persistent://pulsar/system/transaction_coordinator_assign"
 
-/** Whether the broker has answered with this error number. */
+/** Whether an error is the broker's `ServerError` with the given protocol code. */
 export const hasCode = ({ reason }: PulsarError, name: keyof typeof pulsar.proto.ServerError): boolean =>
   reason._tag === "ServerError" && reason.code === pulsar.proto.ServerError[name]
 
@@ -46,7 +46,7 @@ export class CoordinatorSession implements ConnectionObserver {
     this.life.lose({ error })
   }
 
-  /** Has the broker load the coordinator. See `SessionState.open`. */
+  /** Asks the broker to load the coordinator, and opens the session. See `SessionState.open`. */
   attach(connection: Connection, within: Duration.Duration): Effect.Effect<boolean, PulsarError> {
     const loaded = connection.request("transaction", undefined, (requestId) => ({
       type: Frame.CommandType.TC_CLIENT_CONNECT_REQUEST,
@@ -58,14 +58,14 @@ export class CoordinatorSession implements ConnectionObserver {
     })
   }
 
-  /** Waits until the session is open, and asks. `command` is called at the moment of writing. */
+  /** Waits until the session is open, and sends a request. `command` is called just before the request is written. */
   request(command: (requestId: number) => Request): Effect.Effect<BaseCommand, PulsarError> {
     return Effect.flatMap(
       this.life.ready,
       (connection) =>
         Effect.tapError(connection.request("transaction", undefined, command), (error) =>
           Effect.sync(() => {
-            // A broker doesn't announce that a coordinator has moved. This answer is the only sign.
+            // A broker doesn't announce that a coordinator has moved. This error is the only sign, so reconnect on it.
             const hasMoved = hasCode(error, "TransactionCoordinatorNotFound")
             if (hasMoved && this.life.connection === connection) this.life.lose({ error })
           }))

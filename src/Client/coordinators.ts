@@ -1,7 +1,7 @@
 /**
- * The transaction coordinators of one cluster: their number, a session with each one that is used, and whose turn it is.
+ * The transaction coordinators of one cluster: their number, a session with each one in use, and round-robin selection.
  *
- * Nothing is asked or dialled before the first transaction. A transaction's id has a meaning on its own cluster only, so
+ * No request or connection is made before the first transaction. A transaction id is valid only on its own cluster, so
  * a transaction keeps the `Coordinators` that it began with.
  */
 import type * as Context from "effect/Context"
@@ -16,23 +16,23 @@ import * as ServerError from "./serverError.ts"
 import * as Supervisor from "./supervisor.ts"
 
 interface Deps extends Pick<Supervisor.Options, "backoff" | "lookup" | "operationTimeout" | "outages" | "pool"> {
-  /** Wraps the wait for transactions at the end of the scope. */
+  /** Wraps the shutdown wait for open transactions, so that a test can advance its clock. */
   readonly ending: <A>(wait: Effect.Effect<A>) => Effect.Effect<A>
 }
 
-/** A transaction that the end of the scope has to end first. */
+/** An open transaction, which must be ended before the client closes or switches clusters. */
 export interface Closable {
   readonly close: Effect.Effect<void>
-  /** The client is about to leave the transaction's cluster. Waits for the transaction's end, if it can come. */
+  /** Called before a cluster switch. Waits for the transaction to finish, if it still can. */
   leave(why: string): Effect.Effect<void>
-  /** The client has left the transaction's cluster. */
+  /** Called after the client has left the transaction's cluster. */
   abandon(why: string): void
 }
 
 /** How long a new transaction waits for a coordinator's session before it tries the next coordinator. */
 const turnMillis = 1000
 
-/** How long a switch of clusters waits for the ends of open transactions. */
+/** How long a cluster switch waits for open transactions to finish. */
 const leaveMillis = 2000
 
 const noTransactions = () =>
@@ -49,16 +49,18 @@ export const clientClosed = () =>
 
 export class Coordinators {
   readonly transactions = new Set<Closable>()
-  /** From the beginning of a switch on. No transaction may begin here any more. */
+  /** Set when a switch away from this cluster begins. No new transaction may start here afterwards. */
   isLeft = false
   private readonly deps: Deps
   private readonly scope: Scope.Scope
   private readonly context: Context.Context<never>
   private readonly sessions = new Map<number, CoordinatorSession>()
-  /** 0 until the cluster has named a number: an operator may switch transactions on later. */
+  /**
+   * The number of coordinators. While it is 0 it is fetched again, because an operator may enable transactions later.
+   */
   private count = 0
   private turn = 0
-  /** Why no session is started any more. */
+  /** Once set, new coordinator sessions are refused with this error. */
   private closed: PulsarError.PulsarError | undefined
 
   constructor(deps: Deps, scope: Scope.Scope, context: Context.Context<never>) {
@@ -67,7 +69,7 @@ export class Coordinators {
     this.context = context
   }
 
-  /** Why a coordinator can't be reached, if that is known of any. */
+  /** The connection error of any coordinator that is currently unreachable. */
   get failure(): PulsarError.PulsarError | undefined {
     return [...this.sessions.values()].find(({ failure }) => failure !== undefined)?.failure
   }
@@ -81,7 +83,7 @@ export class Coordinators {
     return Fiber.runIn(Effect.runForkWith(this.context)(effect), this.scope)
   }
 
-  /** The next coordinator in turn whose session is open. Waits as long as none can be reached. */
+  /** Selects the next connected coordinator in round-robin order. Waits while none is reachable. */
   readonly next: Effect.Effect<CoordinatorSession, PulsarError.PulsarError> = Effect.gen({ self: this }, function*() {
     if (this.closed !== undefined) return yield* this.closed
     if (this.count === 0) {
@@ -98,7 +100,7 @@ export class Coordinators {
     }
   })
 
-  /** The session with a coordinator. The first call starts it. */
+  /** Returns the session with a coordinator, and starts it on the first call. */
   session(id: number): Effect.Effect<CoordinatorSession, PulsarError.PulsarError> {
     return Effect.uninterruptible(Effect.suspend(() => {
       if (this.closed !== undefined) return Effect.fail(this.closed)
@@ -120,8 +122,8 @@ export class Coordinators {
       onState: (change) => {
         if (change._tag === "Reconnecting" && change.failed) session.failure = change.error
       },
-      // A refusal ends the session, so that its callers hear of it at once. The next caller starts a new one.
-      // Credentials that have worked may be refused for a moment, while they are renewed.
+      // A rejection ends the session, so that its callers fail at once. The next caller starts a new session.
+      // Exception: credentials that worked before may be rejected briefly while they are renewed.
       isFinal: (error) =>
         !error.isRetryable && ServerError.lineOf(error).create === "fails" &&
         !(session.wasConnected && error.reason._tag === "AuthenticationError"),
@@ -131,11 +133,11 @@ export class Coordinators {
 
   private end(session: CoordinatorSession, error: PulsarError.PulsarError): void {
     this.sessions.delete(session.id)
-    // The effect that is returned would tell the broker, and the protocol has no command for that.
+    // Discard the returned effect: the protocol has no command to close a coordinator session.
     void session.life.close(error)
   }
 
-  /** Ends the open transactions before a switch. One that stays open blocks the readers of its topics. */
+  /** Ends the open transactions before a cluster switch. A transaction left open would block its topics' consumers. */
   leave(message: string): Effect.Effect<void> {
     return Effect.suspend(() => {
       this.isLeft = true
@@ -152,7 +154,9 @@ export class Coordinators {
     return Effect.asVoid(this.deps.ending(Effect.timeoutOption(ended, limit)))
   }
 
-  /** The client has left this cluster. Its coordinators hear nothing more, and abort the rest by the time to live. */
+  /**
+   * Drops all sessions after a cluster switch. The coordinators abort the remaining transactions when those time out.
+   */
   abandon(message: string): void {
     this.closed = PulsarError.make("transaction", new PulsarError.AlreadyClosedError({ message }))
     for (const transaction of this.transactions) transaction.abandon(message)

@@ -1,7 +1,7 @@
 /**
- * What one connection shows its broker, and what becomes of that when the broker wants something else. A supplier is
- * somebody else's code: it holds up nobody, and whatever it does is an `AuthenticationError`. The secret goes to the wire and
- * nowhere else.
+ * The credentials of one connection, and their renewal when the broker rejects them or sends a challenge. A credential
+ * supplier is user code: it runs detached, and each of its failures becomes an `AuthenticationError`. The secret is
+ * only ever written to the socket.
  */
 import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
@@ -11,7 +11,7 @@ import { runDetached } from "../internal/runDetached.ts"
 import * as PulsarError from "../PulsarError.ts"
 import type { TlsOptions } from "../Transport.ts"
 
-/** As CONNECT and AUTH_RESPONSE have them. */
+/** The credential fields of CONNECT and AUTH_RESPONSE. */
 export interface Shown {
   readonly authMethodName: string
   readonly authData?: Uint8Array
@@ -19,7 +19,7 @@ export interface Shown {
 
 export class Credentials {
   private readonly auth: Auth.Auth
-  /** What the broker has got last. */
+  /** The credentials that were last sent to the broker. */
   private last: Redacted.Redacted<Uint8Array> | undefined
   private isRenewing = false
 
@@ -27,15 +27,15 @@ export class Credentials {
     this.auth = auth
   }
 
-  /** Asked for at every connection. */
+  /** Loads the credentials from their supplier. It runs for every connection and every challenge. */
   readonly show: Effect.Effect<Shown, PulsarError.PulsarError> = Effect.suspend(() => {
     const { data, method } = this.auth
     return Effect.map(
-      // A supplier that dies, or interrupts itself, has none.
+      // Treat a supplier's defect or self-interruption as a failure to load the credentials.
       Effect.catchCauseIf(runDetached(data), (cause) => !Cause.hasFails(cause), (cause) =>
         Effect.fail(PulsarError.make(
           "connect",
-          new PulsarError.AuthenticationError({ message: "the credentials could not be made", cause })
+          new PulsarError.AuthenticationError({ message: "could not load the credentials", cause })
         ))),
       (data) => {
         this.last = data
@@ -44,7 +44,10 @@ export class Credentials {
     )
   })
 
-  /** The broker wants fresh ones. Undefined while they are being made: one answer serves for all that is asked until then. */
+  /**
+   * Loads fresh credentials for a challenge. Returns undefined while a renewal is running, whose response covers this
+   * challenge too.
+   */
   renew(): Effect.Effect<Shown, PulsarError.PulsarError> | undefined {
     if (this.isRenewing) return undefined
     this.isRenewing = true
@@ -57,7 +60,10 @@ export class Credentials {
     )
   }
 
-  /** The reason for which the broker refuses the connection, with whether that may be because of their age, or of their absence. */
+  /**
+   * Enriches the broker's authentication error: marks cached credentials as outdated, or adds a hint about a likely
+   * mistake.
+   */
   refused(reason: PulsarError.Reason): PulsarError.Reason {
     if (reason._tag !== "AuthenticationError") return reason
     const { message } = reason
@@ -66,7 +72,10 @@ export class Credentials {
     return hint === undefined ? reason : new PulsarError.AuthenticationError({ message: `${message}; ${hint}` })
   }
 
-  /** A mistake that explains a refusal. It is no error earlier, because a broker without authentication takes anything. */
+  /**
+   * A likely configuration mistake behind a rejection. It isn't reported earlier: a broker without authentication
+   * accepts anything.
+   */
   private hint(): string | undefined {
     if (this.auth.method === "none") return "the client has no credentials, set its option auth"
     if (this.auth.method !== "token" || this.last === undefined) return undefined
@@ -82,7 +91,7 @@ export class Credentials {
   }
 }
 
-/** What TLS is done with this time. */
+/** Resolves the `tls` option for one connection. If the option is an Effect, it runs each time. */
 export const tlsOf = (
   tls: TlsOptions | Effect.Effect<TlsOptions, unknown> | undefined
 ): Effect.Effect<TlsOptions | undefined, PulsarError.PulsarError> =>
@@ -90,7 +99,7 @@ export const tlsOf = (
     ? Effect.catchCause(runDetached(tls), (cause) => {
       const error = Cause.squash(cause)
       if (PulsarError.isPulsarError(error) && error.reason._tag === "InvalidConfigError") return Effect.fail(error)
-      const reason = new PulsarError.AuthenticationError({ message: "the TLS settings could not be had", cause })
+      const reason = new PulsarError.AuthenticationError({ message: "could not load the TLS settings", cause })
       return Effect.fail(PulsarError.make("connect", reason))
     })
     : Effect.succeed(tls)

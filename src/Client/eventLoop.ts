@@ -1,9 +1,9 @@
 /**
- * Notices that the event loop was blocked for a second or more: a timer that comes so late. Nothing of a client runs
- * meanwhile, no ping is answered, and brokers give the exclusive place of a silent client away after 5 seconds; what
- * follows looks like the network's fault, and isn't.
+ * Detects that the event loop was blocked for a second or more, by a timer that fires late. A blocked client answers no
+ * pings, and brokers revoke a silent client's exclusive access after 5 seconds. Without this warning that would look
+ * like a network fault.
  *
- * After a long pause, as of a frozen or suspended process, the connections are tested.
+ * After a long pause, such as a frozen or suspended process, all connections are tested.
  */
 import * as Clock from "effect/Clock"
 import * as Duration from "effect/Duration"
@@ -13,14 +13,14 @@ import type { EventLoopBlocked } from "../ConnectionState.ts"
 import { monotonicMillis } from "../internal/monotonicMillis.ts"
 import type { ConnectionPool } from "./connectionPool.ts"
 
-/** How exactly the length is known. A block may begin anywhere between two ticks. */
+/** The timer's interval, and so the precision of the measurement: a block may begin anywhere between two ticks. */
 const tickMillis = 200
-/** What is told of; a garbage collection or a large message alone doesn't take so long. */
+/** The shortest block that is reported. A garbage collection or one large message doesn't take this long. */
 const blockedMillis = 1000
 /** The default keep-alive interval of brokers. They may close a connection that is silent for longer. */
 const brokerKeepAliveMillis = 30_000
 
-/** Watches until the scope closes; tells only while there are connections. */
+/** Monitors the event loop until the scope closes. It reports a block only while the client has connections. */
 export const watch = (
   pool: () => Pick<ConnectionPool, "recheck" | "size">,
   keepAliveInterval: Duration.Duration,
@@ -42,7 +42,7 @@ export const watch = (
       const count = pool().size()
       if (blocked < blockedMillis || count === 0) continue
       yield* Effect.logWarning(
-        `the event loop was blocked for ${blocked} ms; brokers take a client that doesn't answer for 5 s for dead`
+        `the event loop was blocked for ${blocked} ms; brokers treat a client that doesn't answer for 5 s as dead`
       )
       emit?.({
         _tag: "EventLoopBlocked",

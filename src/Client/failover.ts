@@ -63,7 +63,7 @@ export const checkFailover = Effect.fnUntraced(function*(
   }
 })
 
-/** One cluster under watch. `check` probes it, and logs when it goes down or comes back. */
+/** Creates the health check of one cluster. `check` probes it, and logs when it goes down or comes back. */
 const watchCluster = Effect.fnUntraced(function*(cluster: () => CheckedCluster, settings: ProbeSettings) {
   const { key, serviceUrl } = cluster()
   const clock = yield* Clock.Clock
@@ -71,7 +71,7 @@ const watchCluster = Effect.fnUntraced(function*(cluster: () => CheckedCluster, 
   let health: Health | undefined
   const check = Effect.gen(function*() {
     const began = monotonicMillis(clock)
-    // A defect of a transport or of credentials must not end the watch.
+    // A defect in a transport or a credential supplier counts as a failed probe, and must not stop the failover loop.
     const { problem, wasBroken } = yield* Effect.matchCause(probe, {
       onSuccess: ({ wasBroken }) => ({ problem: undefined, wasBroken }),
       onFailure: (cause) => ({ problem: Cause.prettyErrors(cause)[0].message, wasBroken: false })
@@ -88,7 +88,7 @@ const watchCluster = Effect.fnUntraced(function*(cluster: () => CheckedCluster, 
   return { key, cluster, check }
 })
 
-/** Runs until it is interrupted. */
+/** Probes the clusters and switches between them, until it is interrupted. */
 export const runFailover = Effect.fnUntraced(function*(active: ActiveCluster, settings: Settings) {
   const clock = yield* Clock.Clock
   const listed = yield* Effect.forEach(
@@ -96,7 +96,7 @@ export const runFailover = Effect.fnUntraced(function*(active: ActiveCluster, se
     ({ key }) => watchCluster(() => active.listed(key)!, settings)
   )
 
-  // A client that starts during an outage would give up making its producers before the usual delay is over.
+  // Fail over sooner at startup. Otherwise creating producers during an outage would time out before the switch.
   const startMillis = Math.min(settings.failoverMillis, Duration.toMillis(settings.connections.operationTimeout) / 3)
   let delays: Delays = { ...settings, failoverMillis: startMillis }
 

@@ -1,10 +1,10 @@
 /**
- * The decision of automatic failover: which cluster to use, given since when each one is up or down. Pure.
+ * The pure decision of automatic failover: which cluster to use, given how long each one has been up or down.
  */
 
 export interface Health {
   readonly isUp: boolean
-  /** The time of the first probe with this result, in milliseconds. */
+  /** The time of the first probe in the current run of equal results, in milliseconds. */
   readonly since: number
 }
 
@@ -13,7 +13,7 @@ export interface Delays {
   readonly switchBackMillis: number
 }
 
-/** The health after a probe. A break between two good probes starts the time again. */
+/** Updates a cluster's health after a probe. A connection lost between two good probes restarts the uptime. */
 export const afterProbe = (before: Health | undefined, isUp: boolean, wasBroken: boolean, now: number): Health =>
   before?.isUp === isUp && !wasBroken ? before : { isUp, since: now }
 
@@ -35,7 +35,7 @@ export const chooseCluster = (
   return chosen < 0 ? current : chosen
 }
 
-/** The pause before the next round of probes. It ends early when the cluster in use has then been down long enough. */
+/** The pause before the next round of probes. It is shortened so that a round runs when the failover delay expires. */
 export const pauseMillis = (inUse: Health, { failoverMillis }: Delays, intervalMillis: number, now: number): number => {
   const left = inUse.since + failoverMillis - now
   return inUse.isUp || left <= 0 ? intervalMillis : Math.min(intervalMillis, left)

@@ -1,5 +1,6 @@
 /**
- * The sessions on one connection, by their ids. Each gets the broker's commands for it, and hears once of the connection's end.
+ * Routes the broker's commands to the producers, consumers and watchers of one connection, by their ids. Each of them
+ * is notified once when the connection is lost.
  */
 import { CommandType } from "../Protocol/frame.ts"
 import type {
@@ -15,7 +16,7 @@ import type {
 import * as Uint64 from "../Protocol/uint64.ts"
 import type * as PulsarError from "../PulsarError.ts"
 
-/** What the broker says to a producer. Called synchronously; must not throw. */
+/** Receives the broker's commands for one producer. Its methods are called synchronously, and must not throw. */
 export interface ProducerHandler {
   onReceipt(receipt: CommandSendReceipt): void
   onSendError(error: CommandSendError): void
@@ -24,10 +25,12 @@ export interface ProducerHandler {
   onConnectionLost(error: PulsarError.PulsarError): void
 }
 
-/** What the broker says to a consumer. Called synchronously; must not throw. */
+/** Receives the broker's commands for one consumer. Its methods are called synchronously, and must not throw. */
 export interface ConsumerHandler {
   readonly reader: { onMessage(command: CommandMessage, body: Uint8Array | undefined): void }
-  /** After the last message of one read: the moment to hand over, acknowledge and ask for more in bulk. */
+  /**
+   * Called after the last message of a socket read, so that the consumer can deliver, ack and grant permits in bulk.
+   */
   readonly buffer: { onReadEnd(): void }
   onClosed(command: CommandCloseConsumer): void
   onActiveChange(command: CommandActiveConsumerChange): void
@@ -36,13 +39,15 @@ export interface ConsumerHandler {
   onConnectionLost(error: PulsarError.PulsarError): void
 }
 
-/** Somebody who wants to know which topics come and go. Called synchronously; must not throw. */
+/** Receives the names of created and deleted topics. Its methods are called synchronously, and must not throw. */
 export interface TopicWatcher {
   onChange(topics: ReadonlyArray<string>): void
   onConnectionLost(error: PulsarError.PulsarError): void
 }
 
-/** A session that only asks, and has to know when its connection ends. Called synchronously; must not throw. */
+/**
+ * A session that only sends requests, and must learn when its connection is lost. Called synchronously; must not throw.
+ */
 export interface ConnectionObserver {
   onConnectionLost(error: PulsarError.PulsarError): void
 }
@@ -55,7 +60,7 @@ export class Handlers {
   private readonly touched = new Set<ConsumerHandler>()
   private readonly onOther: (command: BaseCommand) => void
 
-  /** `onOther` gets the kinds of commands that are for no session. */
+  /** `onOther` receives the commands that are not addressed to a producer, consumer or watcher. */
   constructor(onOther: (command: BaseCommand) => void) {
     this.onOther = onOther
   }
@@ -78,7 +83,7 @@ export class Handlers {
   removeObserver(observer: ConnectionObserver): void {
     this.observers.delete(observer)
   }
-  /** Removes a handler, unless another took its id since. */
+  /** Removes a producer's handler, unless another handler has since been registered under its id. */
   removeProducer(id: number, handler: ProducerHandler): void {
     if (this.producers.get(id) === handler) this.producers.delete(id)
   }
@@ -105,7 +110,7 @@ export class Handlers {
       case CommandType.CLOSE_PRODUCER: {
         const id = Uint64.toNumber(command.closeProducer!.producerId)
         const handler = this.producers.get(id)
-        // The broker has dropped it already, whatever it is told now.
+        // The broker has already dropped this producer, so stop routing commands to it.
         this.producers.delete(id)
         return handler?.onClosed(command.closeProducer!)
       }
@@ -124,7 +129,7 @@ export class Handlers {
       case CommandType.TOPIC_MIGRATED: {
         const migrated = command.topicMigrated!
         const id = Uint64.toNumber(migrated.resourceId)
-        // A newer broker may move other kinds of resource, whose ids are their own.
+        // Ignore resource types that a newer broker may add: their ids are unrelated to producer and consumer ids.
         return [this.producers, this.consumers][migrated.resourceType]?.get(id)?.onMigrated(migrated)
       }
       default:

@@ -1,7 +1,7 @@
 /**
- * The open producers and consumers of a client, and its last incidents, for the inspector.
+ * A client's open producers and consumers and its recent incidents, for the inspector.
  *
- * A session leaves a function here that is called only when somebody looks. No view holds a payload, a key or a property.
+ * Each session registers a function that builds its view on demand. No view contains a payload, a key or a property.
  */
 import type * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
@@ -10,55 +10,84 @@ import type { ConnectionEvent } from "../ConnectionState.ts"
 
 /** A producer on one topic or partition. */
 export interface ProducerView {
-  /** The same for all partitions of one producer. */
+  /** Identifies the producer. All its partitions have the same id. */
   readonly id: number
+  /** The topic or partition. */
   readonly topic: string
+  /** The producer's name on the broker. */
   readonly name: string
-  /** Null while the producer is not connected. */
+  /** The address of the connected broker, or null while the producer is not connected. */
   readonly broker: string | null
+  /** The number of pending messages, which have no receipt yet. */
   readonly pending: number
+  /** The size of the pending messages, in bytes. */
   readonly pendingBytes: number
+  /** The number of messages that wait for capacity in the producer's queue. */
   readonly waiting: number
+  /** The number of messages that the broker has confirmed. */
   readonly receipts: number
+  /** The number of messages whose send has failed. */
   readonly failures: number
 }
 
-/** A chunked message that is not whole yet. */
+/** A chunked message that is still being assembled. */
 export interface AssemblyView {
+  /** The id that all chunks of the message share. */
   readonly uuid: string
+  /** The total number of chunks. */
   readonly chunks: number
+  /** The number of chunks received so far. */
   readonly receivedChunks: number
-  /** Ranges of chunk ids, both ends included. */
+  /** The ids of the missing chunks, as ranges with both ends included. */
   readonly missing: ReadonlyArray<readonly [first: number, last: number]>
+  /** The size of the whole message, in bytes. */
   readonly size: number
+  /** The bytes that the consumer holds in memory for this message. */
   readonly heldBytes: number
+  /** The time since the first chunk arrived, in milliseconds. */
   readonly ageMillis: number
 }
 
 /** A consumer or reader on one topic or partition. */
 export interface ConsumerView {
-  /** The same for all topics and partitions of one consumer. */
+  /** Identifies the consumer. All its topics and partitions have the same id. */
   readonly id: number
+  /** The topic or partition. */
   readonly topic: string
+  /** The subscription's name. */
   readonly subscription: string
-  /** Null while the consumer is not connected. */
+  /** The address of the connected broker, or null while the consumer is not connected. */
   readonly broker: string | null
+  /** The flow permits that the broker has not used yet. */
   readonly permits: number
+  /** The number of messages in the receive queue. */
   readonly queued: number
+  /** The size of the messages in the receive queue, in bytes. */
   readonly queuedBytes: number
-  /** An estimate of the unsettled messages, the queued ones included. Null after settling cumulatively or by id. */
+  /**
+   * An estimate of the unacknowledged messages, including queued ones. Null after a cumulative ack, or an ack or nack
+   * by id.
+   */
   readonly unacknowledged: number | null
+  /** The number of running handlers. */
   readonly handlers: number
+  /** The number of messages received so far. */
   readonly received: number
+  /** The number of received messages that were redeliveries. */
   readonly redelivered: number
+  /** The chunked messages that are being assembled. */
   readonly assemblies: ReadonlyArray<AssemblyView>
 }
 
-/** Something that went wrong. Equal incidents are one, with a count and the time of the last. */
+/** A recent problem of the client. Identical incidents are merged into one with a count. */
 export interface Incident {
+  /** The time of the latest occurrence, in milliseconds since 1970. */
   readonly time: number
+  /** The affected topic, or an empty string if the whole client is affected. */
   readonly topic: string
+  /** A description of the problem. */
   readonly text: string
+  /** How often the incident has occurred. */
   readonly count: number
 }
 
@@ -68,7 +97,7 @@ const maxTextLength = 300
 export class Activity {
   readonly producers = new Set<() => ProducerView>()
   readonly consumers = new Set<() => ConsumerView>()
-  /** The oldest first. */
+  /** The recent incidents by topic and text, oldest first. */
   readonly incidents = new Map<string, Incident>()
   private readonly clock: Clock.Clock
   private readonly ids = new WeakMap<object, number>()
@@ -78,7 +107,7 @@ export class Activity {
     this.clock = clock
   }
 
-  /** A number for a producer or consumer, given by an object that all its sessions share. */
+  /** Returns the inspector's id for a producer or consumer. `owner` is any object that all its sessions share. */
   idOf(owner: object): number {
     if (!this.ids.has(owner)) this.ids.set(owner, this.nextId++)
     return this.ids.get(owner)!
@@ -93,7 +122,7 @@ export class Activity {
     if (this.incidents.size > maxIncidents) this.incidents.delete(this.incidents.keys().next().value!)
   }
 
-  /** A listener that records trouble with connections, and passes all events on. */
+  /** Wraps an event listener so that connection problems are also recorded as incidents. */
   recording(emit: ((event: ConnectionEvent) => void) | undefined): (event: ConnectionEvent) => void {
     return (event) => {
       if (event._tag === "EventLoopBlocked") this.record("", "the event loop was blocked for a second or more")
@@ -106,6 +135,6 @@ export class Activity {
   }
 }
 
-/** Shows a session until the scope closes. */
+/** Registers a session's view with the inspector until the scope closes. */
 export const showView = <View>(views: Set<() => View>, view: () => View): Effect.Effect<unknown, never, Scope.Scope> =>
   Effect.acquireRelease(Effect.sync(() => views.add(view)), () => Effect.sync(() => views.delete(view)))

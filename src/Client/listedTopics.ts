@@ -1,8 +1,8 @@
 /**
- * Finds out from a namespace's list whether a persistent topic exists. An old broker has no other way to tell: it answers
- * the question for a missing topic's partitions with 0.
+ * Checks whether a persistent topic exists by listing its namespace. An old broker offers no other way: for a missing
+ * topic it reports 0 partitions.
  *
- * All sessions of a broker reconnect at once, so callers that wait together share one list.
+ * All sessions of a broker reconnect at once, so concurrent callers share one list request.
  */
 import * as Effect from "effect/Effect"
 import * as Semaphore from "effect/Semaphore"
@@ -12,7 +12,7 @@ export const makeIsListed = (
   list: (namespace: string) => Effect.Effect<ReadonlyArray<string>, PulsarError>
 ): (topic: string) => Effect.Effect<boolean> => {
   const turn = Semaphore.makeUnsafe(1)
-  /** `topics` is undefined when the broker gave no list. `serial` is the number of the request. */
+  /** The latest list per namespace, with the number of its request. `topics` is undefined if the request failed. */
   const lists = new Map<string, { readonly serial: number; readonly topics: ReadonlySet<string> | undefined }>()
   let requests = 0
   return (topic) =>
@@ -25,7 +25,8 @@ export const makeIsListed = (
           const topics = yield* Effect.orElseSucceed(list(namespace), () => undefined)
           lists.set(namespace, { serial, topics: topics && new Set(topics) })
         }
-        // A role may use a topic without the permission to list its namespace.
+        // Without a list, assume that the topic exists: a role may use a topic without permission to list its
+        // namespace.
         return lists.get(namespace)!.topics?.has(topic) ?? true
       }))
     })

@@ -1,9 +1,9 @@
 /**
- * Which broker serves a topic, how many partitions it has, and which topics there are.
+ * The lookup service: finds a topic's broker, its number of partitions, and the topics of a namespace.
  *
- * Every question goes to one of the hosts of the service URL, or of another cluster's that a topic has moved to; `Hosts`
- * says to which. Redirects are followed with the authority the broker gives, and only so many: brokers that send a client
- * in circles get an error, not a loop.
+ * Each request goes to a host of the service URL, or of the cluster that the topic has migrated to. `serviceHosts.ts`
+ * chooses the host. Redirects are followed with the broker's `authoritative` flag, up to a limit, so a redirect loop
+ * ends in an error.
  */
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
@@ -22,54 +22,60 @@ import * as ServerError from "./serverError.ts"
 import * as ServiceHosts from "./serviceHosts.ts"
 import * as ServiceUrl from "./serviceUrl.ts"
 
-/** Where a cluster is asked, and what is known of its hosts. */
+/** The service hosts of a cluster, with their recent failures. */
 export interface Cluster {
   hosts: ServiceHosts.ServiceHosts
 }
 
-/** Topics of a namespace: persistent ones or others, and which of them by a broker's regular expression. */
+/** Selects a namespace's persistent or non-persistent topics, by a regular expression that the broker evaluates. */
 export interface TopicQuery {
   readonly namespace: string
   readonly isPersistent: boolean
   readonly expression: string
 }
 
-/** What matches now, a partition each, and the broker's word for it. */
+/** The matching topics, with each partition listed separately, and the broker's hash of that list. */
 export interface TopicList {
   readonly topics: ReadonlyArray<string>
   readonly hash: string
 }
 
 export interface Lookup {
-  /** For a lookup that follows the client's switches: the cluster that answers now. */
+  /** The key of the cluster in use. Present only on a lookup that follows the client's cluster switches. */
   readonly clusterKey?: () => string
-  /** The broker to produce to or consume from, as the client's own cluster says, or another. */
+  /** Looks up the broker that serves a topic, on the client's own cluster or on the given one. */
   readonly broker: (topic: string, cluster?: Cluster) => Effect.Effect<Target, PulsarError.PulsarError>
   /**
-   * The number of partitions, 0 for a topic without. `inBackground`: nobody waits for it, and a connection is not given up
-   * because it wasn't answered.
+   * Fetches a topic's number of partitions, which is 0 for a non-partitioned topic. With `inBackground`, a timeout or
+   * rejection doesn't count towards closing the connection.
    */
   readonly partitions: (topic: string, inBackground?: boolean) => Effect.Effect<number, PulsarError.PulsarError>
-  /** The same number, without making the topic: a `TopicNotFoundError` instead. An old broker makes it all the same. */
+  /**
+   * Like `partitions`, but fails with a `TopicNotFoundError` instead of creating the topic. An old broker creates it
+   * anyway.
+   */
   readonly existingPartitions: (topic: string, inBackground?: boolean) => Effect.Effect<number, PulsarError.PulsarError>
-  /** False when the broker that was asked last is so old that only its list of topics shows a missing one. */
+  /** False if the last broker asked is too old to report a missing topic, which then shows only in the topic list. */
   readonly reportsMissingTopics: () => boolean
-  /** The topics that there are now. `known` itself, when there are no others; then, too, nobody waits for the answer. */
+  /**
+   * Lists the matching topics. With `known` it is a background request, and returns that same object if nothing
+   * changed.
+   */
   readonly topics: (query: TopicQuery, known?: TopicList) => Effect.Effect<TopicList, PulsarError.PulsarError>
   /**
-   * Has a broker tell `watcher` of topics that come and go, until the scope closes or the connection is lost. Brokers that
-   * don't do that, or not for these, keep silent.
+   * Asks a broker to notify `watcher` of created and deleted topics, until the scope closes or the connection is lost.
+   * Nothing is reported if the broker doesn't support watching these topics.
    */
   readonly watchTopics: (
     query: TopicQuery,
     watcher: TopicWatcher
   ) => Effect.Effect<void, PulsarError.PulsarError, Scope.Scope>
   /**
-   * A broker named by another broker: where it is reached. Undefined when none is named, or none that can be dialled
-   * with this client's kind of connection; a lookup finds out then.
+   * Resolves the broker URL in a broker's close command to a target. Returns undefined if there is no URL, or none that
+   * matches this client's use of TLS. The caller then does a lookup.
    */
   readonly assigned: (url: string | null | undefined, tlsUrl?: string | null) => Target | undefined
-  /** The cluster that a topic has moved to; or why it can't be asked. */
+  /** Resolves a TOPIC_MIGRATED command to the new cluster, or to an error if it names no usable address. */
   readonly migrated: (command: CommandTopicMigrated, topic: string) => {
     readonly migrated: Cluster | undefined
     readonly error: PulsarError.PulsarError | undefined
@@ -79,25 +85,28 @@ export interface Lookup {
 export interface Options {
   readonly serviceUrl: ServiceUrl.ServiceUrl
   readonly maxRedirects: number
-  /** Lookups that a connection may turn down or leave unanswered before it is given up. */
+  /** The number of rejected or unanswered lookups after which a connection is closed. */
   readonly maxRejectedLookups: number
-  /** Questions under way at the same time; others wait for their turn. */
+  /** The limit on lookup requests in flight. Further requests wait. */
   readonly maxConcurrent: number
   readonly listenerName: string | undefined
 }
 
 const modes = pulsar.proto.CommandGetTopicsOfNamespace.Mode
 
-/** No topic has so many: a number beyond it is damage, and would be that many sessions. */
+/** A partition count above this is treated as corrupt, because each partition would open a session. */
 const maxPartitions = 100_000
 
 export const make = (pool: ConnectionPool, options: Options): Lookup => {
   const { tls } = options.serviceUrl
   const turns = Semaphore.makeUnsafe(options.maxConcurrent)
   const home: Cluster = { hosts: ServiceHosts.make(options.serviceUrl.hosts) }
-  /** Whether the service URL is a proxy's: brokers are then reached through it, whoever names them. */
+  /**
+   * Whether the service URL points to a proxy. All brokers are then reached through it, also those that other brokers
+   * name.
+   */
   let proxied = false
-  /** Of the broker that was asked last. */
+  /** Whether the last broker asked can report a missing topic. */
   let reportsMissingTopics = true
 
   const ask = (
@@ -108,7 +117,7 @@ export const make = (pool: ConnectionPool, options: Options): Lookup => {
     Effect.scoped(Effect.gen(function*() {
       const connection = yield* pool.get(target)
       reportsMissingTopics = connection.reportsMissingTopics
-      // Only while it is asked: what takes its time to be dialled holds nobody up.
+      // Take the permit only for the request itself, so that a slow connect blocks no other lookup.
       return yield* turns.withPermit(request(connection)).pipe(
         Effect.tapError((error) =>
           Effect.map(Clock.Clock, (clock) => {
@@ -121,19 +130,19 @@ export const make = (pool: ConnectionPool, options: Options): Lookup => {
       )
     }))
 
-  /** Puts a question to one host after another, until one is of use. A question fails when each host has failed once. */
+  /** Tries a request on one service host after another, until one responds. It fails when each host has failed once. */
   const anyHost = <A, R = never>(
     cluster: Cluster,
-    question: (target: Target, path: Path) => Effect.Effect<A, PulsarError.PulsarError, R>
+    attempt: (target: Target, path: Path) => Effect.Effect<A, PulsarError.PulsarError, R>
   ): Effect.Effect<A, PulsarError.PulsarError, R> =>
     Effect.clockWith((clock) => {
       const note = (host: number, outcome: ServiceHosts.Outcome) => {
         cluster.hosts = ServiceHosts.after(cluster.hosts, host, outcome, monotonicMillis(clock))
       }
-      const put = ([host, ...others]: ReadonlyArray<number>): Effect.Effect<A, PulsarError.PulsarError, R> => {
+      const tryHosts = ([host, ...others]: ReadonlyArray<number>): Effect.Effect<A, PulsarError.PulsarError, R> => {
         const path: Path = { redirects: 0 }
         return Effect.matchEffect(
-          question({ address: cluster.hosts.addresses[host], proxyToBroker: undefined }, path),
+          attempt({ address: cluster.hosts.addresses[host], proxyToBroker: undefined }, path),
           {
             onSuccess: (answer) => {
               note(host, "answered")
@@ -142,30 +151,30 @@ export const make = (pool: ConnectionPool, options: Options): Lookup => {
             onFailure: (error) => {
               note(host, outcomeOf(error, path))
               const isOfNoUse = cluster.hosts.failedAt[host] !== undefined
-              return isOfNoUse && others.length > 0 ? put(others) : Effect.fail(error)
+              return isOfNoUse && others.length > 0 ? tryHosts(others) : Effect.fail(error)
             }
           }
         )
       }
-      return put(ServiceHosts.inOrder(cluster.hosts, monotonicMillis(clock)))
+      return tryHosts(ServiceHosts.inOrder(cluster.hosts, monotonicMillis(clock)))
     })
 
   /**
-   * The hosts in a URL. What is dialled has to be of this client's kind, with TLS or without; behind a proxy it is only a
-   * name, and the proxy knows how to reach it.
+   * Parses the hosts of a URL, which must match this client's use of TLS. With `anyKind` any scheme is accepted: behind
+   * a proxy the URL is only a name, and the proxy knows how to reach it.
    */
   const hostsOf = (url: string | null | undefined, anyKind: boolean): ServiceUrl.ServiceUrl["hosts"] | undefined => {
     const parsed = ServiceUrl.parse(url ?? "")
     return parsed._tag === "Success" && (anyKind || parsed.success.tls === tls) ? parsed.success.hosts : undefined
   }
 
-  /** The hosts of a broker or cluster that is named twice, with TLS and without. */
-  const named = (url: string | null | undefined, tlsUrl: string | null | undefined, anyKind: boolean) =>
+  /** Picks the usable hosts from a pair of plain and TLS URLs. */
+  const pickHosts = (url: string | null | undefined, tlsUrl: string | null | undefined, anyKind: boolean) =>
     (tls ? [tlsUrl, url] : [url, tlsUrl]).map((one) => hostsOf(one, anyKind)).find((hosts) => hosts !== undefined)
 
   const through = (proxy: ServiceUrl.HostPort, broker: ServiceUrl.HostPort): Target => {
     const name = ServiceUrl.format(broker)
-    // The service URL may be the broker itself (standalone): then there is no proxy in between.
+    // The service URL may be the broker itself, as with a standalone broker. Then there is no proxy in between.
     return { address: proxy, proxyToBroker: name === ServiceUrl.format(proxy) ? undefined : name }
   }
 
@@ -189,7 +198,7 @@ export const make = (pool: ConnectionPool, options: Options): Lookup => {
       (answer) => {
         const response = answer.lookupTopicResponse!
         const { brokerServiceUrl, brokerServiceUrlTls, proxyThroughServiceUrl } = response
-        // A proxy may give its brokers' plain addresses to a client that uses TLS; they are names, then.
+        // A proxy may give its brokers' plain addresses to a TLS client. They serve only as names for the proxy.
         const url = tls && (brokerServiceUrlTls !== "" || !proxyThroughServiceUrl)
           ? brokerServiceUrlTls
           : brokerServiceUrl
@@ -303,13 +312,13 @@ export const make = (pool: ConnectionPool, options: Options): Lookup => {
           )
         })),
     assigned: (url, tlsUrl) => {
-      const address = named(url, tlsUrl, proxied)?.[0]
+      const address = pickHosts(url, tlsUrl, proxied)?.[0]
       if (address === undefined) return undefined
       const { addresses, current } = home.hosts
       return proxied ? through(addresses[current], address) : { address, proxyToBroker: undefined }
     },
     migrated: ({ brokerServiceUrl, brokerServiceUrlTls }, topic) => {
-      const hosts = named(brokerServiceUrl, brokerServiceUrlTls, false)
+      const hosts = pickHosts(brokerServiceUrl, brokerServiceUrlTls, false)
       if (hosts !== undefined) return { migrated: { hosts: ServiceHosts.make(hosts) }, error: undefined }
       const urls = JSON.stringify([brokerServiceUrl, brokerServiceUrlTls])
       const message = `the topic has moved to another cluster, which names no ${tls ? "TLS " : ""}address: ${urls}`
@@ -322,13 +331,14 @@ export const make = (pool: ConnectionPool, options: Options): Lookup => {
   return self
 }
 
-/** How far a question went: behind a redirect it isn't the first host's fault that another can't be reached. */
+/** The redirects that a lookup has followed. After a redirect, an unreachable broker isn't the service host's fault. */
 interface Path {
   redirects: number
 }
 
 const outcomeOf = (error: PulsarError.PulsarError, { redirects }: Path): ServiceHosts.Outcome => {
   if (redirects === 0 && ServerError.isOfHost(error)) return "failed"
-  // What can't pass (refused credentials, no such topic) is the same everywhere.
+  // A permanent error (rejected credentials, a missing topic) would be the same on every host, so it counts as an
+  // answer.
   return error.isRetryable ? "refused" : "answered"
 }

@@ -1,24 +1,28 @@
 /**
- * The client's budget of payload bytes that wait for receipts. Pure state; nothing here waits or wakes by itself.
+ * The client's `memoryLimit`: a budget for the payload bytes that await receipts. It is plain state, without fibers or
+ * timers.
  *
- * First come, first served: while somebody waits, nobody else is let in, so a small send can't overtake a large one
- * for ever. A request larger than the whole budget is let in when the budget is otherwise empty.
+ * Requests are served in order. While one waits, no later one is admitted, so small sends can't starve a large one. A
+ * request larger than the whole budget is admitted when nothing else is using the budget.
  */
 
-/** Somebody who may have to wait for room. The same object asks again when it is woken. */
+/** A sender that may have to wait for memory. When it is woken, it calls `take` again with the same object. */
 export interface Waiter {
-  /** Called when there may be room: ask again or cancel, now or when it is convenient. Nobody passes meanwhile. */
+  /**
+   * Called when memory may be free. The waiter must then call `take` or `cancel`, now or later. Nobody overtakes it
+   * meanwhile.
+   */
   readonly wake: () => void
 }
 
 export class MemoryBudget {
-  /** In bytes; 0 is no limit. */
+  /** The budget in bytes. 0 means no limit. */
   readonly limit: number
   private taken = 0
   private readonly queue: Array<{ readonly waiter: Waiter; bytes: number }> = []
   /**
-   * Those who have taken bytes and hold them back for company, in a batch that isn't full. They are called when somebody
-   * waits for room, and let go of what they have.
+   * Callbacks of producers that hold memory in an unfilled batch. They are called when a sender waits for memory, and
+   * then flush their batch.
    */
   readonly holdingBack = new Set<() => void>()
 
@@ -26,12 +30,12 @@ export class MemoryBudget {
     this.limit = limit
   }
 
-  /** The bytes that are taken. */
+  /** The number of bytes in use. */
   get used(): number {
     return this.taken
   }
 
-  /** The number of waiters. */
+  /** The number of senders that wait for memory. */
   get waiting(): number {
     return this.queue.length
   }
@@ -40,14 +44,14 @@ export class MemoryBudget {
     return this.limit === 0 || this.taken === 0 || this.taken + bytes <= this.limit
   }
 
-  /** Takes `bytes` if they are free and nobody waits. */
+  /** Reserves `bytes` if they are free and no sender is waiting. */
   tryTake(bytes: number): boolean {
     if (this.queue.length > 0 || !this.fits(bytes)) return false
     this.taken += bytes
     return true
   }
 
-  /** Takes `bytes`, or puts the waiter at the end of the queue, where it stays until it gets them or cancels. */
+  /** Reserves `bytes`, or appends the waiter to the queue, where it stays until it gets them or cancels. */
   take(waiter: Waiter, bytes: number): boolean {
     if (this.tryTake(bytes)) return true
     if (this.queue[0]?.waiter === waiter && this.fits(bytes)) {
@@ -58,16 +62,16 @@ export class MemoryBudget {
     const own = this.queue.find((entry) => entry.waiter === waiter)
     if (own === undefined) this.queue.push({ waiter, bytes })
     else own.bytes = bytes
-    for (const letGo of this.holdingBack) letGo()
+    for (const flushBatch of this.holdingBack) flushBatch()
     return false
   }
 
-  /** Takes `bytes` whatever the limit says: for what is in memory already and only changes its shape. */
+  /** Reserves `bytes` regardless of the limit, for data that is already in memory and only changes its form. */
   force(bytes: number): void {
     this.taken += bytes
   }
 
-  /** The waiter wants nothing any more. */
+  /** Removes a waiter from the queue. */
   cancel(waiter: Waiter): void {
     const index = this.queue.findIndex((entry) => entry.waiter === waiter)
     if (index < 0) return
@@ -75,21 +79,21 @@ export class MemoryBudget {
     if (index === 0) this.wake()
   }
 
-  /** Gives bytes back and wakes those at the front that now fit. Never more than are taken. */
+  /** Returns bytes to the budget, and wakes the waiters at the front that now fit. Usage never drops below 0. */
   release(bytes: number): void {
     this.taken = Math.max(0, this.taken - bytes)
     this.wake()
   }
 
   /**
-   * Wakes those at the front that fit, one after the other. A waiter that was woken and took its bytes only later
-   * calls this for the next one.
+   * Wakes the waiters at the front of the queue that fit, in order. A waiter that reserves its bytes only after `wake`
+   * has returned must call this again for the next waiter.
    */
   wake(): void {
     while (this.queue.length > 0 && this.fits(this.queue[0].bytes)) {
       const entry = this.queue[0]
       entry.waiter.wake()
-      // It asks or cancels when it can; its turn is not passed on before that.
+      // The waiter will reserve or cancel later. It keeps its turn until then.
       if (this.queue[0] === entry) return
     }
   }

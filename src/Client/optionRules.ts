@@ -1,5 +1,5 @@
 /**
- * The rules of the options that say how a cluster is reached.
+ * Validation rules for the options that say how to reach a cluster.
  */
 import * as Effect from "effect/Effect"
 import type { Auth } from "../Auth.ts"
@@ -20,7 +20,7 @@ const tlsRules = O.struct<TlsOptions>()({
   serverName: O.text
 })
 
-/** Unknown keys stay, because a user's own Transport may read them. */
+/** Validates the `tls` option. Unknown keys are kept, because a custom Transport may read them. */
 const tlsRule: O.Rule<Cluster["tls"]> = {
   allowed: tlsRules.allowed,
   read: (tls, name, warn) => {

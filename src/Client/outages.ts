@@ -1,11 +1,11 @@
 /**
- * What a client's log says of what is away and tried again: a warning when it begins, a line when all of it is back, and
- * reminders in between that get rare.
+ * Logs connection outages: a warning when one begins, reminders at growing intervals, and a line when all sessions are
+ * back.
  *
- * What is lost at about the same time is one outage, were it a thousand producers. A broker that can't be reached is told
- * of at once. One that turns a topic down may be moving it, and is given a second.
+ * Sessions that are lost at about the same time form one outage, even a thousand of them. An unreachable broker is
+ * reported at once. A broker that rejects a topic may just be moving it, so that is reported only after a second.
  *
- * What is tried, and when, is the business of those who try.
+ * This file only logs. The supervisor decides when to retry.
  */
 import * as Cause from "effect/Cause"
 import * as Clock from "effect/Clock"
@@ -15,62 +15,62 @@ import { monotonicMillis } from "../internal/monotonicMillis.ts"
 import type { PulsarError } from "../PulsarError.ts"
 import * as ServerError from "./serverError.ts"
 
-/** What is lost so soon after the first belongs to it. */
+/** A session that is lost within this time of an outage's start joins that outage. */
 const togetherMillis = 10_000
-/** How long a topic may take to move, before that is told. */
+/** How long a topic may take to move between brokers before a warning is logged. */
 const movingMillis = 1000
-/** What is back counts when it has lasted so long. */
+/** A reconnected session counts as recovered once it has stayed connected this long. */
 export const settledMillis = 1000
-/** From the warning to the first reminder; to each further one twice as long. */
+/** The time from the first warning to the first reminder. Each further interval is twice as long. */
 const reminderMillis = 60_000
 
-/** Times are milliseconds that only grow. */
+/** One outage, shared by the sessions that were lost together. Times are monotonic milliseconds. */
 export class Outage {
   readonly since: number
-  /** What was away, whatever became of it. */
+  /** All topics that this outage has affected, including recovered ones. */
   readonly topics = new Set<string>()
-  /** What is away, by those who want it. */
+  /** The sessions that are still disconnected, with their topics. */
   readonly away = new Map<object, string>()
-  /** When the last one came back. */
+  /** The time at which a session last reconnected. */
   backAt: number | undefined
-  /** The time between what was told last and the next reminder; 0: nothing was told. */
+  /** The interval from the last warning to the next reminder. 0 means that no warning has been logged. */
   private pause = 0
-  private tellAt: number
+  private nextWarningAt: number
 
   constructor(now: number) {
     this.since = now
-    this.tellAt = now + movingMillis
+    this.nextWarningAt = now + movingMillis
   }
 
-  /** Whether it is time to tell of it. */
+  /** Whether a warning or reminder is due now. If so, it also schedules the next reminder. */
   isDue(error: PulsarError | undefined, now: number): boolean {
     const isNews = this.pause === 0 && error !== undefined && ServerError.isOfHost(error)
-    if (now < this.tellAt && !isNews) return false
+    if (now < this.nextWarningAt && !isNews) return false
     this.pause = Math.max(reminderMillis, 2 * this.pause)
-    this.tellAt = now + this.pause
+    this.nextWarningAt = now + this.pause
     return true
   }
 
-  /** Whether it was told of, and is over. */
+  /** Whether the outage was logged and all its sessions have since reconnected or closed. */
   get isOver(): boolean {
     return this.pause > 0 && this.away.size === 0 && this.backAt !== undefined
   }
 
-  /** Its end is told. */
+  /** Marks the outage's end as logged. */
   close(): void {
     this.pause = 0
   }
 }
 
-/** Who is in which outage. Plain code. */
+/** Tracks which session belongs to which outage. It is plain state, and does no logging itself. */
 export class OutageLog {
   private readonly members = new Map<object, { readonly outage: Outage; readonly backAt: number | undefined }>()
   private latest: Outage | undefined
 
-  /** `who` has lost a topic, or failed to get it. */
+  /** Records that the session `who` has lost its connection or failed to connect, and returns its outage. */
   lost(who: object, topic: string, now: number): Outage {
     const member = this.members.get(who)
-    // Back for a moment only, it wasn't back.
+    // A session that was connected only for a moment stays in its previous outage.
     const goesOn = member !== undefined && now - (member.backAt ?? now) < settledMillis
     const outage = goesOn ? member.outage : this.outageAt(now)
     this.members.set(who, { outage, backAt: undefined })
@@ -86,12 +86,12 @@ export class OutageLog {
     return isPart ? latest : this.latest = new Outage(now)
   }
 
-  /** Whether what was lost last is still away. */
+  /** Whether the latest outage still has disconnected sessions. */
   get isOn(): boolean {
     return this.latest !== undefined && this.latest.away.size > 0
   }
 
-  /** `who` has its topic. Returns the outage that it was away in. */
+  /** Records that the session `who` has reconnected, and returns the outage that it belonged to. */
   back(who: object, now: number): Outage | undefined {
     const member = this.members.get(who)
     if (member === undefined || member.backAt !== undefined) return undefined
@@ -102,7 +102,7 @@ export class OutageLog {
     return outage
   }
 
-  /** `who` doesn't want it any more. */
+  /** Records that the session `who` has stopped trying, and returns the outage that it belonged to. */
   gone(who: object): Outage | undefined {
     const outage = this.members.get(who)?.outage
     this.members.delete(who)
@@ -118,7 +118,7 @@ const nameOf = (topics: Iterable<string>): string => {
 
 const seconds = (millis: number): string => `${(millis / 1000).toFixed(1)} s`
 
-/** Without the topic, which is only one of them. */
+/** Describes an error for the log. It omits the topic, because an outage may cover many. */
 export const whyOf = (error: PulsarError | undefined): string => {
   if (error === undefined) return "closed by the broker"
   const { operation, reason } = error
@@ -127,18 +127,24 @@ export const whyOf = (error: PulsarError | undefined): string => {
 }
 
 export interface Outages {
-  /** `who` tries again to get a topic, after this error; none when the broker has closed it without one. */
+  /**
+   * Reports that the session `who` will retry after this error. The error is undefined after an orderly close by the
+   * broker.
+   */
   readonly lost: (who: object, topic: string, error: PulsarError | undefined) => void
   readonly back: (who: object) => void
   readonly gone: (who: object) => void
-  /** What is looked at now and then, and its failures: told when there is no outage, and not the same one twice. */
+  /**
+   * Creates the log of a periodic check. A failure is a warning, unless an outage is in progress or it repeats the last
+   * one.
+   */
   readonly looking: (what: string) => {
     readonly failed: (cause: Cause.Cause<PulsarError>) => Effect.Effect<void>
     readonly worked: Effect.Effect<void>
   }
 }
 
-/** Logs until the scope closes. */
+/** Creates the outage log, which runs until the scope closes. */
 export const make: Effect.Effect<Outages, never, Scope.Scope> = Effect.gen(function*() {
   const clock = yield* Clock.Clock
   const scope = yield* Effect.scope
@@ -147,7 +153,7 @@ export const make: Effect.Effect<Outages, never, Scope.Scope> = Effect.gen(funct
   const now = () => monotonicMillis(clock)
   const later = (line: Effect.Effect<void>) => void runFork(Effect.forkIn(line, scope))
 
-  const tellEnd = (outage: Outage | undefined): void => {
+  const logRecovery = (outage: Outage | undefined): void => {
     if (outage?.isOver !== true) return
     const { backAt } = outage
     later(Effect.andThen(
@@ -165,7 +171,7 @@ export const make: Effect.Effect<Outages, never, Scope.Scope> = Effect.gen(funct
       const outage = log.lost(who, topic, now())
       if (!outage.isDue(error, now())) return
       const why = whyOf(error)
-      // When all have been told that are lost with it.
+      // Yield first, so that one warning covers all sessions that were lost with the same connection.
       later(Effect.andThen(
         Effect.yieldNow,
         Effect.suspend(() => {
@@ -176,21 +182,21 @@ export const make: Effect.Effect<Outages, never, Scope.Scope> = Effect.gen(funct
         })
       ))
     },
-    back: (who) => tellEnd(log.back(who, now())),
-    gone: (who) => tellEnd(log.gone(who)),
+    back: (who) => logRecovery(log.back(who, now())),
+    gone: (who) => logRecovery(log.gone(who)),
     looking: (what) => {
-      let told: string | undefined
+      let lastLogged: string | undefined
       return {
         failed: (cause) =>
           Effect.suspend(() => {
             const error = Cause.squash(cause)
             const text = `${what}, trying again: ${error instanceof Error ? error.message : error}`
-            if (log.isOn || text === told) return Effect.logDebug(text)
-            told = text
+            if (log.isOn || text === lastLogged) return Effect.logDebug(text)
+            lastLogged = text
             return Cause.hasDies(cause) ? Effect.logWarning(text, cause) : Effect.logWarning(text)
           }),
         worked: Effect.sync(() => {
-          told = undefined
+          lastLogged = undefined
         })
       }
     }

@@ -1,5 +1,6 @@
 /**
- * The frames that wait for one connection's socket. One write is under way at a time, and producers take turns when it is slow.
+ * The write queue of one connection. One socket write is in flight at a time, and producers take turns when the socket
+ * is slow.
  */
 import type * as Arr from "effect/Array"
 import type * as Cause from "effect/Cause"
@@ -10,21 +11,21 @@ import { joinSmallParts } from "../internal/bytes.ts"
 import type * as Frame from "../Protocol/frame.ts"
 
 /**
- * With so many bytes to write no further entry is taken. A broker that throttles producers stops reading: what is here
- * then is bounded by nobody else. Commands are small, and taken always.
+ * Above this many unwritten bytes, no further entry is accepted. A broker that throttles producers stops reading, and
+ * nothing else would bound the queue. Commands are small, and are always accepted.
  */
 const highWaterBytes = 1024 * 1024
-/** A frame's parts are written in order; parts this small are copied together first, which is cheaper than a longer writev. */
+/** Frame parts up to this size are copied into one buffer before writing, which is cheaper than a longer writev. */
 const smallPart = 2048
 
 export class Outbox {
   private writer: Socket.Writer | undefined
   private queued: Array<Uint8Array> = []
   private flushing = false
-  /** The bytes in `queued`, and those that the socket has not taken yet. */
+  /** The bytes in `queued`, plus those of the write in flight. */
   private unwritten = 0
-  /** Those whose entries were not taken. */
-  private readonly heldUp = new Set<() => void>()
+  /** The callbacks of producers whose entries were refused because the queue was full. */
+  private readonly blockedWriters = new Set<() => void>()
   private readonly runFork: (effect: Effect.Effect<unknown>) => unknown
   private readonly onFailure: (cause: Cause.Cause<Socket.SocketError>) => void
 
@@ -33,17 +34,17 @@ export class Outbox {
     this.onFailure = onFailure
   }
 
-  /** Frames are dropped until now, because nothing may go before CONNECT. */
+  /** Starts accepting frames. Earlier frames are dropped, because nothing may precede CONNECT. */
   open(writer: Socket.Writer): void {
     this.writer = writer
   }
 
-  /** Frames are dropped from now on. Returns the effect that writes the queued ones, if there are any. */
+  /** Stops accepting frames. Returns the effect that writes the queued ones, if there are any. */
   close(): Effect.Effect<void, Socket.SocketError> | undefined {
     const { writer } = this
     const rest = this.queued.splice(0)
     this.writer = undefined
-    this.heldUp.clear()
+    this.blockedWriters.clear()
     return writer === undefined || rest.length === 0 ? undefined : Effect.suspend(() => writer.writeAll(join(rest)))
   }
 
@@ -58,10 +59,13 @@ export class Outbox {
     }
   }
 
-  /** Queues an entry. False when too much is queued: it isn't taken, and `onWritable` is called when it would be. */
+  /**
+   * Queues an entry. If the queue is full it returns false without queueing, and calls `onWritable` once there is
+   * capacity.
+   */
   writeEntry(frame: Frame.EntryFrame, onWritable: () => void): boolean {
     if (this.unwritten >= highWaterBytes) {
-      this.heldUp.add(onWritable)
+      this.blockedWriters.add(onWritable)
       return false
     }
     this.write(frame.head)
@@ -69,11 +73,11 @@ export class Outbox {
     return true
   }
 
-  /** In turn, so that one with much to write doesn't keep the others waiting. */
-  private letWrite(): void {
-    for (const onWritable of this.heldUp) {
+  /** Resumes blocked producers in order, so that one busy producer doesn't starve the others. */
+  private resumeWriters(): void {
+    for (const onWritable of this.blockedWriters) {
       if (this.unwritten >= highWaterBytes) return
-      this.heldUp.delete(onWritable)
+      this.blockedWriters.delete(onWritable)
       onWritable()
     }
   }
@@ -90,7 +94,7 @@ export class Outbox {
       Effect.onExit(this.writer.writeAll(parts), (exit) => {
         if (Exit.isFailure(exit)) this.onFailure(exit.cause)
         this.unwritten -= bytes
-        this.letWrite()
+        this.resumeWriters()
         this.flush()
         return Effect.void
       }).pipe(Effect.ignore)
@@ -98,5 +102,5 @@ export class Outbox {
   }
 }
 
-/** `parts` is not empty. */
+/** Merges small buffers into larger ones for a write. `parts` must not be empty. */
 const join = (parts: Array<Uint8Array>) => joinSmallParts(parts, smallPart) as Arr.NonEmptyArray<Uint8Array>

@@ -1,8 +1,9 @@
 /**
- * Notices that a topic's partitions have changed. New ones are opened. Fewer mean that the topic was deleted: a broker
- * would make each partition again as a topic of its own, which no other client finds.
+ * Detects changes in a topic's number of partitions. New partitions are opened. Fewer partitions mean that the topic
+ * was deleted. Reconnecting would then recreate each partition as a standalone topic, which no other client finds.
  *
- * A topic without partitions is not watched. It can get some only by being deleted, and then its session reconnects.
+ * A non-partitioned topic is not watched. It can gain partitions only by being deleted, and then its session
+ * reconnects.
  */
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
@@ -12,10 +13,12 @@ import * as PulsarError from "../PulsarError.ts"
 import type { Lookup } from "./lookup.ts"
 import type { Outages } from "./outages.ts"
 
-/** The option `partitionUpdateInterval`. An infinite one means never. */
+/** The rule for the option `partitionUpdateInterval`. An infinite interval turns updates off. */
 export const updateIntervalRule = O.withDefault(O.positiveDuration, "1 minute")
 
-/** The number of a topic's partitions, if it is still the topic that had `known`. Otherwise a `TopicNotFoundError`. */
+/**
+ * Fetches a topic's partition count. Fails with a `TopicNotFoundError` if, compared with `known`, it shows a deletion.
+ */
 const countUnlessDeleted = (
   lookup: Pick<Lookup, "existingPartitions">,
   topic: string,
@@ -26,23 +29,27 @@ const countUnlessDeleted = (
     Effect.catchIf(isGone, () => Effect.succeed(0)),
     Effect.filterOrFail((count) => known === 0 ? count === 0 : count >= known, (count) => {
       const message =
-        `the topic was deleted: it had ${known} partitions and has ${count} now; make its producers and consumers anew`
+        `the topic was deleted: it had ${known} partitions and has ${count} now; recreate its producers and consumers`
       return PulsarError.make("partitions", new PulsarError.TopicNotFoundError({ message }), topic)
     })
   )
 
-/** The time that a partition must be missing from a topic that stays, until it is made again. */
+/** How long a partition must stay missing, while its topic still exists, before the session may recreate it. */
 const deletionMillis = 10_000
 const lookMillis = 500
 
-/** The supervisor's check before a session is opened again. `known` are the partitions that its topic had. */
+/**
+ * The check before a session reconnects, so that it doesn't recreate a deleted topic. `known` is the earlier partition
+ * count.
+ */
 export const guardOf = (
   lookup: Pick<Lookup, "existingPartitions" | "reportsMissingTopics">,
   { baseTopic, topic }: { readonly baseTopic: string; readonly topic: string },
   known: number
 ) =>
   Effect.gen(function*() {
-    // A broker deletes the partitions first and the topic last. It also deletes single idle partitions.
+    // Wait and see: a broker deletes a topic's partitions first and the topic last, but also deletes single idle
+    // partitions.
     for (let waited = 0; waited < deletionMillis; waited += lookMillis) {
       yield* countUnlessDeleted(lookup, baseTopic, known)
       if (known === 0 || topic.startsWith("non-persistent:")) return
@@ -50,7 +57,7 @@ export const guardOf = (
         Effect.as(true),
         Effect.catchIf(isGone, () => Effect.succeed(false))
       )
-      // An old broker still lists a partition while deleting it, and would make it again. So it is asked twice.
+      // An old broker still lists a partition while deleting it, and would recreate it. So ask such a broker twice.
       if (isThere && (waited > 0 || lookup.reportsMissingTopics())) return
       yield* Effect.sleep(lookMillis)
     }
@@ -60,22 +67,22 @@ const isGone = ({ reason }: PulsarError.PulsarError): boolean => reason._tag ===
 
 export interface Options {
   readonly topic: string
-  /** How many partitions are open. */
+  /** The number of partitions that are already open. */
   readonly known: number
   readonly interval: Duration.Duration
   readonly lookup: Lookup
   readonly outages: Outages
-  /** Opens one more. A failure leaves nothing behind, and is tried again the next time. */
+  /** Opens one new partition. A failure must leave nothing open, and is retried at the next check. */
   readonly add: (partition: number) => Effect.Effect<void, PulsarError.PulsarError>
-  /** The topic was deleted. Sessions that reconnected in the middle of that stand on partitions that belong to nothing. */
+  /** Called when the topic was deleted. Sessions that reconnected during the deletion are on orphaned partitions. */
   readonly onDeleted: (error: PulsarError.PulsarError) => void
 }
 
-/** Looks again and again until the scope closes. */
+/** Checks for new partitions at each interval, until the scope closes. */
 export const watch = (options: Options): Effect.Effect<void, never, Scope.Scope> => {
   if (options.known === 0 || !Duration.isFinite(options.interval)) return Effect.void
   let { known } = options
-  // After a switch of clusters a missing topic is not deleted: it may not be made yet.
+  // The cluster on which the topic was last seen. After a switch, a missing topic may just not be created yet.
   let seenOn = options.lookup.clusterKey?.()
   const log = options.outages.looking(`${options.topic}: could not look for new partitions, or open one`)
   const look = Effect.gen(function*() {
@@ -92,7 +99,7 @@ export const watch = (options: Options): Effect.Effect<void, never, Scope.Scope>
     }
     yield* log.worked
   }).pipe(
-    // Those that are open go on, whatever becomes of a new one.
+    // Only log a failure: the partitions that are already open keep working.
     Effect.catchCause(log.failed)
   )
   return Effect.asVoid(Effect.forkScoped(Effect.forever(Effect.andThen(Effect.sleep(options.interval), look))))

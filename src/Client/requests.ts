@@ -1,14 +1,14 @@
 /**
- * The commands that a broker answers by request id, one row each: which command answers, in which field, and how that
- * answer says no. A command without a row can't be asked: that doesn't compile.
+ * The table of request commands. Each row gives the response type, the field that holds the response, and how that
+ * response signals a failure. Sending a request that has no row is a compile error.
  *
- * The table sends nothing and waits for nothing; `connection.ts` does. ERROR refuses any request, and has no row.
+ * The table is only data: `connection.ts` sends the requests. An ERROR can reject any request, and has no row.
  */
 import { CommandType } from "../Protocol/frame.ts"
 import { type BaseCommand, type BaseCommandInput, type Long, pulsar } from "../Protocol/PulsarApiGenerated.js"
 import * as Uint64 from "../Protocol/uint64.ts"
 
-/** An answer that is no success: a refusal, or `"queued"`, after which the real answer comes without a deadline. */
+/** A response other than success: an error, or `"queued"`, after which the final response follows without a timeout. */
 type Objection = { readonly error: number; readonly message: string } | "queued"
 
 export interface Answer {
@@ -34,13 +34,13 @@ const row = <R extends keyof typeof CommandType, F extends AnswerField>(
   }
 })
 
-// An outcome that is newer than this client counts as a failure.
+// A lookup result code that this client doesn't know counts as a failure.
 const { Connect, Redirect } = pulsar.proto.CommandLookupTopicResponse.LookupType
 const { Success } = pulsar.proto.CommandPartitionedTopicMetadataResponse.LookupType
 
 const errorIn = (body: Exclude<Objection, "queued">) => Object.hasOwn(body, "error") && body
 
-/** The request's id serves as the id of the session. Only the first update is an answer. */
+/** The row of a scalable topic lookup, whose request id is its session id. Only the first update is a response. */
 const scalableTopicRow = {
   request: CommandType.SCALABLE_TOPIC_LOOKUP,
   answer: CommandType.SCALABLE_TOPIC_UPDATE as number,
@@ -75,7 +75,7 @@ const rows = [
   scalableTopicRow
 ]
 
-/** A command that has a row. */
+/** A command that the broker answers by request id, according to the table of requests. */
 export type Request = BaseCommandInput & { readonly type: (typeof rows)[number]["request"] }
 
 const answerTypes = new Map(rows.map(({ answer, request }) => [request, answer]))
@@ -84,5 +84,5 @@ const readers = new Map(rows.map(({ answer, read }) => [answer, read]))
 /** The type of the command that answers a request. */
 export const answerTypeOf = (request: Request): number => answerTypes.get(request.type)!
 
-/** The answer in a command; undefined for a command that answers no request. */
+/** Extracts the request id and the outcome from a response. Undefined for a command that is not a response. */
 export const readAnswer = (command: BaseCommand): Answer | undefined => readers.get(command.type)?.(command)

@@ -1,8 +1,9 @@
 /**
- * Recognises the scalable topics of Pulsar 5, which this client doesn't support. It only asks, and never creates one.
+ * Recognizes the scalable topics of Pulsar 5, which this client doesn't support. It only queries them, and never
+ * creates one.
  *
- * To a classic client a scalable topic looks missing, and a topic that was migrated to one looks terminated. So the client
- * asks before it reports either, and before it takes the last old message for the topic's end.
+ * To a classic client, a scalable topic looks missing, and a topic that was migrated to one looks terminated. So the
+ * client checks before it reports either error, and before it treats the last old message as the topic's end.
  */
 import * as Effect from "effect/Effect"
 import { CommandType } from "../Protocol/frame.ts"
@@ -11,7 +12,7 @@ import * as PulsarError from "../PulsarError.ts"
 import * as TopicName from "../TopicName.ts"
 import type { Request } from "./requests.ts"
 
-/** A connection, as far as the question needs it. */
+/** The part of a connection that the scalable topic lookup needs. */
 interface Connection {
   readonly knowsScalableTopics: boolean
   request(
@@ -25,12 +26,12 @@ interface Connection {
 export const mayBeScalable = (connection: Connection, topic: string): boolean =>
   connection.knowsScalableTopics && topic.startsWith("persistent:")
 
-/** `own`: a scalable topic that was made as one. A live classic topic of the same name may lie beside it. */
+/** `own` is a topic that was created as scalable. A live classic topic of the same name may exist beside it. */
 type ScalableTopic = "none" | "own" | "migrated"
 
 /**
- * Asks by the classic name, because a permission for that topic doesn't cover the `topic://` name. For a name without a scalable
- * topic the broker makes up a layout in which every segment is a classic topic.
+ * Looks up a scalable topic by its classic name, because a permission for that name doesn't cover the `topic://` name.
+ * If no scalable topic exists, the broker synthesizes a layout in which every segment is a classic topic.
  */
 const findScalable = (connection: Connection, topic: string): Effect.Effect<ScalableTopic, PulsarError.PulsarError> =>
   Effect.suspend(() => {
@@ -45,7 +46,7 @@ const findScalable = (connection: Connection, topic: string): Effect.Effect<Scal
         return classic === segments.length ? "none" : classic > 0 ? "migrated" : "own"
       }),
       Effect.catchReason("PulsarError", "TopicNotFoundError", () => Effect.succeed("none" as const)),
-      // Otherwise the broker would go on watching the layout for this connection.
+      // Close the lookup session, or the broker would keep watching the layout for this connection.
       Effect.ensuring(Effect.sync(() => {
         if (sessionId === undefined) return
         connection.send({ type: CommandType.SCALABLE_TOPIC_CLOSE, scalableTopicClose: { sessionId } })
@@ -54,8 +55,8 @@ const findScalable = (connection: Connection, topic: string): Effect.Effect<Scal
   })
 
 /**
- * The error for whoever has read the topic to its end, if new messages go to a scalable topic. It is no `TopicTerminatedError`,
- * because programs take that one for a regular end.
+ * Returns an error for a consumer at the topic's end if new messages go to a scalable topic. It is not a
+ * `TopicTerminatedError`, because programs treat that one as a regular end.
  */
 export const findMigration = (
   connection: Connection,
@@ -63,16 +64,17 @@ export const findMigration = (
   isTerminated: boolean
 ): Effect.Effect<PulsarError.PulsarError | undefined, PulsarError.PulsarError> =>
   Effect.map(findScalable(connection, topic), (found) => {
-    // In time the broker removes the old topic from the layout.
+    // The broker eventually drops the old topic from the layout, so "own" with a terminated classic topic is a
+    // migration too.
     if (found === "none" || (found === "own" && !isTerminated)) return undefined
     const reason = new PulsarError.NotAllowedError({ message: TopicName.migratedText(topic) })
     return PulsarError.make("receive", reason, TopicName.baseOf(topic))
   })
 
-/** In other operations a missing topic can mean a missing schema. */
+/** The operations in which `TopicNotFoundError` refers to the topic. In others it can mean a missing schema. */
 const operationsOnTopics: ReadonlySet<string> = new Set(["partitions", "createProducer", "subscribe", "send"])
 
-/** The same refusal, with a text that names the scalable topic behind a missing or terminated one. */
+/** If a missing or terminated topic is really a scalable topic, rewrites the error's text to say so. */
 export const explainRefusal = (
   connection: Connection,
   error: PulsarError.PulsarError

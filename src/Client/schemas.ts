@@ -1,5 +1,5 @@
 /**
- * Questions to a broker about a topic's schemas. Nothing is cached here, and no schema is looked into.
+ * Requests to a broker about a topic's schemas. This file caches nothing, and doesn't parse schema definitions.
  */
 import * as Effect from "effect/Effect"
 import { Buffer } from "node:buffer"
@@ -9,16 +9,19 @@ import type { Schema } from "../Protocol/PulsarApiGenerated.js"
 import { IncompatibleSchemaError, make, type PulsarError } from "../PulsarError.ts"
 import type { Connection } from "./connection.ts"
 
-/** The type of bytes, which a broker also gives for a deleted schema. */
+/** The protocol's schema type for raw bytes, which a broker also reports for a deleted schema. */
 export const noSchemaType = 0
 
-/** Registers nothing, and lets a later consumer bring the topic's first schema. */
+/**
+ * The AutoConsume schema. Subscribing with it registers nothing, and a later consumer can still add the topic's first
+ * schema.
+ */
 export const autoConsume: Schema = { name: "AutoConsume", schemaData: new Uint8Array(0), type: 21, properties: [] }
 
-/** The earlier versions that are searched for an equivalent schema. */
+/** How many earlier schema versions are searched for an equivalent schema. */
 const maxEarlierVersions = 20
 
-/** Undefined for bytes that are no version. A broker closes the connection when it is asked for those. */
+/** Parses a schema version. Undefined unless it has 8 bytes: a broker closes the connection if asked for any other. */
 export const versionOf = (bytes: Uint8Array): bigint | undefined =>
   bytes.length === 8 ? asBuffer(bytes).readBigInt64BE() : undefined
 
@@ -53,7 +56,7 @@ export const getSchema = (
     )
   )
 
-/** Registers a further schema for a producer, and gives its version. */
+/** Registers an additional schema for a producer, and returns its version. */
 export const getOrCreateSchema = (
   connection: Connection,
   topic: string,
@@ -67,7 +70,10 @@ export const getOrCreateSchema = (
     ({ getOrCreateSchemaResponse }) => getOrCreateSchemaResponse!.schemaVersion
   )
 
-/** The newest `count` versions since the last deletion, the newest first. The list ends with the first that `isLast` takes. */
+/**
+ * Lists up to `count` schema versions since the last deletion, newest first. It stops at the first one that `isLast`
+ * accepts.
+ */
 export const listSchemas = Effect.fnUntraced(
   function*(connection: Connection, topic: string, count: number, isLast: (stored: Schema) => boolean = () => false) {
     const list: Array<Stored> = []
@@ -81,20 +87,20 @@ export const listSchemas = Effect.fnUntraced(
   }
 )
 
-/** With `register: false` the schema is never added to a topic. */
+/** A codec's schema in wire form. With `register: false` it is never added to a topic. */
 export type OwnSchema = Schema & { readonly register?: false | undefined }
 
-/** The part that looks into schemas. */
+/** Compares schema definitions and explains their differences, which this file can't do itself. */
 export interface Judge {
   readonly isProducer: boolean
   readonly meansTheSame: (own: Schema, stored: Schema) => boolean
-  /** A refusal with the fields that cause it, and advice. Undefined keeps the refusal's text. */
+  /** Extends the broker's rejection with the fields that cause it, and advice. Undefined keeps the broker's text. */
   readonly explain: (refusal: string, own: OwnSchema, latest: Schema) => string | undefined
 }
 
 /**
- * Makes a request that brings a schema. When the broker refuses the schema and has one that means the same, the request
- * is made again with that one. Brokers tell definitions apart by details that change no message.
+ * Sends a request that carries a schema. If the broker rejects the schema but stores an equivalent one, the request is
+ * repeated with the stored schema. Brokers distinguish definitions by details that affect no message.
  */
 export const withStoredEquivalent = <A>(
   connection: Connection,

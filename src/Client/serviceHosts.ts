@@ -1,32 +1,34 @@
 /**
- * The hosts of a service URL, and in which order a question is put to them. Pure: the time comes in, in milliseconds that
- * only grow.
+ * The hosts of a service URL, and the order in which requests try them. Pure: the caller passes monotonic milliseconds.
  *
- * The host that answered last is asked first. One that failed is asked behind all others for a minute, so that a dead one
- * costs one attempt and not one for every question.
+ * The host that answered last is tried first. A failed host is tried last for a minute, so a dead host costs one
+ * attempt and not one per request.
  */
 import type { HostPort } from "./serviceUrl.ts"
 
 export interface ServiceHosts {
   readonly addresses: ReadonlyArray<HostPort>
-  /** The one that answered last, or the first. */
+  /** The index of the host that answered last; initially 0. */
   readonly current: number
-  /** When each failed, if it hasn't answered since. */
+  /** For each host, the time of its last failure, unless it has answered since. */
   readonly failedAt: ReadonlyArray<number | undefined>
-  /** Since when each has turned down all it was asked. */
+  /** For each host, the time since which it has rejected every request. */
   readonly refusesSince: ReadonlyArray<number | undefined>
 }
 
 /**
- * - `answered`: it did its work, whatever it said.
- * - `refused`: not now. One topic that is being moved is no reason to leave a host; one that says so of everything is.
- * - `failed`: it can't be reached, or is silent.
+ * The result of a request to a host.
+ *
+ * - `answered`: the host responded, with a success or a permanent error.
+ * - `refused`: the host sent a retryable error. One moving topic is no reason to leave a host, but constant rejections
+ *   are.
+ * - `failed`: the host is unreachable or silent.
  */
 export type Outcome = "answered" | "refused" | "failed"
 
-/** How long a host that failed is asked last. */
+/** How long a failed host is tried only after all others. */
 export const quarantineMillis = 60_000
-/** How long a host may turn down everything before that counts as a failure. */
+/** How long a host may reject every request before it counts as failed. */
 export const patienceMillis = 2000
 
 export const make = (addresses: ReadonlyArray<HostPort>): ServiceHosts => ({
@@ -36,7 +38,7 @@ export const make = (addresses: ReadonlyArray<HostPort>): ServiceHosts => ({
   refusesSince: addresses.map(() => undefined)
 })
 
-/** The hosts in the order in which to ask them: of those that failed lately, first the one that did so longest ago. */
+/** The host indexes in the order to try them. Recently failed hosts come last, the oldest failure first. */
 export const inOrder = ({ addresses, current, failedAt }: ServiceHosts, now: number): ReadonlyArray<number> => {
   const since = (host: number) => {
     const at = failedAt[host]
@@ -46,7 +48,7 @@ export const inOrder = ({ addresses, current, failedAt }: ServiceHosts, now: num
   return all.sort((a, b) => since(a) === since(b) ? 0 : since(a) - since(b))
 }
 
-/** What is known after a host was asked. */
+/** Updates the hosts' state with the outcome of a request to one host. */
 export const after = (hosts: ServiceHosts, host: number, outcome: Outcome, now: number): ServiceHosts => {
   const put = (times: ServiceHosts["failedAt"], time: number | undefined) =>
     times.map((it, i) => i === host ? time : it)

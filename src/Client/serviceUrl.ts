@@ -1,10 +1,10 @@
 /**
- * Service URLs: `pulsar://host:port,host:port` and `pulsar+ssl://...`, parsed without dialling anything.
+ * Parses service URLs: `pulsar://host:port,host:port` and `pulsar+ssl://...`.
  */
 import * as Result from "effect/Result"
 import { unquote } from "../internal/credentialText.ts"
 
-/** One host that can be dialled. */
+/** The address of one host. */
 export interface HostPort {
   readonly host: string
   readonly port: number
@@ -16,7 +16,7 @@ export interface ServiceUrl {
   readonly hosts: readonly [HostPort, ...Array<HostPort>]
 }
 
-/** `host:port`, an IPv6 address in brackets. */
+/** Formats an address as `host:port`, with an IPv6 address in brackets. */
 export const format = (address: HostPort): string =>
   `${address.host.includes(":") ? `[${address.host}]` : address.host}:${address.port}`
 
@@ -24,11 +24,11 @@ const scheme = /^pulsar(\+ssl)?:\/\/\s*/i
 const hostPort = /^(\[[0-9a-fA-F:.]+\]|[^:[\]/\s"']+)(?::(\d{1,5}))?\/?$/
 
 /**
- * Parses a service URL. Blanks and quotes may stand around it and its hosts, and each host may repeat the scheme. The failure
- * is a sentence for the user.
+ * Parses a service URL. Spaces and quotes may surround the URL and its hosts, and each host may repeat the scheme. The
+ * failure is an error message for the user.
  */
 export const parse = (url: string): Result.Result<ServiceUrl, string> => {
-  // A configuration may hold anything, and what it holds there by mistake may be a secret.
+  // Never echo a malformed value: a misplaced configuration value may be a secret.
   if (typeof url !== "string") return Result.fail(`a service URL is a text, not ${url === null ? "null" : typeof url}`)
   if (url.includes("@")) {
     return Result.fail("a service URL holds no user name and no password; credentials go into the option auth")
@@ -36,7 +36,7 @@ export const parse = (url: string): Result.Result<ServiceUrl, string> => {
   const list = url.split(/[,;]/).map((part) => unquote(part).replace(/^["'“‘]|["'”’]$/g, "").trim())
   const match = scheme.exec(list[0])
   if (match === null || /[?#=]/.test(url)) {
-    // Behind the host may be a token.
+    // Hide the URL's query in the error, because it may contain a token.
     const shown = url.replace(/([?#=]).*/s, "$1...")
     return Result.fail(
       `${JSON.stringify(shown)} is not a service URL; write pulsar://host:6650 or pulsar+ssl://host:6651`

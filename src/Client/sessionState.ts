@@ -1,9 +1,9 @@
 /**
- * Where a producer or consumer stands with the brokers, the same for both: on none, asking one to make it, open on one, or
- * at its end. `next` is the whole of it, and pure; `SessionState` does what it says.
+ * The state machine of a producer's or consumer's session: connecting, opening on a broker, ready, or closed. The pure
+ * function `next` defines all transitions, and `SessionState` carries them out.
  *
- * One owner for this, because two faults must not be possible: a session that is made again after its end, and one that a
- * broker keeps and nobody here has. When it is made, and where, is the supervisor's business.
+ * Having one owner of this state rules out two faults: a session that reopens after it was closed, and a session that
+ * stays on the broker after the client dropped it. The supervisor decides when and where a session opens.
  */
 import * as Cause from "effect/Cause"
 import * as Deferred from "effect/Deferred"
@@ -15,17 +15,22 @@ import type { Target } from "./connectionPool.ts"
 import type { Cluster } from "./lookup.ts"
 import type { Request } from "./requests.ts"
 
-/** `C` is a connection. Out of `Connecting` and `Opening` time leads by the supervisor's limits, out of `Ready` by keep-alive. */
+/**
+ * A session's state; `C` is a connection. The supervisor's timeouts bound `Connecting` and `Opening`; keep-alive guards
+ * `Ready`.
+ */
 export type State<C> =
   | { readonly _tag: "Connecting" }
   | { readonly _tag: "Opening" | "Ready"; readonly on: C }
   | { readonly _tag: "Closed" }
 
 /**
- * - `Ask`: a broker is asked to make it. `Made` and `Refused` are its answers.
- * - `Lost`: the broker has closed it, or the connection is gone, or nobody waits for the answer any more.
- * - `Leave`: this side wants to begin anew.
- * - `End`: it was closed, or can't go on.
+ * The events of a session.
+ *
+ * - `Ask`: the client asks a broker to open the session. `Made` and `Refused` are the broker's responses.
+ * - `Lost`: the broker closed the session, the connection was lost, or the client stopped waiting for the response.
+ * - `Leave`: the client closes the session in order to reopen it.
+ * - `End`: the session was closed, or failed permanently.
  */
 export type Event<C> =
   | { readonly _tag: "Ask"; readonly on: C }
@@ -43,7 +48,7 @@ export const next = <C>(state: State<C>, event: Event<C>): readonly [state: Stat
     case "Refused":
       return [state._tag === "Opening" ? after : state]
     case "Lost":
-      // Without an answer the broker may make it yet.
+      // An unanswered open may still succeed on the broker, so send it a close.
       return state._tag === "Opening" ? [after, on] : [after]
     case "Ask":
       return [state]
@@ -53,30 +58,30 @@ export const next = <C>(state: State<C>, event: Event<C>): readonly [state: Stat
   }
 }
 
-/** How a session ended, and where its broker says to go on. */
+/** Why a session was lost, and where its broker says to reconnect. */
 export interface Lost {
   readonly error: PulsarError | undefined
-  /** The broker that has the topic now; absent: look it up. */
+  /** The broker that now owns the topic. If absent, the topic is looked up. */
   readonly assigned?: Target | undefined
-  /** Where to look the topic up from now on: it has moved to another cluster. */
+  /** The cluster that the topic has migrated to, where all later lookups go. */
   readonly migrated?: Cluster | undefined
-  /** The session had the broker end it, to begin anew: nothing is wrong, and nothing to wait for. */
+  /** Whether the session asked for this close in order to reopen. It then reconnects without backoff or warning. */
   readonly onPurpose?: boolean | undefined
 }
 
-/** What tells producers and consumers apart. */
+/** The operations that differ between the sessions of producers, consumers and coordinators. */
 export interface Peer {
-  /** Takes what the broker says on a connection; `remove` ends that. */
+  /** Registers the session for the broker's commands on a connection. `remove` unregisters it. */
   readonly add: (connection: Connection) => void
   readonly remove: (connection: Connection) => void
-  /** The command that closes it on the broker. A session with a transaction coordinator has none. */
+  /** Builds the command that closes the session on the broker. A transaction coordinator's session has none. */
   readonly close?: (requestId: number) => Request
 }
 
 export class SessionState {
-  /** Where it is open. */
+  /** The connection on which the session is open, or undefined while it is not open. */
   connection: Connection | undefined
-  /** Done at the end, once: with the failure, or with nothing when it was closed. */
+  /** Completes once when the session ends: with the error if it failed, or with undefined if it was closed. */
   readonly ended = Deferred.makeUnsafe<PulsarError | undefined>()
   private state: State<Connection> = { _tag: "Connecting" }
   private lost = Deferred.makeUnsafe<Lost>()
@@ -91,17 +96,18 @@ export class SessionState {
     return this.state._tag === "Closed"
   }
 
-  /** Waits until it is open. Fails when it never will be again. */
+  /** Waits until the session is open, and returns its connection. Fails if the session has ended. */
   readonly ready: Effect.Effect<Connection, PulsarError> = Effect.suspend(() => Deferred.await(this.made))
 
-  /** Waits until what is open now is lost, whatever is opened next. */
+  /** Waits until the current attempt or open session is lost. A later reopening doesn't affect the wait. */
   untilLost(): Effect.Effect<Lost> {
     return Deferred.await(this.lost)
   }
 
   /**
-   * Asks a connection's broker to make it; `onMade` gets the answer when it is open. Succeeds with whether it is: a broker
-   * may close it instead of answering, and `untilLost` knows how. Whatever else happens, the broker doesn't keep it.
+   * Opens the session on a connection by running `ask`, and passes the broker's response to `onMade`. Returns false if
+   * the broker closes the session instead of responding; `untilLost` then has the details. Unless the session opens,
+   * nothing of it stays on the broker.
    */
   open<A>(
     connection: Connection,
@@ -111,11 +117,11 @@ export class SessionState {
     return Effect.suspend(() => {
       this.lost = Deferred.makeUnsafe()
       this.step({ _tag: "Ask", on: connection })
-      // Before the command is written: the answer and what follows it may come in one read.
+      // Register before sending the command: the response and the first messages may arrive in one read.
       this.peer.add(connection)
       const made = ask.pipe(
         Effect.map((answer) => {
-          // Lost before the answer was looked at.
+          // The session was lost before this response was processed.
           if (this.state._tag !== "Opening") return false
           this.step({ _tag: "Made" })
           onMade(answer)
@@ -125,47 +131,47 @@ export class SessionState {
         Effect.onError((cause) => {
           const error = Cause.findErrorOption(cause)
           const isAnswer = error._tag === "Some" && error.value.reason._tag !== "TimeoutError"
-          return Effect.sync(() => this.tell(this.step({ _tag: isAnswer ? "Refused" : "Lost" })))
+          return Effect.sync(() => this.sendClose(this.step({ _tag: isAnswer ? "Refused" : "Lost" })))
         })
       )
       return Effect.raceFirst(made, Effect.as(this.untilLost(), false))
     })
   }
 
-  /** It isn't open any more, or won't be. The first reason stands. */
+  /** Marks the session as lost, so that the supervisor reopens it. The first reason wins. */
   lose(how: Lost): void {
-    this.tell(this.step({ _tag: "Lost" }))
+    this.sendClose(this.step({ _tag: "Lost" }))
     resolve(this.lost, Effect.succeed(how))
   }
 
-  /** Has the broker close it; `lose` says where to go on. */
+  /** Closes the session on the broker so that it can be reopened. Call `lose` afterwards to start the reconnect. */
   leave(): void {
-    this.tell(this.step({ _tag: "Leave" }))
+    this.sendClose(this.step({ _tag: "Leave" }))
   }
 
-  /** The end, because it can't go on. */
+  /** Ends the session permanently with an error. */
   fail(error: PulsarError): void {
-    this.tell(this.end(error))
+    this.sendClose(this.end(error))
     resolve(this.ended, Effect.succeed(error))
   }
 
   /**
-   * The end that was asked for, at once; whoever waits for it to be open gets the error. What is returned tells the broker,
-   * and waits for its word where the session was open.
+   * Ends the session at once, and fails callers that wait for it to open with `error`. The returned effect sends the
+   * close command, and waits for the broker's response if the session was open.
    */
   close(error: PulsarError): Effect.Effect<void> {
     const { connection } = this
-    const told = this.end(error)
+    const toClose = this.end(error)
     resolve(this.ended, Effect.succeed(undefined))
     return connection === undefined || this.peer.close === undefined
-      ? Effect.sync(() => this.tell(told))
+      ? Effect.sync(() => this.sendClose(toClose))
       : Effect.ignore(connection.request("close", undefined, this.peer.close))
   }
 
   private end(error: PulsarError): Connection | undefined {
-    const told = this.step({ _tag: "End" })
+    const toClose = this.step({ _tag: "End" })
     resolve(this.made, Effect.fail(error))
-    return told
+    return toClose
   }
 
   private step(event: Event<Connection>): Connection | undefined {
@@ -178,7 +184,7 @@ export class SessionState {
     return close
   }
 
-  private tell(connection: Connection | undefined): void {
+  private sendClose(connection: Connection | undefined): void {
     if (this.peer.close !== undefined) connection?.send(this.peer.close(connection.takeRequestId()))
   }
 }

@@ -1,5 +1,5 @@
 /**
- * The schemas of a topic, for callers that have no session on it.
+ * Fetches a topic's schemas for callers that have no producer or consumer on the topic.
  */
 import * as Effect from "effect/Effect"
 import type { PulsarError } from "../PulsarError.ts"
@@ -8,7 +8,7 @@ import * as Supervisor from "./supervisor.ts"
 
 type Client = Pick<Supervisor.Options, "clusters" | "lookup" | "pool" | "backoff" | "outages" | "operationTimeout">
 
-/** The newest `count` versions, the newest first. Asks again until the operation timeout. */
+/** Fetches the newest `count` schema versions, newest first. Retries until the operation timeout. */
 export const fetchSchemas = (
   client: Client,
   topic: string,

@@ -1,6 +1,7 @@
 /**
- * Keeps one producer or consumer session alive: finds the topic's broker, borrows its connection, opens the session
- * there, waits until it is lost, and starts again with backoff. What "open" and "lost" mean is the session's business.
+ * Keeps one producer or consumer session connected. It looks up the topic's broker, borrows a connection, opens the
+ * session, waits until the session is lost, and repeats with backoff. The session itself defines how it opens and when
+ * it is lost.
  */
 import * as Cause from "effect/Cause"
 import * as Clock from "effect/Clock"
@@ -31,15 +32,17 @@ import { type Outages, settledMillis, whyOf } from "./outages.ts"
 import * as ServerError from "./serverError.ts"
 import type { Lost, SessionState } from "./sessionState.ts"
 
-/** The way to one cluster. */
+/** The lookup service and the connection pool of one cluster. */
 export interface Route {
   readonly lookup: Lookup
   readonly pool: ConnectionPool
-  /** Done when the client has switched to another cluster, and all sessions have forgotten this one. */
+  /**
+   * Completes when the client has switched to another cluster, and all sessions have dropped their state of this one.
+   */
   readonly left: Deferred.Deferred<void>
 }
 
-/** The clusters of a client. */
+/** The client's current cluster, as the supervisor sees it. */
 interface Clusters {
   readonly link: Route
   /** Whether automatic failover has another cluster to go to. */
@@ -47,66 +50,71 @@ interface Clusters {
 }
 
 export interface Options {
-  /** For a session that follows the client from cluster to cluster. Others stay with `lookup` and `pool`. */
+  /** Set for a session that follows the client's cluster switches. Other sessions stay with `lookup` and `pool`. */
   readonly clusters?: Clusters | undefined
   readonly topic: string
-  /** Of a consumer. */
+  /** A consumer's subscription name, for the log. */
   readonly subscription?: string | undefined
   readonly lookup: Lookup
   readonly pool: ConnectionPool
-  /** Absent: the session shares the client's connections. */
+  /** The owner id for a dedicated connection. If absent, the session shares the client's connections. */
   readonly owner?: Owner | undefined
   readonly outages: Outages
   readonly backoff: Backoff.Backoff
-  /** Until when the first open is tried. Absent: nobody waits for it, and it is tried like one that was lost. */
+  /** The deadline for the first open. If absent, no caller waits, and the first open is retried like a reconnect. */
   readonly deadline: Deadline | undefined
-  /** Whether a session that was open, or is late, can't be had any more after this failure. Default: what the error says. */
+  /** Whether an error ends the session permanently, when no deadline applies. Default: the error's retry policy. */
   readonly isFinal?: ((error: PulsarError) => boolean) | undefined
-  /** How long the broker may take to make it again. */
+  /** How long the broker may take to reopen the session. */
   readonly operationTimeout: Duration.Duration
   readonly life: Pick<SessionState, "untilLost" | "ended">
   /** Opens the session on a connection, within this time. Succeeds with whether it is open; see `SessionState.open`. */
   readonly open: (connection: Connection, within: Duration.Duration) => Effect.Effect<boolean, PulsarError>
-  /** Runs before a lost session is opened again: opening it would make a topic that is gone. */
+  /** Runs before a lost session is reopened, because reopening would recreate a deleted topic. */
   readonly verify?: Effect.Effect<void, PulsarError> | undefined
-  /** Ends the pause after this failure early. */
+  /** Returns an effect whose completion cuts short the backoff after the given failure. */
   readonly untilWanted?: ((failure: PulsarError) => Effect.Effect<void>) | undefined
-  /** Told when the session is open, lost, can't be opened again, or has failed. */
+  /** Called when the session connects, is lost, fails to reconnect, or fails permanently. */
   readonly onState?: ((change: Change) => void) | undefined
-  /** Ends the session: it once worked and can't be had any more. */
+  /** Ends the session with a permanent error from a reconnect. */
   readonly fail: (error: PulsarError) => void
 }
 
-/** When the making of something ends, whatever it is at: all its steps have this time together. */
+/** The deadline for creating a producer, consumer or reader. All steps of the creation share it. */
 export interface Deadline {
-  /** Milliseconds that only grow. */
+  /** The time of the deadline, in monotonic milliseconds. */
   readonly at: number
   readonly after: Duration.Duration
 }
 
-/** The deadline for what is made from now on. */
+/** Creates a deadline that is the given duration from now. */
 export const deadlineIn = (after: Duration.Duration): Effect.Effect<Deadline> =>
   Effect.clockWith((clock) => Effect.sync(() => ({ at: monotonicMillis(clock) + Duration.toMillis(after), after })))
 
 /**
- * A defect, or an interruption that comes from below, must not end the loop: a session that nobody opens again would be
- * silent for ever.
+ * Converts a defect or an inner interruption into a retryable error. If it ended the reconnect loop, the session would
+ * stall silently forever.
  */
-const bug = (cause: Cause.Cause<PulsarError>): Effect.Effect<never, PulsarError> => {
+const retryDefect = (cause: Cause.Cause<PulsarError>): Effect.Effect<never, PulsarError> => {
   const defect = Cause.squash(cause)
   return Effect.fail(
     make("session", new ConnectionError({ message: `opening the session died: ${defect}`, cause: defect }))
   )
 }
 
-/** What the last attempt before a deadline gets, however little time is left. */
+/** The minimum time for an attempt, even when the deadline is closer than that. */
 const lastAttemptMillis = 1000
 
-/** When an attempt that begins now has to end. Several hosts that keep silent would each take a whole request's time otherwise. */
+/**
+ * The time by which an attempt that starts now must end. Otherwise each silent host would use up a whole request
+ * timeout.
+ */
 const endOf = (deadline: Deadline, clock: Clock.Clock): number =>
   Math.max(deadline.at, monotonicMillis(clock) + lastAttemptMillis)
 
-/** Ends a step of making something. What failed before is the better reason than that it took too long. */
+/**
+ * Limits a creation step to the time `end`. `late` gives the error, and prefers an earlier failure to a plain timeout.
+ */
 const until = <A, R>(
   end: number,
   step: Effect.Effect<A, PulsarError, R>,
@@ -118,7 +126,7 @@ const until = <A, R>(
     orElse: () => Effect.fail(late())
   })
 
-/** The last step of making something has what the others have left. */
+/** Runs the last step of a creation within the time that remains until the deadline. */
 export const lastStep = <A, R>(
   step: Effect.Effect<A, PulsarError, R>,
   deadline: Deadline,
@@ -129,14 +137,14 @@ export const lastStep = <A, R>(
     until(endOf(deadline, clock), step, clock, () => tooLate(operation, deadline.after, topic))
   )
 
-/** Whether a failure ends the making of something before its deadline. */
+/** Whether an error fails a creation immediately, without retrying until the deadline. */
 const failsAtOnce = (error: PulsarError, clusters: Clusters | undefined): boolean =>
   ServerError.lineOf(error).create === "fails" && !(clusters?.hasStandby === true && ServerError.isOfAccess(error))
 
-/** The part of a wait that nobody is spared. */
+/** The fraction of a backoff that always elapses, even if another session connects meanwhile. */
 const leastWait = 0.25
 
-/** A broker may end a session instead of making it, and say nothing of why. */
+/** The error for a broker that closes a session while it is being opened, without giving a reason. */
 const closedAtOnce = (topic: string): PulsarError =>
   make("lookup", new ServiceNotReadyError({ message: "the broker closed it while it was being made" }), topic)
 
@@ -144,7 +152,10 @@ const closedAtOnce = (topic: string): PulsarError =>
 const isUnprepared = ({ reason }: PulsarError): boolean =>
   reason._tag === "TopicNotFoundError" || reason._tag === "IncompatibleSchemaError"
 
-/** The check before a session's first opening on another cluster. That cluster may create the topic first. */
+/**
+ * The check before a session first opens on another cluster. The partition lookup lets that cluster auto-create the
+ * topic.
+ */
 const verifyOnArrival = (lookup: Lookup, topic: string, verify: Effect.Effect<void, PulsarError>) =>
   Effect.flatMap(lookup.partitions(TopicName.baseOf(topic)), (count) =>
     Effect.catchIf(verify, isUnprepared, () => {
@@ -152,7 +163,7 @@ const verifyOnArrival = (lookup: Lookup, topic: string, verify: Effect.Effect<vo
       return Effect.fail(make("partitions", new TopicNotFoundError({ message }), topic))
     }))
 
-/** Succeeds when the session is open for the first time; keeps it open until it ends or the scope closes. */
+/** Succeeds when the session is first open. It then keeps the session connected until it ends or the scope closes. */
 export const run = Effect.fnUntraced(function*(
   options: Options
 ): Effect.fn.Return<void, PulsarError, Scope.Scope> {
@@ -166,22 +177,22 @@ export const run = Effect.fnUntraced(function*(
     topic
   } = options
   const created = yield* Deferred.make<void, PulsarError>()
-  /** Somebody waits for it. */
+  /** Defined while the creator waits for the first open. */
   let deadline = options.deadline
-  /** Whether the last attempt has opened it. */
+  /** Whether the latest attempt opened the session. */
   let isOpen = false
   let wasOpen = false
   let attempt = 0
-  /** Whether the last that was told is that it is connected. */
-  let isTold = false
+  /** Whether the last state reported to `onState` was Connected. */
+  let isReportedConnected = false
   let cluster: Cluster | undefined
   let route: Route = options.clusters?.link ?? { ...options, left: Deferred.makeUnsafe() }
   const hasSwitched = () => options.clusters !== undefined && options.clusters.link !== route
-  /** From a switch of clusters until the session is open on the new one. */
+  /** True from a cluster switch until the session is open on the new cluster. */
   let isArriving = false
   let failure: PulsarError | undefined
 
-  const anew = (after: Duration.Duration): Deadline => ({ at: now() + Duration.toMillis(after), after })
+  const deadlineFromNow = (after: Duration.Duration): Deadline => ({ at: now() + Duration.toMillis(after), after })
 
   const locate = (assigned: Target | undefined) =>
     assigned === undefined ? route.lookup.broker(topic, cluster) : Effect.succeed(assigned)
@@ -190,13 +201,14 @@ export const run = Effect.fnUntraced(function*(
   const open = Effect.fnUntraced(function*(assigned: Target | undefined) {
     if (deadline === undefined) {
       const connection = yield* connect(yield* locate(assigned))
-      // A topic that was handed over is there, and one that has moved may have to be made.
+      // Skip the check if the broker assigned a new owner (the topic exists) or the topic migrated (it may need
+      // creating).
       if (options.verify !== undefined && wasOpen && (assigned ?? cluster) === undefined) {
         yield* isArriving ? verifyOnArrival(route.lookup, topic, options.verify) : options.verify
       }
       return yield* options.open(connection, options.operationTimeout)
     }
-    // All steps together have what is left.
+    // The lookup, the connect and the open share the time that remains until the deadline.
     const { after } = deadline
     const end = endOf(deadline, clock)
     const late = (operation: string) => failure ?? tooLate(operation, after, topic)
@@ -206,8 +218,9 @@ export const run = Effect.fnUntraced(function*(
     return yield* options.open(connection, Duration.millis(Math.max(0, end - now()))).pipe(
       Effect.mapError((error) => {
         if (error.reason._tag === "TimeoutError") return late(error.operation)
-        // Only a producer that the broker has queued waits longer. When it loses its place the time begins anew.
-        if (now() > end) deadline = anew(after)
+        // Only a producer that the broker has queued can outlast the deadline. If it loses its queue slot, restart the
+        // deadline.
+        if (now() > end) deadline = deadlineFromNow(after)
         return error
       })
     )
@@ -222,18 +235,18 @@ export const run = Effect.fnUntraced(function*(
         wasOpen = true
         isArriving = false
         deadline = undefined
-        if (!isTold) onState({ _tag: "Connected" })
-        isTold = true
+        if (!isReportedConnected) onState({ _tag: "Connected" })
+        isReportedConnected = true
         outages.back(options)
         yield* Deferred.succeed(created, undefined)
       }
       const lost = yield* life.untilLost()
-      // One that begins anew isn't away unless it can't, and when the client is closed nothing comes back.
+      // Don't report Reconnecting for a deliberate reopen, or when the client is closing.
       if (isOpen && lost.error?.reason._tag !== "AlreadyClosedError" && lost.onPurpose !== true) {
-        isTold = false
+        isReportedConnected = false
         onState({ _tag: "Reconnecting", error: lost.error, failed: false })
       }
-      // One that ended sooner doesn't count as a success.
+      // Reset the backoff only if the session stayed open for a while.
       if (now() - since >= settledMillis) attempt = 0
       return lost
     }))
@@ -249,7 +262,7 @@ export const run = Effect.fnUntraced(function*(
         isArriving = true
       }
       const result = yield* Effect.result(
-        Effect.catchCauseIf(session(assigned), (cause) => !Cause.hasFails(cause), bug)
+        Effect.catchCauseIf(session(assigned), (cause) => !Cause.hasFails(cause), retryDefect)
       )
       if (hasSwitched()) continue
       const lost: Lost = result._tag === "Success" ? result.success : { error: result.failure }
@@ -265,13 +278,14 @@ export const run = Effect.fnUntraced(function*(
       cluster = lost.migrated ?? cluster
       if (lost.onPurpose === true) {
         attempt = 0
-        if (deadline !== undefined) deadline = anew(deadline.after)
+        if (deadline !== undefined) deadline = deadlineFromNow(deadline.after)
         continue
       }
-      // The topic was handed over already: nothing to wait for, unless it is handed to and fro.
+      // The broker named the topic's new owner, so skip the backoff. Do that only once, in case the topic bounces
+      // between brokers.
       if ((assigned ?? lost.migrated) !== undefined && attempt++ === 0) continue
       if (failure !== undefined && deadline === undefined) {
-        isTold = false
+        isReportedConnected = false
         onState({ _tag: "Reconnecting", error: failure, failed: true })
       }
       outages.lost(options, topic, failure ?? lost.error)
@@ -279,8 +293,8 @@ export const run = Effect.fnUntraced(function*(
       const delay = Backoff.delayMillis(options.backoff, attempt++, yield* Random.next)
       // The last attempt before the deadline is made at the deadline, not skipped.
       const wait = deadline === undefined ? delay : Math.min(delay, Math.max(0, deadline.at - now()))
-      // Somebody else reached a broker: whoever waits because none could be reached need not wait any longer. A part of
-      // the wait stays: brokers that take a connection and drop it would have two sessions wake each other for ever.
+      // If the broker was unreachable, end the backoff early when another session connects. Keep a minimum wait: with a
+      // broker that accepts and drops connections, two sessions would otherwise wake each other forever.
       const pause = deadline === undefined && failure !== undefined && ServerError.isOfHost(failure)
         ? Effect.raceFirst(
           Effect.sleep(wait),
@@ -292,14 +306,14 @@ export const run = Effect.fnUntraced(function*(
     }
   })
 
-  // What has ended is not opened again, whatever the loop is at.
+  // Stop the reconnect loop as soon as the session ends, whichever step the loop is in.
   const supervise = Effect.gen(function*() {
     yield* Effect.raceFirst(loop, Deferred.await(life.ended))
     if (!Deferred.isDoneUnsafe(life.ended)) return
     const error = yield* Deferred.await(life.ended)
     if (error !== undefined) {
       onState({ _tag: "Failed", error })
-      // Nobody may use it for a while, and hear of it.
+      // Log the failure, because the application may not use the session for a while and so not see the error.
       if (Deferred.isDoneUnsafe(created)) {
         const who = options.subscription === undefined ? "the producer" : `the consumer of ${options.subscription}`
         yield* Effect.logError(`${topic}: ${who} has failed for good: ${whyOf(error)}`)
@@ -313,11 +327,11 @@ export const run = Effect.fnUntraced(function*(
     Effect.ensuring(supervise, Effect.sync(() => outages.gone(options))),
     { startImmediately: true }
   )
-  // Whoever made it and went away before it was there doesn't want it any more, however long the scope lives.
+  // If the creator is interrupted before the session opens, stop trying, even though the scope stays open.
   yield* Effect.onInterrupt(Deferred.await(created), () => Fiber.interrupt(supervisor))
 })
 
-/** Asks something about a topic again while that can help, until the deadline. */
+/** Retries a request about a topic until the deadline, as long as its errors are retryable. */
 export const retryCreate = Effect.fnUntraced(function*<A>(
   topic: string,
   ask: Effect.Effect<A, PulsarError>,
@@ -354,8 +368,8 @@ export const retryCreate = Effect.fnUntraced(function*<A>(
 })
 
 /**
- * Acquires all or nothing: when one part can't be had, those that were are released at once, however long the caller's
- * scope lives. A partitioned producer that failed would otherwise leave the partitions that worked behind.
+ * Acquires all resources or none. If one fails, those already acquired are released at once, without waiting for the
+ * caller's scope. Otherwise a failed partitioned producer would leave its working partitions open.
  */
 export const allOrNothing = <A, E, R>(acquire: Effect.Effect<A, E, R>): Effect.Effect<A, E, R | Scope.Scope> =>
   Effect.flatMap(Effect.scope, (parent) =>

@@ -1,5 +1,6 @@
 /**
- * Notices which topics come and go. What there is is always asked for; brokers that tell of changes only make it sooner.
+ * Detects created and deleted topics for a pattern consumer. It always polls; a broker's notifications only trigger a
+ * poll sooner.
  */
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
@@ -10,22 +11,22 @@ import type { Lookup, TopicList, TopicQuery } from "./lookup.ts"
 import type { Outages } from "./outages.ts"
 
 export interface Options {
-  /** What errors and logs call them. */
+  /** The name of the topic pattern in errors and logs. */
   readonly name: string
   readonly query: TopicQuery & { readonly matches: (topic: string) => boolean }
-  /** What was there before. */
+  /** The topic list at the start of the watch. */
   readonly list: TopicList
   readonly interval: Duration.Duration
   readonly lookup: Lookup
   readonly outages: Outages
-  /** Told when there may be others than before. */
+  /** Called with the current topics whenever the list may have changed. */
   readonly onList: (topics: ReadonlyArray<string>) => Effect.Effect<void, PulsarError>
 }
 
-/** From losing the broker that tells of changes to asking the next one. */
+/** The delay between losing the topic watcher's connection and registering a new watcher. */
 const pause = Duration.seconds(1)
 
-/** Looks again and again until the scope closes. */
+/** Watches the topic list until the scope closes. */
 export const watch = (options: Options): Effect.Effect<void, never, Scope.Scope> => {
   const { interval, lookup, name, onList, outages, query } = options
   if (!Duration.isFinite(interval)) return Effect.void
@@ -38,32 +39,32 @@ export const watch = (options: Options): Effect.Effect<void, never, Scope.Scope>
     yield* log.worked
   })
   const round = Effect.scoped(Effect.gen(function*() {
-    // One sign is enough, however much has changed.
-    const signs = yield* Queue.sliding<void>(1)
-    let isTold = true
+    // One pending notification is enough, because each poll fetches the whole list.
+    const notifications = yield* Queue.sliding<void>(1)
+    let isWatching = true
     yield* Effect.catch(
       lookup.watchTopics(query, {
-        onChange: (topics) => topics.some(query.matches) && Queue.offerUnsafe(signs, undefined),
+        onChange: (topics) => topics.some(query.matches) && Queue.offerUnsafe(notifications, undefined),
         onConnectionLost: () => {
-          isTold = false
-          Queue.offerUnsafe(signs, undefined)
+          isWatching = false
+          Queue.offerUnsafe(notifications, undefined)
         }
       }),
-      // Whatever it is, asking may work.
+      // If the watcher can't be registered, polling may still work.
       (error) => {
-        isTold = false
-        return Effect.logDebug(`${name}: no broker tells of new topics`, error)
+        isWatching = false
+        return Effect.logDebug(`${name}: could not watch for new topics, polling instead`, error)
       }
     )
     do {
-      // Once it is told of changes, or those in between would be missed.
+      // Poll after registering the watcher, so that no change between the two is missed.
       yield* look
-      yield* Effect.raceFirst(Effect.sleep(interval), Queue.take(signs))
-    } while (isTold)
+      yield* Effect.raceFirst(Effect.sleep(interval), Queue.take(notifications))
+    } while (isWatching)
   }))
   return Effect.asVoid(Effect.forkScoped(Effect.forever(Effect.matchCauseEffect(round, {
     onSuccess: () => Effect.sleep(pause),
-    // Those that are open go on.
+    // Only log a failure: the topics that are already subscribed keep working.
     onFailure: (cause) => Effect.andThen(log.failed(cause), Effect.sleep(interval))
   }))))
 }

@@ -9,10 +9,14 @@ import { errorAt, type Finding as Located, findingOf, readFindingsOf, rulesOf, w
 import { decideWriting, noSchema } from "./topicWriting.ts"
 
 /**
+ * One stored version of a topic's schema.
+ *
  * @category models
  */
 export interface Version {
+  /** The version number that the broker assigned. */
   readonly version: number
+  /** The schema of this version. */
   readonly schema: SchemaInfo
 }
 
@@ -22,7 +26,7 @@ export interface Version {
  * @category models
  */
 export interface Policy {
-  /** Default `"FULL"`. */
+  /** The schema compatibility strategy. Default `"FULL"`. */
   readonly compatibility?:
     | `${"FULL" | "BACKWARD" | "FORWARD"}${"" | "_TRANSITIVE"}`
     | "ALWAYS_COMPATIBLE"
@@ -33,22 +37,26 @@ export interface Policy {
 }
 
 /**
- * A reason why a codec can't read or write, or not always.
+ * A reason why a codec can't read or write some or all values of a topic.
  *
  * @category models
  */
 export interface Finding {
+  /** Whether the finding concerns reading or writing. */
   readonly use: "read" | "write"
   /** `"warning"`: only some values fail, such as a null that the definition allows and the schema doesn't. */
   readonly severity: "error" | "warning"
-  /** The versions that the finding holds for. */
+  /** The schema versions to which the finding applies. */
   readonly versions: ReadonlyArray<number>
   /** The path of the field, with dots. Empty for the whole message. */
   readonly path: string
+  /** A description of the problem. */
   readonly message: string
 }
 
 /**
+ * The result of checking a codec against the schema versions of a topic.
+ *
  * @category models
  */
 export interface Report {
@@ -56,6 +64,7 @@ export interface Report {
   readonly canRead: boolean
   /** Whether a producer is accepted, and its values keep their meaning. Warnings don't count. */
   readonly canWrite: boolean
+  /** All errors and warnings that the check found. */
   readonly findings: ReadonlyArray<Finding>
 }
 

@@ -1,15 +1,12 @@
 /**
- * The events of encryption, as plain data, in the manner of `Chunking/chunkTelemetry.ts`. Only failures are told.
- *
- * @since 0.1.0
+ * The telemetry events of encryption, as plain data. Only failures are reported.
  */
 
 /**
- * A producer's data key had to be renewed, and could not be. `key_names` are the recipients' names, with commas; `action`
- * is what becomes of the messages that waited.
+ * Emitted when a producer could not renew its data key. `key_names` lists the recipients' key names, separated by
+ * commas. `action` says what happens to the waiting messages.
  *
  * @category models
- * @since 0.1.0
  */
 export interface ProducerEncryptionFailed {
   readonly _tag: "ProducerEncryptionFailed"
@@ -23,11 +20,10 @@ export interface ProducerEncryptionFailed {
 }
 
 /**
- * An entry (a message, a batch, a chunk) could not be decrypted. `size` is its payload in bytes; `message_id` its id on
- * `topic`, as text; `action` is what becomes of it.
+ * Emitted when an entry (a message, a batch or a chunk) could not be decrypted. `size` is its payload size in bytes,
+ * `message_id` its id as text, and `action` says what happens to it.
  *
  * @category models
- * @since 0.1.0
  */
 export interface ConsumerDecryptionFailed {
   readonly _tag: "ConsumerDecryptionFailed"
@@ -43,7 +39,8 @@ export interface ConsumerDecryptionFailed {
 }
 
 /**
+ * The events about a failure to encrypt or decrypt.
+ *
  * @category models
- * @since 0.1.0
  */
 export type EncryptionEvent = ProducerEncryptionFailed | ConsumerDecryptionFailed

@@ -13,13 +13,17 @@ import { contentSecurityPolicy, page } from "./page.ts"
 import { snapshot } from "./snapshot.ts"
 
 /**
+ * The options of the inspector page.
+ *
  * @category models
- * @since 0.1.0
  */
 export interface Options {
-  /** Default `/pulsar`. */
+  /** The path at which the page is served. Default `/pulsar`. */
   readonly path?: `/${string}` | undefined
-  /** The page also shows the broker's view of these topics: all their subscriptions and clients. Needs `PulsarAdmin`. */
+  /**
+   * Topics whose broker statistics the page also shows, with all their subscriptions and clients. Needs `PulsarAdmin`.
+   * Default none.
+   */
   readonly topics?: ReadonlyArray<string> | undefined
 }
 
@@ -40,7 +44,10 @@ const headers = {
   "content-security-policy": contentSecurityPolicy
 }
 
-/** Fields are chosen one by one, because the statistics also hold the properties of other clients. */
+/**
+ * Builds the broker's view of a topic. It picks fields explicitly, because the statistics include other clients'
+ * properties.
+ */
 const brokerViewOf = (name: string) =>
   PulsarAdmin.diagnose(name).pipe(
     Effect.timeoutOrElse({

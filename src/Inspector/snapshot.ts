@@ -7,27 +7,37 @@ import type { ConsumerView, Incident, ProducerView } from "../Client/inspectorVi
 import type { ConnectionState } from "../ConnectionState.ts"
 import { PulsarClient } from "../PulsarClient.ts"
 
-/** The connection to one broker, with the numbers of the partitions that use it. */
+/** The connection to one broker, with the number of partitions that use it. */
 export interface ConnectionView {
+  /** The broker's address. */
   readonly broker: string
+  /** The number of producers on this broker, counting each partition. */
   readonly producers: number
+  /** The number of consumers on this broker, counting each partition. */
   readonly consumers: number
 }
 
 /**
+ * The state of a client at one moment, as plain data.
+ *
  * @category models
- * @since 0.1.0
  */
 export interface Snapshot {
+  /** The time of the snapshot, in milliseconds since 1970. */
   readonly time: number
+  /** The client's service URL. */
   readonly serviceUrl: string
+  /** The client's combined connection state. */
   readonly state: ConnectionState["_tag"]
   /** The bytes of `memoryLimit` that producers hold. A limit of 0 means no limit. */
   readonly memory: { readonly used: number; readonly limit: number }
+  /** The brokers to which producers and consumers are connected. */
   readonly connections: ReadonlyArray<ConnectionView>
+  /** The open producers, one entry per partition. */
   readonly producers: ReadonlyArray<ProducerView>
+  /** The open consumers and readers, one entry per partition. */
   readonly consumers: ReadonlyArray<ConsumerView>
-  /** The newest first. */
+  /** The recent incidents, newest first. */
   readonly incidents: ReadonlyArray<Incident>
 }
 
@@ -37,10 +47,9 @@ const read = <View extends { readonly topic: string }>(views: Iterable<() => Vie
 }
 
 /**
- * The state of the client now. Asks no broker.
+ * Takes a snapshot of the client's state. It sends no request to a broker.
  *
  * @category getters
- * @since 0.1.0
  */
 export const snapshot: Effect.Effect<Snapshot, never, PulsarClient> = Effect.gen(function*() {
   const { connection, internals: { activity, budget }, serviceUrl } = yield* PulsarClient

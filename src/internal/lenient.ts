@@ -1,5 +1,5 @@
 /**
- * The further spellings that a function takes for its options.
+ * The alternative spellings that functions accept in their options.
  *
  * The options types themselves stay narrow, because programs also read from them, and expect a size to be a number.
  */
@@ -20,7 +20,10 @@ type SizeOption =
   | "maxDecodedSize"
   | "threshold"
 
-/** These options, or the same with sizes as text, `"nack"` in `onIncomplete`, and `min` in the client's `backoff`. */
+/**
+ * The given options type, extended to accept sizes as text, `"nack"` in `onIncomplete`, and `min` in the client's
+ * `backoff`.
+ */
 export type Lenient<Options> = {
   readonly [K in keyof Options]: K extends SizeOption ? (number extends Options[K] ? Size | undefined : Options[K])
     : K extends "chunks" | "batching" ? Lenient<Options[K]>

@@ -10,12 +10,12 @@ import * as Metric from "effect/Metric"
 /**
  * How metrics are named. Provide it where the client, producers and consumers are made and used.
  *
- * - `"compatible"`, the default: counters have no suffix, and each duration is there in seconds and in milliseconds.
+ * - `"compatible"`, the default: counters have no suffix, and each duration is exported in both seconds and
+ *   milliseconds.
  * - `"prometheus"`: counters end in `_total`, and durations are in seconds only.
  * - `"opentelemetry"`: each metric has a unit, and durations are in seconds only.
  *
  * @category services
- * @since 0.1.0
  */
 export const MetricConvention: Context.Reference<"compatible" | "prometheus" | "opentelemetry"> = Context.Reference(
   "effect-pulsar/Telemetry/MetricConvention",
@@ -43,7 +43,7 @@ export const byConvention = <State>(
 export const hasMillis = (context: Context.Context<never>): boolean =>
   Context.get(context, MetricConvention) === "compatible"
 
-/** `Metric.update` under the convention. */
+/** Like `Metric.update`, with the metric named by the application's `MetricConvention`. */
 export const updateMetric = <State>(
   metric: Metric.Metric<number, State>,
   value: number,

@@ -1,13 +1,11 @@
 /**
- * A Pulsar broker inside the test process: it speaks the real protocol, over TCP or in memory, keeps everything in memory,
- * and misbehaves on request.
+ * A Pulsar broker inside the test process. It speaks the real protocol, over TCP or in memory, stores everything in
+ * memory, and injects faults on request.
  *
- * It answers as a broker of Pulsar 4.0 does, so that what a test proves here holds there. Inside it runs no timers but the
- * Effect clock's: under TestClock, with the memory transport, a test decides when anything happens.
+ * It responds as a Pulsar 4.0 broker does, so test results carry over to a real broker. All its timers use the Effect
+ * clock: with TestClock and the memory transport, the test controls all timing.
  *
- * It is no broker to run a service on: there is no storage behind it, no cluster, no authorization and no geo-replication.
- *
- * @since 0.1.0
+ * Don't run a service on it: it has no durable storage, no real cluster, no authorization and no geo-replication.
  */
 import * as Clock from "effect/Clock"
 import * as Context from "effect/Context"
@@ -22,7 +20,6 @@ import type * as Socket from "effect/socket/Socket"
 import type { TestClock } from "effect/testing"
 import type { Lenient } from "../internal/lenient.ts"
 import { withInspection } from "../internal/withInspection.ts"
-import type { EntryId } from "../MessageId.ts"
 import * as Frame from "../Protocol/frame.ts"
 import type { BaseCommandInput, MessageMetadataInput } from "../Protocol/PulsarApiGenerated.js"
 import { PulsarAdmin } from "../PulsarAdmin.ts"
@@ -30,15 +27,14 @@ import { makeService } from "../PulsarAdmin/service.ts"
 import * as PulsarClient from "../PulsarClient.ts"
 import type { PulsarError } from "../PulsarError.ts"
 import { Transport } from "../Transport.ts"
+import { accept } from "./internal/accept.ts"
 import { listenForAdmin, memoryHttpClient } from "./internal/admin/http.ts"
 import { Broker, type Violation } from "./internal/broker.ts"
 import { Cluster } from "./internal/cluster.ts"
 import { encodeEntry as internalEncodeEntry, type EntryOptions } from "./internal/entryBody.ts"
-import * as Inspect from "./internal/inspect.ts"
 import { makeSocket } from "./internal/memory.ts"
 import { type Listener, makeListener } from "./internal/net.ts"
 import type { ServerErrorName } from "./internal/refusal.ts"
-import type { SchemaPolicy } from "./internal/schemaRegistry.ts"
 import {
   type Action,
   type Answers,
@@ -48,9 +44,8 @@ import {
   type ScriptConnection,
   type ScriptContext
 } from "./internal/script.ts"
-import { makeVerbs } from "./internal/verbs.ts"
+import { makeVerbs, type VerbsFor } from "./internal/verbs.ts"
 
-export type { SchemaPolicy }
 export type { Violation } from "./internal/broker.ts"
 export type { ViolationKind } from "./internal/consumer.ts"
 export type { EntryOptions } from "./internal/entryBody.ts"
@@ -63,6 +58,7 @@ export type {
   TopicStats
 } from "./internal/inspect.ts"
 export type { ServerErrorName } from "./internal/refusal.ts"
+export type { SchemaPolicy } from "./internal/schemaRegistry.ts"
 export type {
   Action,
   Answers,
@@ -73,23 +69,23 @@ export type {
 } from "./internal/script.ts"
 
 /**
+ * The property that marks an object as a {@link TestBroker}.
+ *
  * @category type IDs
- * @since 0.1.0
  */
 export const TypeId = "~effect-pulsar/testing/TestBroker"
 
 /**
- * How a broker is made. Every setting has a default.
+ * The options of a test broker. All of them are optional.
  *
  * @category models
- * @since 0.1.0
  */
 export interface Options {
-  /** `"tcp"` listens on the network, `"memory"` can be reached by `memoryTransport` only. Default `"tcp"`. */
+  /** `"tcp"` listens on the network. `"memory"` is reachable only through `memoryTransport`. Default `"tcp"`. */
   readonly transport?: "tcp" | "memory" | undefined
   /** The address to listen on and to advertise. Default `127.0.0.1`. */
   readonly host?: string | undefined
-  /** Default: a free one; in memory, a number that no other broker of the process has. */
+  /** The port to listen on. Default: a free port; in memory, a number that no other broker in the process uses. */
   readonly port?: number | undefined
   /** Serves the admin API on this port; 0 is any free port. Default: no port. `layer` needs none for its admin client. */
   readonly adminPort?: number | undefined
@@ -98,24 +94,28 @@ export interface Options {
     readonly cert: string
     readonly key: Redacted.Redacted | string
     readonly port?: number | undefined
-    /** Asks clients for a certificate of this authority. */
+    /** Requests a client certificate that this authority has signed. */
     readonly clientCa?: string | undefined
   } | undefined
-  /** The token that clients have to show. Default: none is asked for. */
+  /** The token that clients must present. Default: no authentication. */
   readonly token?: Redacted.Redacted | string | undefined
-  /** The largest message; a frame may be 10 KiB larger, and one larger than that ends the connection. Default 5 MiB. */
+  /**
+   * The maximum message size in bytes. A frame may be 10 KiB larger; a larger one closes the connection. Default 5 MiB.
+   */
   readonly maxMessageSize?: number | undefined
-  /** Default `["public/default"]`. */
+  /** The namespaces that exist at the start. Default `["public/default"]`. */
   readonly namespaces?: ReadonlyArray<string> | undefined
-  /** Whether a topic comes into being when it is first used. Default true. */
+  /** Whether a topic is created automatically on first use. Default true. */
   readonly autoCreateTopics?: boolean | undefined
   /** Message deduplication on new topics. Default false. */
   readonly deduplication?: boolean | undefined
-  /** Whether acknowledgements of single messages of a batch are kept. Default false, as on a broker. */
+  /**
+   * Whether the broker keeps acknowledgements of individual messages in a batch. Default false, as on a real broker.
+   */
   readonly batchIndexAcks?: boolean | undefined
   /** The number of transaction coordinators; 0 is a cluster without transactions. Default 1. */
   readonly transactionCoordinators?: number | undefined
-  /** A coordinator with so many open transactions doesn't answer a new one. Default: no limit. */
+  /** The limit on open transactions per coordinator. At the limit, a new one gets no response. Default: no limit. */
   readonly maxOpenTransactions?: number | undefined
   /** Sends the time and index of every entry to clients that can read them. Default false. */
   readonly brokerEntryMetadata?: boolean | undefined
@@ -135,36 +135,37 @@ export interface Options {
   readonly failoverDelay?: Duration.Input | undefined
   /** Acknowledged entries are dropped, the oldest first, above this many stored bytes. Default 256 MiB. */
   readonly retainedBytes?: number | undefined
-  /** How many commands, violations and acknowledgements (per subscription) are remembered. Default 10 000. */
+  /** How many commands, violations and acknowledgements (per subscription) are recorded. Default 10,000. */
   readonly logLimit?: number | undefined
   /** Whether `commands` keeps the bytes of every SEND. Default false. */
   readonly recordBodies?: boolean | undefined
-  /** Shares another broker's topics, as two brokers of one cluster do. Settings of topics are then the other's. */
+  /** Shares another test broker's topics, as two brokers of one cluster do. That broker's topic settings then apply. */
   readonly cluster?: TestBroker | undefined
 }
 
 /**
- * A running broker. What has no Effect in its type happens at once.
+ * A running test broker. Operations that don't return an Effect take effect immediately.
  *
  * @category models
- * @since 0.1.0
  */
 export interface TestBroker extends Verbs {
   readonly [TypeId]: typeof TypeId
   /** @internal */
   readonly broker: Broker
+  /** The host that the broker advertises. */
   readonly host: string
+  /** The port of the binary protocol. */
   readonly port: number
-  /** `pulsar://HOST:PORT` */
+  /** The service URL for clients: `pulsar://HOST:PORT`. */
   readonly serviceUrl: string
-  /** `pulsar+ssl://HOST:PORT`, with the option `tls`. */
+  /** The TLS service URL, `pulsar+ssl://HOST:PORT`, if the option `tls` is set. */
   readonly tlsServiceUrl: string | undefined
-  /** `http://HOST:PORT`, with the option `adminPort`. */
+  /** The admin API's URL, `http://HOST:PORT`, if the option `adminPort` is set. */
   readonly adminUrl: string | undefined
 
   /**
-   * Changes what becomes of the nth command of a type, counted from now (1 is the next one), or of all of them. Of
-   * several rules for one command the oldest wins. The function that is returned takes the rule away.
+   * Adds a script rule: applies `action` to the nth command of a type, counted from now (1 is the next), or to all of
+   * them. If several rules match a command, the oldest wins. Returns a function that removes the rule.
    */
   readonly on: (
     type: CommandName,
@@ -172,158 +173,64 @@ export interface TestBroker extends Verbs {
     action: Action,
     options?: { readonly where?: ((received: ReceivedCommand) => boolean) | undefined }
   ) => () => void
-  /** Takes all rules away. */
+  /** Removes all rules that `on` has added. */
   readonly clearScript: () => void
 
-  /** Everything that was received, oldest first; of a long run the newest. */
+  /** The commands that the broker has received, oldest first. Only the newest `logLimit` commands are kept. */
   readonly commands: ReadonlyArray<ReceivedCommand>
-  /** Forgets `commands` and `violations`. */
+  /** Clears `commands` and `violations`. */
   readonly clearLog: () => void
-  /** Waits until `commands` holds so many of a type, and gives them. What they ask for at once is done then. */
+  /**
+   * Waits until `commands` holds `count` commands of a type, and returns them. Their immediate effects have happened by
+   * then.
+   */
   readonly received: (
     type: CommandName,
     options?: {
-      /** Default 1. */
+      /** The number of commands to wait for. Default 1. */
       readonly count?: number | undefined
       readonly where?: ((received: ReceivedCommand) => boolean) | undefined
     }
   ) => Effect.Effect<ReadonlyArray<ReceivedCommand>>
-  /** What clients did that a good client does not do. */
+  /** The protocol violations that clients have committed. */
   readonly violations: ReadonlyArray<Violation>
   /** The open connections. */
   readonly connections: ReadonlyArray<
     ScriptConnection & {
       readonly clientVersion: string
-      /** What the client wants a proxy to connect to. */
+      /** The broker URL that the client asked a proxy to connect to. */
       readonly proxyToBrokerUrl: string
       readonly producers: ReadonlyArray<number>
       readonly consumers: ReadonlyArray<number>
     }
   >
-  /** How many connections there were, open or not. */
+  /** The number of connections accepted so far, including closed ones. */
   readonly connectionCount: number
 
-  /** Breaks off all connections and refuses new ones, until `start`. Topics stay, as on a disk. */
+  /** Drops all connections and refuses new ones until `start`. Topics keep their data. */
   readonly stop: Effect.Effect<void>
+  /** Accepts connections again after `stop`. */
   readonly start: Effect.Effect<void, PulsarError>
 }
 
 /**
- * What can be asked of a broker's topics and done to its clients. Topics may be named in short; one that does not exist
- * is created where that makes sense, and is an error otherwise.
+ * The operations that inspect and change a test broker's topics and clients. Topic names may be in short form. A missing
+ * topic is created where that makes sense, and is an error otherwise.
  *
  * @category models
- * @since 0.1.0
  */
-export interface Verbs {
-  readonly createNamespace: (namespace: string) => void
-  readonly createTopic: (topic: string) => void
-  /** Creates a partitioned topic, or gives it more partitions. */
-  readonly createPartitionedTopic: (topic: string, partitions: number) => void
-  /** Closes everybody on the topic and removes it. */
-  readonly deleteTopic: (topic: string) => void
-  readonly createSubscription: (topic: string, subscription: string, from: "earliest" | "latest") => void
-  readonly setDeduplication: (topic: string, enabled: boolean) => void
-  /** Changes the given settings of a namespace, such as `public/default`. */
-  readonly setSchemaPolicy: (namespace: string, policy: SchemaPolicy) => void
-  /** Deletes all versions of a topic's schema. With `force` the next schema is version 0 again. */
-  readonly deleteSchema: (topic: string, options?: { readonly force?: boolean | undefined }) => void
-  /** A limit of one topic, chunks being exempt; producers are not told. */
-  readonly setMaxMessageSize: (topic: string, bytes: number) => void
-
-  /** Of a topic or of one partition. */
-  readonly stats: (topic: string) => Inspect.TopicStats
-  /** Entries that a subscription has not acknowledged, over all partitions. */
-  readonly backlog: (topic: string, subscription: string) => number
-  readonly entries: (topic: string) => ReadonlyArray<Inspect.StoredEntry>
-  readonly ackBook: (topic: string, subscription: string) => Inspect.AckBook
-  readonly topics: () => ReadonlyArray<string>
-
-  /** Puts an entry on a topic, whatever it says; its place. `corrupt` breaks its checksum. */
-  readonly publishRaw: (
-    topic: string,
-    metadata: Partial<MessageMetadataInput>,
-    payload: Uint8Array | string,
-    options?: EntryOptions
-  ) => EntryId
-  /** Dispatches entries again: these, or all that are not acknowledged. */
-  readonly redeliver: (topic: string, subscription: string, ids?: ReadonlyArray<EntryId>) => void
-  /**
-   * Forgets, on a Shared subscription, who gets the rest of a chunked message, as real brokers do now and then (4.0.8,
-   * with several consumers and few permits): its next chunk stays with the broker, and holds up all that is behind it.
-   */
-  readonly forgetChunkOwners: (topic: string, subscription: string) => void
-
-  /** Closes everybody on a topic and goes on in a new ledger; clients may be told where to go. */
-  readonly unload: (topic: string, options?: { readonly assignedUrl?: string | undefined }) => void
-  readonly terminate: (topic: string) => void
-  /** Closes producers: by name, topic, id, connection. What clients still send for them is ignored. Gives how many. */
-  readonly closeProducer: (
-    which: {
-      readonly name?: string | undefined
-      readonly topic?: string | undefined
-      readonly producerId?: number | undefined
-      readonly connection?: number | undefined
-    },
-    options?: { readonly assignedUrl?: string | undefined }
-  ) => number
-  readonly closeConsumer: (
-    which: {
-      readonly name?: string | undefined
-      readonly topic?: string | undefined
-      readonly subscription?: string | undefined
-      readonly consumerId?: number | undefined
-      readonly connection?: number | undefined
-    },
-    options?: { readonly assignedUrl?: string | undefined }
-  ) => number
-  /** Lookups of this topic answer with another broker's address; `undefined` ends that. */
-  readonly redirect: (
-    topic: string,
-    target: TestBroker | string | undefined,
-    options?: { readonly authoritative?: boolean | undefined }
-  ) => void
-  /** Tells everybody on a topic that it moved to another cluster, and closes them; later ones are sent there, too. */
-  readonly topicMigrated: (topic: string, target: TestBroker | string) => void
-
-  /** The ids of the transactions that have not ended. */
-  readonly openTransactions: () => ReadonlyArray<string>
-  /** Aborts all open transactions, as an operator can. Clients are not told. */
-  readonly abortTransactions: () => void
-  /** Moves the coordinators: clients have to find them again, and transactions live on. */
-  readonly unloadCoordinators: () => void
-
-  /** Breaks off all connections, or one. */
-  readonly dropConnections: (connection?: number) => void
-  /** Takes no more bytes from clients, so that their writes block in the end. */
-  readonly stopReading: () => void
-  readonly resumeReading: () => void
-  /** Writes in pieces of so many bytes; `undefined` ends that. */
-  readonly split: (bytes: number | undefined) => void
-  /** Holds back all that is written, until the function that is returned writes it at once. */
-  readonly glue: () => () => void
-  /** Holds back receipts, of one topic or all. Such a message is stored and dispatched; it counts as not persisted. */
-  readonly withholdReceipts: (topic?: string) => void
-  /** Lets the oldest receipts go; without a number all of them, and holds back no more. */
-  readonly releaseReceipts: (count?: number) => void
-  readonly heldReceipts: () => number
-  /** Changes the token that new clients have to show; those that are connected are not asked. */
-  readonly setToken: (token: Redacted.Redacted | string | undefined) => void
-  /** Asks clients for fresh credentials. */
-  readonly authChallenge: (connection?: number) => void
-}
+export interface Verbs extends VerbsFor<TestBroker> {}
 
 /**
- * The broker that {@link layer} starts.
+ * The service under which {@link layer} provides its broker.
  *
  * @category services
- * @since 0.1.0
  */
 export const TestBroker: Context.Service<TestBroker, TestBroker> = Context.Service<TestBroker>(
   "effect-pulsar/testing/TestBroker"
 )
 
-/** Ports of brokers that listen nowhere. */
+/** The last port number that was assigned to an in-memory broker. */
 let memoryPort = 0
 
 const millis = (duration: Duration.Input | undefined, otherwise: number): number =>
@@ -333,21 +240,26 @@ const plain = (secret: Redacted.Redacted | string): string =>
   typeof secret === "string" ? secret : Redacted.value(secret)
 
 /**
- * Starts a broker; the scope's end stops it.
+ * Starts a test broker, which stops when the scope closes.
  *
- * **Example** (A producer under test)
+ * @example A broker that rejects the first attempt to create a producer
+ * ```ts
+ * import { Effect } from "effect"
+ * import { Codec, Producer, PulsarClient, Topic } from "effect-pulsar"
+ * import * as TestBroker from "effect-pulsar/testing/TestBroker"
  *
- * ```ts skip-type-checking
- * const broker = yield* TestBroker.make({ transport: "memory" })
- * broker.on("PRODUCER", 1, TestBroker.replyError("ServiceNotReady", "loading"))
- * // provide TestBroker.layerTransport(broker) to the client, which connects to broker.serviceUrl
- * yield* broker.received("PRODUCER", { count: 2 })
- * broker.unload("orders")
- * broker.stats("orders").publishers.length // => 0
+ * const program = Effect.scoped(Effect.gen(function*() {
+ *   const broker = yield* TestBroker.make({ transport: "memory" })
+ *   broker.on("PRODUCER", 1, TestBroker.replyError("ServiceNotReady", "loading"))
+ *   yield* Producer.make({ topic: Topic.make("orders", { codec: Codec.string }) }).pipe(
+ *     Effect.provide(PulsarClient.layer({ serviceUrl: broker.serviceUrl })),
+ *     Effect.provide(TestBroker.layerTransport(broker))
+ *   )
+ *   yield* broker.received("PRODUCER", { count: 2 })
+ * }))
  * ```
  *
  * @category constructors
- * @since 0.1.0
  */
 export const make = Effect.fnUntraced(function*(
   options: Options = {}
@@ -401,7 +313,7 @@ export const make = Effect.fnUntraced(function*(
         key: plain(tls.key),
         ...(tls.clientCa === undefined ? undefined : { ca: tls.clientCa, requestCert: true })
       }
-    }, (wire) => broker.accept(wire))
+    }, (wire) => accept(broker, wire))
     const running = { listener, port: yield* listener.start(port) }
     listeners.push(running)
     return running.port
@@ -472,7 +384,7 @@ export const make = Effect.fnUntraced(function*(
     stop: Effect.suspend(() => {
       broker.isUp = false
       hangUp()
-      // Topics that another broker of the cluster serves go on there.
+      // Reload only idle topics: a topic with clients is served by another broker of the cluster.
       for (const topic of cluster.topics.values()) if (topic.isIdle) topic.reload()
       return Effect.forEach(listeners, ({ listener }) => listener.stop, { discard: true })
     }),
@@ -484,22 +396,20 @@ export const make = Effect.fnUntraced(function*(
 })
 
 /**
- * A socket that ends in a broker, without a network. Each acquisition of its reader is a connection of its own.
+ * Creates an in-memory socket to a test broker. Each acquisition of its reader opens a new connection.
  *
  * @category transport
- * @since 0.1.0
  */
 export const connectMemory = (self: TestBroker): Effect.Effect<Socket.Socket> =>
   Effect.sync(() => socketTo(self.broker))
 
 const socketTo = (broker: Broker | undefined): Socket.Socket =>
-  makeSocket((wire) => broker?.isUp === true ? broker.accept(wire) : undefined)
+  makeSocket((wire) => broker?.isUp === true ? accept(broker, wire) : undefined)
 
 /**
- * A transport that reaches these brokers by their addresses, without a network; every other address refuses connections.
+ * Creates an in-memory transport that reaches the given brokers by their addresses. Other addresses refuse connections.
  *
  * @category transport
- * @since 0.1.0
  */
 export const memoryTransport = (...brokers: ReadonlyArray<TestBroker>): Transport["Service"] => ({
   connect: (address) =>
@@ -510,10 +420,9 @@ export const memoryTransport = (...brokers: ReadonlyArray<TestBroker>): Transpor
 })
 
 /**
- * `memoryTransport` as a layer.
+ * Provides {@link memoryTransport} as a layer.
  *
  * @category layers
- * @since 0.1.0
  */
 export const layerTransport = (...brokers: ReadonlyArray<TestBroker>): Layer.Layer<Transport> =>
   Layer.succeed(Transport, memoryTransport(...brokers))
@@ -521,8 +430,8 @@ export const layerTransport = (...brokers: ReadonlyArray<TestBroker>): Layer.Lay
 const isTestClock = (clock: Clock.Clock): clock is TestClock.TestClock => "adjust" in clock
 
 /**
- * At the end of a test nobody moves its clock any more, and a handler that waits for it would hold up the end for ever. So it is
- * moved here, unless the test does so within a second.
+ * At the end of a test nothing advances the TestClock, so a handler that sleeps would block shutdown forever. This
+ * function advances the clock, unless the wait ends within a second of real time.
  */
 const letTimePass = <A>(wait: Effect.Effect<A>): Effect.Effect<A> =>
   Effect.clockWith((clock) =>
@@ -537,14 +446,14 @@ const letTimePass = <A>(wait: Effect.Effect<A>): Effect.Effect<A> =>
   )
 
 /**
- * A broker in memory, with a `PulsarClient` and a `PulsarAdmin` for it. Each call makes a broker of its own.
+ * Provides an in-memory broker, with a `PulsarClient` and a `PulsarAdmin` that connect to it. Each call creates a new
+ * broker.
  *
- * It works under TestClock, where time stands still until a test moves it: this client doesn't wait for batches to fill, nor
- * for acknowledgements to gather, whatever the options of producers and consumers say. What waits for a reason
- * (`nackDelay`, `deliverAfter`, timeouts) waits for the clock.
+ * It works under TestClock, where time stands still until the test advances it. So this client sends batches and
+ * acknowledgements without delay, whatever the options of producers and consumers say. Deliberate delays (`nackDelay`,
+ * `deliverAfter`, timeouts) still wait for the clock.
  *
- * **Example** (A test of a consumer)
- *
+ * @example A test of a consumer
  * ```ts
  * import { assert, it } from "@effect/vitest"
  * import { Effect } from "effect"
@@ -563,11 +472,10 @@ const letTimePass = <A>(wait: Effect.Effect<A>): Effect.Effect<A> =>
  * ```
  *
  * @category layers
- * @since 0.1.0
  */
 export const layer = (
   options: Omit<Options, "transport" | "tls"> & {
-    /** Options of the client. */
+    /** The options of the provided `PulsarClient`. */
     readonly client?: Lenient<Omit<PulsarClient.Options, "serviceUrl">> | undefined
   } = {}
 ): Layer.Layer<TestBroker | PulsarClient.PulsarClient | PulsarAdmin, PulsarError> =>
@@ -592,10 +500,9 @@ export const layer = (
   }))
 
 /**
- * Answers with these commands instead of the broker's own answer; nothing else happens.
+ * An action that responds with the given commands. The broker doesn't process the received command.
  *
  * @category actions
- * @since 0.1.0
  */
 export const reply = (answers: Answers | ((received: ReceivedCommand) => Answers)): Action => ({
   _tag: "Reply",
@@ -603,10 +510,10 @@ export const reply = (answers: Answers | ((received: ReceivedCommand) => Answers
 })
 
 /**
- * Turns the command down, with the answer that belongs to it: ERROR, SEND_ERROR, a failed LOOKUP_RESPONSE and so on.
+ * An action that rejects the command with its matching error response: ERROR, SEND_ERROR, a failed LOOKUP_RESPONSE and
+ * so on.
  *
  * @category actions
- * @since 0.1.0
  */
 export const replyError = (error: ServerErrorName | number, message = ""): Action => ({
   _tag: "Reply",
@@ -614,42 +521,38 @@ export const replyError = (error: ServerErrorName | number, message = ""): Actio
 })
 
 /**
- * Does nothing with the command.
+ * An action that ignores the command.
  *
  * @category actions
- * @since 0.1.0
  */
 export const drop: Action = { _tag: "Drop" }
 
 /**
- * Does what the command asks for and keeps silent about it.
+ * An action that processes the command, but sends no response.
  *
  * @category actions
- * @since 0.1.0
  */
 export const mute: Action = { _tag: "Mute" }
 
 /**
- * Does what the command asks for later.
+ * An action that processes the command after a delay.
  *
  * @category actions
- * @since 0.1.0
  */
 export const delay = (duration: Duration.Input): Action => ({ _tag: "Delay", millis: millis(duration, 0) })
 
 /**
- * Closes the connection that the command came on.
+ * An action that closes the connection on which the command arrived.
  *
  * @category actions
- * @since 0.1.0
  */
 export const closeSocket: Action = { _tag: "CloseSocket" }
 
 /**
- * Runs a function, or an effect in the broker's scope. `context.handle` does what the broker would have done.
+ * An action that runs a function, or an effect in the broker's scope. Call `context.handle` to process the command
+ * normally.
  *
  * @category actions
- * @since 0.1.0
  */
 export const run = (body: (context: ScriptContext) => void | Effect.Effect<unknown, unknown>): Action => ({
   _tag: "Run",
@@ -657,10 +560,9 @@ export const run = (body: (context: ScriptContext) => void | Effect.Effect<unkno
 })
 
 /**
- * The body of an entry, as `ScriptConnection.sendEntry` takes it.
+ * Encodes the body of an entry for `ScriptConnection.sendEntry`.
  *
  * @category encoding
- * @since 0.1.0
  */
 export const encodeEntry: (
   metadata: MessageMetadataInput,

@@ -4,15 +4,15 @@
  */
 import type * as Effect from "effect/Effect"
 import { CommandType } from "../../Protocol/frame.ts"
-import type { BaseCommandInput } from "../../Protocol/PulsarApiGenerated.js"
+import type { BaseCommandInput, CommandConnect } from "../../Protocol/PulsarApiGenerated.js"
 import { makeLog } from "./boundedLog.ts"
 import type { Cluster, Urls } from "./cluster.ts"
-import { Connection } from "./connection.ts"
-import type { ViolationKind } from "./consumer.ts"
+import type { Consumer, Link, ViolationKind } from "./consumer.ts"
 import { codeOf, type Refusal, refusal } from "./refusal.ts"
-import { type CommandName, noRequest, type ReceivedCommand, Script } from "./script.ts"
-import type { Topic } from "./topic.ts"
-import type { OutgoingMode, Session, Wire } from "./wire.ts"
+import { type CommandName, noRequest, type ReceivedCommand, Script, type ScriptConnection } from "./script.ts"
+import type { Subscription } from "./subscription.ts"
+import type { Producer, Topic } from "./topic.ts"
+import type { OutgoingMode, Wire } from "./wire.ts"
 
 export interface BrokerOptions {
   readonly maxMessageSize: number
@@ -35,10 +35,15 @@ export interface BrokerRuntime {
   readonly fork: (effect: Effect.Effect<unknown, unknown>) => void
 }
 
+/** A protocol violation by a client. */
 export interface Violation {
+  /** The rule that the client broke. */
   readonly kind: ViolationKind
+  /** The details of the violation. */
   readonly message: string
+  /** The id of the client's connection. */
   readonly connection: number
+  /** The time of the violation, in milliseconds of the Effect clock. */
   readonly at: number
 }
 
@@ -47,8 +52,30 @@ export interface Redirect extends Urls {
   readonly authoritative: boolean
 }
 
+export interface ProducerPlace {
+  readonly producer: Producer
+  readonly topic: Topic
+}
+
+export interface ConsumerPlace {
+  readonly consumer: Consumer
+  readonly subscription: Subscription
+  readonly topic: Topic
+}
+
+/** The part of a connection that the broker and a test's verbs use. */
+export interface BrokerConnection extends Omit<Link, "sendEntry">, ScriptConnection {
+  readonly producers: ReadonlyMap<number, ProducerPlace>
+  readonly consumers: ReadonlyMap<number, ConsumerPlace>
+  readonly clientInfo: CommandConnect | undefined
+  readonly wire: Wire
+  challenge(): void
+  flush(): void
+  destroy(): void
+}
+
 interface HeldReceipt {
-  readonly connection: Connection
+  readonly connection: BrokerConnection
   readonly topic: Topic
   readonly command: BaseCommandInput
   readonly stored: () => void
@@ -85,7 +112,7 @@ export class Receipts {
     }
   }
 
-  dropOf(connection: Connection): void {
+  dropOf(connection: BrokerConnection): void {
     for (let i = this.held.length - 1; i >= 0; i--) {
       if (this.held[i].connection === connection) this.held.splice(i, 1)[0].stored()
     }
@@ -105,19 +132,20 @@ export class Broker {
   readonly fork: BrokerRuntime["fork"]
   readonly script = new Script()
   readonly receipts = new Receipts()
-  readonly connections = new Map<number, Connection>()
+  readonly connections = new Map<number, BrokerConnection>()
   readonly outgoing: OutgoingMode = { pieceSize: undefined, isHeld: false }
   readonly redirects = new Map<string, Redirect>()
   serviceUrl = ""
   tlsServiceUrl: string | undefined
   token: string | undefined
+  /** The number of connections accepted, which is also the id of the newest. */
+  connectionsSoFar = 0
   isReading = true
   /** A broker that is down refuses connections. */
   isUp = true
   readonly commands
   readonly violations
   private readonly watches = new Set<Watch>()
-  private connectionCount = 0
 
   constructor(cluster: Cluster, options: BrokerOptions, runtime: BrokerRuntime) {
     this.cluster = cluster
@@ -127,17 +155,6 @@ export class Broker {
     this.fork = runtime.fork
     this.commands = makeLog<ReceivedCommand>(options.logLimit)
     this.violations = makeLog<Violation>(options.logLimit)
-  }
-
-  get connectionsSoFar(): number {
-    return this.connectionCount
-  }
-
-  accept(wire: Wire): Session {
-    const connection = new Connection(++this.connectionCount, this, wire)
-    this.connections.set(connection.id, connection)
-    if (!this.isReading) wire.pause()
-    return connection
   }
 
   /** What a command of this type asks for is done, as far as it is done at once. */
@@ -180,7 +197,7 @@ export class Broker {
    * Answers a PRODUCER or SUBSCRIBE for a topic that has moved to another cluster: with where it is and a CLOSE, and never
    * with the request's id. A real broker serves subscriptions with a backlog until the topic is unloaded; this one doesn't.
    */
-  sendAway(link: Pick<Connection, "send">, kind: "producer" | "consumer", id: number, topic: string): boolean {
+  sendAway(link: Pick<BrokerConnection, "send">, kind: "producer" | "consumer", id: number, topic: string): boolean {
     const name = this.cluster.resolve(topic)
     const to = typeof name === "string" ? this.cluster.migrated.get(name) : undefined
     if (to === undefined) return false
@@ -193,7 +210,7 @@ export class Broker {
     return true
   }
 
-  private sayMigrated(link: Pick<Connection, "send">, kind: "producer" | "consumer", id: number, to: Urls): void {
+  private sayMigrated(link: Pick<BrokerConnection, "send">, kind: "producer" | "consumer", id: number, to: Urls): void {
     link.send({
       type: CommandType.TOPIC_MIGRATED,
       topicMigrated: {
@@ -208,7 +225,7 @@ export class Broker {
   // ---- what a broker does unasked
 
   /** Tells a client that its producer is closed, and forgets it. */
-  closeProducer(connection: Connection, id: number, assignedUrl: string | undefined): void {
+  closeProducer(connection: BrokerConnection, id: number, assignedUrl: string | undefined): void {
     const place = connection.producers.get(id)
     if (place === undefined) return
     connection.send({
@@ -219,14 +236,18 @@ export class Broker {
     place.topic.removeProducer(connection, id)
   }
 
-  closeConsumer(connection: Connection, id: number, assignedUrl: string | undefined): void {
+  closeConsumer(connection: BrokerConnection, id: number, assignedUrl: string | undefined): void {
     const place = connection.consumers.get(id)
     if (place === undefined) return
     this.sayConsumerClosed(connection, id, assignedUrl)
     place.topic.removeConsumer(place.subscription, place.consumer)
   }
 
-  sayConsumerClosed(connection: Pick<Connection, "send" | "consumerClosed">, id: number, assignedUrl?: string): void {
+  sayConsumerClosed(
+    connection: Pick<BrokerConnection, "send" | "consumerClosed">,
+    id: number,
+    assignedUrl?: string
+  ): void {
     connection.send({
       type: CommandType.CLOSE_CONSUMER,
       closeConsumer: { consumerId: id, requestId: noRequest, assignedBrokerServiceUrl: assignedUrl }

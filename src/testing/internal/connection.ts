@@ -11,23 +11,10 @@ import type {
   MessageMetadata
 } from "../../Protocol/PulsarApiGenerated.js"
 import { pulsar } from "../../Protocol/PulsarApiGenerated.js"
-import type { Broker } from "./broker.ts"
-import type { Consumer, Link, ViolationKind } from "./consumer.ts"
-import { consuming } from "./consuming.ts"
-import { producing } from "./producing.ts"
+import type { Broker, BrokerConnection, ConsumerPlace, ProducerPlace } from "./broker.ts"
+import type { ViolationKind } from "./consumer.ts"
 import { codeOf, type ServerErrorName } from "./refusal.ts"
-import { requests } from "./requests.ts"
-import {
-  type Action,
-  type CommandName,
-  nameOf,
-  noRequest,
-  type ReceivedCommand,
-  type ScriptConnection
-} from "./script.ts"
-import type { Subscription } from "./subscription.ts"
-import type { Producer, Topic } from "./topic.ts"
-import { transacting } from "./transacting.ts"
+import { type Action, type CommandName, nameOf, noRequest, type ReceivedCommand } from "./script.ts"
 import { Outbox, type Session, type Wire } from "./wire.ts"
 
 const type = Frame.CommandType
@@ -41,29 +28,13 @@ export interface Received {
   readonly entry: ReturnType<typeof Frame.decodeEntry> | undefined
 }
 
-export interface ProducerPlace {
-  readonly producer: Producer
-  readonly topic: Topic
-}
-
-export interface ConsumerPlace {
-  readonly consumer: Consumer
-  readonly subscription: Subscription
-  readonly topic: Topic
-}
-
 /** A PRODUCER or SUBSCRIBE that is not answered yet. Whoever closes it meanwhile cancels it. */
 export interface Creation {
   isCancelled: boolean
   readonly cancel: () => void
 }
 
-const handlers: { readonly [Name in CommandName]?: Handler } = {
-  ...requests,
-  ...producing,
-  ...consuming,
-  ...transacting
-}
+export type Handlers = { readonly [Name in CommandName]?: Handler }
 
 /** How long a client may take for its CONNECT, or for fresh credentials. */
 const handshakeMillis = 30_000
@@ -72,13 +43,14 @@ const livenessMillis = 5_000
 /** How long commands for a producer are ignored that the broker closed; then they are an error. */
 const recentMillis = 30_000
 
-export class Connection implements Link, Session, ScriptConnection {
+export class Connection implements BrokerConnection, Session {
   readonly id: number
   readonly broker: Broker
   readonly producers = new Map<number, ProducerPlace>()
   readonly consumers = new Map<number, ConsumerPlace>()
   readonly creating = new Map<string, Creation>()
   readonly wire: Wire
+  private readonly handlers: Handlers
   private readonly recentlyClosed = new Map<number, number>()
   private readonly splitter: FrameSplitter
   private readonly outbox: Outbox
@@ -91,7 +63,8 @@ export class Connection implements Link, Session, ScriptConnection {
   private cancelLiveness: (() => void) | undefined
   private muted = false
 
-  constructor(id: number, broker: Broker, wire: Wire) {
+  constructor(id: number, broker: Broker, wire: Wire, handlers: Handlers) {
+    this.handlers = handlers
     this.id = id
     this.broker = broker
     this.wire = wire
@@ -199,7 +172,7 @@ export class Connection implements Link, Session, ScriptConnection {
     }
     if (command.ping != null) return this.send({ type: type.PONG, pong: {} })
     if (command.pong != null) return
-    const handler = handlers[name]
+    const handler = this.handlers[name]
     if (handler === undefined) {
       this.violation("UnknownCommand", name)
       return this.close()

@@ -18,7 +18,7 @@ export interface Link {
   readonly violation: (kind: ViolationKind, message: string) => void
 }
 
-/** What a well-behaved client does not do. A real broker closes the connection for some of these, and hides others. */
+/** The kinds of protocol violation. A real broker closes the connection for some of them, and ignores others. */
 export type ViolationKind =
   | "AckIgnored"
   | "BatchSizeMismatch"

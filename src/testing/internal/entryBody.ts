@@ -1,14 +1,14 @@
 /**
- * The body of an entry: what stands behind the command in a frame that carries one. Pure.
+ * Encodes the body of an entry: the bytes that follow the command in a SEND or MESSAGE frame.
  */
 import * as Frame from "../../Protocol/frame.ts"
 import type { MessageMetadataInput } from "../../Protocol/PulsarApiGenerated.js"
 
-/** How the body of an entry is made. */
+/** The options for building an entry's body. */
 export interface EntryOptions {
-  /** One bit is wrong. */
+  /** Flips one bit, so that the checksum doesn't match. Default false. */
   readonly corrupt?: boolean | undefined
-  /** Without a checksum, as very old brokers sent it. */
+  /** Omits the checksum, as very old brokers did. Default false. */
   readonly withoutChecksum?: boolean | undefined
 }
 
@@ -24,6 +24,6 @@ export const encodeEntry = (
   const commandSize = new DataView(head.buffer, head.byteOffset).getUint32(4)
   const body = Buffer.concat([head.subarray(8 + commandSize), bytes])
   if (options.corrupt === true) body[body.length - 1] ^= 1
-  // The checksum and the two bytes that announce it.
+  // Drop the checksum and the two magic bytes before it.
   return options.withoutChecksum === true ? body.subarray(6) : body
 }

@@ -1,6 +1,6 @@
 /**
- * What tests read off a broker: plain data, made when it is asked for. The names are those of Pulsar's admin API, so that
- * a test can ask a real broker the same questions.
+ * The statistics that tests read from a test broker, as plain data built on demand. The names are those of Pulsar's
+ * admin API, so that a test can run the same checks against a real broker.
  */
 import type { EntryId } from "../../MessageId.ts"
 import type { MessageMetadata } from "../../Protocol/PulsarApiGenerated.js"
@@ -10,24 +10,37 @@ import type { Entry, Position } from "./entryLog.ts"
 import type { AckRecord, Subscription } from "./subscription.ts"
 import type { AccessMode, Topic } from "./topic.ts"
 
+/** The statistics of one connected producer. */
 export interface PublisherStats {
+  /** The producer's name. */
   readonly producerName: string
+  /** The id that the client chose for the producer. */
   readonly producerId: number
+  /** The id of the producer's connection. */
   readonly connection: number
+  /** The epoch that the client sent in PRODUCER, which grows with each reconnect. */
   readonly epoch: number
+  /** The producer's access mode. */
   readonly accessMode: AccessMode
+  /** The number of messages received from this producer. */
   readonly msgInCounter: number
+  /** The properties that the producer sent when it connected. */
   readonly metadata: Readonly<Record<string, string>>
 }
 
+/** The statistics of one connected consumer. */
 export interface ConsumerStats {
+  /** The consumer's name. */
   readonly consumerName: string
+  /** The id that the client chose for the consumer. */
   readonly consumerId: number
+  /** The id of the consumer's connection. */
   readonly connection: number
+  /** The flow permits that the broker has not used yet. */
   readonly availablePermits: number
   /**
-   * All permits since SUBSCRIBE: granted by FLOW, spent by messages, how many came with the first FLOW, and the most that
-   * there were at once.
+   * The flow permits since SUBSCRIBE: the total granted by FLOW, the total spent on messages, the number in the first
+   * FLOW, and the most that were available at once.
    */
   readonly permits: {
     readonly granted: number
@@ -35,56 +48,77 @@ export interface ConsumerStats {
     readonly first: number
     readonly most: number
   }
-  /** Messages; counted on Shared and Key_Shared only, as a real broker does. */
+  /**
+   * The number of delivered but unacknowledged messages. Counted only on Shared and Key_Shared, as on a real broker.
+   */
   readonly unackedMessages: number
+  /** The number of messages dispatched to this consumer. */
   readonly msgOutCounter: number
+  /** The number of bytes dispatched to this consumer. */
   readonly bytesOutCounter: number
+  /** The properties that the consumer sent when it subscribed. */
   readonly metadata: Readonly<Record<string, string>>
 }
 
+/** The statistics of one subscription. */
 export interface SubscriptionStats {
-  /** Of the present consumers, or of the last ones. */
+  /** The subscription type of the current consumers, or of the most recent ones. */
   readonly type: SubType | "None"
+  /** Whether the subscription is durable. */
   readonly durable: boolean
-  /** Entries that are not acknowledged: a batch counts once. */
+  /** The number of unacknowledged entries. A batch counts once. */
   readonly msgBacklog: number
+  /** The sum of the consumers' `unackedMessages`. */
   readonly unackedMessages: number
-  /** Entries that wait for their delivery time. */
+  /** The number of entries that wait for their delivery time. */
   readonly msgDelayed: number
-  /** Entries that wait to be dispatched again. */
+  /** The number of entries that wait for redelivery. */
   readonly msgInReplay: number
-  /** How many stretches of acknowledged entries lie behind one that is not: 0 without an ack hole. */
+  /** The number of acknowledged ranges that follow an unacknowledged entry. It is 0 without an ack hole. */
   readonly nonContiguousDeletedMessagesRanges: number
+  /** The active consumer of an Exclusive or Failover subscription, or an empty string. */
   readonly activeConsumerName: string
+  /** The connected consumers. */
   readonly consumers: ReadonlyArray<ConsumerStats>
 }
 
+/** The statistics of one topic or partition. */
 export interface TopicStats {
+  /** The number of messages published to the topic. */
   readonly msgInCounter: number
+  /** The number of stored entries. */
   readonly numberOfEntries: number
+  /** The size of the stored entries, in bytes. */
   readonly storageSize: number
+  /** Whether the topic is terminated. */
   readonly isTerminated: boolean
+  /** The connected producers. */
   readonly publishers: ReadonlyArray<PublisherStats>
+  /** The subscriptions, by name. */
   readonly subscriptions: Readonly<Record<string, SubscriptionStats>>
 }
 
 /** An entry on a topic. */
 export interface StoredEntry extends EntryId {
+  /** The entry's message metadata. */
   readonly metadata: MessageMetadata
+  /** The entry's payload, as the producer sent it. */
   readonly payload: Uint8Array
-  /** Messages inside: more than one in a batch. */
+  /** The number of messages in the entry: more than one for a batch. */
   readonly messages: number
+  /** The time at which the entry was stored, in milliseconds of the Effect clock. */
   readonly storedAt: number
 }
 
-/** What a subscription acknowledged, and how. */
+/** The record of a subscription's acknowledgements. */
 export interface AckBook {
-  /** The ids that ACK commands named, oldest first; of a long list the newest. */
+  /** The ids in individual ACK commands, oldest first. Only the newest `logLimit` acknowledgements are kept. */
   readonly individual: ReadonlyArray<EntryId>
+  /** The ids in cumulative ACK commands, oldest first. */
   readonly cumulative: ReadonlyArray<EntryId>
-  /** Both, with all that was said about them. */
+  /** The individual and cumulative acknowledgements together, with their details. */
   readonly records: ReadonlyArray<AckRecord>
-  /** Everything up to here is acknowledged. */
+  /** The mark-delete position: all entries up to and including this one are acknowledged. */
   readonly markDelete: EntryId
   /** Entries that are not acknowledged although a later one is: empty without an ack hole. */
   readonly holes: ReadonlyArray<EntryId>
@@ -117,7 +151,7 @@ const subscriptionStats = (
   unackedMessages: consumers.reduce((sum, consumer) => sum + consumer.unackedMessages, 0),
   msgDelayed: dispatcher?.delayed() ?? 0,
   msgInReplay: dispatcher?.inReplay() ?? 0,
-  // A stretch of acknowledged entries begins behind every unacknowledged one whose follower is acknowledged.
+  // An acknowledged range starts after each unacknowledged entry whose successor is acknowledged.
   nonContiguousDeletedMessagesRanges: cursor.holes().filter((index) => cursor.isAcked(index + 1)).length,
   activeConsumerName: dispatcher instanceof SingleActiveDispatcher ? dispatcher.activeConsumer?.name ?? "" : "",
   consumers: consumers.map(consumerStats)

@@ -5,6 +5,7 @@ import { pulsar } from "../../Protocol/PulsarApiGenerated.js"
 
 const codes = pulsar.proto.ServerError
 
+/** The name of an error code in the protocol's `ServerError` enum. */
 export type ServerErrorName = keyof typeof codes
 
 export interface Refusal {

@@ -20,10 +20,9 @@ import { type Refusal, refusal } from "./refusal.ts"
  * A namespace's settings for schemas.
  *
  * @category models
- * @since 0.1.0
  */
 export interface SchemaPolicy {
-  /** Default `"FULL"`. */
+  /** The schema compatibility strategy. Default `"FULL"`. */
   readonly compatibility?:
     | `${"FULL" | "BACKWARD" | "FORWARD"}${"" | "_TRANSITIVE"}`
     | "ALWAYS_COMPATIBLE"

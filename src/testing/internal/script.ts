@@ -1,11 +1,12 @@
 /**
- * The rules by which a test makes the broker misbehave: which command of a kind, and what becomes of it.
+ * The script rules with which a test injects faults: each selects received commands, and gives an action for them.
  */
 import type * as Effect from "effect/Effect"
 import { CommandType } from "../../Protocol/frame.ts"
 import type { BaseCommand, BaseCommandInput, MessageMetadata } from "../../Protocol/PulsarApiGenerated.js"
 import { codeOf, type ServerErrorName } from "./refusal.ts"
 
+/** The name of a protocol command, such as `"SEND"` or `"SUBSCRIBE"`. */
 export type CommandName = keyof typeof CommandType
 
 const names = new Map<number, CommandName>(
@@ -14,42 +15,55 @@ const names = new Map<number, CommandName>(
 
 export const nameOf = (command: BaseCommand): CommandName | undefined => names.get(command.type)
 
-/** A command as it was received. */
+/** A command that the test broker has received. */
 export interface ReceivedCommand {
+  /** The command's name. */
   readonly type: CommandName
+  /** The decoded command. */
   readonly command: BaseCommand
   /** The number of the connection, counted from 1. */
   readonly connection: number
-  /** Milliseconds of the Effect clock. */
+  /** The time of arrival, in milliseconds of the Effect clock. */
   readonly at: number
-  /** Of a SEND: the metadata and the size of the payload. */
+  /** The message metadata of a SEND. */
   readonly metadata: MessageMetadata | undefined
+  /** The payload size of a SEND in bytes, and 0 for other commands. */
   readonly payloadSize: number
-  /** Of a SEND, with the option `recordBodies`: everything behind the command. */
+  /** The bytes that follow a SEND command in its frame, if the option `recordBodies` is set. */
   readonly body: Uint8Array | undefined
 }
 
 /** What a script can do with a connection. */
 export interface ScriptConnection {
+  /** The number of the connection, counted from 1. */
   readonly id: number
   /** Writes a command to the client. */
   readonly send: (command: BaseCommandInput) => void
-  /** Writes a command with an entry behind it; the body is what `TestBroker.encodeEntry` gives. */
+  /** Writes a command followed by an entry. Build the body with `TestBroker.encodeEntry`. */
   readonly sendEntry: (command: BaseCommandInput, body: Uint8Array) => void
-  /** Writes any bytes. */
+  /** Writes arbitrary bytes to the client. */
   readonly sendBytes: (bytes: Uint8Array) => void
+  /** Closes the connection, after the client has been sent all earlier writes. */
   readonly close: () => void
 }
 
+/** The argument of a `TestBroker.run` action. */
 export interface ScriptContext {
+  /** The command that triggered the action. */
   readonly received: ReceivedCommand
+  /** The connection on which the command arrived. */
   readonly connection: ScriptConnection
-  /** Does what the broker does without a script; as often as it is called. */
+  /** Processes the command as the broker would without a script. Each call processes it again. */
   readonly handle: () => void
 }
 
+/** The command or commands that `TestBroker.reply` sends. */
 export type Answers = BaseCommandInput | ReadonlyArray<BaseCommandInput>
 
+/**
+ * What the broker does with a command that matches a rule of `on`. Create it with `reply`, `drop`, `delay` and the
+ * like.
+ */
 export type Action =
   | { readonly _tag: "Reply"; readonly answers: (received: ReceivedCommand) => Answers }
   | { readonly _tag: "Drop" }
@@ -80,7 +94,7 @@ export class Script {
     this.rules.clear()
   }
 
-  /** What is to be done with a command. Of several rules that fit, the oldest counts. */
+  /** Returns the scripted action for a command. If several rules match, the oldest wins. */
   match(received: ReceivedCommand): Action | undefined {
     const rules = this.rules.get(received.type)
     if (rules === undefined) return undefined
@@ -103,7 +117,7 @@ export class Script {
   }
 }
 
-/** The answer by which a broker turns this command down. */
+/** Builds the error response with which a broker rejects this command. */
 export const errorAnswer = (
   { command }: ReceivedCommand,
   errorName: ServerErrorName | number,
@@ -146,7 +160,7 @@ export const errorAnswer = (
   return { type: CommandType.ERROR, error: { requestId: requestIdOf(command) ?? noRequest, error, message } }
 }
 
-/** The number of a request that isn't one: what a broker writes when it speaks unasked. */
+/** The request id -1, which a broker uses in commands that answer no request. */
 export const noRequest = { low: -1, high: -1, unsigned: true } as const
 
 const requestIdOf = (command: BaseCommand) => {

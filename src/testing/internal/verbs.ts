@@ -1,16 +1,139 @@
 /**
- * What a test can ask of a broker's topics and do to its clients, in the words of the public interface.
+ * The operations with which a test inspects and changes a broker's topics and clients.
  */
 import * as Redacted from "effect/Redacted"
-import { pulsar } from "../../Protocol/PulsarApiGenerated.js"
-import type { TestBroker, Verbs } from "../TestBroker.ts"
-import type { Broker } from "./broker.ts"
+import type { EntryId } from "../../MessageId.ts"
+import { type MessageMetadataInput, pulsar } from "../../Protocol/PulsarApiGenerated.js"
+import type { Broker, BrokerConnection } from "./broker.ts"
 import { parseTopic } from "./cluster.ts"
-import type { Connection } from "./connection.ts"
-import { encodeEntry } from "./entryBody.ts"
+import { encodeEntry, type EntryOptions } from "./entryBody.ts"
 import * as Inspect from "./inspect.ts"
+import type { SchemaPolicy } from "./schemaRegistry.ts"
 import type { Subscription } from "./subscription.ts"
 import type { Topic } from "./topic.ts"
+
+/** The addresses of another test broker. */
+interface BrokerUrls {
+  readonly serviceUrl: string
+  readonly tlsServiceUrl: string | undefined
+}
+
+/** The members of the public `Verbs`. `Peer` is the type of another broker, to which clients can be sent. */
+export interface VerbsFor<Peer> {
+  /** Creates a namespace, given as `tenant/namespace`. */
+  readonly createNamespace: (namespace: string) => void
+  /** Creates a non-partitioned topic. */
+  readonly createTopic: (topic: string) => void
+  /** Creates a partitioned topic, or gives it more partitions. */
+  readonly createPartitionedTopic: (topic: string, partitions: number) => void
+  /** Closes the topic's producers and consumers, and deletes the topic. */
+  readonly deleteTopic: (topic: string) => void
+  /** Creates a subscription at the start or the end of a topic. */
+  readonly createSubscription: (topic: string, subscription: string, from: "earliest" | "latest") => void
+  /** Turns message deduplication on or off for a topic. */
+  readonly setDeduplication: (topic: string, enabled: boolean) => void
+  /** Changes the given schema settings of a namespace, such as `public/default`. */
+  readonly setSchemaPolicy: (namespace: string, policy: SchemaPolicy) => void
+  /** Deletes all versions of a topic's schema. With `force` the next schema is version 0 again. */
+  readonly deleteSchema: (topic: string, options?: { readonly force?: boolean | undefined }) => void
+  /** Sets a topic's maximum message size, from which chunks are exempt. Producers are not notified. */
+  readonly setMaxMessageSize: (topic: string, bytes: number) => void
+
+  /** Returns the statistics of a topic or of one partition. */
+  readonly stats: (topic: string) => Inspect.TopicStats
+  /** Returns the number of entries that a subscription has not acknowledged, over all partitions. */
+  readonly backlog: (topic: string, subscription: string) => number
+  /** Returns the entries that are stored on a topic. */
+  readonly entries: (topic: string) => ReadonlyArray<Inspect.StoredEntry>
+  /** Returns the record of a subscription's acknowledgements. */
+  readonly ackBook: (topic: string, subscription: string) => Inspect.AckBook
+  /** Returns the names of all topics. */
+  readonly topics: () => ReadonlyArray<string>
+
+  /** Appends an entry to a topic without validating it, and returns its position. `corrupt` breaks its checksum. */
+  readonly publishRaw: (
+    topic: string,
+    metadata: Partial<MessageMetadataInput>,
+    payload: Uint8Array | string,
+    options?: EntryOptions
+  ) => EntryId
+  /** Redelivers the given entries, or all unacknowledged entries. */
+  readonly redeliver: (topic: string, subscription: string, ids?: ReadonlyArray<EntryId>) => void
+  /**
+   * Makes a Shared subscription forget which consumer gets the remaining chunks of a message. Real brokers sometimes do
+   * this (4.0.8, with several consumers and few permits). The next chunk is then not dispatched, and blocks all later
+   * entries.
+   */
+  readonly forgetChunkOwners: (topic: string, subscription: string) => void
+
+  /** Closes a topic's producers and consumers, and continues in a new ledger. `assignedUrl` names their next broker. */
+  readonly unload: (topic: string, options?: { readonly assignedUrl?: string | undefined }) => void
+  /** Terminates a topic: consumers can read it to its end, and producers can't write to it any more. */
+  readonly terminate: (topic: string) => void
+  /** Closes the matching producers, and returns their number. Commands that clients still send for them are ignored. */
+  readonly closeProducer: (
+    which: {
+      readonly name?: string | undefined
+      readonly topic?: string | undefined
+      readonly producerId?: number | undefined
+      readonly connection?: number | undefined
+    },
+    options?: { readonly assignedUrl?: string | undefined }
+  ) => number
+  /** Closes the matching consumers, and returns their number. */
+  readonly closeConsumer: (
+    which: {
+      readonly name?: string | undefined
+      readonly topic?: string | undefined
+      readonly subscription?: string | undefined
+      readonly consumerId?: number | undefined
+      readonly connection?: number | undefined
+    },
+    options?: { readonly assignedUrl?: string | undefined }
+  ) => number
+  /** Redirects lookups of a topic to another broker. `undefined` removes the redirect. */
+  readonly redirect: (
+    topic: string,
+    target: Peer | string | undefined,
+    options?: { readonly authoritative?: boolean | undefined }
+  ) => void
+  /**
+   * Tells a topic's producers and consumers that it has migrated to another cluster, and closes them. Later ones are
+   * sent there too.
+   */
+  readonly topicMigrated: (topic: string, target: Peer | string) => void
+
+  /** Returns the ids of the open transactions. */
+  readonly openTransactions: () => ReadonlyArray<string>
+  /** Aborts all open transactions, as an operator can. Clients are not notified. */
+  readonly abortTransactions: () => void
+  /** Unloads the transaction coordinators. Clients must look them up again, and open transactions stay open. */
+  readonly unloadCoordinators: () => void
+
+  /** Drops all connections, or the connection with the given id. */
+  readonly dropConnections: (connection?: number) => void
+  /** Stops reading from clients, so that their writes eventually block. */
+  readonly stopReading: () => void
+  /** Resumes reading after `stopReading`. */
+  readonly resumeReading: () => void
+  /** Splits the broker's writes into pieces of the given size. `undefined` turns splitting off. */
+  readonly split: (bytes: number | undefined) => void
+  /** Buffers all of the broker's writes. The returned function sends them as one write. */
+  readonly glue: () => () => void
+  /**
+   * Withholds send receipts, for one topic or all. Such a message is stored and dispatched, but counts as not
+   * persisted.
+   */
+  readonly withholdReceipts: (topic?: string) => void
+  /** Sends the oldest `count` withheld receipts. Without `count` it sends all of them, and stops withholding. */
+  readonly releaseReceipts: (count?: number) => void
+  /** Returns the number of withheld receipts. */
+  readonly heldReceipts: () => number
+  /** Changes the token that new connections must present. Existing connections are not challenged. */
+  readonly setToken: (token: Redacted.Redacted | string | undefined) => void
+  /** Sends an authentication challenge to all connections, or to the connection with the given id. */
+  readonly authChallenge: (connection?: number) => void
+}
 
 const fullName = (topic: string): string => {
   const name = parseTopic(topic)
@@ -18,12 +141,12 @@ const fullName = (topic: string): string => {
   return name.full
 }
 
-const urlsOf = (target: TestBroker | string) =>
+const urlsOf = (target: BrokerUrls | string) =>
   typeof target === "string"
     ? { url: target, tlsUrl: target.startsWith("pulsar+ssl") ? target : undefined }
     : { url: target.serviceUrl, tlsUrl: target.tlsServiceUrl }
 
-export const makeVerbs = (broker: Broker): Verbs => {
+export const makeVerbs = (broker: Broker): VerbsFor<BrokerUrls> => {
   const { cluster } = broker
 
   const made = (topic: string): Topic => {
@@ -47,7 +170,7 @@ export const makeVerbs = (broker: Broker): Verbs => {
     if (partitions === undefined) return [known(name)]
     return Array.from({ length: partitions }, (_, i) => known(`${name}-partition-${i}`))
   }
-  const eachConnection = (id: number | undefined, action: (connection: Connection) => void) => {
+  const eachConnection = (id: number | undefined, action: (connection: BrokerConnection) => void) => {
     for (const connection of [...broker.connections.values()]) {
       if (id === undefined || connection.id === id) action(connection)
     }

@@ -1,0 +1,19 @@
+/**
+ * Accepts a client: joins a new connection to its broker and to the handlers of all commands.
+ */
+import type { Broker } from "./broker.ts"
+import { Connection, type Handlers } from "./connection.ts"
+import { consuming } from "./consuming.ts"
+import { producing } from "./producing.ts"
+import { requests } from "./requests.ts"
+import { transacting } from "./transacting.ts"
+import type { Session, Wire } from "./wire.ts"
+
+const handlers: Handlers = { ...requests, ...producing, ...consuming, ...transacting }
+
+export const accept = (broker: Broker, wire: Wire): Session => {
+  const connection = new Connection(++broker.connectionsSoFar, broker, wire, handlers)
+  broker.connections.set(connection.id, connection)
+  if (!broker.isReading) wire.pause()
+  return connection
+}
