@@ -1,32 +1,38 @@
 /**
- * Builds the manual and the API reference as one site in `site/`.
+ * Builds the manual and the API reference as one site in `site/`, and fails if it has a dead link.
  *
  * The generator is TypeDoc. It needs an older TypeScript than the project, so it has its own packages in `scripts/site`.
  */
 import { execFileSync, execSync } from "node:child_process"
 import { cpSync, existsSync, globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs"
+import { createRequire } from "node:module"
 import { dirname, join } from "node:path"
+import { deadLinks } from "./site/deadLinks.ts"
 
 const root = join(import.meta.dirname, "..")
 const tools = join(root, "scripts/site")
 const stage = join(root, ".cache/site")
 const out = join(root, "site")
 const read = (file: string) => readFileSync(join(root, file), "utf8")
+const readStaged = (file: string) => readFileSync(join(stage, file), "utf8")
+const titleOf = (page: string) => /^# (.*)/m.exec(read(page))![1]
 
 const write = (file: string, text: string) => {
   mkdirSync(dirname(join(stage, file)), { recursive: true })
   writeFileSync(join(stage, file), text)
 }
 
-/** The pages in the order of the README's list, which is the last place that links them. */
+/** The README's table of pages, which becomes the sidebar. */
 const readme = read("README.md")
-const pages = [
-  ...globSync("docs/*.md", { cwd: root }).sort((a, b) => readme.lastIndexOf(`(${a})`) - readme.lastIndexOf(`(${b})`)),
-  ...globSync("bench/*.md", { cwd: root }),
-  "CHANGELOG.md",
-  "AGENTS.md"
-]
-const modules = globSync(["src/*.ts", "src/testing/*.ts"], { cwd: root }).filter((file) => !file.endsWith("index.ts"))
+const groups = Array.from(readme.matchAll(/^\| ([\w ]+) \| (\[.*\.md\)) \|$/gm), ([, name, links]) => ({
+  name,
+  pages: Array.from(links.matchAll(/\[(.+?)\]\((.+?)\)/g), ([, label, file]) => ({ label, file, title: titleOf(file) }))
+}))
+const pages = [...groups.flatMap(({ pages }) => pages.map(({ file }) => file)), "AGENTS.md"]
+
+const modules = Object.values<string>(JSON.parse(read("package.json")).exports)
+  .filter((file) => file.endsWith(".js") && !file.endsWith("index.js"))
+  .map((file) => file.replace(/^\.\/dist\/(.*)\.js$/, "src/$1.d.ts"))
 
 /** A browser downloads a `.ts` file instead of showing it, so the site has the examples as text files. */
 const linkExamples = (page: string): string =>
@@ -35,16 +41,34 @@ const linkExamples = (page: string): string =>
     return `](${up ?? ""}${file}.txt)`
   })
 
-// TypeDoc reads copies. It takes a page's title from front matter, and a module's header only with a tag.
+// TypeDoc reads the declarations that the package publishes. In the sources it would follow `@internal` members to their types.
 rmSync(stage, { recursive: true, force: true })
-for (const path of ["src", "package.json", "tsconfig.json"]) {
+const tsc = join(dirname(createRequire(import.meta.url).resolve("typescript/package.json")), "bin/tsc")
+execFileSync(process.execPath, [tsc, "-p", "tsconfig.build.json", "--outDir", join(stage, "src")], {
+  cwd: root,
+  stdio: "inherit"
+})
+for (
+  const path of [...globSync("src/Protocol/PulsarApi*", { cwd: root }), "docs/images", "package.json", "tsconfig.json"]
+) {
   cpSync(join(root, path), join(stage, path), { recursive: true })
 }
+
+// TypeDoc takes a page's title from front matter. It needs tags to see a module's header, and a constant as a function.
 write("README.md", linkExamples(readme))
-for (const page of pages) {
-  write(page, `---\ntitle: ${JSON.stringify(/^# (.*)/m.exec(read(page))![1])}\n---\n${linkExamples(read(page))}`)
+for (const page of pages) write(page, `---\ntitle: ${JSON.stringify(titleOf(page))}\n---\n${linkExamples(read(page))}`)
+for (const file of globSync("src/**/*.d.ts", { cwd: stage })) {
+  write(
+    file,
+    readStaged(file).replace(/\*\/(?=\nexport declare const \w+: (?:[(<]|\{\s+[(<]))/g, "\n * @function\n */")
+  )
 }
-for (const file of modules) write(file, read(file).replace(" */", " * @module\n */"))
+for (const file of modules) {
+  const [header] = /^\/\*\*[^]*?\*\//.exec(read(file.replace(".d.ts", ".ts")))!
+  const declarations = readStaged(file).replace(header, "")
+  write(file, `${header.replace(/\*\/$/, "\n * @module\n */")}\n${declarations}`)
+}
+write("groups.json", JSON.stringify(groups))
 const settings = JSON.parse(read("scripts/site/typedoc.json"))
 write(
   "typedoc.json",
@@ -53,8 +77,13 @@ write(
     out,
     entryPoints: modules.sort(),
     projectDocuments: pages,
-    // Some options are declared in interfaces that no module exports.
-    plugin: [join(tools, "node_modules/typedoc-plugin-missing-exports/index.js")],
+    plugin: [
+      // Some public members have types that no module exports by name, such as the admin client's groups of calls.
+      join(tools, "node_modules/typedoc-plugin-missing-exports/index.js"),
+      join(tools, "publicNames.js"),
+      join(tools, "layout.js"),
+      join(tools, "search.js")
+    ],
     customCss: join(tools, "site.css")
   })
 )
@@ -62,4 +91,7 @@ write(
 const typedoc = join(tools, "node_modules/typedoc/bin/typedoc")
 if (!existsSync(typedoc)) execSync("npm ci", { cwd: tools, stdio: "inherit" })
 execFileSync(process.execPath, [typedoc], { cwd: stage, stdio: "inherit" })
+
+const dead = deadLinks(out)
+if (dead.length > 0) throw new Error(`the site has dead links:\n${dead.join("\n")}`)
 console.log(`Open ${join(out, "index.html")}`)
