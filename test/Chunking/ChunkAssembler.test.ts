@@ -37,7 +37,7 @@ const alone = { handOver: false, streaming: false, shared: false, telemetry: fal
 const resolved = (options: ChunkOptions): ChunkAssembler.Resolved =>
   Result.getOrThrow(ChunkAssembler.resolve(options, alone))
 
-/** An assembler with one topic, and the outputs that came by themselves. */
+/** Starts an assembler with one topic, and collects the outputs of its sweeps and evictions. */
 const start = Effect.fnUntraced(function*(options: ChunkOptions) {
   const outputs: Array<ChunkAssembly.Output<string>> = []
   const assembler = ChunkAssembler.make<string>(resolved(options))
@@ -60,7 +60,7 @@ describe("ChunkAssembler", () => {
       assert.strictEqual(pending(), 0)
     }))
 
-  it.effect("takes other intervals", () =>
+  it.effect("expireIncompleteAfter and cleanupInterval set when a message expires", () =>
     Effect.gen(function*() {
       const { outputs, step } = yield* start({ expireIncompleteAfter: "200 millis", cleanupInterval: "50 millis" })
       step(chunk("u", 0, 0))
@@ -70,7 +70,7 @@ describe("ChunkAssembler", () => {
       assert.lengthOf(outputs, 2)
     }))
 
-  it.effect("never sweeps, or never expires, when told so", () =>
+  it.effect("no message expires with cleanupInterval false or expireIncompleteAfter 0", () =>
     Effect.gen(function*() {
       for (const options of [{ cleanupInterval: false }, { expireIncompleteAfter: 0 }] as const) {
         const { outputs, pending, step } = yield* start(options)
@@ -81,7 +81,7 @@ describe("ChunkAssembler", () => {
       }
     }))
 
-  it.effect("is synchronous: outputs come back from the call, and stepping from inside them is fine", () =>
+  it.effect("a step returns its outputs synchronously", () =>
     Effect.gen(function*() {
       const { step } = yield* start({})
       const [first] = step(chunk("u", 0, 0))
@@ -91,7 +91,7 @@ describe("ChunkAssembler", () => {
       assert.deepStrictEqual(step({ _tag: "Epoch", topic: source.topic }), [])
     }))
 
-  it.effect("lets go of a topic when its scope closes, without an output, and stops sweeping it", () =>
+  it.effect("closing a topic's scope drops its chunks silently and stops its sweep", () =>
     Effect.gen(function*() {
       const { assembler, outputs, pending, step } = yield* start({})
       const scope = yield* Scope.make()
@@ -107,7 +107,7 @@ describe("ChunkAssembler", () => {
       assert.deepStrictEqual(outputs.map(({ _tag }) => _tag), ["Incomplete", "AskAgain"])
     }))
 
-  it.effect("what is given up for another topic's sake is told to whom it belongs", () =>
+  it.effect("a message evicted for another topic is reported to its own topic's listener", () =>
     Effect.gen(function*() {
       const { assembler, outputs, step } = yield* start({ maxPendingChunkBytes: 2 })
       const other: ConsumerSource = { ...source, topic: "other" }
@@ -120,7 +120,7 @@ describe("ChunkAssembler", () => {
       assert.deepInclude(outputs[0], { uuid: "u", reason: "memory_limit", source })
     }))
 
-  it.effect("a defect in what is done with a sweep does not end the sweeps after it", () =>
+  it.effect("a defect in one sweep's listener doesn't stop later sweeps", () =>
     Effect.gen(function*() {
       let sweeps = 0
       const step = yield* ChunkAssembler.make<string>(resolved({})).join(source.topic, () => {
@@ -134,8 +134,8 @@ describe("ChunkAssembler", () => {
     }))
 })
 
-describe("options", () => {
-  it("defaults", () => {
+describe("the chunks option", () => {
+  it("the chunk options default to 10 messages, 64 MiB, 60 seconds and redeliver", () => {
     assert.deepStrictEqual(resolved({}), {
       config: ChunkAssembly.defaultConfig,
       cleanupInterval: 30_000,
@@ -149,7 +149,7 @@ describe("options", () => {
     })
   })
 
-  it("all of them are heard", () => {
+  it("every chunk option reaches the reducer's configuration", () => {
     const options: ChunkOptions = {
       maxPendingChunkedMessages: 12,
       maxPendingChunkBytes: 0,
@@ -198,7 +198,7 @@ describe("options", () => {
     assert.isUndefined(resolved({ cleanupInterval: false }).cleanupInterval)
   })
 
-  it("what can't be right is a configuration error that names it, all at once", () => {
+  it("invalid chunk options fail with one InvalidConfigError that names them all", () => {
     const wrong: Array<[keyof ChunkOptions, ChunkOptions]> = [
       ["maxPendingChunkedMessages", { maxPendingChunkedMessages: -1 }],
       ["maxPendingChunkedMessages", { maxPendingChunkedMessages: 1.5 }],
@@ -222,7 +222,7 @@ describe("options", () => {
 })
 
 describe("telemetry", () => {
-  it("producer events", () => {
+  it("producer chunk events carry their measurements and the producer's attributes", () => {
     const producer = { topic: "t", baseTopic: "t", producerId: 3, producerName: "p" }
     const attributes = { uuid: "u", topic: "t", base_topic: "t", producer_id: 3, producer_name: "p" }
     assert.deepStrictEqual([
@@ -236,7 +236,7 @@ describe("telemetry", () => {
     ])
   })
 
-  it("the complete event is the session's to make, after decompression", () => {
+  it("ConsumerChunkComplete carries its measurements and the consumer's attributes", () => {
     assert.deepStrictEqual(
       ChunkTelemetry.consumerChunkComplete(source, "u", { num_chunks: 3, total_size: 99, age_ms: 5 }),
       {
@@ -255,8 +255,8 @@ describe("telemetry", () => {
   })
 })
 
-describe("public face", () => {
-  it("exports the splitter and the reducer", () => {
+describe("the Chunking module", () => {
+  it("Chunking exports the splitter and the reducer", () => {
     assert.strictEqual(Chunking.Splitter.chunkCount(3, 2), 2)
     assert.strictEqual(Chunking.Assembly.step, ChunkAssembly.step)
     assert.isFunction(Chunking.ChunkSplitError)

@@ -5,8 +5,8 @@ import type { MessageMetadataInput } from "../../src/Protocol/PulsarApiGenerated
 import { pulsar } from "../../src/Protocol/PulsarApiGenerated.js"
 import { Consumer, id, policies, source } from "./support.ts"
 
-describe("in order", () => {
-  it("one message: nothing before the last chunk, then it with all entries and the metadata of chunk 0", () => {
+describe("chunks in order", () => {
+  it("a message is delivered at its last chunk, with the entries and metadata of all chunks", () => {
     const consumer = new Consumer()
     consumer.now = 100
     consumer.chunk("u0", 0, 3)
@@ -32,7 +32,7 @@ describe("in order", () => {
     assert.strictEqual(consumer.permits, 3)
   })
 
-  it("chunk 0 of 1 is a whole message, not a chunk", () => {
+  it("chunk 0 of 1 is an ordinary message, and a chunk without a chunk id is invalid", () => {
     const header = (fields: Partial<MessageMetadataInput>) =>
       pulsar.proto.MessageMetadata.decode(
         encodeMetadata({ producerName: "p", sequenceId: 0, publishTime: 5, uuid: "u", ...fields })
@@ -67,7 +67,7 @@ describe("in order", () => {
     assert.deepInclude(outputs[0], { _tag: "Incomplete", reason: "invalid" })
   })
 
-  it("300 chunks arrive with a window of 1: each gives its permit back before the next is needed", () => {
+  it("each of 300 chunks returns its permit on arrival", () => {
     const consumer = new Consumer()
     for (let chunkId = 0; chunkId < 300; chunkId++) {
       assert.strictEqual(consumer.permits, consumer.chunks)
@@ -76,7 +76,7 @@ describe("in order", () => {
     assert.strictEqual(consumer.texts[0], "x".repeat(300))
   })
 
-  it("a message that lies in two ledgers", () => {
+  it("assembles a message whose chunks span two ledgers", () => {
     const consumer = new Consumer()
     for (const [index, ledgerId, entryId] of [[0, 4n, 8n], [1, 4n, 9n], [2, 6n, 0n], [3, 6n, 1n]] as const) {
       consumer.chunk("u", index, 4, { entry: { ledgerId, entryId } })
@@ -85,31 +85,31 @@ describe("in order", () => {
   })
 })
 
-describe("lies", () => {
-  const lies: Array<[string, (consumer: Consumer) => Consumer]> = [
-    ["1 more chunks and bytes than anyone can send", (c) => c.chunk("u", 0, 2 ** 31 - 1, { totalSize: 2 ** 31 - 1 })],
+describe("invalid chunk metadata", () => {
+  const invalidChunks: Array<[string, (consumer: Consumer) => Consumer]> = [
+    ["more chunks and bytes than anyone can send", (c) => c.chunk("u", 0, 2 ** 31 - 1, { totalSize: 2 ** 31 - 1 })],
     [
-      "2 more bytes than announced",
+      "more bytes than announced",
       (c) =>
         c.chunk("u", 0, 4, { totalSize: 25 }).chunk("u", 1, 4, { totalSize: 25 }).chunk("u", 2, 4, { totalSize: 25 })
     ],
-    ["2 a single chunk longer than the whole", (c) => c.chunk("u", 0, 2, { totalSize: 3 })],
-    ["2 fewer bytes than announced", (c) => c.chunk("u", 0, 2, { totalSize: 50 }).chunk("u", 1, 2, { totalSize: 50 })],
-    ["3 chunk_id not below num_chunks", (c) => c.chunk("u", 2, 2)],
-    ["4 chunk_id below 0", (c) => c.chunk("u", -1, 2)],
-    ["5 another num_chunks", (c) => c.chunk("u", 0, 3, { totalSize: 33 }).chunk("u", 1, 4, { totalSize: 33 })],
-    ["5 another total", (c) => c.chunk("u", 0, 3).chunk("u", 1, 3, { totalSize: 40 })],
-    ["6 a batch of 3", (c) => c.chunk("u", 0, 2, { batchSize: 3 })],
+    ["a single chunk longer than the whole", (c) => c.chunk("u", 0, 2, { totalSize: 3 })],
+    ["fewer bytes than announced", (c) => c.chunk("u", 0, 2, { totalSize: 50 }).chunk("u", 1, 2, { totalSize: 50 })],
+    ["chunk_id not below num_chunks", (c) => c.chunk("u", 2, 2)],
+    ["chunk_id below 0", (c) => c.chunk("u", -1, 2)],
+    ["a changed num_chunks", (c) => c.chunk("u", 0, 3, { totalSize: 33 }).chunk("u", 1, 4, { totalSize: 33 })],
+    ["a changed total size", (c) => c.chunk("u", 0, 3).chunk("u", 1, 3, { totalSize: 40 })],
+    ["a batch of 3", (c) => c.chunk("u", 0, 2, { batchSize: 3 })],
     ["no uuid", (c) => c.chunk("", 0, 2)],
-    ["an impossible chunk of a message in the making", (c) => c.chunk("u", 0, 3).chunk("u", 7, 3)]
+    ["an out-of-range chunk_id in a pending message", (c) => c.chunk("u", 0, 3).chunk("u", 7, 3)]
   ]
-  for (const [name, tell] of lies) {
-    it(`${name}: invalid, nothing held, permits given back, the next message arrives`, () => {
-      const consumer = tell(new Consumer())
+  for (const [name, send] of invalidChunks) {
+    it(`${name}: the message is given up as invalid, its permits return, and the next message arrives`, () => {
+      const consumer = send(new Consumer())
       assert.deepStrictEqual(consumer.reasons, ["invalid"])
       assert.strictEqual(consumer.pending, 0)
       assert.strictEqual(ChunkAssembly.pendingBytes(consumer.state), 0)
-      assert.strictEqual(consumer.permits, name.startsWith("6") ? 3 : consumer.chunks)
+      assert.strictEqual(consumer.permits, name === "a batch of 3" ? 3 : consumer.chunks)
       const entries = Array.from({ length: consumer.chunks }, (_, i) => `1:${i}`)
       assert.deepStrictEqual(consumer.askedAgain.sort(), entries)
       consumer.chunk("good", 0, 2).chunk("good", 1, 2)
@@ -117,7 +117,7 @@ describe("lies", () => {
     })
   }
 
-  it("ceilings are configurable", () => {
+  it("maxChunks and maxTotalSize reject messages above them", () => {
     const consumer = new Consumer({ maxChunks: 2, maxTotalSize: 20 })
     consumer.chunk("a", 0, 3, { totalSize: 20 }).chunk("b", 0, 2, { totalSize: 21 })
     assert.deepStrictEqual(consumer.reasons, ["invalid", "memory_limit"])
@@ -125,13 +125,13 @@ describe("lies", () => {
     assert.lengthOf(consumer.delivered, 1)
   })
 
-  it("a message that is too large is given up with its first chunk, also when it takes another's place", () => {
+  it("a message above maxTotalSize is given up at its first chunk, also when it restarts a smaller one", () => {
     for (const onIncomplete of policies) {
       const consumer = new Consumer({ maxTotalSize: 20, onIncomplete }).chunk("u", 0, 2, { payload: "0123456789" })
       consumer.chunk("u", 0, 3, { payload: "0123456789" })
       assert.deepStrictEqual(consumer.reasons, ["memory_limit"])
       assert.strictEqual(consumer.pending, 0)
-      // Who settles it himself gets the rest in one piece. All of it together is no message either.
+      // The remaining chunks must not complete the oversized message either.
       consumer.chunk("u", 1, 3, { payload: "0123456789" }).chunk("u", 2, 3, { payload: "0123456789" }).redeliver(1)
       assert.lengthOf(consumer.delivered, 0)
       assert.strictEqual(consumer.permits, consumer.chunks)
@@ -139,7 +139,7 @@ describe("lies", () => {
     }
   })
 
-  it("copies without end are a lie too", () => {
+  it("a message with more duplicate chunks than maxChunks is invalid", () => {
     const consumer = new Consumer({ maxChunks: 20 })
     for (let copy = 0; copy < 22; copy++) consumer.chunk("u", 0, 2)
     assert.deepStrictEqual(consumer.reasons, ["invalid"])
@@ -149,7 +149,7 @@ describe("lies", () => {
 })
 
 describe("interleaving", () => {
-  it("two uuids, the one begun last ends first", () => {
+  it("two interleaved messages are each delivered at their last chunk", () => {
     const consumer = new Consumer()
     consumer.chunk("A1", 0, 3).chunk("A1", 1, 3).chunk("B1", 0, 2)
     assert.lengthOf(consumer.delivered, 0)
@@ -159,7 +159,7 @@ describe("interleaving", () => {
     assert.deepStrictEqual(consumer.texts[1], "chunk-A1-0|chunk-A1-1|chunk-A1-2|")
   })
 
-  it("one uuid of two producers, or on two topics, is two messages; odd names can't collide", () => {
+  it("the same uuid from two producers or on two topics is two messages", () => {
     const consumer = new Consumer()
     consumer.chunk("u", 0, 2, { producerName: "p" }).chunk("u", 1, 2, { producerName: "q" })
     consumer.chunk("u", 1, 2, { producerName: "p", topic: "other" })
@@ -170,7 +170,7 @@ describe("interleaving", () => {
 })
 
 describe("duplicates and gaps", () => {
-  it("chunk 0 twice as two entries: the first copy is acknowledged with the message", () => {
+  it("a duplicate of chunk 0 is acknowledged with the message", () => {
     const consumer = new Consumer().chunk("0", 0, 2).chunk("0", 0, 2).chunk("0", 1, 2)
     assert.deepStrictEqual(consumer.texts, ["chunk-0-0|chunk-0-1|"])
     assert.deepStrictEqual(consumer.delivered[0].entries.map(id), ["1:1", "1:2"])
@@ -178,12 +178,12 @@ describe("duplicates and gaps", () => {
     assert.lengthOf(consumer.acked, 0)
   })
 
-  it("unequal content: the newer copy wins", () => {
+  it("the later of two different copies of a chunk is used", () => {
     const consumer = new Consumer().chunk("0", 0, 2, { payload: "A|" }).chunk("0", 0, 2, { payload: "B|" })
     assert.deepStrictEqual(consumer.chunk("0", 1, 2, { payload: "C|" }).texts, ["B|C|"])
   })
 
-  it("the whole pattern of resends", () => {
+  it("two interleaved messages with resent chunks are delivered, and all entries are acknowledged", () => {
     const consumer = new Consumer()
     consumer.chunk("0", 0, 2).chunk("0", 0, 2).chunk("1", 0, 3).chunk("1", 1, 3).chunk("1", 0, 3).chunk("0", 1, 2)
     consumer.chunk("1", 1, 3).chunk("1", 2, 3)
@@ -193,7 +193,7 @@ describe("duplicates and gaps", () => {
     assert.deepStrictEqual(acked, ["1:0", "1:1", "1:2", "1:3", "1:4", "1:5", "1:6", "1:7"])
   })
 
-  it("duplicates inside a message are acknowledged with it", () => {
+  it("duplicates of middle chunks are acknowledged with the message", () => {
     const consumer = new Consumer()
     for (const chunkId of [0, 1, 2, 1, 2, 3]) consumer.chunk("u", chunkId, 4)
     assert.strictEqual(consumer.texts[0], "chunk-u-0|chunk-u-1|chunk-u-2|chunk-u-3|")
@@ -201,13 +201,13 @@ describe("duplicates and gaps", () => {
     assert.lengthOf(consumer.acked, 0)
   })
 
-  it("an abandoned attempt leaves no hole", () => {
+  it("the chunks of an abandoned send attempt are acknowledged with the resent message", () => {
     const consumer = new Consumer()
     consumer.chunk("u", 0, 3).chunk("u", 1, 3).chunk("u", 0, 3).chunk("u", 1, 3).chunk("u", 2, 3)
     assert.deepStrictEqual(consumer.acknowledged(consumer.delivered[0]), ["1:0", "1:1", "1:2", "1:3", "1:4"])
   })
 
-  it("the same entries again: not acknowledged, not a restart, every permit given back", () => {
+  it("redelivered chunks return their permits, and neither restart the message nor get acknowledged", () => {
     const consumer = new Consumer().chunk("u", 0, 3).chunk("u", 1, 3)
     consumer.redeliver(0).redeliver(1).chunk("u", 2, 3)
     assert.deepStrictEqual(consumer.delivered[0].entries.map(id), ["1:0", "1:1", "1:2"])
@@ -216,7 +216,7 @@ describe("duplicates and gaps", () => {
     assert.strictEqual(consumer.permits, 5)
   })
 
-  it("a stale copy that is redelivered stays stale", () => {
+  it("a redelivered chunk of an abandoned attempt stays stale", () => {
     const consumer = new Consumer().chunk("u", 0, 3).chunk("u", 1, 3).chunk("u", 0, 3)
     consumer.redeliver(1).redeliver(0).chunk("u", 2, 3)
     // The first attempt's chunk 1 does not complete the second attempt.
@@ -226,7 +226,7 @@ describe("duplicates and gaps", () => {
     assert.deepStrictEqual(consumer.delivered[0].stale.map(id), ["1:0", "1:1"])
   })
 
-  it("an older copy that comes later does not replace the newer one", () => {
+  it("an older copy of a chunk that arrives late doesn't replace the newer one", () => {
     const consumer = new Consumer()
     consumer.chunk("u", 0, 2, { entry: { ledgerId: 2n, entryId: 5n }, payload: "new|" })
     consumer.chunk("u", 0, 2, { entry: { ledgerId: 2n, entryId: 1n }, payload: "old|" })
@@ -235,7 +235,7 @@ describe("duplicates and gaps", () => {
     assert.deepStrictEqual(consumer.delivered[0].stale.map(id), ["2:1"])
   })
 
-  it("a message that was cut anew for a smaller limit starts over; leftovers of the first cut don't hurt it", () => {
+  it("a message resent with a smaller chunk size restarts, and its old chunks become stale", () => {
     const consumer = new Consumer()
     const at = (entryId: bigint, payload: string) => ({ entry: { ledgerId: 1n, entryId }, payload, totalSize: 12 })
     consumer.chunk("u", 0, 2, at(0n, "abcdef")).chunk("u", 0, 3, at(2n, "abcd"))
@@ -245,7 +245,7 @@ describe("duplicates and gaps", () => {
     assert.deepStrictEqual(consumer.delivered[0].stale.map(id), ["1:0", "1:1"])
   })
 
-  it("two cuts that fill all slots together are no message", () => {
+  it("chunks whose sizes don't add up to the total are invalid", () => {
     const consumer = new Consumer()
     consumer.chunk("u", 0, 2, { payload: "abcdef", totalSize: 10 }).chunk("u", 1, 2, {
       payload: "fghij",
@@ -255,14 +255,14 @@ describe("duplicates and gaps", () => {
     assert.deepStrictEqual(consumer.reasons, ["invalid"])
   })
 
-  it("completely out of order", () => {
+  it("assembles chunks that arrive out of order", () => {
     const consumer = new Consumer().chunk("u", 2, 3).chunk("u", 0, 3).chunk("u", 1, 3)
     assert.deepStrictEqual(consumer.texts, ["chunk-u-0|chunk-u-1|chunk-u-2|"])
     assert.strictEqual(consumer.delivered[0].metadata[0], "u/0")
     assert.deepStrictEqual(consumer.delivered[0].entries.map(id), ["1:1", "1:2", "1:0"])
   })
 
-  it("a tail without its head is asked for again when it expires; its permit came back at once", () => {
+  it("a last chunk without its first returns its permit at once, and is redelivered on expiry", () => {
     const consumer = new Consumer().chunk("u", 1, 2)
     assert.strictEqual(consumer.permits, 1)
     consumer.chunk("v", 0, 2).chunk("v", 1, 2)
@@ -273,8 +273,8 @@ describe("duplicates and gaps", () => {
   })
 })
 
-describe("what comes after the end", () => {
-  it("copies of a finished message are acknowledged together: with its last chunk, or when no more come", () => {
+describe("late chunks of completed or given-up messages", () => {
+  it("duplicates of a completed message are acknowledged together, at their last chunk or on expiry", () => {
     const consumer = new Consumer().chunk("u", 0, 2).chunk("u", 1, 2).chunk("u", 0, 2)
     assert.lengthOf(consumer.acked, 0)
     consumer.chunk("u", 1, 2)
@@ -288,12 +288,12 @@ describe("what comes after the end", () => {
     assert.strictEqual(consumer.permits, 5)
   })
 
-  it("copies that are gathered push no message out, nor are they pushed out for their bytes; they come again after an epoch", () => {
+  it("collected duplicates evict no pending message, count no bytes, and are dropped by a new epoch", () => {
     const consumer = new Consumer({ maxPendingChunkedMessages: 1, maxPendingChunkBytes: 10 })
     for (const uuid of ["u", "v"]) consumer.chunk(uuid, 0, 2).chunk(uuid, 1, 2)
     consumer.chunk("w", 0, 2).chunk("u", 0, 2)
     assert.lengthOf([...consumer.incomplete, ...consumer.acked], 0)
-    // One more than there may be: the first ones go.
+    // This exceeds the limit on groups of duplicates, so the oldest group is acknowledged.
     consumer.chunk("v", 0, 2)
     assert.deepStrictEqual(consumer.acked, ["1:5"])
     consumer.chunk("w", 1, 2)
@@ -304,13 +304,13 @@ describe("what comes after the end", () => {
     assert.deepStrictEqual(consumer.acked, ["1:5", "1:6", "1:8"])
   })
 
-  it("a broker that stalls behind copies is helped on like behind a message", () => {
+  it("a broker stall after duplicate chunks gets them redelivered", () => {
     const consumer = new Consumer().chunk("u", 0, 2).chunk("u", 1, 2).chunk("u", 0, 2)
     assert.deepStrictEqual(ChunkAssembly.furthest(consumer.state, source.topic), { ledgerId: 1n, entryId: 2n })
     consumer.event({ _tag: "Stalled", topic: source.topic, before: 0 })
     assert.deepStrictEqual(consumer.askedAgain, ["1:2"])
     assert.deepStrictEqual(consumer.redeliver(2).chunk("u", 1, 2).acked, ["1:2", "1:3"])
-    // Asking again doesn't keep it from being over.
+    // Repeated redelivery after stalls doesn't delay the expiry.
     consumer.chunk("u", 0, 2)
     for (consumer.now = 10_000; consumer.now < 60_000; consumer.now += 10_000) {
       consumer.event({ _tag: "Stalled", topic: source.topic, before: consumer.now }).redeliver(4)
@@ -318,20 +318,20 @@ describe("what comes after the end", () => {
     assert.deepStrictEqual(consumer.sweep(60_000).acked, ["1:2", "1:3", "1:4"])
   })
 
-  it("copies in front of a finished message may be needed as long as it is not acknowledged", () => {
+  it("earlier duplicates of an unacknowledged message are kept for its redelivery", () => {
     const at = (entryId: bigint) => ({ entry: { ledgerId: 1n, entryId } })
-    // The first attempt is 0..1, the second 2..4; chunk 2 overtook, so the message is made of both.
+    // Attempt one is entries 0..1, attempt two is 2..4. Chunk 2 arrives first, so the message mixes both attempts.
     const consumer = new Consumer().chunk("u", 2, 3, at(4n)).chunk("u", 0, 3, at(0n)).chunk("u", 1, 3, at(1n))
     assert.lengthOf(consumer.delivered, 1)
     consumer.chunk("u", 1, 3, at(3n))
     assert.lengthOf(consumer.acked, 0)
-    // The application nacks: all comes again, in order, and is whole again only with the second attempt's chunk 1.
+    // After a nack all entries arrive in order, and the message now needs the second attempt's chunk 1.
     consumer.epoch().redeliver(1).redeliver(2).chunk("u", 0, 3, at(2n)).redeliver(3).redeliver(0)
     assert.lengthOf(consumer.delivered, 2)
     assert.deepStrictEqual(consumer.acknowledged(consumer.delivered[1]), ["1:0", "1:1", "1:2", "1:3", "1:4"])
   })
 
-  it("once it is acknowledged they are not: what is held of them, and what comes", () => {
+  it("earlier duplicates are acknowledged once their message is acknowledged", () => {
     const at = (entryId: bigint) => ({ entry: { ledgerId: 1n, entryId } })
     const consumer = new Consumer().chunk("u", 2, 3, at(4n)).chunk("u", 0, 3, at(0n)).chunk("u", 1, 3, at(1n))
     consumer.chunk("u", 1, 3, at(3n)).event({ _tag: "Acknowledged", topic: source.topic, producerName: "p", uuid: "u" })
@@ -343,7 +343,7 @@ describe("what comes after the end", () => {
     assert.strictEqual(consumer.permits, 5)
   })
 
-  it("an acknowledgement says nothing about a new message under the same uuid, or about one that is unknown", () => {
+  it("acknowledging a message doesn't affect a new message with the same uuid", () => {
     const consumer = new Consumer().chunk("u", 0, 2).chunk("u", 1, 2).chunk("u", 0, 2, { publishTime: 2000 })
     for (const uuid of ["u", "v"]) {
       consumer.event({ _tag: "Acknowledged", topic: source.topic, producerName: "p", uuid })
@@ -353,7 +353,7 @@ describe("what comes after the end", () => {
     assert.lengthOf(consumer.acked, 0)
   })
 
-  it("a message that is given up on its way back is still known as finished", () => {
+  it("a completed message stays remembered when its redelivery is given up", () => {
     const consumer = new Consumer().chunk("u", 0, 2).chunk("u", 1, 2).redeliver(0).sweep(60_000)
     assert.deepStrictEqual(consumer.askedAgain, ["1:0"])
     consumer.chunk("u", 0, 2).chunk("u", 1, 2)
@@ -361,7 +361,7 @@ describe("what comes after the end", () => {
     assert.lengthOf(consumer.redeliver(0).redeliver(1).delivered, 2)
   })
 
-  it("a tail takes no other message's place, a chunk 0 does", () => {
+  it("a late chunk of a given-up message evicts no pending message, but its chunk 0 does", () => {
     const consumer = new Consumer({ maxPendingChunkedMessages: 1 }).chunk("u", 0, 3).chunk("u", 1, 3).chunk("v", 0, 2)
     consumer.redeliver(1)
     assert.deepStrictEqual(consumer.askedAgain, ["1:0", "1:1", "1:1"])
@@ -370,7 +370,7 @@ describe("what comes after the end", () => {
     assert.deepStrictEqual(consumer.incomplete.map((message) => message.uuid), ["u", "v"])
   })
 
-  it("not remembered: a second message with its own entries", () => {
+  it("with rememberedMessages 0, a resent message is delivered a second time", () => {
     const consumer = new Consumer({ rememberedMessages: 0 })
     consumer.chunk("u", 0, 2).chunk("u", 1, 2).chunk("u", 0, 2).chunk("u", 1, 2)
     assert.deepStrictEqual(consumer.delivered.map((message) => message.entries.map(id)), [["1:0", "1:1"], [
@@ -379,7 +379,7 @@ describe("what comes after the end", () => {
     ]])
   })
 
-  it("a finished message that is redelivered (nack, ack timeout) is delivered again, whole", () => {
+  it("a redelivered message is assembled again, with the highest redelivery count of its chunks", () => {
     const consumer = new Consumer().chunk("u", 0, 2).chunk("u", 1, 2, { redeliveryCount: 2 })
     assert.strictEqual(consumer.delivered[0].redeliveryCount, 2)
     consumer.redeliver(0).redeliver(1)
@@ -388,7 +388,7 @@ describe("what comes after the end", () => {
     assert.lengthOf(consumer.acked, 0)
   })
 
-  it("a new message under a used uuid (producers that count from 0 again) is not taken for a copy", () => {
+  it("a new message that reuses a uuid with a later publish time is delivered", () => {
     const consumer = new Consumer().chunk("job-0", 0, 2).chunk("job-0", 1, 2)
     consumer.chunk("job-0", 0, 2, { payload: "other-job-0|", publishTime: 2000 })
     consumer.chunk("job-0", 1, 2, { payload: "other-job-1|", publishTime: 2000 })
@@ -396,7 +396,7 @@ describe("what comes after the end", () => {
     assert.lengthOf(consumer.acked, 0)
   })
 
-  it("tails of a message that was given up are asked for again until its chunk 0 comes, and hold no place", () => {
+  it("late chunks of a given-up message are redelivered until its chunk 0 arrives", () => {
     const consumer = new Consumer().chunk("u", 0, 3).chunk("u", 1, 3).sweep(60_000).chunk("u", 2, 3)
     assert.deepStrictEqual(consumer.askedAgain, ["1:0", "1:1", "1:2"])
     consumer.redeliver(2)
@@ -415,7 +415,7 @@ describe("what comes after the end", () => {
     }
   })
 
-  it("acknowledged on expiry: the tail that comes late is acknowledged too, the next message arrives", () => {
+  it("onIncomplete ack also acknowledges the late chunks of an expired message", () => {
     const consumer = new Consumer({ onIncomplete: "ack", expireIncompleteAfter: 1 }).chunk("u", 0, 2).sweep(1)
     assert.strictEqual(consumer.pending, 0)
     consumer.chunk("u", 1, 2)
@@ -426,7 +426,7 @@ describe("what comes after the end", () => {
 
   const chunkIdsOf = (consumer: Consumer) => consumer.incomplete.map(({ chunkIds, uuid }) => [uuid, ...chunkIds])
 
-  it("handed over: what comes late is gathered and handed over once, when no more comes", () => {
+  it("onIncomplete handOver collects late chunks and delivers them together on expiry", () => {
     const part = { payload: "part" }
     const consumer = new Consumer({ onIncomplete: "handOver" })
     consumer.chunk("u", 0, 50, part).chunk("u", 2, 50, part).sweep(60_000)
@@ -439,27 +439,27 @@ describe("what comes after the end", () => {
     assert.strictEqual(consumer.permits, 49)
   })
 
-  it("what was handed over and comes again meets its tail: the message is whole after all", () => {
+  it("with handOver, a redelivered first chunk completes the message with its late chunks", () => {
     const consumer = new Consumer({ onIncomplete: "handOver" }).chunk("u", 0, 3).sweep(60_000)
     consumer.chunk("u", 1, 3).chunk("u", 2, 3).redeliver(0)
     assert.deepStrictEqual(consumer.texts, ["chunk-u-0|chunk-u-1|chunk-u-2|"])
     assert.lengthOf(consumer.incomplete, 1)
   })
 
-  it("a tail that meets its beginning is let through like any message, larger than the budget too", () => {
+  it("late chunks that get their chunk 0 complete the message, even above the byte budget", () => {
     const consumer = new Consumer({ onIncomplete: "handOver", maxPendingChunkBytes: 15 })
     consumer.chunk("u", 0, 3).sweep(60_000).chunk("u", 2, 3).redeliver(0).chunk("u", 1, 3)
     assert.deepStrictEqual(consumer.texts, ["chunk-u-0|chunk-u-1|chunk-u-2|"])
     assert.deepStrictEqual(consumer.reasons, ["expired"])
   })
 
-  it("tails take no place from messages that may become whole, and are the first to go when memory is short", () => {
+  it("late chunks evict no pending message, and are evicted first by the byte budget", () => {
     const consumer = new Consumer({ onIncomplete: "handOver", maxPendingChunkedMessages: 2, maxPendingChunkBytes: 50 })
     for (const uuid of ["a", "b", "c", "d", "e"]) consumer.chunk(uuid, 0, 3)
     assert.deepStrictEqual(chunkIdsOf(consumer), [["a", 0], ["b", 0], ["c", 0]])
     consumer.incomplete.length = 0
     for (const uuid of ["a", "b", "c"]) consumer.chunk(uuid, 1, 3)
-    // The third tail is one too many; d and e are still here.
+    // The third group of late chunks exceeds the limit. Messages d and e stay pending.
     assert.deepStrictEqual(chunkIdsOf(consumer), [["a", 1]])
     assert.strictEqual(consumer.pending, 2)
     consumer.chunk("d", 1, 3).chunk("e", 1, 3)
@@ -469,7 +469,7 @@ describe("what comes after the end", () => {
     assert.deepStrictEqual(consumer.delivered.map(({ uuid }) => uuid), ["d", "e"])
   })
 
-  it("remembers as many as it was told, the least recent one goes first", () => {
+  it("rememberedMessages forgets the least recent message first", () => {
     const consumer = new Consumer({ rememberedMessages: 2 })
     for (const uuid of ["a", "b", "c"]) consumer.chunk(uuid, 0, 2).chunk(uuid, 1, 2)
     consumer.chunk("b", 0, 2).chunk("b", 1, 2).chunk("c", 0, 2).chunk("c", 1, 2).chunk("a", 0, 2)
@@ -479,7 +479,7 @@ describe("what comes after the end", () => {
 })
 
 describe("epochs", () => {
-  it("pending parts are dropped without an acknowledgement, nothing of them mixes with what comes", () => {
+  it("a new epoch drops pending chunks without acknowledging them", () => {
     const consumer = new Consumer().chunk("m2", 0, 3).chunk("m2", 1, 3).epoch()
     assert.strictEqual(consumer.pending, 0)
     assert.strictEqual(ChunkAssembly.pendingBytes(consumer.state), 0)
@@ -490,14 +490,14 @@ describe("epochs", () => {
     assert.lengthOf(consumer.delivered, 1)
   })
 
-  it("touches one topic only", () => {
+  it("a new epoch drops only the chunks of its own topic", () => {
     const consumer = new Consumer().chunk("a", 0, 2).chunk("b", 0, 2, { topic: "other" }).epoch()
     assert.strictEqual(consumer.pending, 1)
     consumer.epoch("other")
     assert.strictEqual(consumer.pending, 0)
   })
 
-  it("what was acknowledged away and comes again (seek) is assembled; late copies are still recognised", () => {
+  it("after a new epoch a given-up message can be assembled, and late duplicates are still recognized", () => {
     const consumer = new Consumer({ onIncomplete: "ack" }).chunk("u", 0, 2).sweep(60_000).chunk("u", 1, 2)
     consumer.chunk("v", 0, 2).chunk("v", 1, 2).epoch()
     consumer.redeliver(0).redeliver(1)
@@ -507,10 +507,10 @@ describe("epochs", () => {
   })
 })
 
-describe("stalls of the broker", () => {
+describe("broker stalls", () => {
   const stalled = (before: number, topic = source.topic) => ({ _tag: "Stalled", topic, before }) as const
 
-  it("what makes no progress is asked for again with all its entries, and let go of", () => {
+  it("a stall drops the messages without progress, and requests all their entries", () => {
     const consumer = new Consumer().chunk("u", 0, 3).chunk("u", 1, 3).chunk("u", 1, 3)
     consumer.now = 1000
     consumer.chunk("v", 0, 2).event(stalled(999))
@@ -522,7 +522,7 @@ describe("stalls of the broker", () => {
     assert.deepStrictEqual(consumer.acknowledged(consumer.delivered[0]), ["1:0", "1:1", "1:2", "1:4"])
   })
 
-  it("being asked for again is no progress: it expires when it would have", () => {
+  it("redelivery after a stall doesn't delay the expiry", () => {
     const consumer = new Consumer({ expireIncompleteAfter: 100 }).chunk("u", 0, 3).chunk("u", 1, 3)
     for (const now of [40, 80]) {
       consumer.event(stalled(now))
@@ -536,7 +536,7 @@ describe("stalls of the broker", () => {
     assert.strictEqual(consumer.incomplete[0].age, 100)
   })
 
-  it("a chunk that wasn't there before is progress", () => {
+  it("a new chunk after a stall restarts the expiry time", () => {
     const consumer = new Consumer({ expireIncompleteAfter: 100 }).chunk("u", 0, 3).event(stalled(50))
     consumer.now = 60
     consumer.redeliver(0).chunk("u", 1, 3).sweep(159)
@@ -544,7 +544,7 @@ describe("stalls of the broker", () => {
     assert.lengthOf(consumer.sweep(160).incomplete, 1)
   })
 
-  it("touches one topic only, and an epoch forgets it", () => {
+  it("a stall affects only its own topic, and a new epoch resets the expiry time", () => {
     const consumer = new Consumer({ expireIncompleteAfter: 100 }).chunk("u", 0, 2).event(stalled(0, "other"))
     assert.strictEqual(consumer.pending, 1)
     consumer.event(stalled(0)).epoch()

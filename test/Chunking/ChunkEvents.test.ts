@@ -1,6 +1,6 @@
 /**
- * Every event of chunked messages, with all that it says: a message's way through a whole producer and consumer, on a
- * topic with and without partitions, and every way in which one ends that never arrives.
+ * The telemetry events of chunked messages, through a real producer and consumer: for a delivered message, with and
+ * without partitions, and for each way in which a message is given up.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Stream } from "effect"
@@ -18,7 +18,7 @@ import * as Topic from "../../src/Topic.ts"
 import { settle, stage } from "../support/consuming.ts"
 import { clientOf, topicName } from "../support/memoryClient.ts"
 
-/** Runs with a listener, whose list of chunk events it is given. */
+/** Runs `body` with the list of the chunk events emitted so far. */
 const listening = <A, E, R>(body: (events: Array<ChunkEvent>) => Effect.Effect<A, E, R>) =>
   Effect.suspend(() => {
     const events: Array<ChunkEvent> = []
@@ -31,7 +31,7 @@ const measured = ({ _tag, measurements }: ChunkEvent): ReadonlyArray<unknown> =>
 
 describe("chunk events", () => {
   for (const partitions of [0, 3]) {
-    it.effect(`a compressed message on its way, ${partitions} partitions: every measurement and attribute`, () =>
+    it.effect(`a compressed message emits all chunk events with their measurements and attributes, with ${partitions} partitions`, () =>
       listening((events) =>
         Effect.gen(function*() {
           const broker = yield* TestBroker.make({ transport: "memory" })
@@ -92,7 +92,7 @@ describe("chunk events", () => {
       ))
   }
 
-  it.effect("every way not to arrive: its reason, what had come, how old it was", () =>
+  it.effect("each discarded or expired message emits its reason and its chunk counts", () =>
     listening((events) =>
       Effect.gen(function*() {
         const { broker, chunk, consume } = yield* stage()
@@ -130,7 +130,7 @@ describe("chunk events", () => {
         chunk("x", 5, parts)
         yield* settle
         assert.deepStrictEqual(ends(), [discarded("x", "invalid", 1)])
-        // More than half of what there is room for, of each.
+        // Each message takes more than half of maxPendingChunkBytes.
         const large = ["a".repeat(600), "b", "c"]
         chunk("m1", 0, large)
         chunk("m2", 0, large)

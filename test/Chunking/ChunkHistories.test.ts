@@ -1,8 +1,8 @@
 /**
- * Hostile histories, generated: several producers send several messages each, in several attempts, cut differently,
- * interleaved, with chunks lost, copied, redelivered and lied about, while sweeps come at odd times and epochs begin.
+ * Random event sequences for the chunk reducer. Several producers send interleaved messages in several attempts, with
+ * lost, duplicate, redelivered and invalid chunks, between sweeps and new epochs.
  *
- * A few thousand run with the other tests; `npm run test:nightly` runs 100,000 of each (`CHUNK_HISTORIES` says how many).
+ * The normal suite runs a few thousand. `npm run test:nightly` runs 100,000 of each, set by `CHUNK_HISTORIES`.
  */
 import { assert, describe, it } from "@effect/vitest"
 import * as Schema from "effect/Schema"
@@ -22,7 +22,7 @@ type State = ChunkAssembly.State<number>
 
 const int = (minimum: number, maximum: number) => Schema.Int.check(Schema.isBetween({ minimum, maximum }))
 
-/** As tight as they get: each message is 9 to 14 bytes long. */
+/** Very tight limits, for messages of 9 to 16 bytes. */
 const Limits = Schema.Struct({
   maxPendingChunkedMessages: Schema.Literals([0, 1, 2, 3]),
   maxPendingChunkBytes: Schema.Literals([0, 8, 25, 60]),
@@ -41,7 +41,7 @@ const configOf = (limits: typeof Limits.Type): ChunkAssembly.Config => ({
   telemetry: false
 })
 
-/** Operation, producer and message, and three numbers that the operation reads as it likes. */
+/** A random operation: its kind, its message (`who`), and three numbers as its parameters. */
 const Op = Schema.Struct({
   kind: Schema.Literals([
     "chunk",
@@ -73,8 +73,8 @@ const cuts = [2, 3, 4, 7]
 const otherSource: ChunkTelemetry.ConsumerSource = { ...source, topic: "another" }
 
 /**
- * Who sends what: three producers with two uuids each, and the first of them once more on another topic of the same
- * consumer. Names and uuids are the same, the bytes are not.
+ * The test messages: three producers with two uuids each, and the first producer again on a second topic. There the
+ * names and uuids repeat, with different bytes.
  */
 const messageOf = (who: number) => {
   const producerName = `p${who === 6 || who === 7 ? 0 : who >> 1}`
@@ -97,7 +97,7 @@ const chunkOf = (who: number, cut: number, chunkId: number, entryId: number, now
     numChunks: ChunkSplitter.chunkCount(content.length, cut),
     totalSize: content.length,
     publishTime: 1000,
-    // One of the messages can't be looked at in parts.
+    // One message counts as compressed, so it can't be streamed.
     isPlain: who !== 1,
     batchSize: 1,
     entry: { ledgerId: BigInt(1 + Math.floor(entryId / 50)), entryId: BigInt(entryId % 50) },
@@ -132,9 +132,9 @@ const lie = (chunk: Chunk, which: number): Chunk => {
   }
 }
 
-/** What the operations do to a consumer: the events, in order. `again`: the broker sends what was asked for again. */
+/** One step of a history: a reducer event, a redelivery of all requested entries (`again`), or a read. */
 type Act = { readonly event: ChunkAssembly.Event<number> } | "again" | {
-  /** The application reads on in one of the messages that it has the beginning of. */
+  /** Selects the streamed message whose next chunk the application reads. */
   readonly takesOf: number
 }
 
@@ -148,7 +148,7 @@ const actsOf = (ops: ReadonlyArray<Op>): Array<Act> => {
   }
   for (const { a, b, c, kind, who } of ops) {
     now += a
-    // Mostly the same cut, so that attempts meet; now and then another.
+    // Mostly the same chunk size, so that attempts can combine, and sometimes another.
     const cut = cuts[(who + (c < 9 ? 0 : c)) % cuts.length]
     const count = ChunkSplitter.chunkCount(messageOf(who).content.length, cut)
     switch (kind) {
@@ -190,7 +190,7 @@ const actsOf = (ops: ReadonlyArray<Op>): Array<Act> => {
         break
       }
       case "sweep": {
-        // Also backwards, and far ahead.
+        // The sweep's time may also jump back, or far ahead.
         const topic = c < 2 ? otherSource.topic : source.topic
         acts.push({ event: { _tag: "Sweep", topic, now: now + [0, 10, 99, 100, 101, 500, -1000, 1e9][b % 8] } })
         break
@@ -219,7 +219,7 @@ const permitsOf = (outputs: ReadonlyArray<ChunkAssembly.Output<number>>): number
     0
   )
 
-/** The bytes are those of the message, and each entry is the one that its chunk came in. */
+/** Asserts that each payload belongs to the entry, message and topic that it is listed with. */
 const assertBytes = (parts: ChunkAssembly.Parts<number>, byEntry: ReadonlyMap<string, Chunk>): void => {
   parts.payloads.forEach((payload, i) => {
     const chunk = byEntry.get(id(parts.entries[i]))
@@ -240,7 +240,10 @@ const assertWhole = (message: ChunkAssembly.Deliver<number>): void => {
   assert.strictEqual(message.permits, 1)
 }
 
-/** Of a topic's pending messages, and of its tails: whose newest chunk came first of all, apart from those that are being read. */
+/**
+ * The next eviction candidates of a topic: the pending message and the group of late chunks longest without progress.
+ * Messages being read are excluded.
+ */
 const withoutProgressForLongest = (state: State, topic: string): ReadonlyArray<string> =>
   [false, true].flatMap((isTail) =>
     pendingOf(state)
@@ -250,15 +253,18 @@ const withoutProgressForLongest = (state: State, topic: string): ReadonlyArray<s
       .map(({ producerName, uuid }) => `${topic}/${producerName}/${uuid}`)
   )
 
-describe("hostile histories", () => {
-  it.prop("hold", { limits: Limits, ops: Schema.Array(Op) }, ({ limits, ops }) => {
+describe("random chunk histories", () => {
+  it.prop("the reducer keeps its invariants for entries, permits, bytes and limits in any history", {
+    limits: Limits,
+    ops: Schema.Array(Op)
+  }, ({ limits, ops }) => {
     const config = configOf(limits)
     const step = ChunkAssembly.step(config)
     const byEntry = new Map<string, Chunk>()
     const here = new Set<string>()
     let asked: Array<EntryId> = []
     let state: State = ChunkAssembly.initial
-    /** What the application got of messages before they were whole, and how far it has read. */
+    /** The emitted chunks of each streamed message, and how many the application has read. */
     const flows = new Map<number, { readonly chunks: Array<Chunk>; taken: number }>()
     const trace: Array<{ state: State; event: ChunkAssembly.Event<number>; outputs: string; held: string }> = []
 
@@ -295,7 +301,7 @@ describe("hostile histories", () => {
             if (output.settledBy === "shell") leave([...output.entries, ...output.stale])
             if (!config.streaming) assertBytes(output, byEntry)
             assert.strictEqual(output.settledBy === "shell", /deadLetter|handOver/.test(config.onIncomplete))
-            // It may be the one that something came of just now, when all others are being read.
+            // The newest message is evicted when all others are being read.
             const isNewest = event._tag === "Chunk" && event.uuid === output.uuid &&
               event.producerName === output.producerName
             if (output.reason === "queue_full" && !isNewest) {
@@ -333,14 +339,14 @@ describe("hostile histories", () => {
           }
         }
       }
-      // It concerns its own topic, all of that and nothing else.
+      // A new epoch drops all entries of its own topic, and no others.
       if (event._tag === "Epoch") {
         const ofOthers = before.filter((entry) => byEntry.get(entry)!.source.topic !== event.topic)
         assert.deepStrictEqual([...held].sort(), ofOthers.sort())
       }
       if (event._tag === "Stalled") {
         for (const left of pendingOf(state)) {
-          // What is left of copies is how long they have waited.
+          // After a stall, a group of duplicates keeps only its waiting time.
           if (left.isCopy && left.stale.size === 0) continue
           assert.isTrue(left.source.topic !== event.topic || left.lastProgress > event.before || isUntaken(left))
         }
@@ -348,13 +354,13 @@ describe("hostile histories", () => {
           outputs.every((output) => output._tag !== "AskAgain" || output.source.topic === event.topic)
         )
       }
-      // One permit an entry, in the step in which it arrived.
+      // Each entry's permits are returned in the step in which it arrived.
       const cost = event._tag === "Chunk" ? event.batchSize : 0
       assert.strictEqual(permitsOf(outputs), cost)
-      // Every entry is in one place: held once, or gone.
+      // Every entry is either held exactly once, or has left in an output.
       assert.strictEqual(held.length, here.size)
       assert.isTrue(held.every((entry) => here.has(entry)))
-      // The limits hold, and the sums are those of what is held.
+      // The limits hold, and the byte counts match the held chunks.
       assertSums(state)
       const { maxPendingChunkBytes, maxPendingChunkedMessages } = config
       const isOver = maxPendingChunkBytes > 0 && ChunkAssembly.pendingBytes(state) > maxPendingChunkBytes
@@ -368,13 +374,13 @@ describe("hostile histories", () => {
         assert.isTrue(maxPendingChunkedMessages === 0 || pending <= maxPendingChunkedMessages)
         assert.isTrue(maxPendingChunkedMessages === 0 || tails <= maxPendingChunkedMessages)
         assert.isTrue(tails === 0 || config.onIncomplete === "deadLetter" || config.onIncomplete === "handOver")
-        // One is let through on each topic, beside what somebody reads.
+        // Above the byte budget, each topic keeps at most one message besides those being read.
         assert.isTrue(!isOver || held.filter((assembly) => !isRead(assembly)).length <= 1)
       }
-      // Nobody reads on in what is not here any more.
+      // The open streams are exactly the streamed messages that the state holds.
       const alive = pendingOf(state).filter(({ flow }) => (flow?.out ?? 0) > 0)
       assert.deepStrictEqual(alive.map(({ flow }) => flow!.id).sort(), [...flows.keys()].sort())
-      // The bytes that he has taken are his, and not here as well; no others are.
+      // The state has freed exactly the chunks that the application has read.
       for (const { flow, slots } of alive) {
         assert.strictEqual(flow!.taken, flows.get(flow!.id)!.taken)
         Slots.forEach(slots, ({ entry, heldBytes, payload }, index) => {
@@ -410,8 +416,8 @@ describe("hostile histories", () => {
         perform({ ...chunk, redeliveryCount: chunk.redeliveryCount + 1 })
       }
     }
-    // A new message gets through when what is pending has expired, whatever was before. What waits for the application
-    // doesn't expire.
+    // After any history, a new message is delivered once the pending ones have expired. Unread chunks never expire, so
+    // read them first.
     for (const flow of [...flows.keys()]) while (flows.get(flow)!.taken < flows.get(flow)!.chunks.length) take(flow)
     for (const { topic } of [source, otherSource]) perform({ _tag: "Sweep", topic, now: 1e12 })
     assert.strictEqual(pendingOf(state).length, 0)
@@ -422,7 +428,7 @@ describe("hostile histories", () => {
     }
     assert.isTrue(fresh.some(({ _tag }) => _tag === (config.streaming ? "FlowEnd" : "Deliver")))
 
-    // No state was changed by the steps after it: taken backwards, each gives what it gave.
+    // States are immutable: replaying the steps in reverse gives the same outputs.
     for (const { event, held, outputs, state } of trace.reverse()) {
       const [next, again] = step(state, event)
       assert.strictEqual(fingerprint(again), outputs)
@@ -431,7 +437,7 @@ describe("hostile histories", () => {
   }, options)
 
   it.prop(
-    "split, then step, is identity: any size, any cut, any order of arrival, any copies",
+    "splitting and assembling returns the original bytes, for any size, chunk size, order and duplicates",
     {
       size: int(1, 400),
       cut: int(1, 60),
@@ -456,7 +462,8 @@ describe("hostile histories", () => {
         const k = i % numChunks
         ;[arrivals[j], arrivals[k]] = [arrivals[k], arrivals[j]]
       })
-      // Redeliveries and copies under new entries, anywhere behind the first arrival; not of chunk 0: that is a restart.
+      // Insert redeliveries and duplicates after their originals. Chunk 0 gets no duplicate, as that would restart the
+      // message.
       copies.forEach((at, i) => {
         const chunk = arrivals[at % arrivals.length]
         const copy = i % 2 === 0 || chunk.chunkId === 0
@@ -497,7 +504,10 @@ const splitOf = (
   }
 }
 
-/** Sending by honest producers: `chunks` are written one after the other, an attempt starts anew at the first without receipt. */
+/**
+ * A burst of a correct producer: it writes `chunks` chunks. After a broken connection it resumes at the first chunk
+ * without a receipt.
+ */
 const Send = Schema.Struct({
   who: int(0, 5),
   chunks: int(1, 4),
@@ -505,7 +515,7 @@ const Send = Schema.Struct({
   acked: int(0, 3)
 })
 
-describe("honest producers and a fair broker", () => {
+describe("correct producers and a broker that redelivers", () => {
   it.prop(
     "every message arrives whole, and nothing stays in the backlog",
     {
@@ -543,9 +553,8 @@ describe("honest producers and a fair broker", () => {
           if (output._tag === "Deliver") {
             assertWhole(output)
             const who = whoOf(output.source.topic, output.producerName, output.uuid)
-            // The application nacks now and then; the entries, stale ones as well, stay in the backlog. Not under limits:
-            // copies behind the message are acknowledged by then, and if others push it out again and again on its way
-            // back, it would have needed them.
+            // Nack only without limits. With limits, later duplicates are already acknowledged, and a message that is
+            // evicted on every redelivery would have needed them.
             if (nack && config.maxPendingChunkedMessages === 0 && config.maxPendingChunkBytes === 0) {
               nack = false
               continue
@@ -560,7 +569,7 @@ describe("honest producers and a fair broker", () => {
       let at = 0
       for (const { a, kind } of arrivals) {
         now += 3
-        // An entry that was acknowledged does not come again: if the broker sends it, the session drops it.
+        // Skip acknowledged entries, which the session would drop.
         while (kind === "next" && at < topic.length && !backlog.has(at)) at++
         if (kind === "next" && at < topic.length) perform({ ...topic[at++], now })
         else if (kind === "skip") at++
@@ -571,7 +580,7 @@ describe("honest producers and a fair broker", () => {
         else nack = true
       }
       nack = false
-      // From here on the broker is fair: it delivers all that is not acknowledged, in order, once a round.
+      // From here on the broker delivers all unacknowledged entries in order, once per round.
       for (let round = 0; round < 20 && backlog.size > 0; round++) {
         now += 1e6
         perform({ _tag: "Sweep", topic: source.topic, now })
@@ -585,10 +594,10 @@ describe("honest producers and a fair broker", () => {
   )
 })
 
-/** The topic: chunks of several messages interleaved, attempts that break off and begin anew, and a last one that ends. */
+/** Builds a topic with interleaved messages and broken-off attempts. Every message has a final, complete attempt. */
 const writeHonestly = (sends: ReadonlyArray<typeof Send.Type>): Array<Chunk> => {
   const topic: Array<Chunk> = []
-  /** By message: the first chunk without a receipt, and the next one to write. */
+  /** For each message: the first chunk without a receipt, and the next chunk to write. */
   const progress = new Map<number, { acked: number; next: number }>()
   const write = (who: number): void => {
     const at = progress.get(who)!

@@ -4,21 +4,21 @@ import { Consumer, policies, source, text } from "./support.ts"
 
 describe("permits", () => {
   const paths: Array<[string, (consumer: Consumer, round: number) => void]> = [
-    ["(a) stored and completed", (c, r) => c.chunk(`a${r}`, 0, 2).chunk(`a${r}`, 1, 2)],
-    ["(b) duplicate as a new entry", (c) => c.chunk("b", 0, 3).chunk("b", 1, 3).chunk("b", 1, 3)],
-    ["(c) duplicate as the same entry", (c) => c.chunk("c", 0, 2).redeliver(0)],
-    ["(d) gap", (c, r) => c.chunk(`d${r}`, 0, 3).chunk(`d${r}`, 2, 3)],
-    ["(e) orphan tail", (c, r) => c.chunk(`e${r}`, 1, 2)],
-    ["(f) evicted", (c, r) => Array.from({ length: 11 }, (_, i) => c.chunk(`f${r}-${i}`, 0, 2))],
-    ["(g) expired", (c, r) => c.chunk(`g${r}`, 0, 2).sweep(c.now + 100_000)],
+    ["stored and completed", (c, r) => c.chunk(`a${r}`, 0, 2).chunk(`a${r}`, 1, 2)],
+    ["duplicate as a new entry", (c) => c.chunk("b", 0, 3).chunk("b", 1, 3).chunk("b", 1, 3)],
+    ["duplicate as the same entry", (c) => c.chunk("c", 0, 2).redeliver(0)],
+    ["missing middle chunk", (c, r) => c.chunk(`d${r}`, 0, 3).chunk(`d${r}`, 2, 3)],
+    ["missing first chunk", (c, r) => c.chunk(`e${r}`, 1, 2)],
+    ["evicted", (c, r) => Array.from({ length: 11 }, (_, i) => c.chunk(`f${r}-${i}`, 0, 2))],
+    ["expired", (c, r) => c.chunk(`g${r}`, 0, 2).sweep(c.now + 100_000)],
     [
-      "(k) last chunk after its message expired",
+      "last chunk after its message expired",
       (c, r) => c.chunk(`k${r}`, 0, 2).sweep(c.now + 100_000).chunk(`k${r}`, 1, 2)
     ],
     ["invalid", (c, r) => c.chunk(`i${r}`, 0, 2).chunk(`i${r}`, 1, 3)]
   ]
   for (const [name, path] of paths) {
-    it(`one an entry, 40 rounds: ${name}`, () => {
+    it(`each entry returns one permit over 40 rounds: ${name}`, () => {
       for (const onIncomplete of policies) {
         const consumer = new Consumer({ onIncomplete })
         for (let round = 0; round < 40; round++) path(consumer, round)
@@ -30,7 +30,7 @@ describe("permits", () => {
     })
   }
 
-  it("a message of 4 costs 4, an incomplete one of 2 costs 2", () => {
+  it("a message of 4 chunks returns 4 permits, and an incomplete one with 2 chunks returns 2", () => {
     const consumer = new Consumer()
     for (let chunkId = 0; chunkId < 4; chunkId++) consumer.chunk("u", chunkId, 4)
     assert.strictEqual(consumer.permits, 4)
@@ -50,7 +50,7 @@ describe("permits", () => {
 })
 
 describe("limits", () => {
-  it("one pending message: the older one is asked for again, both arrive in the end", () => {
+  it("with maxPendingChunkedMessages 1, the older message is redelivered and both arrive", () => {
     const consumer = new Consumer({ maxPendingChunkedMessages: 1 }).chunk("0", 0, 2).chunk("1", 0, 2)
     assert.deepStrictEqual(consumer.askedAgain, ["1:0"])
     assert.lengthOf(consumer.acked, 0)
@@ -58,7 +58,7 @@ describe("limits", () => {
     assert.deepStrictEqual(consumer.texts, ["chunk-1-0|chunk-1-1|", "chunk-0-0|chunk-0-1|"])
   })
 
-  it("the one without progress for longest is evicted, not the newest, not a completed one", () => {
+  it("eviction picks the pending message longest without progress", () => {
     const consumer = new Consumer({ maxPendingChunkedMessages: 2, onIncomplete: "ack" })
     consumer.chunk("a", 0, 2).chunk("b", 0, 2).chunk("b", 1, 2).chunk("c", 0, 2).chunk("d", 0, 2)
     assert.deepStrictEqual(consumer.acked, ["1:0"])
@@ -66,13 +66,13 @@ describe("limits", () => {
     assert.lengthOf(consumer.delivered, 3)
   })
 
-  it("progress counts, not the first chunk", () => {
+  it("eviction goes by the latest chunk of a message, not by its first", () => {
     const consumer = new Consumer({ maxPendingChunkedMessages: 2 })
     consumer.chunk("a", 0, 3).chunk("b", 0, 3).chunk("a", 1, 3).chunk("c", 0, 3)
     assert.deepStrictEqual(consumer.askedAgain, ["1:1"])
   })
 
-  it("the limit still works after 1,000 messages, gaps and restarts", () => {
+  it("maxPendingChunkedMessages still holds after 1,000 messages, gaps and restarts", () => {
     const consumer = new Consumer({ maxPendingChunkedMessages: 2 })
     for (let i = 0; i < 1000; i++) consumer.chunk(`m${i}`, 0, 2).chunk(`m${i}`, 1, 2)
     for (let i = 0; i < 50; i++) consumer.chunk(`x${i}`, 0, 3).chunk(`x${i}`, 2, 3).chunk(`x${i}`, 0, 3)
@@ -86,7 +86,7 @@ describe("limits", () => {
     assert.strictEqual(ChunkAssembly.pendingBytes(consumer.state), 0)
   })
 
-  it("0 is no limit", () => {
+  it("maxPendingChunkedMessages 0 and maxPendingChunkBytes 0 mean no limit", () => {
     const consumer = new Consumer({ maxPendingChunkedMessages: 0, maxPendingChunkBytes: 0 })
     for (let i = 0; i < 500; i++) consumer.chunk(`u${i}`, 0, 2, { heldBytes: 2 ** 30 })
     assert.strictEqual(consumer.pending, 500)
@@ -100,13 +100,13 @@ describe("limits", () => {
     assert.isAtMost(ChunkAssembly.pendingBytes(consumer.state), 33)
   })
 
-  it("the budget counts what a payload pins, not its length", () => {
+  it("the byte budget counts a chunk's heldBytes, not its payload length", () => {
     const consumer = new Consumer({ maxPendingChunkBytes: 100_000 })
     consumer.chunk("a", 0, 2, { heldBytes: 65_536 }).chunk("b", 0, 2, { heldBytes: 65_536 })
     assert.deepStrictEqual(consumer.reasons, ["memory_limit"])
   })
 
-  it("two uploads that would not fit together are none of each other's business while what is here does", () => {
+  it("the byte budget counts received bytes, not the declared sizes of messages", () => {
     const consumer = new Consumer({ maxPendingChunkBytes: 60 })
     for (let chunkId = 0; chunkId < 3; chunkId++) consumer.chunk("first", chunkId, 4, { payload: "0123456789" })
     consumer.chunk("second", 0, 4, { payload: "0123456789" }).chunk("first", 3, 4, { payload: "0123456789" })
@@ -115,7 +115,7 @@ describe("limits", () => {
     assert.lengthOf(consumer.incomplete, 0)
   })
 
-  it("the budget is for all topics together; one message of each is let through", () => {
+  it("the byte budget covers all topics, and keeps one message per topic", () => {
     const consumer = new Consumer({ maxPendingChunkBytes: 25 })
     const payload = "0123456789"
     for (const topic of ["a", "b", "c"]) consumer.chunk(`of ${topic}`, 0, 2, { topic, payload })
@@ -126,20 +126,20 @@ describe("limits", () => {
     assert.lengthOf(consumer.delivered, 2)
   })
 
-  it("the limit of messages is that of each topic", () => {
+  it("maxPendingChunkedMessages applies per topic", () => {
     const consumer = new Consumer({ maxPendingChunkedMessages: 1 })
     for (const topic of ["a", "b", "c"]) consumer.chunk("u", 0, 2, { topic })
     assert.strictEqual(consumer.pending, 3)
     assert.deepStrictEqual(consumer.chunk("v", 0, 2, { topic: "a" }).reasons, ["queue_full"])
   })
 
-  it("the chunk that makes a message whole evicts nobody", () => {
+  it("the chunk that completes a message evicts no other message", () => {
     const consumer = new Consumer({ maxPendingChunkBytes: 25 }).chunk("a", 0, 2).chunk("b", 0, 2).chunk("b", 1, 2)
     assert.lengthOf(consumer.incomplete, 0)
     assert.lengthOf(consumer.chunk("a", 1, 2).delivered, 2)
   })
 
-  it("one message larger than the budget is let through alone, and small ones can't starve it", () => {
+  it("a message larger than the byte budget is assembled, and small messages can't evict it", () => {
     const consumer = new Consumer({ maxPendingChunkBytes: 25 }).chunk("small", 0, 2, { payload: "0123456789" })
     for (let chunkId = 0; chunkId < 10; chunkId++) {
       consumer.chunk("giant", chunkId, 10, { payload: "0123456789" })
@@ -147,12 +147,12 @@ describe("limits", () => {
     }
     assert.strictEqual(consumer.texts[0].length, 100)
     assert.deepStrictEqual(new Set(consumer.reasons), new Set(["memory_limit"]))
-    // All small ones up to the last chunk were turned away, to come again; the one behind it found room.
+    // All small messages before the large one's last chunk were evicted. The one after it stays pending.
     assert.strictEqual(consumer.pending, 1)
     assert.strictEqual(consumer.permits, consumer.chunks)
   })
 
-  it("of two giants the one begun first wins", () => {
+  it("of two messages larger than the byte budget, the one begun first is kept", () => {
     const consumer = new Consumer({ maxPendingChunkBytes: 25 })
     for (let chunkId = 0; chunkId < 5; chunkId++) {
       consumer.now++
@@ -165,7 +165,7 @@ describe("limits", () => {
 })
 
 describe("expiry", () => {
-  it("counts from the last chunk: a slow large message is not killed while it progresses", () => {
+  it("expiry counts from the latest chunk, so a slow message survives", () => {
     const consumer = new Consumer()
     for (let chunkId = 0; chunkId < 20; chunkId++) {
       consumer.sweep(chunkId * 59_000).chunk("u", chunkId, 20, { payload: "x" })
@@ -174,14 +174,14 @@ describe("expiry", () => {
     assert.strictEqual(consumer.delivered[0].age, 19 * 59_000)
   })
 
-  it("a redelivery of what is held is no progress", () => {
+  it("redelivery of a held chunk doesn't delay the expiry", () => {
     const consumer = new Consumer().chunk("u", 0, 2)
     consumer.now = 59_000
     consumer.redeliver(0).sweep(60_000)
     assert.deepStrictEqual(consumer.reasons, ["expired"])
   })
 
-  it("a hard age limit ends also a message that progresses, and one that starts over again and again", () => {
+  it("maxIncompleteAge expires a message that keeps progressing or restarting", () => {
     const consumer = new Consumer({ maxIncompleteAge: 100_000 })
     for (let i = 0; i < 4; i++) {
       consumer.sweep(i * 30_000).chunk("slow", i, 20, { totalSize: 1000 }).chunk("again", 0, 20, { totalSize: 1000 })
@@ -191,7 +191,7 @@ describe("expiry", () => {
     assert.deepStrictEqual(consumer.reasons, ["expired", "expired"])
   })
 
-  it("after 10,000 completed ones", () => {
+  it("a message still expires after 10,000 completed messages", () => {
     const consumer = new Consumer({ expireIncompleteAfter: 200, telemetry: false })
     for (let i = 0; i < 10_000; i++) {
       consumer.chunk(`m${i}`, 0, 2, { payload: "x" }).chunk(`m${i}`, 1, 2, { payload: "x" })
@@ -200,18 +200,18 @@ describe("expiry", () => {
     assert.deepStrictEqual(consumer.incomplete.map((message) => message.uuid), ["u"])
   })
 
-  it("a restart starts the clock again", () => {
+  it("a new chunk 0 restarts the expiry time", () => {
     const consumer = new Consumer({ expireIncompleteAfter: 200 }).chunk("v", 0, 2).sweep(150).chunk("v", 0, 2)
     consumer.sweep(250).chunk("v", 1, 2)
     assert.lengthOf(consumer.delivered, 1)
   })
 
-  it("never, when it is off", () => {
+  it("expireIncompleteAfter Infinity never expires a message", () => {
     const consumer = new Consumer({ expireIncompleteAfter: Infinity }).chunk("u", 0, 2).sweep(2 * 86_400_000)
     assert.strictEqual(consumer.pending, 1)
   })
 
-  it("sweep and last chunk in the same millisecond, both orders: one outcome", () => {
+  it("a sweep and a last chunk in the same millisecond give exactly one outcome, in either order", () => {
     const late = new Consumer().chunk("u", 0, 2).sweep(60_000).chunk("u", 1, 2)
     assert.deepStrictEqual([late.delivered.length, late.incomplete.length], [0, 1])
     const early = new Consumer().chunk("u", 0, 2)
@@ -222,14 +222,14 @@ describe("expiry", () => {
     assert.strictEqual(early.permits, 2)
   })
 
-  it("a clock that jumps back neither expires nor breaks anything", () => {
+  it("a clock that jumps back expires no message", () => {
     const consumer = new Consumer()
     consumer.now = 1_000_000
     consumer.chunk("u", 0, 2).sweep(0).chunk("u", 1, 2)
     assert.strictEqual(consumer.delivered[0].age, 0)
   })
 
-  it("parts of a live message are not asked for", () => {
+  it("a sweep doesn't redeliver the chunks of a message that has not expired", () => {
     const consumer = new Consumer().chunk("u", 0, 2).sweep(2000).chunk("u", 1, 2)
     assert.lengthOf(consumer.askedAgain, 0)
     assert.lengthOf(consumer.delivered, 1)
@@ -239,7 +239,7 @@ describe("expiry", () => {
 describe("incomplete messages", () => {
   for (const onIncomplete of policies) {
     for (const cause of ["queue_full", "expired", "memory_limit", "invalid"] as const) {
-      it(`${onIncomplete} is what happens when ${cause}, and it is announced`, () => {
+      it(`onIncomplete ${onIncomplete} applies to a message given up as ${cause}, and emits an event`, () => {
         const consumer = new Consumer({
           onIncomplete,
           maxPendingChunkedMessages: cause === "queue_full" ? 1 : 10,
@@ -267,7 +267,7 @@ describe("incomplete messages", () => {
     }
   }
 
-  it("the evicted one says what it is, the others complete", () => {
+  it("an evicted message reports its reason and chunks, and the others complete", () => {
     const consumer = new Consumer({ maxPendingChunkedMessages: 2, onIncomplete: "handOver" })
     consumer.chunk("a", 1, 3, { redeliveryCount: 4 }).chunk("b", 0, 3).chunk("c", 0, 3)
     const [message] = consumer.incomplete
@@ -282,7 +282,7 @@ describe("incomplete messages", () => {
     assert.lengthOf(consumer.delivered, 2)
   })
 
-  it("nothing is acknowledged before the message, and then everything at once", () => {
+  it("no chunk is acknowledged before its message, which then lists all entries", () => {
     const consumer = new Consumer().chunk("u", 0, 3).chunk("u", 1, 3).redeliver(0).chunk("u", 1, 3)
     assert.lengthOf(consumer.acked, 0)
     consumer.chunk("u", 2, 3)
@@ -292,7 +292,7 @@ describe("incomplete messages", () => {
 })
 
 describe("telemetry", () => {
-  it("counters: received, discarded with its reason, expired with what had come", () => {
+  it("received, discarded and expired events carry their counts and reasons", () => {
     const consumer = new Consumer({ maxPendingChunkedMessages: 1 })
     consumer.chunk("w", 0, 3).chunk("w", 1, 3).chunk("w", 2, 3)
     assert.deepStrictEqual(consumer.events.map((event) => event._tag), [
@@ -327,7 +327,7 @@ describe("telemetry", () => {
     ])
   })
 
-  it("restarts, late chunks and epochs are announced", () => {
+  it("restarts, late chunks and new epochs emit a discard event with that reason", () => {
     const consumer = new Consumer().chunk("u", 0, 2).chunk("u", 0, 2).chunk("u", 1, 2).chunk("u", 1, 2).chunk("v", 0, 2)
     consumer.epoch()
     const reasons = consumer.events.flatMap((event) =>
@@ -336,7 +336,7 @@ describe("telemetry", () => {
     assert.deepStrictEqual(reasons, ["restarted", "late", "epoch"])
   })
 
-  it("nothing is made when nobody listens", () => {
+  it("the reducer emits no events with telemetry off", () => {
     const consumer = new Consumer({ telemetry: false }).chunk("u", 0, 2).chunk("u", 0, 2).chunk("u", 1, 2).chunk(
       "u",
       1,
@@ -348,7 +348,7 @@ describe("telemetry", () => {
 })
 
 describe("cost", () => {
-  it("a step costs the same late in a message as early: 16,384 chunks, and all of them redelivered", () => {
+  it("a step's cost doesn't grow with the chunk count, for 16,384 chunks delivered twice", () => {
     const consumer = new Consumer({ telemetry: false })
     const run = consumer.step
     const payload = new Uint8Array(1)
@@ -377,7 +377,7 @@ describe("cost", () => {
     const [, outputs] = run(state, chunk(16_383))
     const millis = (process.cpuUsage().user - started) / 1000
     assert.strictEqual(outputs[0]._tag, "Deliver")
-    // About 60 ms on a slow machine. Copying the slots a chunk would be over 1,000.
+    // This takes about 60 ms on a slow machine. Copying all slots for each chunk would take over 1,000.
     assert.isBelow(millis, 700)
   })
 })

@@ -28,7 +28,7 @@ const chunkOf = (fields: Partial<ChunkAssembly.Chunk<string>>): ChunkAssembly.Ch
   ...fields
 })
 
-/** A consumer that places each chunk, and joins what is whole. */
+/** A receiver that copies each chunk into its assembly buffer, and joins complete messages. */
 const receiver = () => {
   const step = ChunkAssembly.step(config)
   let state: ChunkAssembly.State<string> = ChunkAssembly.initial
@@ -58,7 +58,7 @@ describe("ChunkPlacement", () => {
     assert.deepStrictEqual(payload, Uint8Array.of(2))
   })
 
-  it("chunks that come in order lie in the message's buffer, and are not copied again", () => {
+  it("in-order chunks go into the message's buffer, and are not copied again", () => {
     const receive = receiver()
     const content = contentOf("u", 100)
     const numChunks = 4
@@ -71,7 +71,7 @@ describe("ChunkPlacement", () => {
     assert.deepStrictEqual(last!.message, content)
   })
 
-  it("the buffer is made when a sixteenth of the message is here, whatever its header says", () => {
+  it("the assembly buffer is allocated only when a sixteenth of the declared size has arrived", () => {
     const totalSize = 2 ** 30
     const numChunks = 2 ** 14
     const size = totalSize / numChunks
@@ -84,14 +84,14 @@ describe("ChunkPlacement", () => {
     assert.isBelow(process.memoryUsage().arrayBuffers - before, size)
     const placed = receive({ chunkId: numChunks / 16 - 1, numChunks, totalSize, payload }).payload
     assert.strictEqual(placed.buffer.byteLength, totalSize)
-    // One is enough.
+    // Later chunks use the same buffer.
     assert.strictEqual(
       receive({ chunkId: numChunks / 16, numChunks, totalSize, payload }).payload.buffer,
       placed.buffer
     )
   })
 
-  it("no buffer for headers that can't be true", () => {
+  it("no assembly buffer is allocated for invalid chunk metadata", () => {
     const payload = new Uint8Array(10)
     for (
       const lie of [
@@ -112,7 +112,7 @@ describe("ChunkPlacement", () => {
   })
 
   it.prop(
-    "the bytes are right: any size, any cut, any order, copies of other cuts between them",
+    "the assembled bytes are correct for any size and order, with stray chunks of other chunk sizes",
     {
       size: int(2, 400),
       cut: int(1, 60),
@@ -141,7 +141,7 @@ describe("ChunkPlacement", () => {
         const stray = chunksOf(cut)[chunkId]
         if (stray !== undefined && stray.numChunks > 1) arrivals.splice(at % (arrivals.length + 1), 0, stray)
       }
-      // Once more in order, should a stray one have ended the first attempt.
+      // Send all chunks again in order, in case a stray chunk ended the first attempt.
       for (const chunk of [...arrivals, ...chunksOf(cut)]) {
         const { message } = receive(chunk)
         if (message !== undefined) assert.deepStrictEqual(message, content)

@@ -1,6 +1,6 @@
 /**
- * A uuid that is used again. Other clients make it of the producer's name and the sequence id, and a producer that keeps its
- * name may begin at 0 after a restart: then another message has the uuid of one that is still on the topic.
+ * Reused chunk uuids. Other clients build the uuid from the producer name and the sequence id, which may restart at 0.
+ * A new message then has the uuid of one that is still on the topic.
  */
 import { assert, describe, it } from "@effect/vitest"
 import * as Schema from "effect/Schema"
@@ -16,8 +16,8 @@ const size = 9
 type Chunk = ChunkAssembly.Chunk<string>
 
 /**
- * The topic: messages of one uuid and one size, one behind the other. Of some only the first `written` chunks were.
- * With `differFrom` all have one publish time, and the same bytes in front of that chunk.
+ * Builds a topic of consecutive messages with one uuid and one size. Only the first `written` chunks of each are
+ * stored. With `differFrom` all share one publish time, and their bytes before that chunk.
  */
 const write = (
   messages: ReadonlyArray<{ readonly written: number; readonly stamped: boolean }>,
@@ -34,7 +34,7 @@ const write = (
     chunkId,
     numChunks: count,
     totalSize: size,
-    // One time for all of a message, or (as F# has it) one for each chunk.
+    // One publish time per message, or one per chunk as in the F# client.
     publishTime: differFrom === undefined ? 1000 * n + (stamped ? chunkId : 0) : 0,
     checksum: chunkId < (differFrom ?? 0) ? chunkId : 10 * n + chunkId,
     isPlain: true,
@@ -49,7 +49,7 @@ const write = (
 
 describe("a uuid that is used again", () => {
   it.prop(
-    "every message that was written whole arrives, with its own bytes",
+    "every completely written message arrives with its own bytes, although all share a uuid",
     {
       messages: Schema.Array(Schema.Struct({ written: Schema.Literals([1, 2, 3, 3, 3]), stamped: Schema.Boolean })),
       // What happens before the next new entry is delivered.
@@ -69,7 +69,7 @@ describe("a uuid that is used again", () => {
       let state: ChunkAssembly.State<string> = ChunkAssembly.initial
       let now = 0
       let nacks = 0
-      /** What was asked for: it comes in the order of the topic, as a broker sends it. */
+      /** The entries requested for redelivery. A broker sends them in topic order. */
       let asked: Array<ReadonlyArray<string>> = []
 
       const perform = (event: ChunkAssembly.Event<string>): void => {
@@ -79,7 +79,7 @@ describe("a uuid that is used again", () => {
           if (output._tag === "AskAgain") asked.push(output.entries.map(id))
           if (output._tag === "AckStale") { for (const entry of output.entries) backlog.delete(id(entry)) }
           if (output._tag !== "Deliver") continue
-          // Chunks with equal checksums are equal, whichever message they are of.
+          // Chunks before `differFrom` are equal in all messages, so they may come from any of them.
           const own = output.metadata.slice(differFrom)
           assert.strictEqual(new Set(own).size, 1, `mixed of ${output.metadata}`)
           const written = topic.filter(({ metadata }) => metadata === own[0]).map(({ payload }) => payload)

@@ -28,7 +28,7 @@ describe("sending", () => {
   const topic = Topic.make(topicName, { codec: Codec.bytes })
   const bytes = (size: number) => new Uint8Array(size)
 
-  it.effect("batching and chunking by accident, or chunks on a non-persistent topic: typed errors", () =>
+  it.effect("sending chunk fails with InvalidConfigError with batching options or on a non-persistent topic", () =>
     Effect.gen(function*() {
       const { producer } = yield* start()
       const options = { topic, sending: "chunk", batching: { maxMessages: 10 } } as unknown as Producer.Options<
@@ -43,7 +43,7 @@ describe("sending", () => {
         maxMessageSize: 10
       }))
       assert.strictEqual(volatile.reason._tag, "InvalidConfigError")
-      // The explicit choice of both, in order.
+      // sending "auto" allows both, and chunks only the large message.
       const auto = yield* producer({ topic, sending: "auto", maxMessageSize: 10 })
       const sending = yield* Effect.forkChild(auto.sendAll([bytes(1), bytes(1), bytes(100), bytes(1)]), {
         startImmediately: true
@@ -54,7 +54,7 @@ describe("sending", () => {
       assert.deepStrictEqual(isChunked, [false, false, true, false])
     }))
 
-  it.effect("more chunks than places where a full queue fails: it counts once, and everything comes back", () =>
+  it.effect("a chunked message counts once against maxPendingMessages, and frees its slot and memory", () =>
     Effect.gen(function*() {
       const { broker, client, producer } = yield* start({ client: { memoryLimit: 10_000 } })
       const it = yield* producer({
@@ -67,7 +67,7 @@ describe("sending", () => {
       yield* it.send(bytes(1))
       yield* it.send(bytes(1000))
       assert.lengthOf(broker.entries(topicName), 1 + 56)
-      // Ten without receipts fill it; the next one is refused, and no chunk of it is written.
+      // Ten messages without receipts fill the queue. The next is refused before any chunk is written.
       broker.withholdReceipts()
       broker.clearLog()
       const ten = yield* Effect.forkChild(
@@ -88,7 +88,7 @@ describe("sending", () => {
     }))
 
   for (const maxMessageSize of [1024, 10_240, 5_242_880]) {
-    it.effect(`100 KiB where the broker takes ${maxMessageSize} bytes, and is slow to answer`, () =>
+    it.effect(`sends 100 KiB within memoryLimit to a slow broker with maxMessageSize ${maxMessageSize}`, () =>
       Effect.gen(function*() {
         const { broker, client, producer } = yield* start({
           broker: { maxMessageSize },
@@ -115,14 +115,14 @@ describe("sending", () => {
       }))
   }
 
-  it.effect("plain and chunked, stored, too large, timed out, closed: all memory comes back", () =>
+  it.effect("memory is released after plain and chunked sends succeed, are refused, time out or are closed", () =>
     Effect.gen(function*() {
       const { broker, client, producer } = yield* start({ client: { memoryLimit: 64 * 1024 } })
       const scope = yield* Scope.make()
       const options = { topic, maxMessageSize: 1000, sendTimeout: "1 second" } as const
       const it = yield* Scope.provide(producer({ ...options, sending: "auto" }), scope)
       const sizes = Array.from({ length: 40 }, (_, i) => [10, 5000, 900, 30_000][i % 4])
-      /** Sends them all at once; how many were stored. */
+      /** Sends all messages concurrently, and returns how many were stored. */
       const all = (properties: string) =>
         Effect.forEach(
           sizes,
@@ -133,7 +133,7 @@ describe("sending", () => {
         ).pipe(Effect.map((exits) => exits.filter(Exit.isSuccess).length))
       const storing = yield* Effect.forkChild(all("x".repeat(6 * 1024 * 1024)), { startImmediately: true })
       yield* TestClock.adjust("500 millis")
-      // Every fifth has properties that no entry takes.
+      // Every fifth message has properties too large for an entry.
       assert.strictEqual(yield* Fiber.join(storing), 32)
       assert.strictEqual(yield* client.memoryUsed, 0)
       broker.on("SEND", "always", TestBroker.drop)
@@ -154,7 +154,7 @@ describe("sending", () => {
 })
 
 describe("permits", () => {
-  it.effect("a chunked message of four costs four, an incomplete one of two 2, a plain one 1, a batch of three 3", () =>
+  it.effect("the consumer returns one permit per chunk, per plain message and per message of a batch", () =>
     Effect.gen(function*() {
       const { batch, broker, chunk, consume, plain } = yield* stage()
       const consumer = yield* consume({
@@ -162,7 +162,7 @@ describe("permits", () => {
         deliverIncomplete: true,
         chunks: { maxPendingChunkedMessages: 1 }
       })
-      /** What was given back since the last look. */
+      /** The permits returned since the last call. */
       let seen = 0
       const givenBack = () => {
         const all = flowsOf(broker).slice(1).reduce((sum, n) => sum + n, 0)
@@ -176,7 +176,7 @@ describe("permits", () => {
       yield* take(1)
       assert.strictEqual(givenBack(), 4)
       for (const id of [0, 1]) chunk("half", id, four)
-      // Pushes the other one out; itself it costs 1, and its second chunk makes it whole.
+      // This chunk evicts the half message, and uses one permit itself.
       chunk("next", 0, two)
       yield* take(1)
       assert.strictEqual(givenBack(), 2 + 1)
@@ -192,7 +192,7 @@ describe("permits", () => {
       assertPermits(broker, 2)
     }))
 
-  it.effect("forty whole messages through a window of ten", () =>
+  it.effect("40 chunked messages pass through a receiver queue of 10", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume, plain } = yield* stage()
       const consumer = yield* consume({ receiverQueueSize: 10 })
@@ -206,7 +206,7 @@ describe("permits", () => {
 })
 
 describe("limits", () => {
-  it.effect("one at a time, acknowledged when pushed out: the first is lost, the second whole, a late tail is gone", () =>
+  it.effect("onIncomplete ack acknowledges an evicted message and its late chunk, and the other message arrives", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* stage()
       const consumer = yield* consume({
@@ -224,7 +224,7 @@ describe("limits", () => {
       assert.strictEqual(broker.backlog(topicName, "s"), 2)
     }))
 
-  it.effect("one at a time, asked for again when pushed out: both arrive in the end", () =>
+  it.effect("an evicted message is redelivered after nackDelay, and both messages arrive", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* stage()
       const consumer = yield* consume({
@@ -242,7 +242,7 @@ describe("limits", () => {
       assertPermits(broker, 1000)
     }))
 
-  it.effect("the sweep still works behind a thousand whole messages", () =>
+  it.effect("the sweep still expires a message after 1,000 completed ones", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* stage()
       const consumer = yield* consume({
@@ -257,12 +257,12 @@ describe("limits", () => {
     }))
 })
 
-describe("entries that come again", () => {
-  it.effect("chunk 0 redelivered with its message half assembled is neither a restart nor acknowledged", () =>
+describe("redelivered chunks", () => {
+  it.effect("redelivered chunks of a half-assembled message are not acknowledged early, and the message completes", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* stage()
       const consumer = yield* consume({ type: "shared", receiverQueueSize: 10, nackDelay: "1 second" })
-      // A consumer that leaves gives its entries back: the first one has them a second time.
+      // redeliverUnacknowledged brings these two chunks a second time.
       for (const id of [0, 1]) chunk("u", id, three)
       yield* settle
       yield* consumer.redeliverUnacknowledged
@@ -284,7 +284,7 @@ describe("encrypted", () => {
   const tag = "t".repeat(16)
   const sealed = { encryptionKeys: [{ key: "k", value: new Uint8Array(8) }] }
 
-  it.effect("chunks that can't be decrypted: one message, visible as such, all its bytes, no decompression", () =>
+  it.effect("chunks that can't be decrypted arrive as one undecodable message with all its bytes", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume, plain } = yield* stage()
       const consumer = yield* consume({ receiverQueueSize: 10, type: "shared", nackDelay: "1 day" })

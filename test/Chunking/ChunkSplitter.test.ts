@@ -18,7 +18,7 @@ const rangesOf = (total: number, chunkSize: number): Array<ChunkSplitter.Range> 
 const between = (minimum: number, maximum: number) => Schema.Int.check(Schema.isBetween({ minimum, maximum }))
 
 describe("ChunkSplitter", () => {
-  it("cuts at the boundary: limit - 1, limit and 0 bytes go whole", () => {
+  it("a payload of up to one chunk size stays unchunked, and one byte more makes two chunks", () => {
     const limit = sizeFor(5 * 1024 * 1024)
     const counts = [limit - 1, limit, limit + 1, 2 * limit, 2 * limit + 1, 0].map((total) =>
       ChunkSplitter.chunkCount(total, limit)
@@ -32,7 +32,7 @@ describe("ChunkSplitter", () => {
     ])
   })
 
-  it("every size from 1 to 50 with chunks of 18 bytes", () => {
+  it("splits every size from 1 to 50 into full chunks of 18 bytes and a rest", () => {
     for (let total = 1; total <= 50; total++) {
       const ranges = rangesOf(total, 18)
       assert.strictEqual(ranges.length, total <= 18 ? 1 : total <= 36 ? 2 : 3)
@@ -40,7 +40,7 @@ describe("ChunkSplitter", () => {
     }
   })
 
-  it("a big property makes room, metadata that fills the entry is refused with its size", () => {
+  it("large properties shrink the chunks, and metadata that fills the entry fails with MetadataTooLarge", () => {
     const max = 5_242_880
     const withProperty = (size: number): MessageMetadataInput => ({
       ...plain,
@@ -62,13 +62,13 @@ describe("ChunkSplitter", () => {
     }
   })
 
-  it("one byte of room is enough, none is not", () => {
+  it("chunkSize needs at least one byte for payload beside the metadata", () => {
     const size = ChunkSplitter.metadataSize(plain)
     assert.strictEqual(sizeFor(size + 1), 1)
     assert.isTrue(Result.isFailure(ChunkSplitter.chunkSize({ maxMessageSize: size, metadata: plain })))
   })
 
-  it("small broker limits", () => {
+  it("chunkSize is the broker's limit minus the metadata size", () => {
     for (const max of [1024, 10_240, 5_242_880]) {
       const size = sizeFor(max)
       assert.strictEqual(size, max - ChunkSplitter.metadataSize(plain))
@@ -76,7 +76,7 @@ describe("ChunkSplitter", () => {
     }
   })
 
-  it("the option makes chunks smaller, never larger than the broker takes", () => {
+  it("the producer's maxMessageSize makes chunks smaller, but never larger than the broker's limit", () => {
     const room = sizeFor(10_240)
     assert.strictEqual(sizeFor(10_240, plain, 1024), 1024)
     assert.strictEqual(sizeFor(10_240, plain, 1_000_000), room)
@@ -107,7 +107,7 @@ describe("ChunkSplitter", () => {
   })
 
   it.prop(
-    "a chunk that has arrived has its message's producer name and keys, and Key_Shared subscriptions don't part the chunks",
+    "all chunks share one Key_Shared key, and restore brings back the producer name and keys",
     {
       producerName: Schema.String.check(Schema.makeFilter((name) => name.isWellFormed())),
       sequenceId: between(0, Number.MAX_SAFE_INTEGER),
@@ -135,7 +135,7 @@ describe("ChunkSplitter", () => {
     }
   )
 
-  it("encryption: one key list a chunk, and room for keys, IV and tag", () => {
+  it("encrypted chunks each get their own metadata, with space for keys, IV and tag", () => {
     const keys = [{ key: "k", value: new Uint8Array(200) }]
     const base: MessageMetadataInput = { ...plain, encryptionKeys: keys, encryptionAlgo: "AES/GCM" }
     const chunks = [0, 1, 2].map((chunkId) =>
@@ -150,14 +150,14 @@ describe("ChunkSplitter", () => {
     assert.isAtMost(sealed.length + sizeFor(1000, base) + 16, 1000)
   })
 
-  it("a message longer than the protocol can say is refused before it is cut", () => {
+  it("split refuses a message above the protocol's limit with MessageTooLarge", () => {
     const refused = ChunkSplitter.split({ total: ChunkSplitter.maxTotalSize + 1, chunkSize: 5_000_000 })
     assert.isTrue(Result.isFailure(refused) && refused.failure.kind === "MessageTooLarge")
     assert.strictEqual(rangesOf(ChunkSplitter.maxTotalSize, 5_000_000).length, 430)
   })
 
   it.prop(
-    "metadataSize is what the metadata of any chunk can reach, exactly",
+    "metadataSize is the exact upper bound of any chunk's metadata",
     {
       producer: Schema.String,
       key: Schema.NullOr(Schema.String),
@@ -191,7 +191,7 @@ describe("ChunkSplitter", () => {
   )
 
   it.prop(
-    "ranges follow each other, cover everything, and all but the last are full",
+    "chunk ranges are contiguous and cover the message, and all but the last are full",
     { total: between(0, 2000), chunkSize: between(1, 300) },
     ({ chunkSize, total }) => {
       const ranges = rangesOf(total, chunkSize)

@@ -1,6 +1,6 @@
 /**
- * What the tests of chunk assembly share: messages whose bytes are known, a consumer without a network, and a fingerprint
- * of outputs.
+ * Helpers for the chunk assembly tests: messages with known bytes, a consumer without a network, and a fingerprint of
+ * outputs.
  */
 import { assert } from "@effect/vitest"
 import * as HashMap from "effect/HashMap"
@@ -26,7 +26,7 @@ export const text = (bytes: ReadonlyArray<Uint8Array>): string => Buffer.concat(
 
 export const id = (entry: EntryId): string => `${entry.ledgerId}:${entry.entryId}`
 
-/** Bytes that no other name gives, so that a mix of two messages shows. */
+/** Pseudo-random bytes seeded by a name, so that a mix of two messages is detected. */
 export const contentOf = (name: string, length: number): Uint8Array => {
   let seed = 17
   for (const letter of name) seed = (seed * 31 + letter.charCodeAt(0)) >>> 0
@@ -39,7 +39,7 @@ export const piece = (content: Uint8Array, chunkSize: number, index: number): Ui
   return content.subarray(start, end)
 }
 
-/** Everything that outputs say, as text: equal texts are equal outputs. */
+/** Serializes reducer outputs, so that they can be compared as text. */
 export const fingerprint = (outputs: ReadonlyArray<ChunkAssembly.Output<unknown>>): string =>
   JSON.stringify(
     outputs,
@@ -51,7 +51,7 @@ export const fingerprint = (outputs: ReadonlyArray<ChunkAssembly.Output<unknown>
 export const pendingOf = <M>(state: ChunkAssembly.State<M>): Array<Assembly<M>> =>
   Array.from(HashMap.values(state.topics)).flatMap(({ pending }) => Array.from(HashMap.values(pending)))
 
-/** Entries that the state holds, one by one: in slots, and as stale copies. */
+/** All entries that the state holds, stale duplicates included. */
 export const heldEntries = (state: ChunkAssembly.State<unknown>): Array<string> => {
   const held: Array<string> = []
   for (const assembly of pendingOf(state)) {
@@ -61,7 +61,7 @@ export const heldEntries = (state: ChunkAssembly.State<unknown>): Array<string> 
   return held
 }
 
-/** The sums that the state keeps, added up again from what it holds. */
+/** Asserts that the state's byte and chunk counts match the chunks that it holds. */
 export const assertSums = (state: ChunkAssembly.State<unknown>): void => {
   const wrong: Array<string> = []
   let bytes = 0
@@ -75,7 +75,7 @@ export const assertSums = (state: ChunkAssembly.State<unknown>): void => {
       payload += chunk.payload.length
       count++
     })
-    // What the application has taken is not here any more.
+    // The payloads of chunks that the application has read are freed.
     const isRight = isRead(assembly) ? assembly.payloadBytes >= payload : assembly.payloadBytes === payload
     if (assembly.heldBytes !== held || !isRight || assembly.slots.count !== count) {
       wrong.push(`sums of ${assembly.uuid}`)
@@ -104,26 +104,26 @@ export interface ChunkInput {
 }
 
 /**
- * A consumer without a network: scripts are lines like `chunk("u0", 0, 3)`, each one entry, numbered from 0 in ledger 1.
- * The payload of a chunk is `chunk-<uuid>-<chunkId>|` unless the script says otherwise.
+ * Drives the reducer like a consumer, without a network. Each call such as `chunk("u0", 0, 3)` is one entry, numbered
+ * from 0 in ledger 1. A chunk's payload is `chunk-<uuid>-<chunkId>|` by default.
  */
 export class Consumer {
   readonly step: ReturnType<typeof ChunkAssembly.step>
   state: ChunkAssembly.State<string> = ChunkAssembly.initial
   now = 0
   chunks = 0
-  /** Given back at once, and with messages. */
+  /** All returned permits, whether returned at once or with a message. */
   permits = 0
   readonly delivered: Array<ChunkAssembly.Deliver<string>> = []
   readonly incomplete: Array<ChunkAssembly.Incomplete<string>> = []
   readonly acked: Array<string> = []
   readonly askedAgain: Array<string> = []
   readonly events: Array<ConsumerChunkEvent> = []
-  /** Chunks that were handed out before their message was whole, by attempt. */
+  /** The emitted chunks of streamed messages, by stream id. */
   readonly flows = new Map<number, ReadonlyArray<ChunkAssembly.Chunk<string>>>()
   readonly ended: Array<ChunkAssembly.FlowEnd<string>> = []
   readonly lost: Array<ChunkAssembly.FlowLost> = []
-  /** Of the last event. */
+  /** The outputs of the last event. */
   outputs: ReadonlyArray<ChunkAssembly.Output<string>> = []
   private nextEntry = 0n
   private readonly log: Array<ChunkAssembly.Chunk<string>> = []
@@ -132,7 +132,7 @@ export class Consumer {
     this.step = ChunkAssembly.step({ ...ChunkAssembly.defaultConfig, gathersCopies: true, telemetry: true, ...config })
   }
 
-  /** A new entry. */
+  /** Feeds a chunk in a new entry. */
   chunk(uuid: string, chunkId: number, numChunks: number, input: ChunkInput = {}): this {
     const payload = Buffer.from(input.payload ?? `chunk-${uuid}-${chunkId}|`)
     const entry = input.entry ?? { ledgerId: 1n, entryId: this.nextEntry++ }
@@ -159,13 +159,13 @@ export class Consumer {
     return this.event(chunk)
   }
 
-  /** An entry of before, by the order in which they came. */
+  /** Redelivers an earlier entry, given by its order of arrival. */
   redeliver(index: number): this {
     const chunk = this.log[index]
     return this.event({ ...chunk, redeliveryCount: chunk.redeliveryCount + 1, now: this.now })
   }
 
-  /** The application takes a chunk of the latest attempt. */
+  /** Reads a chunk of the latest streamed message. */
   take(chunkId: number): this {
     const flow = Math.max(...this.flows.keys())
     const { producerName, source: { topic }, uuid } = this.flows.get(flow)![0]
@@ -236,7 +236,7 @@ export class Consumer {
     return pendingOf(this.state).filter(({ isTail }) => !isTail).length
   }
 
-  /** The payloads that were delivered, and the ones handed out incomplete, as text. */
+  /** The payloads of the delivered messages, as text. */
   get texts(): Array<string> {
     return this.delivered.map((message) => text(message.payloads))
   }
@@ -245,7 +245,7 @@ export class Consumer {
     return this.incomplete.map((message) => message.reason)
   }
 
-  /** The entries that an acknowledgement of a message names. */
+  /** The entries that acknowledging this message would cover. */
   acknowledged(message: ChunkAssembly.Parts<unknown>): Array<string> {
     return [...message.stale, ...message.entries].map(id).sort()
   }

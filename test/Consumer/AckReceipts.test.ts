@@ -1,6 +1,4 @@
-/**
- * Acknowledgements that the broker confirms, of single messages of a batch, and by id alone.
- */
+/** Ack receipts, batch index acknowledgements, and acknowledging by id. */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Exit, Fiber, Result, Scope } from "effect"
 import { TestClock } from "effect/testing"
@@ -29,8 +27,8 @@ const numbers = (count: number) => Array.from({ length: count }, (_, i) => Strin
 
 const start = <A, E, R>(effect: Effect.Effect<A, E, R>) => Effect.forkChild(effect, { startImmediately: true })
 
-describe("receipts", () => {
-  it.effect("ack waits for the broker's word, all of a group for one; the commands carry a request id", () =>
+describe("ackReceipt", () => {
+  it.effect("with ackReceipt, a group of acks waits for one ACK command's confirmation", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume, plain } = yield* stage()
       const consumer = yield* consume({ type: "shared", ackReceipt: true })
@@ -49,7 +47,7 @@ describe("receipts", () => {
       assert.strictEqual(acksOf(broker).length, 1)
     }))
 
-  it.effect("who observes an acknowledgement may throw: the others of its group are answered all the same", () =>
+  it.effect("a throwing observer of one ack doesn't keep the group's other acks from completing", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ type: "shared", ackReceipt: true })
@@ -70,7 +68,7 @@ describe("receipts", () => {
       assert.strictEqual(broker.connectionCount, 1)
     }))
 
-  it.effect("the same cumulative acknowledgement twice, and a message acknowledged twice: both are answered", () =>
+  it.effect("with ackReceipt, a repeated ack or ackCumulative is confirmed again", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ ackReceipt: true, ackGrouping: { maxDelay: 0 } })
@@ -84,7 +82,7 @@ describe("receipts", () => {
       assertAllAcked(broker)
     }))
 
-  it.effect("the broker says no: a typed error, and acknowledging again sends again", () =>
+  it.effect("a refused ack fails with the broker's error, and can be repeated", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ ackReceipt: true, ackGrouping: { maxDelay: 0 } })
@@ -98,7 +96,7 @@ describe("receipts", () => {
       assertAllAcked(broker)
     }))
 
-  it.effect("the broker doesn't answer: a timeout, and the acknowledgement goes again by itself", () =>
+  it.effect("an unanswered ack fails with TimeoutError, and is resent automatically", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ ackReceipt: true, ackGrouping: { maxDelay: 0 } })
@@ -116,7 +114,7 @@ describe("receipts", () => {
       assertAllAcked(broker)
     }))
 
-  it.effect("the connection is lost under it: sent again before the first FLOW, and answered then", () =>
+  it.effect("an ack lost with its connection is resent before the first FLOW, and then completes", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ type: "shared", ackReceipt: true, ackGrouping: { maxDelay: 0 } })
@@ -133,13 +131,13 @@ describe("receipts", () => {
       yield* Fiber.join(second)
       const types = broker.commands.filter(({ connection }) => connection === 2).map(({ type }) => type)
       assert.isBelow(types.indexOf("ACK"), types.indexOf("FLOW"))
-      // Neither lost nor handed over once more.
+      // The acknowledged messages are not redelivered.
       assert.deepStrictEqual(yield* rest(consumer), ["a"])
       yield* consumer.ack(a)
       assertAllAcked(broker)
     }))
 
-  it.effect("no connection for a long time: a timeout that says so; the acknowledgement is sent all the same", () =>
+  it.effect("an ack during a long outage fails with TimeoutError, and is still sent after the reconnect", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ ackReceipt: true })
@@ -158,7 +156,7 @@ describe("receipts", () => {
       assertAllAcked(broker)
     }))
 
-  it.effect("closing waits for the answers; without a connection it doesn't, and says so", () =>
+  it.effect("closing waits for ack receipts, and fails them with AlreadyClosedError when disconnected", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       for (const connected of [true, false]) {
@@ -183,7 +181,7 @@ describe("receipts", () => {
       }
     }))
 
-  it.effect("nobody waits for receipts: what a topic that is unloaded didn't read is told again all the same", () =>
+  it.effect("without ackReceipt, an ack lost in a topic unload is still resent", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ type: "shared" })
@@ -199,7 +197,7 @@ describe("receipts", () => {
       assertAllAcked(broker)
     }))
 
-  it.effect("a broker from before receipts isn't asked for any: ack waits until it is sent", () =>
+  it.effect("on a broker without ack receipts, ack completes when the command is sent", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       broker.on(
@@ -218,7 +216,7 @@ describe("receipts", () => {
       assertAllAcked(broker)
     }))
 
-  it.effect("a batch's message that isn't its last has nothing to wait for; its last one waits", () =>
+  it.effect("without batchIndexAck, only the last ack of a batch waits for a receipt", () =>
     Effect.gen(function*() {
       const { batch, broker, consume } = yield* stage()
       const consumer = yield* consume({ ackReceipt: true, ackGrouping: { maxDelay: 0 } })
@@ -239,8 +237,8 @@ const setsOf = (broker: TestBroker.TestBroker) =>
     )
   )
 
-describe("single messages of a batch", () => {
-  it.effect("the ack set names what is left; the last one goes by the entry alone", () =>
+describe("batchIndexAck", () => {
+  it.effect("batchIndexAck sends an ack set of the remaining messages, and a plain id for the last", () =>
     Effect.gen(function*() {
       const { batch, broker, consume } = yield* stage({ batchIndexAcks: true })
       const consumer = yield* consume({ type: "shared", batchIndexAck: true })
@@ -256,7 +254,7 @@ describe("single messages of a batch", () => {
       assertAllAcked(broker)
     }))
 
-  it.effect("after a nack only the rest comes again, at the rest's price in permits; and after a reconnect", () =>
+  it.effect("with batchIndexAck, a nack or reconnect redelivers only the unacknowledged messages of a batch", () =>
     Effect.gen(function*() {
       const { batch, broker, consume } = yield* stage({ batchIndexAcks: true })
       const consumer = yield* consume({
@@ -273,7 +271,7 @@ describe("single messages of a batch", () => {
       const again = yield* receive(consumer, 5)
       assert.deepStrictEqual(valuesOf(again), numbers(70).slice(65))
       assert.deepStrictEqual(yield* rest(consumer), [])
-      // It starts from what the broker said is left.
+      // The next ack set builds on the ack set that the broker sent.
       yield* consumer.ack(again[0])
       yield* consumer.flushAcks
       yield* settle
@@ -287,7 +285,7 @@ describe("single messages of a batch", () => {
       assertPermits(broker, 20)
     }))
 
-  it.effect("acknowledged while disconnected, and those that got lost with a connection", () =>
+  it.effect("batch index acks are sent after a reconnect, whether made offline or lost in flight", () =>
     Effect.gen(function*() {
       const { batch, broker, consume } = yield* stage({ batchIndexAcks: true })
       const consumer = yield* consume({ batchIndexAck: true, ackReceipt: true, ackGrouping: { maxDelay: 0 } })
@@ -303,7 +301,7 @@ describe("single messages of a batch", () => {
       assert.deepStrictEqual(yield* rest(consumer), ["1", "2", "4"])
     }))
 
-  it.effect("between consumers: the entry is done when all its messages are, whoever acknowledged them", () =>
+  it.effect("with batchIndexAck, a second consumer gets and completes the rest of a batch", () =>
     Effect.gen(function*() {
       const { batch, broker, consume } = yield* stage({ batchIndexAcks: true })
       const options = { type: "shared", batchIndexAck: true, ackGrouping: { maxDelay: 0 } } as const
@@ -320,7 +318,7 @@ describe("single messages of a batch", () => {
       assertAllAcked(broker)
     }))
 
-  it.effect("cumulative in the middle of a batch: all before it, and its first messages", () =>
+  it.effect("with batchIndexAck, ackCumulative inside a batch covers earlier entries and the batch's first messages", () =>
     Effect.gen(function*() {
       const { batch, broker, consume, plain } = yield* stage({ batchIndexAcks: true })
       const consumer = yield* consume({ type: "failover", batchIndexAck: true, ackGrouping: { maxDelay: 0 } })
@@ -336,7 +334,7 @@ describe("single messages of a batch", () => {
       assert.strictEqual(broker.backlog(topicName, "s"), 1)
     }))
 
-  it.effect("without the option nothing is sent until the batch is done; the broker would forget it anyway", () =>
+  it.effect("without batchIndexAck, a partly acknowledged batch sends no ACK", () =>
     Effect.gen(function*() {
       const { batch, broker, consume } = yield* stage({ batchIndexAcks: true })
       const consumer = yield* consume({ ackGrouping: { maxDelay: 0 } })
@@ -351,8 +349,8 @@ const fromBytes = (id: MessageId.MessageId) => Result.getOrThrow(MessageId.fromB
 const failure = (effect: Effect.Effect<unknown, PulsarError>) =>
   Effect.map(Effect.flip(effect), ({ message, operation, reason }) => ({ operation, tag: reason._tag, message }))
 
-describe("by id", () => {
-  it.effect("a stored id acknowledges, asks again, and acknowledges cumulatively, as its message would", () =>
+describe("settling by id", () => {
+  it.effect("ack, nack and ackCumulative accept a deserialized id", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ nackDelay: "1 second", ackGrouping: { maxDelay: 0 } })
@@ -369,7 +367,7 @@ describe("by id", () => {
       assert.deepStrictEqual(yield* rest(consumer), ["2"])
     }))
 
-  it.effect("asked again by message and by id, with an ack timeout as well: once", () =>
+  it.effect("nacks by message and by id redeliver a batch once, also with an ack timeout", () =>
     Effect.gen(function*() {
       const { batch, broker, consume } = yield* stage()
       const consumer = yield* consume({ type: "shared", nackDelay: "1 second", ackTimeout: "2 seconds" })
@@ -386,7 +384,7 @@ describe("by id", () => {
       assertAllAcked(broker)
     }))
 
-  it.effect("A chunked message's id acknowledges all its chunks; from bytes it knows two of them, and is refused", () =>
+  it.effect("a chunked message's id acknowledges all chunks, but ack and nack refuse it after deserialization", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* stage()
       const consumer = yield* consume({ ackGrouping: { maxDelay: 0 } })
@@ -401,14 +399,14 @@ describe("by id", () => {
       yield* settle
       assert.deepStrictEqual(acksOf(broker), [])
       yield* consumer.ack(u.messageId)
-      // Cumulatively the last chunk is all there is to know.
+      // A cumulative acknowledgement needs only the last chunk's id.
       yield* consumer.ackCumulative(stored)
       yield* settle
       assert.deepStrictEqual(acksOf(broker), [{ ids: [0, 1, 2] }, { upTo: 5 }])
       assertAllAcked(broker)
     }))
 
-  it.effect("one of a batch needs batchIndexAck; cumulatively it doesn't", () =>
+  it.effect("ack of a batched message's id needs batchIndexAck, and ackCumulative doesn't", () =>
     Effect.gen(function*() {
       const { batch, broker, consume, plain } = yield* stage({ batchIndexAcks: true })
       plain("before")
@@ -431,7 +429,7 @@ describe("by id", () => {
       assert.deepStrictEqual(yield* rest(single), ["b"])
     }))
 
-  it.effect("what isn't this consumer's is refused, and then nothing at all is acknowledged", () =>
+  it.effect("ackAll with a foreign message or an invalid id fails, and acknowledges nothing", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const options = { type: "shared", ackGrouping: { maxDelay: 0 } } as const

@@ -1,7 +1,4 @@
-/**
- * Messages that are not settled in time, and asking for everything at once: whole, once each, never before their time,
- * and never what the application hasn't got.
- */
+/** Ack timeouts, nack backoff and `redeliverUnacknowledged`. */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Exit, Scope, Stream } from "effect"
 import { TestClock } from "effect/testing"
@@ -26,7 +23,7 @@ const numbers = (count: number) => Array.from({ length: count }, (_, i) => Strin
 
 describe("ack timeout", () => {
   for (const type of ["shared", "keyShared", "exclusive", "failover"] as const) {
-    it.effect(`${type}: what isn't acknowledged comes again after the time, what is doesn't`, () =>
+    it.effect(`${type}: ackTimeout redelivers only the unacknowledged messages`, () =>
       Effect.gen(function*() {
         const { broker, consume, plain } = yield* stage()
         const consumer = yield* consume({ type, ackTimeout: "2 seconds", receiverQueueSize: 7 })
@@ -49,7 +46,7 @@ describe("ack timeout", () => {
       }))
   }
 
-  it.effect("is a line in the log: a handler that hangs tells nothing itself", () =>
+  it.effect("an ack timeout logs one warning with the number of late messages", () =>
     Effect.gen(function*() {
       const { consume, plain } = yield* stage()
       const { lines, within } = logs()
@@ -61,7 +58,7 @@ describe("ack timeout", () => {
       assert.match(lines[0], /^Warn: .*t: messages not acknowledged within the ack timeout, .*: 3$/)
     }))
 
-  it.effect("acknowledged cumulatively: nothing comes again", () =>
+  it.effect("ackCumulative cancels the ack timeouts of earlier messages", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ ackTimeout: "2 seconds" })
@@ -72,7 +69,7 @@ describe("ack timeout", () => {
       assert.deepStrictEqual(redeliveriesOf(broker), [])
     }))
 
-  it.effect("the count goes up by one each time, and with a backoff the time grows with it", () =>
+  it.effect("ackTimeoutBackoff lengthens the timeout with each redelivery", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({
@@ -91,7 +88,7 @@ describe("ack timeout", () => {
       }
     }))
 
-  it.effect("a chunked message comes again whole, all its entries in one command", () =>
+  it.effect("ackTimeout redelivers all chunks of a message with one request", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* stage()
       for (const type of ["shared", "exclusive"] as const) {
@@ -112,7 +109,7 @@ describe("ack timeout", () => {
       }
     }))
 
-  it.effect("the time of a message that isn't whole has not begun", () =>
+  it.effect("the ack timeout doesn't run while a chunked message is incomplete", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* stage()
       const consumer = yield* consume({ type: "shared", ackTimeout: "1 second" })
@@ -126,7 +123,7 @@ describe("ack timeout", () => {
       assert.deepStrictEqual(redeliveriesOf(broker), [])
     }))
 
-  it.effect("nor has that of a message nobody has taken, from the queue or from a stream", () =>
+  it.effect("the ack timeout doesn't run for queued messages, also under a Stream", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ type: "shared", ackTimeout: "1 second" })
@@ -145,7 +142,7 @@ describe("ack timeout", () => {
       assertAllAcked(broker)
     }))
 
-  it.effect("a nack after it is too late: the message has been asked for, and the count goes up by one", () =>
+  it.effect("a nack after the ack timeout causes no second redelivery", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ type: "shared", ackTimeout: "1001 millis", nackDelay: "100 millis" })
@@ -160,7 +157,7 @@ describe("ack timeout", () => {
       }
     }))
 
-  it.effect("a nack takes its place, also for one of a batch", () =>
+  it.effect("a nack replaces the ack timeout of its whole batch", () =>
     Effect.gen(function*() {
       const { batch, broker, consume } = yield* stage()
       const consumer = yield* consume({ type: "shared", ackTimeout: "2 seconds", nackDelay: "5 seconds" })
@@ -175,7 +172,7 @@ describe("ack timeout", () => {
       assertAllAcked(broker)
     }))
 
-  it.effect("a batch's messages are one; what of it still waits is not handed over twice", () =>
+  it.effect("a batch's ack timeout doesn't deliver its queued messages twice", () =>
     Effect.gen(function*() {
       const { batch, broker, consume } = yield* stage()
       const consumer = yield* consume({ type: "shared", ackTimeout: "1 second", receiverQueueSize: 8 })
@@ -184,7 +181,7 @@ describe("ack timeout", () => {
       yield* consumer.ack(zero)
       yield* TestClock.adjust("1100 millis")
       assert.deepStrictEqual(redeliveriesOf(broker), [[0]])
-      // Two of the first copy were still queued; they come with the second.
+      // Two messages of the first delivery were still queued. They arrive only with the redelivery.
       const again = yield* receive(consumer, 3)
       assert.deepStrictEqual(valuesOf(again), ["1", "2", "3"])
       assert.deepStrictEqual(again.map(({ redeliveryCount }) => redeliveryCount), [1, 1, 1])
@@ -194,7 +191,7 @@ describe("ack timeout", () => {
       assertPermits(broker, 8)
     }))
 
-  it.effect("nothing due: no REDELIVER, not even an empty one; and none after closing", () =>
+  it.effect("ackTimeout sends no REDELIVER before it is due, nor after closing", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const scope = yield* Scope.make()
@@ -208,7 +205,7 @@ describe("ack timeout", () => {
       assert.deepStrictEqual(redeliveriesOf(broker), [])
     }))
 
-  it.effect("a reconnect brings all of it: the times begin anew", () =>
+  it.effect("a reconnect restarts the ack timeout with the redelivery", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ type: "shared", ackTimeout: "5 seconds" })
@@ -225,7 +222,7 @@ describe("ack timeout", () => {
       assert.deepStrictEqual(redeliveriesOf(broker), [])
     }))
 
-  it.effect("less than a second is refused, and other options that can't be", () =>
+  it.effect("an ackTimeout below a second and invalid backoffs fail with InvalidConfigError", () =>
     Effect.gen(function*() {
       const { consume } = yield* stage()
       for (
@@ -243,7 +240,7 @@ describe("ack timeout", () => {
       }
     }))
 
-  it.effect("without it nothing is kept for a message that is never acknowledged", () =>
+  it.effect("without ackTimeout, unacknowledged messages can be garbage collected", () =>
     Effect.gen(function*() {
       const { batch, broker, consume } = yield* stage()
       const consumer = yield* consume({ type: "shared", receiverQueueSize: 1000 })
@@ -254,7 +251,7 @@ describe("ack timeout", () => {
         for (const message of yield* receive(consumer, 100)) weak.push(new WeakRef(message.received))
       }
       yield* TestClock.adjust("1 hour")
-      // A turn of the event loop, so that no stack holds on to anything.
+      // Wait one turn of the event loop, so that no stack frame still references a message.
       yield* Effect.promise(() => new Promise((resolve) => setImmediate(resolve)))
       collect()
       const alive = weak.filter((ref) => ref.deref() !== undefined).length
@@ -264,7 +261,7 @@ describe("ack timeout", () => {
 })
 
 describe("nack backoff", () => {
-  it.effect("the delay grows with the count, to its maximum", () =>
+  it.effect("nackBackoff grows with the redelivery count, up to its maximum", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ type: "shared", nackBackoff: { min: 100, max: 1000 } })
@@ -280,7 +277,7 @@ describe("nack backoff", () => {
       }
     }))
 
-  it.effect("a chunked message by its highest count, whole; short delays overtake long ones", () =>
+  it.effect("nackBackoff redelivers all chunks of a message, and short delays overtake long ones", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume, plain } = yield* stage()
       const consumer = yield* consume({
@@ -303,7 +300,7 @@ describe("nack backoff", () => {
 })
 
 describe("redeliverUnacknowledged", () => {
-  it.effect("what is queued comes once, what is in the application's hands again; permits are right", () =>
+  it.effect("redeliverUnacknowledged delivers queued and received messages once each", () =>
     Effect.gen(function*() {
       const { broker, consume } = yield* stage()
       broker.createPartitionedTopic(topicName, 2)
@@ -322,7 +319,7 @@ describe("redeliverUnacknowledged", () => {
       }
     }))
 
-  it.effect("what was on its way before is dropped by its epoch, permits and all; a reconnect keeps the epoch", () =>
+  it.effect("redeliverUnacknowledged drops messages in flight by their epoch, and returns their permits", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ receiverQueueSize: 4 })
@@ -342,7 +339,7 @@ describe("redeliverUnacknowledged", () => {
       assert.deepStrictEqual(anewOf(broker), [1, 1])
     }))
 
-  it.effect("acknowledgements go before it; a nack that was waiting is called off", () =>
+  it.effect("redeliverUnacknowledged flushes acks first, and cancels pending nacks", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ type: "shared", nackDelay: "5 seconds" })
@@ -361,7 +358,7 @@ describe("redeliverUnacknowledged", () => {
       assertAllAcked(broker)
     }))
 
-  it.effect("what was removed on the broker doesn't come again", () =>
+  it.effect("ackTimeout doesn't redeliver a message that another consumer has acknowledged", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ type: "shared", ackTimeout: "1 second" })
@@ -369,7 +366,7 @@ describe("redeliverUnacknowledged", () => {
       yield* consumer.receive
       yield* TestClock.adjust("1100 millis")
       const { messageId } = yield* consumer.receive
-      // By somebody else, so that this consumer doesn't know.
+      // Another consumer acknowledges the message, so this one doesn't know.
       const other = yield* consume({ type: "shared" })
       yield* other.ack(messageId)
       yield* TestClock.adjust("500 millis")

@@ -1,14 +1,12 @@
-/**
- * What is acknowledged is known as long as the broker may send it all the same, and no longer.
- */
+/** Acknowledged entries are remembered only while the broker may still redeliver them. */
 import { assert, describe, it } from "@effect/vitest"
 import { AckedDuplicates, mark } from "../../src/Consumer/session/ackedDuplicates.ts"
 import type { EntryId } from "../../src/MessageId.ts"
 
 const entry = (entryId: number): EntryId => ({ ledgerId: 1n, entryId: BigInt(entryId) })
 
-describe("Copies", () => {
-  it("remembers what had come before a fresh start, or was asked for again; nothing else costs anything", () => {
+describe("AckedDuplicates", () => {
+  it("remembers an ack only for an entry from an earlier epoch or with a redelivery request", () => {
     const copies = new AckedDuplicates(true)
     copies.onDone([entry(1)])
     assert.isFalse(copies.isDone(entry(1)))
@@ -18,7 +16,7 @@ describe("Copies", () => {
     assert.deepStrictEqual([4, 5, 6, 8].map((id) => copies.isDone(entry(id))), [true, true, false, true])
   })
 
-  it("forgets it with a new subscription, which is told first; but not what is acknowledged of a batch, until a seek", () => {
+  it("a subscribe forgets acknowledged entries, and only a seek forgets partly acknowledged batches", () => {
     const copies = new AckedDuplicates(true)
     copies.forgetEpoch(entry(5))
     copies.onDone([entry(1)])
@@ -33,7 +31,7 @@ describe("Copies", () => {
     assert.strictEqual(copies.batchOf(entry(3), 2).left, 2)
   })
 
-  it("is bounded: of what lies scattered the last thousands, of neighbours any number", () => {
+  it("forgets the oldest ranges of acknowledged entries and the oldest batches at its limits", () => {
     const copies = new AckedDuplicates(true)
     copies.forgetEpoch(entry(1_000_000))
     for (let id = 0; id < 20_000; id++) copies.onDone([entry(id)])
@@ -49,7 +47,7 @@ describe("Copies", () => {
     assert.notStrictEqual(copies.batchOf(entry(1), 2), batch)
   })
 
-  it("knows nothing of a topic that keeps nothing, where all entries have one id", () => {
+  it("remembers nothing on a non-persistent topic, where all entries have one id", () => {
     const copies = new AckedDuplicates(false)
     copies.forgetEpoch(entry(0))
     copies.onDone([entry(0)])

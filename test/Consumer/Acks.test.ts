@@ -1,6 +1,4 @@
-/**
- * What an acknowledgement becomes on the wire: gathered, in one command, once, never early and never lost.
- */
+/** How acknowledgements are grouped and sent, and what a cumulative acknowledgement covers. */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Exit, Fiber, Schema, Scope, Stream } from "effect"
 import { TestClock } from "effect/testing"
@@ -24,7 +22,7 @@ import { topicName } from "../support/memoryClient.ts"
 
 const letters = ["a", "b", "c"]
 
-describe("gathering", () => {
+describe("ackGrouping", () => {
   it.effect("five acknowledgements go in one command after 100 ms, not before", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
@@ -40,7 +38,7 @@ describe("gathering", () => {
       assertAllAcked(broker)
     }))
 
-  it.effect("the time counts from the first one", () =>
+  it.effect("ackGrouping.maxDelay counts from the first ack of a group", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume()
@@ -52,7 +50,7 @@ describe("gathering", () => {
       assert.deepStrictEqual(acksOf(broker), [{ ids: [0, 1, 2] }])
     }))
 
-  it.effect("a thousand go at once; 0 is each by itself", () =>
+  it.effect("flushes at 1000 acks, or after each ack with maxDelay 0", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ receiverQueueSize: 2000 })
@@ -70,7 +68,7 @@ describe("gathering", () => {
       assert.deepStrictEqual(acksOf(broker), [{ ids: [0] }, { ids: [1] }])
     }))
 
-  it.effect("the size counts entries of every kind", () =>
+  it.effect("ackGrouping.maxMessages counts plain entries, batches and chunks", () =>
     Effect.gen(function*() {
       const { batch, broker, chunk, consume, plain } = yield* stage()
       const consumer = yield* consume({ ackGrouping: { maxMessages: 3, maxDelay: "1 hour" } })
@@ -86,7 +84,7 @@ describe("gathering", () => {
       assert.deepStrictEqual(acksOf(broker), [])
       yield* consumer.ack(chunked)
       yield* settle
-      // All of a message in one command, however full it is.
+      // All chunks of a message go in one command, even beyond maxMessages.
       assert.deepStrictEqual(acksOf(broker), [{ ids: [0, 1, 2, 3, 4] }])
     }))
 
@@ -105,7 +103,7 @@ describe("gathering", () => {
       assert.deepStrictEqual(commandsOf(broker, "ACK")[0].ack!.messageId[0].ackSet, [])
     }))
 
-  it.effect("closing sends what is gathered, before CLOSE_CONSUMER; what wasn't acknowledged stays", () =>
+  it.effect("closing flushes pending acks before CLOSE_CONSUMER, and acknowledges nothing else", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const scope = yield* Scope.make()
@@ -122,7 +120,7 @@ describe("gathering", () => {
       assert.strictEqual(commandsOf(broker, "ACK").length, 1)
     }))
 
-  it.effect("acknowledged while disconnected: sent once, after the reconnect and before the first FLOW", () =>
+  it.effect("acks made while disconnected are sent once after the reconnect, before the first FLOW", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume()
@@ -135,11 +133,11 @@ describe("gathering", () => {
       const second = broker.commands.filter(({ connection }) => connection === 2).map(({ type }) => type)
       assert.deepStrictEqual(acksOf(broker), [{ ids: [0, 1] }])
       assert.isBelow(second.indexOf("ACK"), second.indexOf("FLOW"))
-      // What was acknowledged doesn't come again.
+      // The acknowledged messages are not redelivered.
       assert.deepStrictEqual(yield* rest(consumer), ["c"])
     }))
 
-  it.effect("a chunked message acknowledged while disconnected: all its chunks", () =>
+  it.effect("an ack made while disconnected covers all chunks of its message", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* stage()
       const consumer = yield* consume({ type: "shared", ackGrouping: { maxDelay: "1 hour" } })
@@ -152,7 +150,7 @@ describe("gathering", () => {
       assertAllAcked(broker)
     }))
 
-  it.effect("by its id, too, a chunked message goes with the older copies of its chunks; and is asked for with them", () =>
+  it.effect("ack and nack by id also cover the duplicate chunks of a message", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* stage()
       const consumer = yield* consume({ type: "shared", nackDelay: "1 second" })
@@ -166,7 +164,7 @@ describe("gathering", () => {
       assertAllAcked(broker)
     }))
 
-  it.effect("acknowledging with a closed consumer says so", () =>
+  it.effect("ack, nack, receive and unsubscribe fail with AlreadyClosedError after closing", () =>
     Effect.gen(function*() {
       const { consume, plain } = yield* stage()
       const scope = yield* Scope.make()
@@ -191,7 +189,7 @@ describe("gathering", () => {
       }
     }))
 
-  it.effect("thousands of ids on a broker that takes small frames go in several commands, and all arrive", () =>
+  it.effect("acks and nacks of thousands of chunks are split into commands that fit the frame size", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* stage({ maxMessageSize: 1000 })
       const consumer = yield* consume({ type: "shared", receiverQueueSize: 100, nackDelay: "1 second" })
@@ -213,8 +211,8 @@ describe("gathering", () => {
     }))
 })
 
-describe("cumulative", () => {
-  it.effect("only the furthest is sent; by the last chunk's entry", () =>
+describe("ackCumulative", () => {
+  it.effect("ackCumulative sends only the furthest position, which is a message's last chunk", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* stage()
       const consumer = yield* consume()
@@ -229,7 +227,7 @@ describe("cumulative", () => {
       assert.strictEqual((yield* rest(consumer)).length, 2)
     }))
 
-  it.effect("a message that isn't whole yet is not lost to a cumulative acknowledgement behind it", () =>
+  it.effect("ackCumulative spares the earlier chunks of an unfinished message", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume, plain } = yield* stage()
       const consumer = yield* consume()
@@ -254,7 +252,7 @@ describe("cumulative", () => {
       assertAllAcked(broker)
     }))
 
-  it.effect("nor one whose chunks were asked for again", () =>
+  it.effect("ackCumulative spares expired chunks that await redelivery", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume, plain } = yield* stage()
       const consumer = yield* consume({
@@ -272,7 +270,7 @@ describe("cumulative", () => {
       assert.deepStrictEqual(yield* rest(consumer), ["a0a1"])
     }))
 
-  // In each case `rest` isn't acknowledged by then, and comes to whoever is next.
+  // Publishes a chunked message with one plain message between its chunks, and one after them.
   const interleaved = ({ chunk, plain }: Stage) => {
     chunk("c", 0, ["c0", "c1"])
     plain("between")
@@ -280,7 +278,7 @@ describe("cumulative", () => {
     plain("behind")
   }
 
-  it.effect("nor is one that is whole and ends behind it: its application may still want it again", () =>
+  it.effect("ackCumulative spares a chunked message that ends after the acknowledged one", () =>
     Effect.gen(function*() {
       const on = yield* stage()
       const scope = yield* Scope.make()
@@ -301,7 +299,7 @@ describe("cumulative", () => {
       assertAllAcked(on.broker)
     }))
 
-  it.effect("nor one that was received before a reconnect; by its id or by itself", () =>
+  it.effect("ackCumulative after a reconnect spares a chunked message that ends later, by message or by id", () =>
     Effect.gen(function*() {
       for (const named of ["message", "id"] as const) {
         const on = yield* stage()
@@ -315,7 +313,7 @@ describe("cumulative", () => {
       }
     }))
 
-  it.effect("what was passed over is wanted again: it isn't taken along, nor of a batch", () =>
+  it.effect("ackCumulative spares skipped undecodable messages, also within a batch", () =>
     Effect.gen(function*() {
       const { batch, broker, consumeAs, plain } = yield* stage()
       let isDown = true
@@ -346,7 +344,7 @@ describe("cumulative", () => {
       assert.deepStrictEqual(yield* rest(consumer), ["claim 1", "claim 2"])
     }))
 
-  it.effect("an incomplete message that the application hasn't got yet is still handed over", () =>
+  it.effect("ackCumulative spares an incomplete message that is still queued", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume, plain } = yield* stage()
       const consumer = yield* consume({
@@ -370,10 +368,10 @@ describe("cumulative", () => {
       assertAllAcked(broker)
     }))
 
-  // Messages of one to three entries that lie anywhere among each other, received, acknowledged and asked for again while
-  // they come, over lost connections. In the end the consumer leaves, and the next one gets the others: all, and no more.
+  // Randomly interleaved messages are received, acknowledged and nacked across reconnects. The next consumer must then
+  // get exactly the unacknowledged ones.
   it.effect.prop(
-    "whatever lies between what, nothing but what is meant is acknowledged",
+    "ack and ackCumulative cover exactly the intended messages, for any interleaving of chunks",
     {
       entries: Schema.NonEmptyArray(Schema.Struct({
         message: Schema.Int.check(Schema.isBetween({ minimum: 0, maximum: 9 })),
@@ -429,7 +427,7 @@ describe("cumulative", () => {
             }
           }
         }
-        // What is acknowledged while the connection is away needs another one.
+        // Acks made while disconnected need time for the reconnect.
         yield* TestClock.adjust("10 seconds")
         yield* Scope.close(scope, Exit.void)
         const left = yield* rest(yield* consume())
@@ -438,7 +436,7 @@ describe("cumulative", () => {
     { arbitrary: { runs: 60 }, timeout: 60_000 }
   )
 
-  it.effect("in the middle of a batch it stops before the batch", () =>
+  it.effect("ackCumulative in the middle of a batch stops before the batch", () =>
     Effect.gen(function*() {
       const { batch, broker, consume, plain } = yield* stage()
       const consumer = yield* consume()
@@ -457,7 +455,7 @@ describe("cumulative", () => {
       assert.strictEqual(yield* backlogAfter(consumer.ackCumulative(messages[40])), 0)
     }))
 
-  it.effect("it takes along what was asked for again, and the redelivery is called off", () =>
+  it.effect("ackCumulative covers a nacked message, and cancels its redelivery", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ type: "failover", nackDelay: "1 second" })
@@ -472,7 +470,7 @@ describe("cumulative", () => {
       assert.deepStrictEqual(yield* rest(consumer), [])
     }))
 
-  it.effect("one that got lost with its connection is told again before the first FLOW; nothing comes again", () =>
+  it.effect("a cumulative ack lost with its connection is resent, and nothing is redelivered", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ ackGrouping: { maxDelay: 0 } })
@@ -486,7 +484,7 @@ describe("cumulative", () => {
       assertAllAcked(broker)
     }))
 
-  it.effect("where messages are shared it is refused here: the broker would say yes and do nothing", () =>
+  it.effect("ackCumulative fails with NotAllowedError on Shared and Key_Shared", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       plain("a")

@@ -15,11 +15,11 @@ describe("the broker's filter for a topic pattern", () => {
     assert.strictEqual(brokerPattern(pattern), `.*/(?:${beginning}).*`)
   })
 
-  it("lets everything through when an alternative has no such beginning", () => {
+  it("the broker filter accepts all topics when an alternative has no portable prefix", () => {
     for (const pattern of ["(?!x).*", "ü.*", "a|\\p{L}"]) assert.strictEqual(brokerPattern(pattern), ".*")
   })
 
-  it("never holds back a topic that matches", () => {
+  it("the broker filter accepts every topic that matches the pattern", () => {
     const pieces = ["a", "\\d", "[^a]", "ü", "(", "(?!", ")", "|", "?", "{0,2}", "{2}", "\\1", "b?".repeat(20)]
     const sequences = (parts: ReadonlyArray<string>, n: number): Array<string> =>
       n === 0 ? [""] : ["", ...sequences(parts, n - 1).flatMap((head) => parts.map((part) => head + part))]

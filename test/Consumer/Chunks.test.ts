@@ -1,6 +1,6 @@
 /**
- * Chunked messages through a whole consumer: permits while they arrive, what is acknowledged when, the sweep, reconnects,
- * and what the application sees. How chunks become a message is tested with the reducer (test/Chunking).
+ * Chunked messages through a whole consumer: permits, acknowledgements, reconnects and expiry. test/Chunking tests the
+ * assembly itself.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Exit, Scope } from "effect"
@@ -23,8 +23,8 @@ import { topicName } from "../support/memoryClient.ts"
 
 const abc = ["a", "b", "c"]
 
-describe("arriving", () => {
-  it.effect("nothing before the last chunk; middle chunks give their permits back at once, the last when taken", () =>
+describe("receiving chunked messages", () => {
+  it.effect("middle chunks return their permits on arrival, and the last one when the message is received", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* stage()
       const consumer = yield* consume({ receiverQueueSize: 2 })
@@ -55,7 +55,7 @@ describe("arriving", () => {
       assert.strictEqual(message.raw.length, 3)
     }))
 
-  it.effect("one chunk of one is a message like any", () =>
+  it.effect("chunk 0 of 1 is delivered as an ordinary message", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* stage()
       const consumer = yield* consume({ receiverQueueSize: 1 })
@@ -71,7 +71,7 @@ describe("arriving", () => {
     }))
 
   for (const window of [1, 2, 10]) {
-    it.effect(`300 chunks through a window of ${window}`, () =>
+    it.effect(`a message of 300 chunks arrives with receiverQueueSize ${window}`, () =>
       Effect.gen(function*() {
         const { broker, chunk, consume } = yield* stage()
         const parts = Array.from({ length: 300 }, (_, i) => `${i},`)
@@ -84,11 +84,11 @@ describe("arriving", () => {
       }))
   }
 
-  it.effect("a message whose chunks say that it is larger than it is isn't taken for whole", () =>
+  it.effect("a chunked message with a contradictory uncompressedSize is not delivered", () =>
     Effect.gen(function*() {
       const { chunk, consume } = yield* stage()
       const consumer = yield* consume()
-      // The whole's, the chunk's (as an older client has it), or none.
+      // Valid values are the message's size, the chunk's size (from an older client), and 0.
       for (const uncompressedSize of [999, 3, 1, 0]) {
         for (const id of [0, 1, 2]) chunk(`${uncompressedSize}`, id, abc, { uncompressedSize })
       }
@@ -108,7 +108,7 @@ describe("arriving", () => {
       assert.deepStrictEqual(acksOf(broker), [])
     }))
 
-  it.effect("small messages don't wait for a large one of another producer; two large ones part", () =>
+  it.effect("small messages and another producer's chunked message overtake an unfinished one", () =>
     Effect.gen(function*() {
       const { chunk, consume, plain } = yield* stage()
       const consumer = yield* consume({ type: "shared" })
@@ -146,15 +146,15 @@ describe("arriving", () => {
     }))
 })
 
-describe("settling", () => {
-  it.effect("a message that is asked for again comes, also when another one had its uuid and was acknowledged meanwhile", () =>
+describe("acknowledging chunked messages", () => {
+  it.effect("a nacked message is redelivered although a later message with its uuid was acknowledged", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* stage()
       const consumer = yield* consume({ type: "shared", nackDelay: "1 minute" })
       for (const id of [0, 1]) chunk("p-0", id, ["a", "b"], { publishTime: 1000 })
       const first = yield* consumer.receive
       yield* consumer.nack(first)
-      // Its producer has begun to count anew.
+      // The producer has restarted its sequence ids.
       for (const id of [0, 1]) chunk("p-0", id, ["c", "d"], { publishTime: 2000 })
       const second = yield* consumer.receive
       assert.strictEqual(second.value, "cd")
@@ -167,7 +167,7 @@ describe("settling", () => {
       assertAllAcked(broker)
     }))
 
-  it.effect("stale copies of chunks are acknowledged with the message, all in one command, and not before", () =>
+  it.effect("duplicate chunks are acknowledged with their message, in one command", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* stage()
       const consumer = yield* consume({ ackGrouping: { maxDelay: 0 } })
@@ -183,17 +183,17 @@ describe("settling", () => {
       assertAllAcked(broker)
     }))
 
-  it.effect("a copy that comes late, after the acknowledgement, leaves no hole, wherever it lies", () =>
+  it.effect("duplicate chunks that arrive after the ack are acknowledged on expiry", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume, plain } = yield* stage()
       const consumer = yield* consume({ type: "shared", receiverQueueSize: 10 })
       for (const id of [0, 1, 2]) chunk("u", id, abc)
       yield* consumer.ack(yield* consumer.receive)
-      // The broker drops the last chunk of what was sent again, the others stay.
+      // Deduplication drops only the last chunk of the resent message.
       for (const id of [0, 1]) chunk("u", id, abc)
       plain("next")
       yield* consumer.ack(yield* consumer.receive)
-      // Until it is clear that the last one doesn't come.
+      // The duplicates stay unacknowledged while their last chunk may still arrive.
       yield* TestClock.adjust("1 second")
       assert.strictEqual(broker.backlog(topicName, "s"), 2)
       yield* TestClock.adjust("90 seconds")
@@ -201,19 +201,19 @@ describe("settling", () => {
       assertPermits(broker, 10)
     }))
 
-  it.effect("as after a cumulative one", () =>
+  it.effect("duplicate chunks that arrive after ackCumulative are acknowledged on expiry", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* stage()
       const consumer = yield* consume()
       for (const id of [0, 1, 2]) chunk("u", id, abc)
       yield* consumer.ackCumulative(yield* consumer.receive)
       for (const id of [0, 1]) chunk("u", id, abc)
-      // Until they expire they may be the equal beginning of another message.
+      // Until they expire, the duplicates may be the identical start of another message.
       yield* TestClock.adjust("2 minutes")
       assertAllAcked(broker)
     }))
 
-  it.effect("a part of a late copy is never acknowledged alone: the next consumer finds its way behind it", () =>
+  it.effect("on Shared, a partial duplicate is not acknowledged alone, so the next consumer doesn't stall", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume, plain } = yield* stage()
       const parts = ["a", "b"]
@@ -221,7 +221,7 @@ describe("settling", () => {
       const first = yield* Scope.provide(consume({ type: "shared" }), scope)
       for (const id of [0, 1]) chunk("u", id, parts)
       yield* first.ack(yield* first.receive)
-      // The producer has lost its receipts, and writes it again.
+      // The producer has lost its receipts, and resends the message.
       chunk("u", 0, parts)
       yield* TestClock.adjust("1 second")
       assert.deepStrictEqual(acksOf(broker), [{ ids: [0, 1] }])
@@ -229,11 +229,11 @@ describe("settling", () => {
       const second = yield* consume({ type: "shared" })
       chunk("u", 1, parts)
       plain("behind")
-      // Nobody here knows that it was finished.
+      // The new consumer doesn't know that this message was already delivered.
       assert.deepStrictEqual(yield* rest(second), ["ab", "behind"])
     }))
 
-  it.effect("closing in the middle acknowledges nothing; another consumer gets all", () =>
+  it.effect("closing during assembly acknowledges no chunk, and the next consumer gets the whole message", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* stage()
       const scope = yield* Scope.make()
@@ -248,7 +248,7 @@ describe("settling", () => {
       assert.strictEqual((yield* consumer.receive).value, "abc")
     }))
 
-  it.effect("a whole message with bad bytes: told about all chunks, not handed over, nothing held", () =>
+  it.effect("a chunked message that fails to decompress is discarded with a validation error for all chunks", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume, plain } = yield* stage()
       const consumer = yield* consume()
@@ -268,8 +268,8 @@ describe("settling", () => {
     }))
 })
 
-describe("a fresh start", () => {
-  it.effect("a reconnect in mid-message: begun anew, nothing acknowledged, the first FLOW is the whole window", () =>
+describe("reconnecting during assembly", () => {
+  it.effect("a reconnect restarts the assembly, acknowledges nothing, and grants a full window", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* stage()
       const consumer = yield* consume({ receiverQueueSize: 10 })
@@ -290,7 +290,7 @@ describe("a fresh start", () => {
       assertAllAcked(broker)
     }))
 
-  it.effect("an unload in mid-message: whole, over two ledgers, and acknowledged in both", () =>
+  it.effect("a message split by a topic unload is assembled and acknowledged across two ledgers", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* stage()
       const consumer = yield* consume()
@@ -310,14 +310,14 @@ describe("a fresh start", () => {
     }))
 })
 
-describe("the sweep", () => {
-  it.effect("redeliver: an incomplete message is asked for, after the nack delay, with all its entries", () =>
+describe("expiry and eviction", () => {
+  it.effect("by default an expired message's chunks are redelivered after nackDelay", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* stage()
       const consumer = yield* consume({ type: "shared", nackDelay: "10 seconds" })
       for (const id of [0, 1]) chunk("u", id, abc)
       yield* TestClock.adjust("89 seconds")
-      // Swept at 30, 60 and 90 seconds; 60 seconds without a chunk are over at the second time.
+      // Sweeps run every 30 seconds. The one at 60 seconds finds the message expired.
       assert.deepStrictEqual(redeliveriesOf(broker), [[0, 1]])
       yield* settle
       chunk("u", 2, abc)
@@ -326,7 +326,7 @@ describe("the sweep", () => {
       assert.deepStrictEqual(acksOf(broker), [])
     }))
 
-  it.effect("ack: it is gone, and leaves no hole", () =>
+  it.effect("onIncomplete ack acknowledges an expired message and its late chunks", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume, plain } = yield* stage()
       const consumer = yield* consume({ chunks: { onIncomplete: "ack" } })
@@ -335,13 +335,13 @@ describe("the sweep", () => {
       yield* consumer.ack(yield* consumer.receive)
       yield* TestClock.adjust("61 seconds")
       assertAllAcked(broker)
-      // What comes after is a tail nobody waits for.
+      // A late chunk of the given-up message is acknowledged too.
       chunk("u", 1, abc)
       yield* TestClock.adjust("1 second")
       assertAllAcked(broker)
     }))
 
-  it.effect("the time counts from the last chunk", () =>
+  it.effect("expireIncompleteAfter counts from the latest chunk", () =>
     Effect.gen(function*() {
       const { chunk, consume } = yield* stage()
       const consumer = yield* consume({ chunks: { expireIncompleteAfter: 1000, cleanupInterval: 100 } })
@@ -353,7 +353,7 @@ describe("the sweep", () => {
       assert.deepStrictEqual(yield* rest(consumer), [parts.join("")])
     }))
 
-  it.effect("without a sweep nothing expires", () =>
+  it.effect("no message expires with cleanupInterval false", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* stage()
       const consumer = yield* consume({ chunks: { cleanupInterval: false } })
@@ -364,7 +364,7 @@ describe("the sweep", () => {
       assert.deepStrictEqual(redeliveriesOf(broker), [])
     }))
 
-  it.effect("the one that waited longest is evicted, the newest stays", () =>
+  it.effect("maxPendingChunkedMessages evicts the message that has waited longest", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* stage()
       const consumer = yield* consume({

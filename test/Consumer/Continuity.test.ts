@@ -5,7 +5,7 @@ import { Continuity, type Verdict } from "../../src/Consumer/session/continuity.
 import { Codec, Consumer, MessageId, TableView, Topic } from "../../src/index.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 
-/** `ledger:entry`, as it comes from the wire. */
+/** Parses `ledger:entry` into an id with unsigned fields, as on the wire. */
 const id = (text: string) => {
   const [ledgerId, entryId] = text.split(":").map((part) => BigInt.asUintN(64, BigInt(part)))
   return new MessageId.MessageId(ledgerId, entryId)
@@ -37,12 +37,15 @@ describe("the verdict on a new subscription", () => {
     ["a move to another broker", { last: "8:0", mark: "7:4", closedOn: "another broker" }, "same"],
     ["a trimmed topic", { last: "-1:-1", mark: "8:-1" }, "same"],
     ["a close on the same broker", { last: "7:9", mark: "7:4", closedOn: "this broker" }, "maybeReset"],
-    ["a mark before a confirmed entry", { last: "7:9", mark: "7:3" }, "reset"],
+    ["a mark-delete position before a confirmed entry", { last: "7:9", mark: "7:3" }, "reset"],
     ["a reset on a wholly trimmed topic", { last: "-1:-1", mark: "7:-1" }, "reset"],
     ["compacted last messages", { last: "7:5", mark: "7:4", isLastCompacted: true }, "maybeReset"],
     ["a topic that ends earlier", { last: "7:8", mark: "7:4" }, "otherTopic"],
     ["an empty topic in an earlier ledger", { last: "-1:-1", mark: "3:-1" }, "otherTopic"]
-  ])("of a durable consumer after %s", (_, given, verdict) => assert.strictEqual(verdictOf(false, given), verdict))
+  ])(
+    "judges a durable consumer's resubscribe after %s",
+    (_, given, verdict) => assert.strictEqual(verdictOf(false, given), verdict)
+  )
 
   it.each<[string, Return, Verdict]>([
     ["a lost connection", { from: "7:6", last: "7:9", mark: "7:5" }, "same"],
@@ -56,13 +59,16 @@ describe("the verdict on a new subscription", () => {
       "otherTopic"
     ],
     ["a longer topic without its ledger", { from: "7:10", last: "9:4", mark: "3:4" }, "otherTopic"]
-  ])("of a reader after %s", (_, given, verdict) => assert.strictEqual(verdictOf(true, given), verdict))
+  ])(
+    "judges a reader's resubscribe after %s",
+    (_, given, verdict) => assert.strictEqual(verdictOf(true, given), verdict)
+  )
 })
 
-describe("the question after a subscribe", () => {
+describe("GET_LAST_MESSAGE_ID after a subscribe", () => {
   const topic = Topic.make("t", { codec: Codec.string })
 
-  it.effect("is all that a reconnect adds, also for a table view", () =>
+  it.effect("a reconnect sends one GET_LAST_MESSAGE_ID and no SEEK, for a consumer and a table view", () =>
     Effect.gen(function*() {
       const broker = yield* TestBroker.TestBroker
       broker.publishRaw("t", { partitionKey: "a" }, "1")
@@ -76,7 +82,7 @@ describe("the question after a subscribe", () => {
       assert.deepStrictEqual(["SUBSCRIBE", "GET_LAST_MESSAGE_ID", "SEEK"].map(count), [2, 2, 0])
     }).pipe(Effect.provide(TestBroker.layer())))
 
-  it.effect("keeps no consumer from its messages when the broker doesn't answer it", () =>
+  it.effect("a consumer starts although the broker never answers GET_LAST_MESSAGE_ID", () =>
     Effect.gen(function*() {
       const broker = yield* TestBroker.TestBroker
       broker.publishRaw("t", {}, "1")

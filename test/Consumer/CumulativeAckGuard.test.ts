@@ -1,6 +1,6 @@
 /**
- * A cumulative acknowledgement takes the messages before it, and never an entry of one that the application hasn't got, or
- * that ends behind it.
+ * A cumulative acknowledgement covers the delivered messages before it. It never covers an entry of an undelivered
+ * message, or of one that ends later.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Schema } from "effect"
@@ -15,13 +15,13 @@ const ack = (ackGuard: CumulativeAckGuard, ...own: ReadonlyArray<number>) => {
 }
 
 describe("CumulativeAckGuard", () => {
-  it("without anything held, all up to the entry", () => {
+  it("without held entries, a cumulative ack goes up to the given entry", () => {
     const ackGuard = new CumulativeAckGuard()
     ackGuard.onDelivered([entry(1)])
     assert.deepStrictEqual(ack(ackGuard, 3), { upTo: entry(3), entries: [] })
   })
 
-  it("what is held is left out; what was handed over behind it is named one by one, once", () => {
+  it("a cumulative ack stops before a held entry, and acknowledges later delivered entries individually", () => {
     const ackGuard = new CumulativeAckGuard()
     ackGuard.hold([entry(2)])
     for (const id of [3, 4, 5]) ackGuard.onDelivered([entry(id)])
@@ -32,7 +32,7 @@ describe("CumulativeAckGuard", () => {
     assert.deepStrictEqual(ack(ackGuard, 5), { upTo: entry(5), entries: [] })
   })
 
-  it("a message with others between its chunks is whole and stays whole; by its last chunk it goes", () => {
+  it("an interleaved chunked message is acknowledged whole or not at all", () => {
     for (const end of ["settled", "acknowledged"]) {
       const ackGuard = new CumulativeAckGuard()
       ackGuard.hold([entry(0)])
@@ -47,7 +47,7 @@ describe("CumulativeAckGuard", () => {
     }
   })
 
-  it("of messages that nobody acknowledges a thousand are known; the others are left out for good", () => {
+  it("beyond 1,000 interleaved messages, the oldest is left out of cumulative acks until it is settled", () => {
     const ackGuard = new CumulativeAckGuard()
     for (let id = 0; id < 4000; id += 4) {
       ackGuard.release([entry(id), entry(id + 2)])
@@ -60,17 +60,17 @@ describe("CumulativeAckGuard", () => {
     assert.deepStrictEqual(ack(ackGuard, 4003), { upTo: entry(4003), entries: [] })
   })
 
-  // A topic over two ledgers. Of each kind of message its entries lie anywhere among the others; they come in the order of
-  // the topic. What was handed over is acknowledged now and then, cumulatively or alone.
+  // Random interleaved messages over two ledgers arrive in order. Delivered ones are acknowledged at random,
+  // cumulatively or individually.
   it.prop(
-    "it acknowledges what was handed over up to the message, and no part of anything else",
+    "a cumulative ack covers exactly the delivered messages up to the given one",
     {
       entries: Schema.NonEmptyArray(Schema.Struct({
         message: Schema.Int.check(Schema.isBetween({ minimum: 0, maximum: 12 })),
         act: Schema.Literals(["nothing", "nothing", "ack", "ackCumulative"]),
         which: Schema.Int.check(Schema.isBetween({ minimum: 0, maximum: 100 }))
       })),
-      /** Messages that are passed over, or never become whole; some of those are handed over in the end. */
+      /** `hidden` messages are skipped or incomplete. Those also in `shown` are delivered after all. */
       hidden: Schema.Array(Schema.Int.check(Schema.isBetween({ minimum: 0, maximum: 12 }))),
       shown: Schema.Array(Schema.Int.check(Schema.isBetween({ minimum: 0, maximum: 12 }))),
       secondLedger: Schema.Int.check(Schema.isBetween({ minimum: 1, maximum: 30 }))

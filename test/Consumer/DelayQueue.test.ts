@@ -1,7 +1,4 @@
-/**
- * Messages at their times: whatever is put in, taken out and waited for, each comes out once, whole, never early and
- * never much late.
- */
+/** Each message leaves the delay queue once, with all its entries, never early and at most a tenth late. */
 import { assert, describe, it } from "@effect/vitest"
 import { Schema } from "effect"
 import { DelayQueue } from "../../src/Consumer/session/delayQueue.ts"
@@ -11,7 +8,7 @@ const entry = (entryId: number, ledgerId = 1): EntryId => ({ ledgerId: BigInt(le
 const numbers = (entries: ReadonlyArray<EntryId>) => entries.map(({ entryId }) => Number(entryId))
 
 describe("DelayQueue", () => {
-  it("lines of different delays overtake each other", () => {
+  it("a message with a short delay overtakes one with a long delay", () => {
     const table = new DelayQueue<string>(1)
     table.add([entry(1)], 0, 100, "slow")
     table.add([entry(2)], 10, 20, "fast")
@@ -23,7 +20,7 @@ describe("DelayQueue", () => {
     assert.strictEqual(table.nextDue, undefined)
   })
 
-  it("what is due at nearly the same time is due together, and never early", () => {
+  it("due times are rounded up, so that close ones are due together", () => {
     const table = new DelayQueue<undefined>(100)
     for (let i = 0; i < 100; i++) table.add([entry(i)], i, 1000, undefined)
     const first = table.nextDue!
@@ -33,7 +30,7 @@ describe("DelayQueue", () => {
     assert.strictEqual(table.takeDue(1100).length, 99)
   })
 
-  it("a hundred thousand of them: taking out one costs the same as with one", () => {
+  it("handles 100,000 messages with removals in between", () => {
     const table = new DelayQueue<undefined>(100)
     const count = 100_000
     for (let i = 0; i < count; i++) table.add([entry(i)], i, 3_600_000, undefined)
@@ -61,57 +58,61 @@ describe("DelayQueue", () => {
     Schema.Struct({ what: Schema.Literal("clear") })
   ])
 
-  it.prop("each message comes out once, whole, at its time", { steps: Schema.Array(step) }, ({ steps }) => {
-    const table = new DelayQueue<number>(50)
-    const model = new Map<
-      number,
-      { readonly entries: ReadonlyArray<EntryId>; readonly from: number; readonly delay: number }
-    >()
-    let now = 0
-    let label = 0
-    const check = () => {
-      assert.strictEqual(table.size, model.size)
-      const next = table.nextDue
-      assert.strictEqual(next === undefined, model.size === 0)
-      if (next === undefined) return
-      const earliest = Math.min(...Array.from(model.values(), ({ delay, from }) => from + delay))
-      assert.isAtLeast(next, earliest)
-    }
-    for (const one of steps) {
-      switch (one.what) {
-        case "add": {
-          // The last entry first: the order of chunks on the topic is not the order of the message.
-          const entries = Array.from({ length: one.chunks }, (_, i) => entry(one.at * 3 + 2 - i))
-          table.add(entries, now, one.delay, label++)
-          model.set(one.at * 3 + 2, { entries, from: now, delay: one.delay })
-          break
-        }
-        case "remove":
-          assert.strictEqual(table.remove(entry(one.at * 3 + 2)), model.delete(one.at * 3 + 2))
-          break
-        case "removeUpTo":
-          table.removeUpTo(entry(one.at * 3 + 2))
-          for (const key of [...model.keys()]) if (key <= one.at * 3 + 2) model.delete(key)
-          break
-        case "clear":
-          table.clear()
-          model.clear()
-          break
-        case "wait":
-          now += one.at
-          for (const { due, entries } of table.takeDue(now)) {
-            const key = Math.max(...numbers(entries))
-            const known = model.get(key)
-            assert.isDefined(known)
-            assert.deepStrictEqual(entries, known!.entries)
-            assert.isAtLeast(due, known!.from + known!.delay)
-            assert.isAtMost(due, known!.from + known!.delay * 1.1)
-            model.delete(key)
-          }
-          for (const { delay, from } of model.values()) assert.isAbove(from + delay * 1.1, now - 1)
-          break
+  it.prop(
+    "each message becomes due once, with all its entries, at most a tenth late",
+    { steps: Schema.Array(step) },
+    ({ steps }) => {
+      const table = new DelayQueue<number>(50)
+      const model = new Map<
+        number,
+        { readonly entries: ReadonlyArray<EntryId>; readonly from: number; readonly delay: number }
+      >()
+      let now = 0
+      let label = 0
+      const check = () => {
+        assert.strictEqual(table.size, model.size)
+        const next = table.nextDue
+        assert.strictEqual(next === undefined, model.size === 0)
+        if (next === undefined) return
+        const earliest = Math.min(...Array.from(model.values(), ({ delay, from }) => from + delay))
+        assert.isAtLeast(next, earliest)
       }
-      check()
+      for (const one of steps) {
+        switch (one.what) {
+          case "add": {
+            // List the last entry first, because chunks may be stored out of order.
+            const entries = Array.from({ length: one.chunks }, (_, i) => entry(one.at * 3 + 2 - i))
+            table.add(entries, now, one.delay, label++)
+            model.set(one.at * 3 + 2, { entries, from: now, delay: one.delay })
+            break
+          }
+          case "remove":
+            assert.strictEqual(table.remove(entry(one.at * 3 + 2)), model.delete(one.at * 3 + 2))
+            break
+          case "removeUpTo":
+            table.removeUpTo(entry(one.at * 3 + 2))
+            for (const key of [...model.keys()]) if (key <= one.at * 3 + 2) model.delete(key)
+            break
+          case "clear":
+            table.clear()
+            model.clear()
+            break
+          case "wait":
+            now += one.at
+            for (const { due, entries } of table.takeDue(now)) {
+              const key = Math.max(...numbers(entries))
+              const known = model.get(key)
+              assert.isDefined(known)
+              assert.deepStrictEqual(entries, known!.entries)
+              assert.isAtLeast(due, known!.from + known!.delay)
+              assert.isAtMost(due, known!.from + known!.delay * 1.1)
+              model.delete(key)
+            }
+            for (const { delay, from } of model.values()) assert.isAbove(from + delay * 1.1, now - 1)
+            break
+        }
+        check()
+      }
     }
-  })
+  )
 })

@@ -1,6 +1,4 @@
-/**
- * The states of an entry's messages, and what the session is told about them.
- */
+/** The states of an entry's messages, and the calls that they cause on the session. */
 import { assert, describe, it } from "@effect/vitest"
 import { Schema } from "effect"
 import { DeliveredEntry } from "../../src/Consumer/session/deliveredEntry.ts"
@@ -14,7 +12,7 @@ const metadata = pulsar.proto.MessageMetadata.decode(
 
 const recording = () => {
   const { calls, session } = recordingSession()
-  /** An entry whose first `count` messages the application has. */
+  /** Creates an entry whose first `count` messages are delivered. */
   const delivered = (entries: ReadonlyArray<number>, batchSize = 0, count = batchSize || 1) => {
     const received = new DeliveredEntry({
       session,
@@ -54,7 +52,7 @@ describe("DeliveredEntry", () => {
     assert.deepInclude(session.stats, { acknowledged: 1, nacked: 0, unsettled: 0 })
   })
 
-  it("counts an ack after a nack, but not a handler's success", () => {
+  it("after a nack, an explicit ack still acknowledges, but a handler's success doesn't", () => {
     const { calls, delivered } = recording()
     const one = delivered([5])
     one.raise(-1, Event.nack)
@@ -111,7 +109,7 @@ describe("DeliveredEntry", () => {
     assert.strictEqual(session.stats.unsettled, 3, "an earlier epoch's message is not counted out")
   })
 
-  it("times out only while the application has one of its messages, and then withdraws the queued ones", () => {
+  it("an entry times out only with a delivered, unsettled message, and then drops its queued messages", () => {
     const { calls, delivered } = recording()
     const idle = delivered([4], 3, 1)
     idle.ack(0)
@@ -127,7 +125,7 @@ describe("DeliveredEntry", () => {
     assert.notInclude(calls, "nack 5")
   })
 
-  it("suspends the ack timeout while a message is held or claimed", () => {
+  it("suspends the ack timeout while a message is held, in a transaction, or being dead-lettered", () => {
     for (const event of [Event.hold, Event.ackInTransaction, Event.giveUp] as const) {
       const batch = recording().delivered([5], 2)
       assert.isFalse(batch.isTimeoutSuspended)

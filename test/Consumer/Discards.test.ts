@@ -1,6 +1,6 @@
 /**
- * Whatever becomes of an entry, its permits come back exactly once, and the next good message arrives: forty rounds of
- * each through a window of ten.
+ * Every discarded entry returns its permits exactly once, and the next good message arrives. Each case runs 40 times
+ * with a receiver queue of 10.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Fiber, Schema } from "effect"
@@ -42,7 +42,7 @@ const lz4 = (text: string): Uint8Array => Compression.compress("lz4", new TextEn
 const discards: ReadonlyArray<{
   readonly name: string
   readonly round: Round
-  /** What the broker is told about each round's entry. */
+  /** The validation error that the broker gets for each round's entry. */
   readonly complaint?: number
 }> = [
   {
@@ -62,12 +62,12 @@ const discards: ReadonlyArray<{
     complaint: validation.DecompressionError
   },
   {
-    name: "a codec that nobody knows",
+    name: "an unknown compression type",
     round: ({ plain }) => void plain("x", { compression: 99, uncompressedSize: 1 }),
     complaint: validation.DecompressionError
   },
   {
-    name: "a message that isn't as large as it says",
+    name: "a message with a wrong uncompressed size",
     round: ({ broker }) =>
       void broker.publishRaw(topicName, { compression: compression.ZLIB, uncompressedSize: 5 }, zlib("hello world")),
     complaint: validation.UncompressedSizeCorruption
@@ -83,7 +83,7 @@ const discards: ReadonlyArray<{
     complaint: validation.DecompressionError
   },
   {
-    name: "a batch whose single message claims more than there is",
+    name: "a batch with an oversized payload size",
     round: ({ batch }) => void batch(["a", "b"], {}, () => ({ payloadSize: 1_000_000 })),
     complaint: validation.BatchDeSerializeError
   },
@@ -106,20 +106,20 @@ const discards: ReadonlyArray<{
     complaint: validation.DecompressionError
   },
   {
-    name: "a copy of a chunk in an entry of its own",
+    name: "a duplicate chunk",
     round: ({ chunk }, n) => {
       for (const id of [0, 1, 1]) chunk(`u${n}`, id, ["a", "b", "c"])
     }
   },
   {
-    name: "a gap: the message's middle is missing",
+    name: "a message without its middle chunk",
     round: ({ chunk }, n) => {
       for (const id of [0, 2]) chunk(`u${n}`, id, ["a", "b", "c"])
     }
   },
-  { name: "an orphaned tail", round: ({ chunk }, n) => void chunk(`u${n}`, 1, ["a", "b"]) },
+  { name: "a last chunk without its first", round: ({ chunk }, n) => void chunk(`u${n}`, 1, ["a", "b"]) },
   {
-    name: "a chunk that isn't sound",
+    name: "a chunk that claims to be a batch",
     round: ({ chunk }, n) => void chunk(`u${n}`, 0, ["a", "b"], { numMessagesInBatch: 3 })
   },
   { name: "a chunk without a uuid", round: ({ chunk }) => void chunk("", 0, ["a", "b"]) }
@@ -129,7 +129,7 @@ const zlib = (text: string): Uint8Array => Compression.compress("zlib", new Text
 
 describe("discarded entries give their permits back", () => {
   for (const { complaint, name, round } of discards) {
-    it.effect(name, () =>
+    it.effect(`permits are returned for ${name}`, () =>
       Effect.gen(function*() {
         const on = yield* stage()
         const consumer = yield* on.consume({
@@ -137,7 +137,7 @@ describe("discarded entries give their permits back", () => {
           chunks: { maxPendingChunkedMessages: 2 },
           nackDelay: "1 day"
         })
-        // Somebody waits, so that nothing stays behind in the queue.
+        // Keep a receive waiting, so that no message stays in the queue.
         const waiting = yield* Effect.forkChild(consumer.receive, { startImmediately: true })
         for (let n = 0; n < rounds; n++) {
           round(on, n)
@@ -155,7 +155,7 @@ describe("discarded entries give their permits back", () => {
       }))
   }
 
-  it.effect("without memory to decompress it, a message isn't damaged: it comes again", () =>
+  it.effect("a message that can't be decompressed for lack of memory is redelivered, not discarded", () =>
     Effect.gen(function*() {
       const on = yield* stage()
       const consumer = yield* on.consume({ type: "shared", receiverQueueSize: window, nackDelay: "1 second" })
@@ -180,7 +180,7 @@ describe("discarded entries give their permits back", () => {
       assert.lengthOf(complaintsOf(on.broker), 0)
     }))
 
-  it.effect("g evicted and expired messages, and chunks that come after", () =>
+  it.effect("evicted and expired messages and their late chunks return their permits", () =>
     Effect.gen(function*() {
       const on = yield* stage()
       const consumer = yield* on.consume({
@@ -200,7 +200,7 @@ describe("discarded entries give their permits back", () => {
       assertPermits(on.broker, window)
     }))
 
-  it.effect("redelivered entries of a message that is still being put together", () =>
+  it.effect("redelivered chunks of a message under assembly return their permits", () =>
     Effect.gen(function*() {
       const on = yield* stage()
       const consumer = yield* on.consume({ type: "shared", receiverQueueSize: window })
@@ -221,7 +221,7 @@ describe("discarded entries give their permits back", () => {
       assertAllAcked(on.broker)
     }))
 
-  it.effect("a batch that is acknowledged in part costs what is left of it", () =>
+  it.effect("a partly acknowledged batch uses only the permits of its remaining messages", () =>
     Effect.gen(function*() {
       const on = yield* stage({ batchIndexAcks: true })
       const left = (words: ReadonlyArray<number>) => words.map((low) => ({ low, high: 0, unsigned: true }))
@@ -231,7 +231,7 @@ describe("discarded entries give their permits back", () => {
         { producerName: "p", sequenceId: 0, publishTime: 1, numMessagesInBatch: 4 },
         batchBody(["a", "b", "c", "d"])
       )
-      // The messages with a set bit are left: the second and the fourth.
+      // The set bits mark the remaining messages: the second and the fourth.
       connection.sendEntry({
         type: Frame.CommandType.MESSAGE,
         message: {
@@ -253,7 +253,7 @@ describe("discarded entries give their permits back", () => {
         }, body)
         assert.deepStrictEqual(valuesOf(yield* receive(consumer, 1)), ["d"])
       }
-      // Four were taken in all: one too few for half the window.
+      // Four messages were received, one less than half the window, so no FLOW is due.
       assert.deepStrictEqual(flowsOf(on.broker), [window])
       connection.sendEntry({
         type: Frame.CommandType.MESSAGE,
@@ -268,7 +268,7 @@ describe("discarded entries give their permits back", () => {
       assert.deepStrictEqual(flowsOf(on.broker), [window, 5])
     }))
 
-  it.effect("a batch before the start, and the part of one, cost and give back the same", () =>
+  it.effect("the messages of a batch before startAfter return their permits", () =>
     Effect.gen(function*() {
       const on = yield* stage()
       on.batch(["a", "b", "c"])
@@ -285,7 +285,7 @@ describe("discarded entries give their permits back", () => {
       assertPermits(on.broker, window, "late")
     }))
 
-  it.effect("the messages around them arrive, and the good ones of every codec", () =>
+  it.effect("valid compressed messages arrive between corrupt ones", () =>
     Effect.gen(function*() {
       const on = yield* stage()
       const consumer = yield* on.consume({ receiverQueueSize: window })
@@ -300,10 +300,10 @@ describe("discarded entries give their permits back", () => {
     }))
 })
 
-describe("what can't be decoded", () => {
+describe("undecodable messages", () => {
   const Person = Codec.json(Schema.Struct({ name: Schema.String }))
 
-  it.effect("is handed out by deliveries, its permits are back, and nothing of it is settled", () =>
+  it.effect("onUndecodable ack acknowledges undecodable messages, and returns their permits", () =>
     Effect.gen(function*() {
       const on = yield* stage()
       const consumer: Consumer.Consumer<{ readonly name: string }> = yield* on.consumeAs(Person, {
@@ -316,11 +316,11 @@ describe("what can't be decoded", () => {
       assertPermits(on.broker, window)
       yield* consumer.flushAcks
       yield* settle
-      // All but Ada.
+      // Only the decodable message is still unacknowledged.
       assert.strictEqual(on.broker.backlog(topicName, "s"), 1)
     }))
 
-  it.effect("a codec that throws, dies or fails later costs the message, never the consumer", () =>
+  it.effect("a codec that throws or dies makes its message undecodable, and the consumer continues", () =>
     Effect.gen(function*() {
       const on = yield* stage()
       const wild: Codec.Codec<string> = {
@@ -347,7 +347,7 @@ describe("what can't be decoded", () => {
       assertAllAcked(on.broker)
     }))
 
-  it.effect("an encrypted message is visible as such, its bytes untouched, alone or in a batch", () =>
+  it.effect("encrypted messages and batches without a key are undecodable, not corrupt", () =>
     Effect.gen(function*() {
       const on = yield* stage()
       const consumer = yield* on.consume({ receiverQueueSize: window, type: "shared", onUndecodable: "ack" })

@@ -1,6 +1,4 @@
-/**
- * What a consumer asks the broker for, and when: a queue of zero, pauses, and a limit of bytes.
- */
+/** When a consumer grants permits: with a receiver queue of zero, while paused, and under a byte limit. */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Fiber, Stream } from "effect"
 import { TestClock } from "effect/testing"
@@ -21,8 +19,8 @@ import { topicName } from "../support/memoryClient.ts"
 const numbers = (count: number, from = 0) => Array.from({ length: count }, (_, i) => String(from + i))
 const sum = (numbers: ReadonlyArray<number>) => numbers.reduce((sum, n) => sum + n, 0)
 
-describe("a queue of zero", () => {
-  it.effect("asks for a message when somebody waits for it, and for none ahead", () =>
+describe("receiverQueueSize 0", () => {
+  it.effect("receiverQueueSize 0 grants one permit per waiting receive, and none ahead", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       for (const value of numbers(10)) plain(value)
@@ -41,7 +39,7 @@ describe("a queue of zero", () => {
       assertAllAcked(broker)
     }))
 
-  it.effect("a stream and a handler take one at a time; a chunked message is one", () =>
+  it.effect("with receiverQueueSize 0, messages and run take one message at a time, also a chunked one", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume, plain } = yield* stage()
       const consumer = yield* consume({ receiverQueueSize: 0 })
@@ -51,7 +49,7 @@ describe("a queue of zero", () => {
       assert.deepStrictEqual(valuesOf(streamed), ["abc", "0"])
       yield* consumer.ackAll(streamed)
       yield* settle
-      // Three chunks and a message; the stream didn't ask for another.
+      // Three chunks and one plain message. The Stream granted no further permit.
       assert.strictEqual(sum(flowsOf(broker)), 4)
       const handled: Array<string> = []
       const running = yield* Effect.forkChild(
@@ -66,7 +64,7 @@ describe("a queue of zero", () => {
       yield* Fiber.interrupt(running)
     }))
 
-  it.effect("after a reconnect a permit goes out only for somebody who waits", () =>
+  it.effect("with receiverQueueSize 0, a reconnect grants a permit only if a receive waits", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ receiverQueueSize: 0, type: "shared" })
@@ -74,7 +72,7 @@ describe("a queue of zero", () => {
       const a = yield* consumer.receive
       broker.dropConnections()
       yield* TestClock.adjust("1 second")
-      // The application is at work: nothing is asked for.
+      // No receive waits, so the reconnect grants no permit.
       assert.deepStrictEqual(flowsOf(broker), [1])
       yield* consumer.ack(a)
       yield* consumer.flushAcks
@@ -92,7 +90,7 @@ describe("a queue of zero", () => {
       assert.deepStrictEqual(broker.violations, [])
     }))
 
-  it.effect("an interrupted receive loses nothing, and its permit serves the next one", () =>
+  it.effect("with receiverQueueSize 0, an interrupted receive leaves its permit for the next one", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ receiverQueueSize: 0 })
@@ -105,7 +103,7 @@ describe("a queue of zero", () => {
       assert.deepStrictEqual(flowsOf(broker), [1, 1, 1])
     }))
 
-  it.effect("a batch of several is refused with a typed error, the consumer is closed, and the batch stays", () =>
+  it.effect("with receiverQueueSize 0, a batch fails the consumer with NotAllowedError and stays in the backlog", () =>
     Effect.gen(function*() {
       const { batch, broker, consume } = yield* stage()
       const consumer = yield* consume({ receiverQueueSize: 0 })
@@ -123,7 +121,7 @@ describe("a queue of zero", () => {
       assert.deepStrictEqual(yield* rest(other), ["a", "b"])
     }))
 
-  it.effect("partitions would send ahead of each other: a configuration error", () =>
+  it.effect("receiverQueueSize 0 on a partitioned topic fails with InvalidConfigError", () =>
     Effect.gen(function*() {
       const { broker, consume } = yield* stage()
       broker.createPartitionedTopic(topicName, 2)
@@ -134,7 +132,7 @@ describe("a queue of zero", () => {
 })
 
 describe("pausing", () => {
-  it.effect("what was asked for still comes; nothing more until resume", () =>
+  it.effect("pause lets granted permits be used, and grants no more until resume", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ receiverQueueSize: 20 })
@@ -147,7 +145,7 @@ describe("pausing", () => {
       assertPermits(broker, 20)
     }))
 
-  it.effect("what is owed below the threshold goes out at once with resume", () =>
+  it.effect("resume grants the freed permits at once, even below half the window", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ receiverQueueSize: 5 })
@@ -161,7 +159,7 @@ describe("pausing", () => {
       assert.deepStrictEqual(flowsOf(broker), [5, 1])
     }))
 
-  it.effect("a reconnect while paused asks for nothing, nor does a consumer that begins paused", () =>
+  it.effect("startPaused grants no permits, also after reconnects", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ receiverQueueSize: 20, startPaused: true })
@@ -177,7 +175,7 @@ describe("pausing", () => {
       assert.deepStrictEqual(flowsOf(broker), [20])
     }))
 
-  it.effect("resumed while disconnected: the permits go out with the new session", () =>
+  it.effect("resume while disconnected grants the permits after the reconnect", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ receiverQueueSize: 20, startPaused: true })
@@ -189,7 +187,7 @@ describe("pausing", () => {
       assertPermits(broker, 20)
     }))
 
-  it.effect("paused and resumed a hundred times, with a queue of zero", () =>
+  it.effect("100 cycles of pause and resume with receiverQueueSize 0 deliver every message", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ receiverQueueSize: 0 })
@@ -205,13 +203,13 @@ describe("pausing", () => {
       assert.deepStrictEqual(flowsOf(broker), Array.from({ length: 100 }, () => 1))
     }))
 
-  it.effect("a pause of hours doesn't make chunks expire that the broker may not send", () =>
+  it.effect("a chunked message doesn't expire while the consumer is paused", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* stage()
       const parts = ["a", "b", "c", "d"]
       const consumer = yield* consume({ receiverQueueSize: 1, startPaused: true })
       for (let id = 0; id < 4; id++) chunk("u", id, parts)
-      // One permit out, one chunk in: then nothing for hours.
+      // Grant one permit, so that exactly one chunk arrives before the pause.
       yield* consumer.resume
       yield* consumer.pause
       yield* settle
@@ -223,11 +221,11 @@ describe("pausing", () => {
     }))
 })
 
-describe("bytes that wait", () => {
+describe("maxReceiveBytes", () => {
   const kibi = 1024
   const body = (size: number) => "x".repeat(size)
 
-  it.effect("large messages: no more of them than the limit, and all arrive", () =>
+  it.effect("maxReceiveBytes bounds the queue of large messages, and all of them arrive", () =>
     Effect.gen(function*() {
       const { broker, consumeAs, plain } = yield* stage({ maxMessageSize: 100 * kibi })
       for (let i = 0; i < 100; i++) plain(body(100 * kibi))
@@ -245,13 +243,13 @@ describe("bytes that wait", () => {
       assert.deepStrictEqual(broker.violations, [])
     }))
 
-  it.effect("back to nothing after a reconnect and after a redelivery of all", () =>
+  it.effect("queuedBytes stays correct across a reconnect and a redelivery", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ maxReceiveBytes: undefined, nackDelay: "1 second" })
       for (const value of numbers(10)) plain(value)
       yield* settle
-      // Each is a letter, and metadata.
+      // Each message counts one byte of payload, plus its metadata.
       const all = yield* consumer.queuedBytes
       assert.isAbove(all, 100)
       assert.isBelow(all, 1000)
@@ -267,7 +265,7 @@ describe("bytes that wait", () => {
       assert.strictEqual(yield* consumer.queuedBytes, 0)
     }))
 
-  it.effect("a message larger than the limit arrives, alone", () =>
+  it.effect("messages larger than maxReceiveBytes arrive one at a time", () =>
     Effect.gen(function*() {
       const { consumeAs, plain } = yield* stage({ maxMessageSize: 100 * kibi })
       for (let i = 0; i < 5; i++) plain(body(50 * kibi))
@@ -279,7 +277,7 @@ describe("bytes that wait", () => {
       }
     }))
 
-  it.effect("all of a message counts, its key and its properties: alone, in a batch and in chunks", () =>
+  it.effect("queuedBytes counts keys and properties of plain, batched and chunked messages", () =>
     Effect.gen(function*() {
       const { batch, broker, chunk, consume, plain } = yield* stage()
       const properties = Array.from({ length: 100 }, (_, i) => ({ key: `${i}`, value: body(100) }))
@@ -305,7 +303,7 @@ describe("bytes that wait", () => {
       assertAllAcked(broker)
     }))
 
-  it.effect("chunked messages larger than the limit, many of them; their chunks are not what is limited", () =>
+  it.effect("chunked messages larger than maxReceiveBytes are assembled and delivered", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* stage({ maxMessageSize: 10 * kibi })
       const parts = Array.from({ length: 300 }, () => body(100))
@@ -315,7 +313,7 @@ describe("bytes that wait", () => {
       assert.deepStrictEqual(broker.violations, [])
     }))
 
-  it.effect("small messages get the whole window within a few of them", () =>
+  it.effect("the first FLOW is small, and small messages soon open the whole window", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ receiverQueueSize: 1000, maxReceiveBytes: undefined })
@@ -327,7 +325,7 @@ describe("bytes that wait", () => {
       assertPermits(broker, 1000)
     }))
 
-  it.effect("options that can't be right are refused", () =>
+  it.effect("an invalid maxReceiveBytes or receiverQueueSize fails with InvalidConfigError", () =>
     Effect.gen(function*() {
       const { consume } = yield* stage()
       for (const options of [{ maxReceiveBytes: -1 }, { maxReceiveBytes: 0.5 }, { receiverQueueSize: -1 }]) {

@@ -1,6 +1,4 @@
-/**
- * Which message may be handled: in the order of its lane, one at a time, however many lanes there are.
- */
+/** Messages of one lane (a key or a partition) are handled one at a time, in order. */
 import { assert, describe, it } from "@effect/vitest"
 import { Schema } from "effect"
 import { HandlerOrder } from "../../src/Consumer/run/handlerOrder.ts"
@@ -11,7 +9,7 @@ interface Item {
 }
 
 describe("HandlerOrder", () => {
-  it("a message without a lane waits for nobody; others go on while a lane is at work", () => {
+  it("a message waits only for earlier messages of its own key", () => {
     const lanes = new HandlerOrder<string>((item) => item === "-" ? undefined : item[0], 10)
     for (const item of ["a1", "a2", "b1", "-"]) lanes.add(item)
     assert.deepStrictEqual([lanes.start(), lanes.start(), lanes.start(), lanes.start()], ["a1", "b1", "-", undefined])
@@ -26,7 +24,7 @@ describe("HandlerOrder", () => {
   })
 
   it.prop(
-    "of each lane one at a time, in order; never more waiting than the limit; nothing forgotten",
+    "each key's messages start one at a time and in order, within the waiting limit, and none is lost",
     {
       steps: Schema.Array(Schema.Struct({
         what: Schema.Literals(["take", "take", "start", "finish"]),
@@ -75,7 +73,7 @@ describe("HandlerOrder", () => {
     }
   )
 
-  it("what was not begun can be taken out", () => {
+  it("clear returns the messages that have not started", () => {
     const lanes = new HandlerOrder<string>((item) => item[0], 10)
     for (const item of ["a1", "a2", "b1", "b2"]) lanes.add(item)
     assert.strictEqual(lanes.start(), "a1")

@@ -1,14 +1,13 @@
 /**
- * Hostile histories of one consumer, generated: connections lost, topics unloaded, messages cut in the middle, pauses, seeks,
- * interruptions at any moment, and an application that settles what it got in every way and order, or fails. Afterwards the
- * broker is good and the application patient, and then:
+ * Random histories of one consumer: lost connections, topic unloads, pauses, seeks, interruptions, failing handlers,
+ * and every way of settling. After the faults stop, the test checks:
  *
- * - every message was handled; what was nacked, sought or left behind by a closed consumer was so once more;
- * - on Exclusive and Failover they came in order the first time, and what was acknowledged didn't come again;
- * - the backlog is empty, without holes in what is acknowledged;
- * - the broker has all permits, the queue holds no bytes, and the last fiber and timer end with the consumer.
+ * - Every message was handled, and again after a nack, a seek, or the close of the consumer that held it.
+ * - On Exclusive and Failover, first deliveries were in order, and no acknowledged message was redelivered.
+ * - The backlog is empty, without acknowledgement holes.
+ * - The broker has all permits, the queue holds no bytes, and no fiber or timer outlives the consumer.
  *
- * They are the same each time. `CONSUMER_HISTORIES=5000 PROPERTY_SEED=2` runs more of them, and others.
+ * The histories are seeded. `CONSUMER_HISTORIES=5000 PROPERTY_SEED=2` runs more and different ones.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Cause, Effect, Exit, Fiber, Scheduler, Schema, Scope, Stream } from "effect"
@@ -24,7 +23,7 @@ import { topicName } from "../support/memoryClient.ts"
 
 const runs = Number(process.env["CONSUMER_HISTORIES"] ?? 60)
 const options = {
-  // With this seed the few that run by default find most.
+  // With this seed, the few default runs find the most faults.
   arbitrary: { runs, size: 80, seed: process.env["PROPERTY_SEED"] === undefined ? 5 : undefined },
   timeout: 60_000 + runs * 500
 }
@@ -36,7 +35,7 @@ const Setup = Schema.Struct({
   nackDelay: Schema.Literals([100, 1000, 60_000])
 })
 
-/** What can be had; whoever is in a hurry is interrupted after a few turns of the scheduler, wherever that finds him. */
+/** Receives a message if one is available. With `turns`, the receive is interrupted after that many scheduler turns. */
 const take = Effect.fnUntraced(function*<A>(consumer: Consumer.Consumer<A>, turns?: number) {
   const receive = turns === undefined
     ? consumer.receive
@@ -48,9 +47,9 @@ const take = Effect.fnUntraced(function*<A>(consumer: Consumer.Consumer<A>, turn
   return Exit.isFailure(exit) && Cause.hasInterruptsOnly(exit.cause) ? undefined : yield* exit
 })
 
-describe("hostile histories", () => {
+describe("random consumer histories", () => {
   it.effect.prop(
-    "received one by one, and settled in every way",
+    "receive with any mix of ack, nack, seek and faults loses no message",
     {
       setup: Setup,
       durable: Schema.Boolean,
@@ -79,7 +78,7 @@ describe("hostile histories", () => {
             if (isOrdered) {
               if (durable) assert.isFalse(acked.has(value), `${value} comes again`)
               const before = sent.slice(0, sent.indexOf(value))
-              assert.deepStrictEqual(before.filter((one) => !seen.has(one)), [], `passed over by ${value}`)
+              assert.deepStrictEqual(before.filter((one) => !seen.has(one)), [], `skipped by ${value}`)
             }
             seen.add(value)
             owed.delete(value)
@@ -98,7 +97,7 @@ describe("hostile histories", () => {
             done([message.value])
             return consumer.ack(message)
           })
-          /** These are to come again; acknowledgements from before mean nothing any more. */
+          /** Expects these messages to be redelivered, and forgets earlier acknowledgements. */
           const resubscribe = (values: ReadonlyArray<string>) => {
             for (const value of values) owed.add(value)
             held = []
@@ -111,7 +110,7 @@ describe("hostile histories", () => {
             ack,
             ackId: withHeld((message) => {
               done([message.value])
-              // Without it an id can't say which message of a batch is meant.
+              // Acknowledging a batched message by id needs batchIndexAck.
               const isEnough = setup.batchIndexAck || message.messageId.batchSize <= 1
               return consumer.ack(isEnough ? message.messageId : message)
             }),
@@ -151,7 +150,7 @@ describe("hostile histories", () => {
   )
 
   it.effect.prop(
-    "handled by run, whole or as they come, several at once, by handlers that fail and a run that is interrupted",
+    "run with failing handlers, interruptions and faults handles every message, whole or streamed",
     {
       setup: Setup,
       streams: Schema.Boolean,

@@ -1,6 +1,4 @@
-/**
- * Chunked messages that never become whole, as an application sees them that wants to; and the events of assembly.
- */
+/** Incomplete chunked messages as the application sees them, and the telemetry of assembly. */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Logger, References, Stream } from "effect"
 import { TestClock } from "effect/testing"
@@ -23,7 +21,7 @@ import { topicName } from "../support/memoryClient.ts"
 
 const abc = ["a", "b", "c"]
 
-describe("incomplete messages for the application", () => {
+describe("deliverIncomplete", () => {
   const options = {
     type: "shared",
     deliverIncomplete: true,
@@ -38,7 +36,7 @@ describe("incomplete messages for the application", () => {
       ([delivery]) => delivery
     )
 
-  it.effect("what arrived, in order and untouched; acknowledging it settles its entries", () =>
+  it.effect("deliverIncomplete emits the received chunks in order, and ack settles their entries", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* stage()
       const consumer = yield* consume(options)
@@ -73,7 +71,7 @@ describe("incomplete messages for the application", () => {
       assertPermits(broker, 10)
     }))
 
-  it.effect("pushed out by others: reason queue_full; asked for again, all its entries", () =>
+  it.effect("an evicted message is emitted with reason queue_full, and nack redelivers its chunks", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* stage()
       const consumer = yield* consume(options)
@@ -88,11 +86,11 @@ describe("incomplete messages for the application", () => {
       assert.deepStrictEqual(redeliveriesOf(broker)[0], [0])
     }))
 
-  it.effect("one that is put off would come again as if it were whole: refused, and still the application's to settle", () =>
+  it.effect("reconsumeLater refuses an incomplete message, which can still be dead-lettered", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* stage()
       const consumer = yield* consume({ ...options, deadLetter: { maxRedeliverCount: 1, retryTopic: true } })
-      // The second says that it was put off too often already.
+      // The second message has already used up its retries.
       chunk("x", 0, abc)
       chunk("y", 0, abc, { properties: [{ key: "RECONSUMETIMES", value: "1" }] })
       yield* TestClock.adjust("300 millis")
@@ -114,7 +112,7 @@ describe("incomplete messages for the application", () => {
       assertAllAcked(broker)
     }))
 
-  it.effect("messages, receive and run see whole ones only, and apply the policy to the others", () =>
+  it.effect("with deliverIncomplete, receive skips incomplete messages and applies onIncomplete", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume, plain } = yield* stage()
       const consumer = yield* consume({ ...options, chunks: { ...options.chunks, onIncomplete: "ack" } })
@@ -130,7 +128,7 @@ describe("incomplete messages for the application", () => {
 describe("a message larger than maxChunkedMessageSize", () => {
   const parts = ["aaaa", "bbbb", "cccc"]
 
-  it.effect("is incomplete for want of memory, and the warning names the option; with a higher one it comes", () =>
+  it.effect("a message above maxChunkedMessageSize is given up, with a warning that names the option", () =>
     Effect.gen(function*() {
       const { chunk, consume } = yield* stage()
       const warnings: Array<string> = []
@@ -152,7 +150,7 @@ describe("a message larger than maxChunkedMessageSize", () => {
       assert.include(warnings[0], "it has 12 bytes, and chunks.maxChunkedMessageSize is 11")
     }))
 
-  it.effect("as a dead letter it says so", () =>
+  it.effect("the dead letter of a message above maxChunkedMessageSize has reason memory_limit", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* stage()
       yield* consume({
@@ -172,23 +170,23 @@ describe("a message larger than maxChunkedMessageSize", () => {
 })
 
 describe("chunks whose message never becomes whole", () => {
-  /** Lets so many seconds pass, one by one. */
+  /** Advances the test clock in steps of one second. */
   const seconds = (count: number) => Effect.repeat(TestClock.adjust("1 second"), { times: count - 1 })
 
   for (
     const nack of [{ nackBackoff: { min: "100 millis", max: "10 minutes" } }, { nackDelay: "100 millis" }] as const
   ) {
-    it.effect(`shared by key, ${JSON.stringify(nack)}: asked for again with growing pauses, and still found by the rest`, () =>
+    it.effect(`on Key_Shared with ${JSON.stringify(nack)}, incomplete chunks are redelivered with backoff and complete later`, () =>
       Effect.gen(function*() {
         const { broker, chunk, consume } = yield* stage()
         const consumer = yield* consume({ type: "keyShared", ...nack })
-        // The first one was elsewhere meanwhile.
+        // The first chunk arrives only much later.
         const published = { publishTime: 1000 }
         for (const id of [1, 2]) chunk("u", id, abc, published)
         yield* seconds(300)
         const before = redeliveriesOf(broker).length
         yield* seconds(600)
-        // Each time both of them, and a minute between.
+        // At most one redelivery of each of the two chunks per minute.
         assert.isAtMost(redeliveriesOf(broker).length - before, 20)
         chunk("u", 0, abc, published)
         yield* seconds(60)
@@ -197,7 +195,7 @@ describe("chunks whose message never becomes whole", () => {
   }
 
   it.effect(
-    "exclusive, where asking means everything: what is being handled comes again a few times, not every other minute",
+    "on Exclusive, an incomplete message causes only a few full redeliveries per hour",
     () =>
       Effect.gen(function*() {
         const { broker, chunk, consume, plain } = yield* stage()
@@ -212,7 +210,7 @@ describe("chunks whose message never becomes whole", () => {
         yield* seconds(2 * 3600)
         assert.isAtMost(anewOf(broker).length - hour, 3)
         yield* consumer.ack(job)
-        // The producer was only slow: nobody waits an hour for the beginning.
+        // When the missing chunks arrive, the message completes without waiting for the backoff.
         for (const id of [1, 2]) chunk("u", id, abc)
         yield* seconds(100)
         assert.include(yield* rest(consumer), "abc")
@@ -220,7 +218,7 @@ describe("chunks whose message never becomes whole", () => {
     60_000
   )
 
-  it.effect("for the application: one delivery for what came in time, one for the rest", () =>
+  it.effect("deliverIncomplete emits the timely chunks and the late chunks as two deliveries", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* stage()
       const consumer = yield* consume({
@@ -243,7 +241,7 @@ describe("chunks whose message never becomes whole", () => {
 })
 
 describe("telemetry", () => {
-  it.effect("received, complete, discarded and expired are told with their numbers", () =>
+  it.effect("a consumer emits received, complete, discarded and expired chunk events with their measurements", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* stage()
       const events: Array<TelemetryEvent> = []
@@ -316,7 +314,7 @@ describe("telemetry", () => {
       }
     }))
 
-  it.effect("a message that is put back is complete once", () =>
+  it.effect("a message that is put back emits ConsumerChunkComplete only once", () =>
     Effect.gen(function*() {
       const { chunk, consume } = yield* stage()
       const events: Array<TelemetryEvent> = []

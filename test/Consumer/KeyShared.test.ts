@@ -1,6 +1,4 @@
-/**
- * What the option `keyShared` is on the wire, and what is refused before anything is sent.
- */
+/** The option `keyShared`: its form in the SUBSCRIBE command, and its validation. */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Result } from "effect"
 import { TestClock } from "effect/testing"
@@ -11,7 +9,7 @@ import { commandsOf, stage } from "../support/consuming.ts"
 const { AUTO_SPLIT, STICKY } = pulsar.proto.KeySharedMode
 
 describe("keyShared", () => {
-  it("ranges as they are, the mode by whether there are any, the order only when it may be lost", () => {
+  it("keyShared.ranges selects STICKY mode, and no ranges select AUTO_SPLIT", () => {
     assert.deepStrictEqual(KeyShared.resolve({}), Result.succeed({ keySharedMode: AUTO_SPLIT }))
     assert.deepStrictEqual(
       KeyShared.resolve({ ranges: [[400, 65535], [0, 99], [100, 100]], allowOutOfOrder: true }),
@@ -29,14 +27,14 @@ describe("keyShared", () => {
       [[[0, 10], [30, 40], [10, 20]], "[0,10] and [10,20], which overlap"]
     ] as const
   ) {
-    it(`refused: ${JSON.stringify(ranges)}`, () => {
+    it(`keyShared.ranges refuses ${JSON.stringify(ranges)}`, () => {
       const resolved = KeyShared.resolve({ ranges })
       assert.isTrue(Result.isFailure(resolved))
       if (Result.isFailure(resolved)) assert.include(resolved.failure, says)
     })
   }
 
-  it.effect("on another type of subscription it is refused, and nothing is sent; on this one it is said again", () =>
+  it.effect("keyShared is refused on other subscription types, and resent after a reconnect", () =>
     Effect.gen(function*() {
       const { broker, consume } = yield* stage()
       const keyShared = { ranges: [[0, 65535]] } as const

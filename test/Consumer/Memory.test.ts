@@ -1,6 +1,6 @@
 /**
- * What received entries hold in memory, over real sockets: there the bytes of many messages come in one buffer, large
- * frames have their own, and both are used again.
+ * The memory that received entries hold, over real sockets. There many messages share one read buffer, large frames get
+ * their own, and both kinds are reused.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Deferred, Effect, Layer, type Scope, Stream } from "effect"
@@ -24,7 +24,7 @@ const keys = sourceOf({ a: makePair("P-256") })
 const from = { topic, subscription: "s", initialPosition: "earliest" } as const
 const mebi = 2 ** 20
 
-/** Runs with a broker and a client of it, on sockets. */
+/** Runs `body` with a test broker and a client that are connected by sockets. */
 const onSockets = <A, E>(
   body: (broker: TestBroker.TestBroker) => Effect.Effect<A, E, PulsarClient.PulsarClient | Scope.Scope>
 ) =>
@@ -34,18 +34,18 @@ const onSockets = <A, E>(
     return yield* Effect.provide(body(broker), client)
   })
 
-/** The buffers that an effect's value holds, in bytes. */
+/** Measures the buffer bytes that an effect's result keeps alive. */
 const heldAfter = <A, E, R>(effect: Effect.Effect<A, E, R>) =>
   Effect.gen(function*() {
     const before = heldMemory().buffers
     const value = yield* effect
-    // So that no stack holds on to anything.
+    // Wait one turn of the event loop, so that no stack frame still references a buffer.
     yield* Effect.promise(() => new Promise((resolve) => setImmediate(resolve)))
     return { held: heldMemory().buffers - before, value }
   })
 
 describe("memory of received entries", () => {
-  it.live("small chunks that wait for the rest keep nothing but themselves", () =>
+  it.live("small pending chunks don't keep their socket read buffers alive", () =>
     onSockets((broker) =>
       Effect.gen(function*() {
         const consumer = yield* Consumer.make({
@@ -54,7 +54,7 @@ describe("memory of received entries", () => {
           startPaused: true,
           chunks: { maxPendingChunkedMessages: 0, expireIncompleteAfter: 0 }
         })
-        // The broker is in this process: for this subscription it keeps what it has.
+        // The broker runs in this process. A second subscription keeps its own memory constant.
         broker.createSubscription(topic.name, "other", "earliest")
         const [chunk, other] = [new Uint8Array(1000), new Uint8Array(2000)]
         for (let i = 0; i < 40; i++) {
@@ -93,12 +93,12 @@ describe("memory of received entries", () => {
         }
         const { held, value } = yield* heldAfter(Effect.andThen(consumer.resume, consumer.receive))
         assert.strictEqual(value.value.length, 40 * mebi)
-        // And the frames that are kept for the next chunks.
+        // The limit allows for the frame buffers that are kept for reuse.
         assert.isBelow(held, 60 * mebi)
       })
     ))
 
-  it.live("a message that is read as it comes leaves nothing of its chunks", () =>
+  it.live("a streamed message keeps no chunk in memory after it is read", () =>
     onSockets((broker) =>
       Effect.gen(function*() {
         const consumer = yield* Consumer.make({ ...from, assembly: "stream", startPaused: true })
@@ -123,7 +123,7 @@ describe("memory of received entries", () => {
       })
     ))
 
-  it.live("what a message says of its encryption stays as it was, whatever comes behind it", () =>
+  it.live("a message's encryption IVs stay intact when frame buffers are reused", () =>
     onSockets(() =>
       Effect.gen(function*() {
         const consumer = yield* Consumer.make({ ...from, encryption: { keys } })
@@ -145,7 +145,7 @@ describe("memory of received entries", () => {
       })
     ))
 
-  it.live("bytes are plain, however they came: slice copies them", () =>
+  it.live("payloads and ordering keys are plain Uint8Arrays, never Buffers", () =>
     onSockets(() =>
       Effect.gen(function*() {
         const isPlain = (bytes: Uint8Array | undefined) => Object.getPrototypeOf(bytes) === Uint8Array.prototype
@@ -210,7 +210,7 @@ describe("memory that a view keeps", () => {
       Effect.gen(function*() {
         const producer = yield* Producer.make({ topic })
         broker.createSubscription(topic.name, "other", "earliest")
-        // So many that their number alone would not make the Stream look at its limits again.
+        // Enough small messages that the count alone triggers no further sweep.
         yield* producer.sendAll(Array.from({ length: 1000 }, () => new Uint8Array(1)))
         yield* Effect.repeat(producer.send(new Uint8Array(4 * mebi)), { times: 39 })
         const consumer = yield* Consumer.make(from)
@@ -225,7 +225,7 @@ describe("memory that a view keeps", () => {
       })
     ))
 
-  it.live("maxReceiveBytes counts compressed batches by what they unpack to", () =>
+  it.live("maxReceiveBytes counts compressed batches at their decompressed size", () =>
     onSockets(() =>
       Effect.gen(function*() {
         const producer = yield* Producer.make({ topic, compression: "zstd" })
@@ -286,7 +286,7 @@ describe("a failed allocation", () => {
       ["chunk assembly", { sending: "chunk", maxMessageSize: 300_000 }]
     ] as const
   ) {
-    it.live(`in ${shape} is logged as a typed error, and the message is redelivered`, () =>
+    it.live(`a failed allocation in ${shape} is logged as a typed error, and the message is redelivered`, () =>
       onSockets(() =>
         Effect.gen(function*() {
           const size = 3_000_000

@@ -15,7 +15,7 @@ const all = states.flatMap((state) =>
 )
 
 describe("the state machine of a message", () => {
-  it("is the table in docs/architecture.md", () => {
+  it("the message state machine matches the table in docs/architecture.md", () => {
     const guide = readFileSync(`${import.meta.dirname}/../../docs/architecture.md`, "utf8")
     const table = /\| event \| in state \|.*\n.*\n((?:\|.*\n)+)/.exec(guide)![1]
     const groups: Record<string, ReadonlyArray<string>> = {
@@ -32,7 +32,7 @@ describe("the state machine of a message", () => {
     assert.deepStrictEqual<unknown>(all, documented)
   })
 
-  it("acknowledges only for an ack, or for a handler that has not rejected its message", () => {
+  it("a message is acknowledged only by an ack, or by a handler's success without a nack", () => {
     const acknowledging = all.filter(({ action }) => action === "acknowledge")
     assert.sameMembers([...new Set(acknowledging.map(({ event }) => event))], ["ack", "handled"])
     assert.sameMembers(
@@ -41,7 +41,7 @@ describe("the state machine of a message", () => {
     )
   })
 
-  it("lets go of a message only with an acknowledgement, a redelivery or a seek", () => {
+  it("a message stops being unsettled only by an acknowledgement, a redelivery or a seek", () => {
     const reasons = ["acknowledge", "redeliverLater", "redeliverNow", "covered", "entryRedelivered", "newEpoch", "seek"]
     const forgotten = all.filter(({ action, event, next, state }) =>
       isUnsettled(State[state]) && !isUnsettled(State[next]) && !reasons.includes(action ?? event)
@@ -49,14 +49,14 @@ describe("the state machine of a message", () => {
     assert.deepStrictEqual(forgotten, [])
   })
 
-  it("requests no redelivery while a transaction or a letter may still acknowledge", () => {
+  it("no redelivery is requested while a transaction or a dead letter write may still acknowledge", () => {
     const claimed = states.filter((state) => isClaimed(State[state]))
     assert.deepStrictEqual(claimed, states.filter((state) => /^(inTransaction|deadLettering)/.test(state)))
     const requests = all.filter(({ action, state }) => claimed.includes(state) && action?.startsWith("redeliver"))
     assert.deepStrictEqual(requests.map(({ event }) => event), ["letterFailed"])
   })
 
-  it("never leaves a final state", () => {
+  it("no event leaves the states acknowledged and void", () => {
     const final = states.filter((state) => all.every((it) => it.state !== state || it.next === state))
     assert.deepStrictEqual(states.filter((state) => isFinal(State[state])), final)
     assert.deepStrictEqual(final, ["acknowledged", "void"])

@@ -6,7 +6,7 @@ import { Array as Arr, Effect, Equal, HashSet, Stream } from "effect"
 import { receive, stage } from "../support/consuming.ts"
 
 describe("a message", () => {
-  it.effect("is equal to itself alone, for Equal, HashSet and Array.dedupe", () =>
+  it.effect("a message equals only itself, for Equal, HashSet and Array.dedupe", () =>
     Effect.gen(function*() {
       const { batch, consume } = yield* stage()
       batch(["a", "a"])
@@ -16,7 +16,7 @@ describe("a message", () => {
       assert.lengthOf(Arr.dedupe([a, b, a]), 2)
     }))
 
-  it.effect("can be read, put back and acknowledged when it is frozen", () =>
+  it.effect("a frozen message can be read, put back and acknowledged", () =>
     Effect.gen(function*() {
       const { batch, broker, consume } = yield* stage()
       batch(["a", "b"], {}, (index) => ({ partitionKey: `k${index}` }))

@@ -1,4 +1,4 @@
-/** What a consumer shows of itself. */
+/** The metrics of a consumer. */
 import { assert, describe, it } from "@effect/vitest"
 import { Deferred, Effect, Exit, Metric, Scope } from "effect"
 import { TestClock } from "effect/testing"
@@ -9,7 +9,7 @@ import { producer, start, topic, topicName } from "../support/memoryClient.ts"
 import { numberOf, ownRegistry, states } from "../support/metrics.ts"
 
 describe("Consumer: metrics", () => {
-  it.effect("what came, what became of it, what waits, and what the broker may send", () =>
+  it.effect("consumer metrics count received, acknowledged, nacked and queued messages, and permits", () =>
     Effect.gen(function*() {
       const { batch, broker, consume, plain } = yield* stage()
       const scope = yield* Scope.make()
@@ -56,7 +56,7 @@ describe("Consumer: metrics", () => {
       assert.deepStrictEqual((yield* Metric.snapshot).filter(({ id }) => id.startsWith("pulsar_consumer")), [])
     }).pipe(ownRegistry))
 
-  it.effect("handlers: how many are at work, and how long they took", () =>
+  it.effect("handler metrics report the running handlers and their durations", () =>
     Effect.gen(function*() {
       const { consume, plain } = yield* stage()
       const consumer = yield* consume({ type: "shared", nackDelay: "1 hour" })
@@ -78,7 +78,7 @@ describe("Consumer: metrics", () => {
       assert.strictEqual(yield* numberOf("pulsar_consumer_handlers"), 0)
     }).pipe(ownRegistry))
 
-  it.effect("partitions and consumers of a subscription are one series, which forgets nothing when one of them goes", () =>
+  it.effect("partitions and readers of a subscription share one series, which keeps its count when one closes", () =>
     Effect.gen(function*() {
       const { broker, client } = yield* start()
       broker.createPartitionedTopic("t", 3)
@@ -94,7 +94,7 @@ describe("Consumer: metrics", () => {
       yield* settle
       const both = { topic: topicName, subscription: "audit", count: 12, incremental: true }
       assert.deepStrictEqual(yield* states("pulsar_consumer_received"), [both])
-      // A name of the broker's choice would be another series after each start.
+      // The producer's name is no label: a broker-assigned name would start a new series at each restart.
       assert.deepStrictEqual(yield* states("pulsar_producer_receipts"), [{
         topic: topicName,
         count: 6,

@@ -1,6 +1,4 @@
-/**
- * Asking for messages again: when, for which entries, how often; and that it is called off when it isn't wanted any more.
- */
+/** Negative acknowledgements: their timing, the entries that they request, and their cancellation. */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Exit, Fiber, Scope, Stream } from "effect"
 import { TestClock } from "effect/testing"
@@ -26,7 +24,7 @@ import { topicName } from "../support/memoryClient.ts"
 const letters = ["a", "b", "c"]
 
 describe("negative acknowledgement", () => {
-  it.effect("comes again after a minute, not sooner, with a count", () =>
+  it.effect("nack redelivers after one minute by default, with redeliveryCount 1", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ type: "shared" })
@@ -45,7 +43,7 @@ describe("negative acknowledgement", () => {
   for (const type of ["shared", "keyShared", "exclusive", "failover"] as const) {
     for (const batched of [false, true]) {
       for (const nackDelay of [0, 100]) {
-        it.effect(`${type}, ${batched ? "batched" : "plain"}, after ${nackDelay} ms: all twenty again, then none`, () =>
+        it.effect(`${type}, ${batched ? "batched" : "plain"}, nackDelay ${nackDelay}: 20 nacked messages are redelivered once`, () =>
           Effect.gen(function*() {
             const { batch, broker, consume, plain } = yield* stage()
             const consumer = yield* consume({ type, nackDelay })
@@ -55,7 +53,7 @@ describe("negative acknowledgement", () => {
             yield* TestClock.adjust("1 second")
             for (const message of yield* receive(consumer, 20)) yield* consumer.nack(message)
             yield* TestClock.adjust(nackDelay)
-            // A Failover subscription waits before whoever joins gets anything.
+            // A Failover subscription delays delivery to a newly active consumer.
             if (type === "failover") yield* TestClock.adjust("1 second")
             const again = yield* receive(consumer, 20)
             assert.deepStrictEqual([...valuesOf(again)].sort(), [...values].sort())
@@ -69,7 +67,7 @@ describe("negative acknowledgement", () => {
     }
   }
 
-  it.effect("those of different times go at their times, those of one time in one command", () =>
+  it.effect("nacks that are due together share one REDELIVER command", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ type: "shared", nackDelay: "10 seconds" })
@@ -85,7 +83,7 @@ describe("negative acknowledgement", () => {
       assert.deepStrictEqual(redeliveriesOf(broker), [[0, 3], [1]])
     }))
 
-  it.effect("the messages of a batch make one id, once", () =>
+  it.effect("nacks of a batch's messages request its entry once", () =>
     Effect.gen(function*() {
       const { batch, broker, consume } = yield* stage()
       const consumer = yield* consume({ type: "shared", nackDelay: "1 second" })
@@ -96,13 +94,13 @@ describe("negative acknowledgement", () => {
       yield* TestClock.adjust("1 minute")
       assert.deepStrictEqual(redeliveriesOf(broker), [[0]])
       assert.deepStrictEqual(valuesOf(yield* receive(consumer, 3)), letters)
-      // What was asked for through the first delivery is done with: it came again.
+      // A nack of the old delivery does nothing, because the batch was already redelivered.
       yield* consumer.nack(messages[1])
       yield* TestClock.adjust("1 minute")
       assert.deepStrictEqual(redeliveriesOf(broker), [[0]])
     }))
 
-  it.effect("one of a batch brings the whole batch: what is acknowledged of it comes to another consumer only", () =>
+  it.effect("a nack redelivers the whole batch, whose acknowledged messages only another consumer sees again", () =>
     Effect.gen(function*() {
       for (const type of ["shared", "exclusive"] as const) {
         const { batch, broker, consume } = yield* stage()
@@ -125,7 +123,7 @@ describe("negative acknowledgement", () => {
       }
     }))
 
-  it.effect("of a chunked message every chunk is named; it comes whole, with the highest count", () =>
+  it.effect("a nack requests every chunk, and the message is redelivered whole", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* stage()
       const consumer = yield* consume({ type: "shared", nackDelay: "1 second" })
@@ -143,7 +141,7 @@ describe("negative acknowledgement", () => {
       assertAllAcked(broker)
     }))
 
-  it.effect("its stale copies are asked for with it, and come with it", () =>
+  it.effect("a nack also requests the duplicate chunks of a message", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* stage()
       const consumer = yield* consume({ type: "shared", nackDelay: "1 second" })
@@ -160,7 +158,7 @@ describe("negative acknowledgement", () => {
       assertAllAcked(broker)
     }))
 
-  it.effect("acknowledged before its time: no REDELIVER, not even an empty one", () =>
+  it.effect("an ack before nackDelay cancels the redelivery", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ nackDelay: "1 second" })
@@ -174,7 +172,7 @@ describe("negative acknowledgement", () => {
       assert.strictEqual(broker.backlog(topicName, "s"), 1)
     }))
 
-  it.effect("closing calls it off", () =>
+  it.effect("closing cancels a pending nack", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const scope = yield* Scope.make()
@@ -188,7 +186,7 @@ describe("negative acknowledgement", () => {
       assert.strictEqual((yield* next.receive).value, "a")
     }))
 
-  it.effect("what comes again by itself, after a reconnect, isn't asked for as well", () =>
+  it.effect("a reconnect cancels pending nacks, because it redelivers the messages", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ type: "shared", nackDelay: "10 seconds" })
@@ -205,7 +203,7 @@ describe("negative acknowledgement", () => {
       assert.deepStrictEqual(redeliveriesOf(broker), [])
     }))
 
-  it.effect("while disconnected at its time: the reconnect brings it", () =>
+  it.effect("a nack that is due while disconnected is served by the reconnect", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ type: "shared", nackDelay: "1 second" })
@@ -220,8 +218,8 @@ describe("negative acknowledgement", () => {
     }))
 })
 
-describe("on an exclusive subscription all comes again", () => {
-  it.effect("what waits in the queue comes once, in order, its permits given back; acknowledgements go first", () =>
+describe("redelivery on Exclusive and Failover", () => {
+  it.effect("a nack on Exclusive flushes acks, and redelivers the queued messages once and in order", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ nackDelay: "50 millis", receiverQueueSize: 10 })
@@ -231,7 +229,7 @@ describe("on an exclusive subscription all comes again", () => {
       yield* consumer.nack(one)
       yield* TestClock.adjust("50 millis")
       yield* settle
-      // Before it leaves, and once more when it is back, since that was not confirmed by then.
+      // The acks are sent before the close, and again after the resubscribe because they were unconfirmed.
       assert.deepStrictEqual(acksOf(broker), [{ ids: [0, 2] }, { ids: [0, 2] }])
       assert.deepStrictEqual(anewOf(broker), [1])
       assert.deepStrictEqual(redeliveriesOf(broker), [])
@@ -240,13 +238,13 @@ describe("on an exclusive subscription all comes again", () => {
       assertPermits(broker, 10)
     }))
 
-  it.effect("what was on its way meanwhile belongs to the old epoch: dropped, its permits given back, a batch's too", () =>
+  it.effect("a nack on Exclusive drops the messages in flight of the old epoch, and returns their permits", () =>
     Effect.gen(function*() {
       const { batch, broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ nackDelay: "1 second", receiverQueueSize: 10 })
       plain("a")
       yield* consumer.nack(yield* consumer.receive)
-      // The broker has sent these before it reads the REDELIVER; the client sees them after it wrote it.
+      // The broker sends these before it sees the redelivery request, and they arrive after it.
       const letGo = broker.glue()
       plain("b")
       batch(["c", "d", "e", "f"])
@@ -259,7 +257,7 @@ describe("on an exclusive subscription all comes again", () => {
       assert.deepStrictEqual(flowsOf(broker).reduce((sum, permits) => sum + permits, 0) >= 20, true)
     }))
 
-  it.effect("a message under assembly is begun anew", () =>
+  it.effect("a nack on Exclusive restarts the assembly of a chunked message", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume, plain } = yield* stage()
       const consumer = yield* consume({ nackDelay: "1 second", receiverQueueSize: 10 })
@@ -277,7 +275,7 @@ describe("on an exclusive subscription all comes again", () => {
       assertAllAcked(broker)
     }))
 
-  it.effect("what was asked for later comes with the first; it is not asked for twice", () =>
+  it.effect("one redelivery on Exclusive also serves the nacks that were due later", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ nackDelay: "10 seconds" })
@@ -288,18 +286,18 @@ describe("on an exclusive subscription all comes again", () => {
       yield* consumer.nack(messages[1])
       yield* TestClock.adjust("5 seconds")
       const again = yield* receive(consumer, 3)
-      // Nor is one that came again already, through what was received first.
+      // A nack of an old delivery whose message was already redelivered does nothing.
       yield* consumer.nack(messages[2])
       yield* TestClock.adjust("1 minute")
       assert.deepStrictEqual(anewOf(broker), [1])
-      // But acknowledging that is acknowledging the message.
+      // An ack of that old delivery still acknowledges the message.
       yield* consumer.ack(messages[2])
       yield* consumer.ackAll(again.slice(0, 2))
       yield* TestClock.adjust("1 second")
       assertAllAcked(broker)
     }))
 
-  it.effect("it leaves and subscribes anew, with another epoch and without a REDELIVER; nobody is told it was away", () =>
+  it.effect("a nack on Exclusive resubscribes with a new epoch, without reporting a reconnect", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ nackDelay: "1 second" })
@@ -324,14 +322,14 @@ describe("on an exclusive subscription all comes again", () => {
       assert.deepStrictEqual(redeliveriesOf(broker), [])
       assert.deepStrictEqual(states, [])
       assert.strictEqual((yield* consumer.connection.state)._tag, "Connected")
-      // A connection that is lost is told as ever.
+      // A real connection loss is still reported.
       broker.dropConnections()
       yield* TestClock.adjust("1 second")
       assert.deepStrictEqual(states, ["Reconnecting", "Connected"])
       yield* Fiber.interrupt(watching)
     }))
 
-  it.effect("Failover: who asks stays the active one, and another consumer gets nothing", () =>
+  it.effect("on Failover, the consumer that nacks stays active, and the other gets nothing", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const options = { type: "failover", nackDelay: "2 seconds", receiverQueueSize: 10 } as const
@@ -352,7 +350,7 @@ describe("on an exclusive subscription all comes again", () => {
       assert.deepStrictEqual(yield* rest(both[active]), letters)
     }))
 
-  it.effect("Failover: one that waits has nothing to ask for, until the broker says that it is the active one", () =>
+  it.effect("on Failover, redeliverUnacknowledged resubscribes only once the consumer is active", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const options = { type: "failover", receiverQueueSize: 10 } as const
@@ -374,7 +372,7 @@ describe("on an exclusive subscription all comes again", () => {
       assert.deepStrictEqual(yield* rest(second), letters)
     }))
 
-  it.effect("during a seek it waits for its answer: one that fails is asked then, one that works brings all anyway", () =>
+  it.effect("a nack that is due during a seek waits, and is sent only if the seek fails", () =>
     Effect.gen(function*() {
       for (const fails of [true, false]) {
         const { broker, consume, plain } = yield* stage()
@@ -393,7 +391,7 @@ describe("on an exclusive subscription all comes again", () => {
       }
     }))
 
-  it.effect("without a cursor on the broker: all that isn't acknowledged, up to where the broker says", () =>
+  it.effect("non-durable: redeliverUnacknowledged resumes at the mark-delete position", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       for (const value of [...letters, "d"]) plain(value)
@@ -407,7 +405,7 @@ describe("on an exclusive subscription all comes again", () => {
       assertPermits(broker, 10)
     }))
 
-  it.effect("without a cursor on the broker, begun within a batch: nothing from in front of the start", () =>
+  it.effect("non-durable: redeliverUnacknowledged delivers nothing before a start inside a batch", () =>
     Effect.gen(function*() {
       const { batch, consume, plain } = yield* stage()
       batch(letters)
@@ -420,7 +418,7 @@ describe("on an exclusive subscription all comes again", () => {
       assert.deepStrictEqual(yield* rest(consumer), ["b", "c", "d"])
     }))
 
-  it.effect("without a cursor on the broker: a nack of what was received before another nack's fresh start counts", () =>
+  it.effect("non-durable: nacks and ack timeouts still work after another nack has resubscribed", () =>
     Effect.gen(function*() {
       const { consume, plain } = yield* stage()
       for (const value of letters) plain(value)
@@ -432,12 +430,12 @@ describe("on an exclusive subscription all comes again", () => {
       yield* consumer.nack(messages[1])
       yield* TestClock.adjust("1 second")
       assert.include(yield* rest(consumer), "b")
-      // The time of the third has gone on meanwhile.
+      // The third message's ack timeout has kept running.
       yield* TestClock.adjust("10 seconds")
       assert.include(yield* rest(consumer), "c")
     }))
 
-  it.effect("a topic that isn't persistent has nothing to give again: what is queued stays", () =>
+  it.effect("on a non-persistent topic, nack and redeliverUnacknowledged keep the queued messages", () =>
     Effect.gen(function*() {
       const { broker, consume } = yield* stage()
       const name = "non-persistent://public/default/passing"

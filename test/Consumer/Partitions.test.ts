@@ -1,6 +1,4 @@
-/**
- * Topics with partitions, over a broker that can be told when to answer: all partitions or none, and nothing before all.
- */
+/** Partitioned topics, with a scripted broker: routing, and subscribing to all partitions or none. */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Exit, Fiber, Scope } from "effect"
 import { TestClock } from "effect/testing"
@@ -14,26 +12,26 @@ import { consumer, start, topic, topicName } from "../support/memoryClient.ts"
 const partitions = (count: number) => Array.from({ length: count }, (_, i) => `${topicName}-partition-${i}`)
 
 describe("partitions", () => {
-  it.effect("a routing function, one partition for all, one after the other", () =>
+  it.effect("routing supports round robin, a single partition, a function and key hashes", () =>
     Effect.gen(function*() {
       const { broker, client } = yield* start()
       broker.createPartitionedTopic(topicName, 4)
       const sendAll = (options: Pick<Producer.Options<string>, "routing">, keys: ReadonlyArray<string | undefined>) =>
         Effect.gen(function*() {
           const producer = yield* Producer.make({ topic, batching: false, ...options })
-          return yield* Effect.forEach(keys, (key) =>
-            Effect.map(producer.send("x", key === undefined ? {} : { key }), (receipt) => {
-              assert(receipt._tag === "MessageId")
-              return receipt.partition
-            }))
+          return yield* Effect.forEach(
+            keys,
+            (key) =>
+              Effect.map(producer.send("x", key === undefined ? {} : { key }), (receipt) => {
+                assert(receipt._tag === "MessageId")
+                return receipt.partition
+              })
+          )
         }).pipe(Effect.scoped, Effect.provideService(PulsarClient.PulsarClient, client))
-      const none = Array.from({ length: 8 }, () =>
-        undefined)
+      const none = Array.from({ length: 8 }, () => undefined)
       const turns = yield* sendAll({}, none)
       assert.deepStrictEqual([...turns].sort(), [0, 0, 1, 1, 2, 2, 3, 3])
-      turns.slice(1).forEach((partition, i) =>
-        assert.strictEqual(partition, (turns[i] + 1) % 4)
-      )
+      turns.slice(1).forEach((partition, i) => assert.strictEqual(partition, (turns[i] + 1) % 4))
       assert.strictEqual(new Set(yield* sendAll({ routing: "single" }, none)).size, 1)
       assert.deepStrictEqual(yield* sendAll({ routing: () => 3 }, ["a", "b"]), [3, 3])
       // The hash of "a" is 97, of "b" 98.
@@ -41,7 +39,7 @@ describe("partitions", () => {
     }))
 
   for (const kind of ["PRODUCER", "SUBSCRIBE"] as const) {
-    it.effect(`the third ${kind} is refused: it fails, the other three are closed, and nothing is left`, () =>
+    it.effect(`a refused ${kind} on one partition fails the creation, and closes the other three`, () =>
       Effect.gen(function*() {
         const { broker, client } = yield* start()
         broker.createPartitionedTopic(topicName, 4)
@@ -57,7 +55,7 @@ describe("partitions", () => {
         for (const connection of broker.connections) {
           assert.deepStrictEqual([connection.producers, connection.consumers], [[], []])
         }
-        // Nothing was asked for, so nothing was delivered to be counted.
+        // No permit was granted, so no redelivery count has risen.
         assert.deepStrictEqual(flowsOf(broker), [])
       }))
   }
@@ -83,7 +81,7 @@ describe("partitions", () => {
     }))
 
   for (const way of ["close", "unsubscribe"] as const) {
-    it.effect(`${way} wakes everyone who waits, and tells each partition once`, () =>
+    it.effect(`${way} fails all waiting receives, and sends one command per partition`, () =>
       Effect.gen(function*() {
         const { broker, client } = yield* start()
         broker.createPartitionedTopic(topicName, 3)
@@ -106,7 +104,7 @@ describe("partitions", () => {
       }))
   }
 
-  it.effect("unsubscribe: refused on one partition it can be tried again; while one is away nothing is removed", () =>
+  it.effect("unsubscribe changes nothing while a partition is disconnected, and can be repeated after a refusal", () =>
     Effect.gen(function*() {
       const { broker, client } = yield* start()
       broker.createPartitionedTopic(topicName, 3)
@@ -129,7 +127,7 @@ describe("partitions", () => {
       assert.strictEqual((yield* Effect.flip(it.receive)).reason._tag, "AlreadyClosedError")
     }))
 
-  it.effect("unsubscribe: done without an answer, the consumer isn't deaf afterwards", () =>
+  it.effect("after an unsubscribe times out, the consumer resubscribes and receives again", () =>
     Effect.gen(function*() {
       const { broker, client } = yield* start()
       const it = yield* consumer(client, { initialPosition: "earliest" })
@@ -142,7 +140,7 @@ describe("partitions", () => {
       assert.strictEqual((yield* it.receive).value, "a")
     }))
 
-  it.effect("a queue of zero, and a partition that is added: its messages come, too", () =>
+  it.effect("with receiverQueueSize 0, messages of an added partition arrive too", () =>
     Effect.gen(function*() {
       const { broker, client } = yield* start()
       broker.createPartitionedTopic(topicName, 1)
@@ -159,7 +157,7 @@ describe("partitions", () => {
       assert.deepStrictEqual(rest.map(({ value }) => value).sort(), ["c", "d"])
     }))
 
-  it.effect("a PRODUCER or SUBSCRIBE names a partition, never the whole", () =>
+  it.effect("PRODUCER and SUBSCRIBE name each partition, never the partitioned topic", () =>
     Effect.gen(function*() {
       const { broker, client } = yield* start()
       broker.createPartitionedTopic(topicName, 3)

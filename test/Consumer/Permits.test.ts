@@ -32,7 +32,7 @@ class Permits {
 
 describe("FlowControl", () => {
   it.prop(
-    "adding up returned permits grants the same, at the same time, as a step for each",
+    "summing returned permits grants the same, at the same time, as returning each one",
     {
       window: int(0, 60),
       maxBytes: int(0, 2000),
@@ -87,7 +87,7 @@ describe("FlowControl", () => {
 })
 
 describe("Permits", () => {
-  it("gives back half a window at a time, one by one when the window is small", () => {
+  it("grants permits in half windows, or singly for a small window", () => {
     const grants = (window: number, messages: number) => {
       const permits = new Permits(window, 0)
       assert.strictEqual(permits.open(100), window)
@@ -103,7 +103,7 @@ describe("Permits", () => {
     assert.deepStrictEqual(grants(4, 4), [[2, 2], [4, 2]])
   })
 
-  it("a new session begins with a full window, and owes nothing of the last one", () => {
+  it("a new subscribe grants a full window, and forgets earlier returns", () => {
     const permits = new Permits(10, 0)
     permits.open(100)
     permits.spend(8, 8)
@@ -118,7 +118,7 @@ describe("Permits", () => {
     assert.strictEqual(permits.giveBack(1), 5)
   })
 
-  it("what was owed during a pause is granted by resume, however little", () => {
+  it("resume grants all permits freed during a pause, however few", () => {
     const permits = new Permits(5, 0)
     permits.open(100)
     permits.pause()
@@ -131,27 +131,27 @@ describe("Permits", () => {
     assert.strictEqual(permits.resume(), 5)
   })
 
-  it("with a queue of zero: a permit for each receiver, and none ahead", () => {
+  it("a queue size of 0 grants one permit per waiting receiver", () => {
     const permits = new Permits(0, 0)
     assert.strictEqual(permits.open(100), 0)
     assert.strictEqual(permits.receiver(), 1)
     assert.strictEqual(permits.receiver(), 1)
-    // A chunk that isn't the last one: its receiver goes on waiting.
+    // A middle chunk returns its permit, and its receiver keeps waiting.
     permits.spend(1, 1)
     assert.strictEqual(permits.giveBack(1), 1)
     permits.spend(1, 1)
     permits.receiverGone()
     assert.strictEqual(permits.giveBack(1), 0)
-    // Interrupted: what was granted for it serves the next one.
+    // The permit of an interrupted receiver serves the next one.
     permits.receiverGone()
     assert.strictEqual(permits.receiver(), 0)
-    // A new session knows of no permits; the one that waits needs one.
+    // After a resubscribe, the waiting receiver needs a new permit.
     assert.strictEqual(permits.open(100), 1)
     permits.receiverGone()
     assert.strictEqual(permits.open(100), 0)
   })
 
-  it("begins carefully, and opens the window when entries turn out to be small", () => {
+  it("the window starts small, and grows when entries turn out to be small", () => {
     const mebi = 1024 * 1024
     const permits = new Permits(1000, 64 * mebi)
     let granted = permits.open(5 * mebi)
@@ -165,7 +165,7 @@ describe("Permits", () => {
     assert.isBelow(entries, 60)
   })
 
-  it("queued bytes hold permits back, until enough of them are taken", () => {
+  it("queued bytes hold permits back until enough messages are taken", () => {
     const permits = new Permits(100, 1000)
     assert.strictEqual(permits.open(100), 10)
     for (let i = 0; i < 10; i++) {
@@ -179,17 +179,17 @@ describe("Permits", () => {
     assert.strictEqual(permits.account.queuedBytes, 0)
   })
 
-  it("after a batch larger than what was left, the broker gets no more than the window", () => {
+  it("a batch that overdraws the permits leaves the broker with no more than the window", () => {
     const permits = new Permits(5, 0)
     assert.strictEqual(permits.open(100), 5)
     permits.spend(1, 1)
     permits.spend(6, 1)
-    // 6 of 7 are still in hand: the window is overdrawn by one.
+    // 6 of 7 messages are still queued, which is one more than the window.
     assert.strictEqual(permits.giveBack(1), 0)
     assert.strictEqual(permits.giveBack(6), 7)
   })
 
-  it("a hungry reader gets one entry after the other, whatever is queued, up to the second limit", () => {
+  it("a waiting stream reader gets one permit at a time, up to spareBytes beyond the limit", () => {
     const permits = new Permits(10, 100, false, 50)
     assert.strictEqual(permits.open(50), 2)
     for (let i = 0; i < 2; i++) {
@@ -200,16 +200,16 @@ describe("Permits", () => {
     assert.strictEqual(permits.hungry(), 1)
     permits.spend(1, 50)
     permits.queue(50)
-    // 150 bytes are queued: that is all.
+    // 150 bytes are queued, which is maxBytes plus spareBytes.
     assert.strictEqual(permits.more(), 0)
     permits.fed()
     assert.strictEqual(permits.giveBack(1, 50), 0)
     assert.strictEqual(permits.giveBack(1, 50), 1)
   })
 
-  // A broker spends permits as long as it has one, a batch all at once; whoever takes messages gives them back.
+  // The model broker sends while it has a permit, and a batch may overdraw. Taking a message returns its permits.
   it.prop(
-    "granted - spent is the window minus what is in hand and what is too little to give back; nobody waits for nobody",
+    "permits and queued messages add up to the window, and an empty queue always has a permit",
     {
       window: int(1, 60),
       steps: Schema.Array(Schema.Union([
@@ -252,9 +252,9 @@ describe("Permits", () => {
     }
   )
 
-  // Sizes change as they like; chunks go back on arrival, the rest waits for an application that may pause.
+  // Entry sizes are random. Chunks return their permits on arrival, and the application may pause.
   it.prop(
-    "with a limit of bytes: never more than the queue, never nothing for an application that waits",
+    "with a byte limit, permits stay within the window, and a waiting application always has one",
     {
       window: int(0, 60),
       maxBytes: int(1, 2000),
@@ -310,9 +310,9 @@ describe("Permits", () => {
     }
   )
 
-  // Worst case: nobody takes anything, and the broker sends as fast as it may.
+  // The worst case: the application takes little or nothing, and the broker uses every permit.
   it.prop(
-    "entries that don't get larger never put more into the queue than the limit and one entry",
+    "entries of non-increasing size exceed the byte limit by at most one entry",
     {
       window: int(1, 2000),
       maxBytes: int(1, 100_000),

@@ -1,6 +1,4 @@
-/**
- * The option `poolMessages`: a buffer takes another message only when nobody may read it any more.
- */
+/** The option `poolMessages`: a buffer is reused only when its message can no longer be read. */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Schema, Stream } from "effect"
 import { Codec, Consumer, NodeTransport, Producer, PulsarClient, Topic } from "../../src/index.ts"
@@ -32,7 +30,7 @@ const isIntact = ({ payload, value }: Message<string>) => new TextDecoder().deco
 
 describe("poolMessages", () => {
   for (const poolMessages of [true, undefined]) {
-    it.effect(`${poolMessages}: messages of similar sizes ${poolMessages ? "share one" : "each keep their"} buffer`, () =>
+    it.effect(`poolMessages ${poolMessages}: messages of similar sizes ${poolMessages ? "share one" : "each keep their"} buffer`, () =>
       Effect.gen(function*() {
         const { consumer, next } = yield* start({ poolMessages })
         const messages = yield* Effect.forEach([100, 110, 61], (size) => Effect.tap(next(size), consumer.ack))
@@ -40,7 +38,7 @@ describe("poolMessages", () => {
       }))
   }
 
-  it.live("a backlog of large messages needs one buffer, when the handler doesn't wait", () =>
+  it.live("poolMessages reads a backlog of large messages with one buffer", () =>
     Effect.gen(function*() {
       const { serviceUrl } = yield* TestBroker.make({ maxMessageSize: 600_000 })
       const topic = Topic.make("t", { codec: Codec.bytes })
@@ -64,7 +62,7 @@ describe("poolMessages", () => {
       assert.strictEqual(buffers.size, 1)
     }))
 
-  it.effect.prop("a message keeps its bytes until its acknowledgement, whatever is acknowledged and how often", {
+  it.effect.prop("a pooled message keeps its bytes until it is acknowledged, whatever else is", {
     steps: Schema.Array(Schema.Struct({
       size: Schema.Int.check(Schema.isBetween({ minimum: 40, maximum: 120 })),
       acks: Schema.Array(Schema.Int.check(Schema.isBetween({ minimum: 0, maximum: 20 })))
@@ -83,7 +81,7 @@ describe("poolMessages", () => {
       }
     })))
 
-  it.effect("a message that an ended Stream passed on keeps its bytes for the second taker", () =>
+  it.effect("a pooled message that a Stream put back keeps its bytes for the next receiver", () =>
     Effect.gen(function*() {
       const { consumer, next, publish } = yield* start()
       publish()
@@ -94,7 +92,7 @@ describe("poolMessages", () => {
       assert.isTrue(isIntact(second))
     }))
 
-  it.effect("a message keeps its bytes for its letter", () =>
+  it.effect("a pooled message keeps its bytes while its dead letter is written", () =>
     Effect.gen(function*() {
       const { consumer, next } = yield* start({ deadLetter: {} })
       const message = yield* next()

@@ -1,6 +1,4 @@
-/**
- * Places and cursors over topics of any shape: plain messages, batches, and chunked messages with others in between.
- */
+/** Positions and cursors on random topics of plain messages, batches and interleaved chunked messages. */
 import { assert, describe, it } from "@effect/vitest"
 import { Schema } from "effect"
 import * as TopicPosition from "../../src/Consumer/position.ts"
@@ -11,14 +9,14 @@ import * as Uint64 from "../../src/Protocol/uint64.ts"
 
 const int = (minimum: number, maximum: number) => Schema.Int.check(Schema.isBetween({ minimum, maximum }))
 
-/** One message: of an entry (alone, or in a batch), or of several. */
+/** A message of the model topic, with its one or more entries. */
 interface Item {
   readonly name: string
   readonly id: MessageId
   readonly entries: ReadonlyArray<EntryId>
 }
 
-/** A topic from a recipe: what each entry is. Numbers 0..2 are chunks of three messages that run at the same time. */
+/** A recipe for a topic, with one element per entry. `chunk` 0..2 selects one of three interleaved messages. */
 const shape = Schema.Array(Schema.Union([
   Schema.Struct({ batch: int(1, 4) }),
   Schema.Struct({ chunk: int(0, 2) }),
@@ -65,9 +63,9 @@ const fromBytes = (id: MessageId): MessageId => {
   return result._tag === "Success" ? result.success : id
 }
 
-describe("Place", () => {
+describe("TopicPosition", () => {
   it.prop(
-    "behind a message come exactly those behind it, to a message it as well; no chunked one is torn that begins behind",
+    "a position after or at a message yields exactly the later messages, with chunked ones whole",
     { recipe: shape, pick: int(0, 1000), inclusive: Schema.Boolean, bytes: Schema.Boolean },
     ({ bytes, inclusive, pick, recipe }) => {
       const { items } = build(recipe)
@@ -82,7 +80,7 @@ describe("Place", () => {
       )
       const wanted = items.slice(inclusive ? at : at + 1)
       for (const item of got) assert.include(wanted, item)
-      // Those that began before the place can't be had; all others are there.
+      // Chunked messages that began before the position may be missing. All others must arrive.
       const first = bytes || inclusive ? target.entries[0] : place.from
       for (const item of wanted) {
         if (item === target || item.entries.every((entry) => compareEntries(entry, first) >= 0)) {
@@ -92,7 +90,7 @@ describe("Place", () => {
     }
   )
 
-  it("a SEEK into a batch says which of its messages are left", () => {
+  it("a SEEK into a batch carries an ack set of the remaining messages", () => {
     const seek = (batchIndex: number, inclusive: boolean) =>
       TopicPosition.toSeek(TopicPosition.ofMessage(new MessageId(3n, 5n, -1, batchIndex, 70), inclusive))
     const bits = (words: ReadonlyArray<unknown> | null | undefined) =>
@@ -109,7 +107,7 @@ describe("Place", () => {
     assert.deepStrictEqual(behind.entryId, Uint64.fromBigInt(6n))
   })
 
-  it("the last id of an empty topic is a place: its beginning", () => {
+  it("the last message id of an empty topic resolves to its first entry", () => {
     const none = new MessageId(7n, Uint64.max)
     for (const inclusive of [true, false]) {
       assert.deepStrictEqual(TopicPosition.ofMessage(none, inclusive).from, { ledgerId: 7n, entryId: 0n })
@@ -119,9 +117,9 @@ describe("Place", () => {
 })
 
 describe("Cursor", () => {
-  // The broker sends entries from a place on; a reader takes, puts back, gives chunked messages up and loses its broker.
+  // The model broker sends entries in order. The reader takes and puts back messages, evicts chunks, and reconnects.
   it.prop(
-    "whatever happens, a reader is handed every message, and once unless there was no room for its chunks",
+    "a reader gets every message in any history, and exactly once unless chunks were evicted",
     {
       recipe: shape,
       start: int(0, 1000),
@@ -149,7 +147,7 @@ describe("Cursor", () => {
         for (const item of items) {
           if (!item.entries.some((one) => compareEntries(one, entry) === 0)) continue
           if (item.entries.length > 1) {
-            // The reducer knows what it has finished.
+            // The reducer ignores the chunks of a completed message.
             if (finished.has(item)) continue
             const have = pending.get(item) ?? []
             if (!have.some((one) => compareEntries(one, entry) === 0)) have.push(entry)
@@ -193,7 +191,7 @@ describe("Cursor", () => {
         else if ("take" in step) take(step.take, step.seen)
         else if ("reconnect" in step) subscribe()
         else {
-          // There is no room for them: what arrived is asked for again.
+          // Evict the pending messages, and request redelivery of their chunks.
           for (const have of pending.values()) {
             cursor.want(have)
             toRepeat.push(...have)
@@ -206,13 +204,13 @@ describe("Cursor", () => {
         for (const entry of toRepeat.splice(0)) arrive(entry)
       }
       take(queue.length, queue.length)
-      // What began before the start, or was never finished, is not to be had.
+      // Messages that began before the start are not expected.
       const expected = items.filter(({ entries, id }) =>
         entries.every((entry) => TopicPosition.isEnd(place.from) || compareEntries(entry, place.from) >= 0) &&
         (from === undefined || Ids.Order(id, from.id) >= 0)
       )
       const names = seen.map(({ name }) => name).toSorted()
-      // What was handed over, came again by the way, and was given up on that way comes once more: nobody could tell.
+      // A delivered message may repeat if it arrived again after a reconnect and was then evicted.
       const got = steps.some((step) => "giveUp" in step) ? [...new Set(names)] : names
       assert.deepStrictEqual(got, expected.map(({ name }) => name).toSorted())
     },

@@ -1,6 +1,4 @@
-/**
- * `receiveBatch`: enough messages, enough bytes or enough time, and nothing lost whichever way it ends.
- */
+/** `receiveBatch`: its limits of messages, bytes and time. No message is lost, however it ends. */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Exit, Fiber, Scope } from "effect"
 import { TestClock } from "effect/testing"
@@ -11,7 +9,7 @@ const numbers = (count: number) => Array.from({ length: count }, (_, i) => Strin
 const start = <A, E, R>(effect: Effect.Effect<A, E, R>) => Effect.forkChild(effect, { startImmediately: true })
 
 describe("receiveBatch", () => {
-  it.effect("by count: at once when there are enough, when the last one comes otherwise", () =>
+  it.effect("receiveBatch returns as soon as it has maxMessages", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ receiverQueueSize: 10 })
@@ -31,7 +29,7 @@ describe("receiveBatch", () => {
       assertPermits(broker, 10)
     }))
 
-  it.effect("by time: what there is, or nothing", () =>
+  it.effect("receiveBatch returns after maxWait, with what has arrived or empty", () =>
     Effect.gen(function*() {
       const { consume, plain } = yield* stage()
       const consumer = yield* consume()
@@ -51,7 +49,7 @@ describe("receiveBatch", () => {
       }
     }))
 
-  it.effect("by bytes: one message may be larger; what doesn't fit is the next one's first", () =>
+  it.effect("receiveBatch stops at maxBytes, and returns a larger message alone", () =>
     Effect.gen(function*() {
       const { chunk, consume, plain } = yield* stage()
       const consumer = yield* consume()
@@ -66,7 +64,7 @@ describe("receiveBatch", () => {
       assert.deepStrictEqual(yield* rest(consumer), ["end"])
     }))
 
-  it.effect("interrupted: what was gathered stays, in order", () =>
+  it.effect("an interrupted receiveBatch puts its messages back in order", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ receiverQueueSize: 10 })
@@ -80,7 +78,7 @@ describe("receiveBatch", () => {
       assertPermits(broker, 10)
     }))
 
-  it.effect("interrupted at any moment, over and over: every message once", () =>
+  it.effect("interrupting receiveBatch at any moment delivers every message once", () =>
     Effect.gen(function*() {
       const { consume, plain } = yield* stage()
       const consumer = yield* consume({ receiverQueueSize: 20 })
@@ -100,7 +98,7 @@ describe("receiveBatch", () => {
       assert.deepStrictEqual(seen, numbers(200))
     }), 60_000)
 
-  it.effect("the consumer closes: it says so, before and after", () =>
+  it.effect("closing fails a waiting and a later receiveBatch with AlreadyClosedError", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const scope = yield* Scope.make()
@@ -115,7 +113,7 @@ describe("receiveBatch", () => {
       assert.strictEqual(broker.backlog(topicName, "s"), 1)
     }))
 
-  it.effect("the topic ends: first what was gathered, then that it has ended", () =>
+  it.effect("on a terminated topic, receiveBatch returns the last messages and then fails", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ ackGrouping: { maxDelay: 0 } })
@@ -126,7 +124,7 @@ describe("receiveBatch", () => {
       const other = yield* consume({ subscription: "other", ackGrouping: { maxDelay: 0 } })
       yield* other.ack(yield* other.receive)
       yield* settle
-      // The broker tells of the end when all is acknowledged, and this batch waits for its time.
+      // The broker reports the end only when all is acknowledged, so this call waits for maxWait.
       yield* TestClock.adjust("1 hour")
       const batch = yield* Fiber.join(waiting)
       yield* consumer.ackAll(batch)
@@ -135,7 +133,7 @@ describe("receiveBatch", () => {
       assert.strictEqual((yield* Effect.flip(other.receiveBatch())).reason._tag, "TopicTerminatedError")
     }))
 
-  it.effect("the ack timeout begins when the batch is given, and not at all for what is put back", () =>
+  it.effect("the ack timeout starts only when receiveBatch returns its messages", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ type: "shared", ackTimeout: "1 second" })
@@ -155,7 +153,7 @@ describe("receiveBatch", () => {
       assert.deepStrictEqual(yield* rest(consumer), ["b"])
     }))
 
-  it.effect("limits that can't be are refused", () =>
+  it.effect("invalid receiveBatch limits fail with InvalidConfigError", () =>
     Effect.gen(function*() {
       const { consume } = yield* stage()
       const consumer = yield* consume()

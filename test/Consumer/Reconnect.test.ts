@@ -1,6 +1,4 @@
-/**
- * What a consumer does when it loses its broker, and begins again: permits, what it holds, what comes twice.
- */
+/** A consumer across reconnects: its permits, the messages that it holds, and duplicates. */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Exit, Fiber, Scope, Stream } from "effect"
 import { TestClock } from "effect/testing"
@@ -25,7 +23,7 @@ import { topicName } from "../support/memoryClient.ts"
 const letters = ["a", "b", "c"]
 
 describe("reconnecting", () => {
-  it.effect("the first FLOW is the window, right after SUCCESS; the next ones are halves of it", () =>
+  it.effect("the first FLOW grants the whole window, and later ones half of it", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ receiverQueueSize: 100 })
@@ -39,7 +37,7 @@ describe("reconnecting", () => {
       assert.deepStrictEqual(broker.violations, [])
     }))
 
-  it.effect("what was owed is void: the whole window is granted anew; waiting receivers get what comes", () =>
+  it.effect("a reconnect grants the whole window again, and serves the waiting receivers", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ receiverQueueSize: 100, type: "shared" })
@@ -60,7 +58,7 @@ describe("reconnecting", () => {
       assertPermits(broker, 100)
     }))
 
-  it.effect("ten acknowledged messages that the broker never heard of aren't handed over again; ten new ones are", () =>
+  it.effect("messages whose acks were lost are not delivered again after a reconnect", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ receiverQueueSize: 10 })
@@ -80,7 +78,7 @@ describe("reconnecting", () => {
       assertPermits(broker, 10)
     }))
 
-  it.effect("what is queued can be taken while disconnected; acknowledged in time, it doesn't come again", () =>
+  it.effect("queued messages can be received and acknowledged while disconnected", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ type: "shared" })
@@ -94,7 +92,7 @@ describe("reconnecting", () => {
       assert.deepStrictEqual(yield* rest(consumer), ["c"])
     }))
 
-  it.effect("the socket dies in the middle of delivering: all hundred arrive", () =>
+  it.effect("all 100 messages arrive although the connection drops twice during delivery", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ receiverQueueSize: 1 })
@@ -113,7 +111,7 @@ describe("reconnecting", () => {
       assertAllAcked(broker)
     }))
 
-  it.effect("what the application holds can be acknowledged after the reconnect, and comes again until it is", () =>
+  it.effect("a message received before a reconnect can be acknowledged after it", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume()
@@ -124,13 +122,13 @@ describe("reconnecting", () => {
       yield* consumer.ack(a)
       const again = yield* receive(consumer, 2)
       assert.deepStrictEqual(valuesOf(again), ["b", "c"])
-      // Each delivery can be acknowledged; together they acknowledge the message once.
+      // Acknowledging both deliveries of a message is harmless.
       yield* consumer.ackAll([b, ...again])
       yield* TestClock.adjust("1 second")
       assertAllAcked(broker)
     }))
 
-  // All of it is in hand when something makes the broker send it again, and the copies are here before it is acknowledged.
+  // The application holds all messages when the broker redelivers them, and acknowledges after the copies have arrived.
   const kinds = {
     plain: ({ plain }: Stage) => letters.forEach((value) => plain(value)),
     batched: ({ batch }: Stage) => void batch(letters),
@@ -139,7 +137,7 @@ describe("reconnecting", () => {
   const reasons = {
     "a reconnect": { options: {}, act: ({ broker }: Stage) => Effect.sync(() => broker.dropConnections()) },
     "the ack timeout": { options: { type: "shared", ackTimeout: "1 second" }, act: () => Effect.void },
-    "another one's nack": {
+    "another message's nack": {
       options: { nackDelay: "500 millis" },
       act: (_: Stage, consumer: Consumer.Consumer<string>, message: Message.Message<string>) => consumer.nack(message)
     }
@@ -152,11 +150,11 @@ describe("reconnecting", () => {
   }
   for (const [kind, send] of Object.entries(kinds)) {
     for (const [reason, { act, options }] of Object.entries(reasons)) {
-      it.effect(`${kind}: what is acknowledged doesn't come again, though ${reason} had brought it`, () =>
+      it.effect(`${kind}: an ack drops the queued copy that ${reason} has redelivered`, () =>
         Effect.gen(function*() {
           for (const [way, ack] of Object.entries(ways)) {
             const on = yield* stage()
-            // The id of one message of a batch can't be acknowledged without it.
+            // Acknowledging a batched message by id needs batchIndexAck.
             const consumer = yield* on.consume({ ...options, batchIndexAck: way === "id" })
             send(on)
             const [a, b, c] = yield* receive(consumer, 3)
@@ -175,7 +173,7 @@ describe("reconnecting", () => {
     }
   }
 
-  it.effect("nor what is acknowledged while half of it has come again", () =>
+  it.effect("an ack drops a chunked message that is half redelivered", () =>
     Effect.gen(function*() {
       for (const way of ["ack", "ackCumulative", "byId"] as const) {
         const { broker, chunk, consume, plain } = yield* stage()
@@ -187,7 +185,7 @@ describe("reconnecting", () => {
         plain("behind")
         const [message, behind] = yield* receive(consumer, 2)
         yield* settle
-        // The first chunk again, and nothing more for now; the others before the broker has heard of it.
+        // Redeliver only the first chunk now. The others follow before the broker has processed the ack.
         broker.on("FLOW", 2, TestBroker.delay("10 seconds"))
         broker.dropConnections()
         yield* TestClock.adjust("1 second")
@@ -200,12 +198,12 @@ describe("reconnecting", () => {
         yield* TestClock.adjust("5 minutes")
         plain("new")
         assert.deepStrictEqual(yield* rest(consumer), ["new"], way)
-        // Nothing was waited for, and given up.
+        // No further subscribe: the leftover chunks never expired into a redelivery.
         assert.strictEqual(commandsOf(broker, "SUBSCRIBE").length, 2, way)
       }
     }))
 
-  it.effect("nor what the broker sends again before it has heard that it is acknowledged", () =>
+  it.effect("a copy that the broker sends before it has processed the ack is dropped", () =>
     Effect.gen(function*() {
       for (const [kind, send] of Object.entries(kinds)) {
         for (const type of ["exclusive", "shared"] as const) {
@@ -228,7 +226,7 @@ describe("reconnecting", () => {
       }
     }))
 
-  it.effect("what another consumer has moved the subscription back to comes again, acknowledged or not", () =>
+  it.effect("acknowledged messages are delivered again after another consumer's seek", () =>
     Effect.gen(function*() {
       const { batch, consume, plain } = yield* stage()
       const consumer = yield* consume({ type: "shared" })
@@ -244,7 +242,7 @@ describe("reconnecting", () => {
       assert.deepStrictEqual(again.sort(), [...letters, ...letters].sort())
     }))
 
-  it.effect("closed by the broker right behind SUCCESS: it subscribes again, on a working session", () =>
+  it.effect("a consumer that the broker closes right after SUCCESS subscribes again", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       broker.on(
@@ -279,7 +277,7 @@ describe("reconnecting", () => {
       assert.deepStrictEqual(broker.stats(topicName).subscriptions["s"].consumers, [])
     }))
 
-  it.effect("a subscription that ended on the broker for good fails whoever waits, after what is queued", () =>
+  it.effect("a fatal error on resubscribing fails every receive", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume()
@@ -295,10 +293,10 @@ describe("reconnecting", () => {
     }))
 })
 
-describe("a subscription without a cursor on the broker", () => {
+describe("reconnecting a non-durable subscription", () => {
   const options = { durable: false, subscription: "r", receiverQueueSize: 10, nackDelay: "1 second" } as const
 
-  it.effect("goes on behind what was taken; what was queued comes again, also a batch's rest", () =>
+  it.effect("a non-durable consumer resumes after its last received message, also inside a batch", () =>
     Effect.gen(function*() {
       const { batch, broker, consume, plain } = yield* stage()
       plain("a")
@@ -316,7 +314,7 @@ describe("a subscription without a cursor on the broker", () => {
       assert.deepStrictEqual(yield* rest(consumer), ["f"])
     }))
 
-  it.effect("what comes again and is skipped gives its permits back, at each reconnect", () =>
+  it.effect("a non-durable consumer returns the permits of repeated messages that it skips", () =>
     Effect.gen(function*() {
       const { batch, broker, consume, plain } = yield* stage()
       const consumer = yield* consume(options)
@@ -332,7 +330,7 @@ describe("a subscription without a cursor on the broker", () => {
       }
     }))
 
-  it.effect("begun at the latest, with nothing taken yet: what was queued isn't lost", () =>
+  it.effect("a non-durable consumer that starts at latest loses no queued message in a reconnect", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       plain("before")
@@ -345,7 +343,7 @@ describe("a subscription without a cursor on the broker", () => {
       assert.deepStrictEqual(yield* rest(consumer), ["a", "b"])
     }))
 
-  it.effect("a message under assembly is begun anew, though others behind its first chunk were taken", () =>
+  it.effect("a non-durable consumer resumes at the first chunk of an unfinished message, without repeating later ones", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume, plain } = yield* stage()
       const consumer = yield* consume(options)
@@ -362,7 +360,7 @@ describe("a subscription without a cursor on the broker", () => {
       assertPermits(broker, 10, "r")
     }))
 
-  it.effect("a negative acknowledgement brings a message back", () =>
+  it.effect("a nack redelivers a message on a non-durable subscription", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       for (const value of letters) plain(value)
@@ -371,12 +369,12 @@ describe("a subscription without a cursor on the broker", () => {
       yield* consumer.ack(messages[0])
       yield* consumer.nack(messages[1])
       yield* TestClock.adjust("1 second")
-      // It begins in front of it, and what was handed over is dropped; nobody but the application has the rest.
+      // The consumer resubscribes before the nacked message, and drops the other delivered messages.
       assert.deepStrictEqual(yield* rest(consumer), ["b"])
       assertPermits(broker, 10, "r")
     }))
 
-  it.effect("all asked for, and the connection lost before it came: it comes, half a chunked message included", () =>
+  it.effect("non-durable: messages requested by redeliverUnacknowledged survive a connection loss", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume, plain } = yield* stage()
       const consumer = yield* consume({ ...options, type: "shared" })
@@ -391,7 +389,7 @@ describe("a subscription without a cursor on the broker", () => {
       assert.deepStrictEqual(yield* rest(consumer), ["d", "e", "abc"])
     }))
 
-  it.effect("all asked for after a reconnect: what was asked for before it still comes", () =>
+  it.effect("non-durable: redeliverUnacknowledged keeps a nack of a message from before the reconnect", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ ...options, type: "shared" })
@@ -406,7 +404,7 @@ describe("a subscription without a cursor on the broker", () => {
     }))
 
   for (const way of ["ack", "ackCumulative"] as const) {
-    it.effect(`asked for again and acknowledged after all, by ${way} of an id: it doesn't come with a reconnect`, () =>
+    it.effect(`non-durable: ${way} by id cancels a nack, also across a reconnect`, () =>
       Effect.gen(function*() {
         const { broker, consume, plain } = yield* stage()
         for (const value of letters) plain(value)
@@ -421,7 +419,7 @@ describe("a subscription without a cursor on the broker", () => {
       }))
   }
 
-  it.effect("what a stream put back isn't taken: it comes again after a reconnect", () =>
+  it.effect("non-durable: messages that a Stream put back are delivered after a reconnect", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       for (const value of [...letters, "d"]) plain(value)
@@ -436,7 +434,7 @@ describe("a subscription without a cursor on the broker", () => {
       assert.deepStrictEqual(again.filter((value) => value !== "a"), ["b", "c", "d"])
     }))
 
-  it.effect("startAfter the end begins with what comes; after a chunked message, behind all of it", () =>
+  it.effect("startAfter works with earliest, latest and the id of a chunked message", () =>
     Effect.gen(function*() {
       const { chunk, consume, plain } = yield* stage()
       plain("a")
@@ -455,7 +453,7 @@ describe("a subscription without a cursor on the broker", () => {
   for (const type of ["shared", "keyShared"] as const) {
     const shared = { ...options, type, nackDelay: "1 second", ackTimeout: "10 seconds" } as const
 
-    it.effect(`${type}: what was received before a reconnect comes again when it is asked for, alone`, () =>
+    it.effect(`non-durable ${type}: a nack or ack timeout redelivers only its own message from before a reconnect`, () =>
       Effect.gen(function*() {
         for (const how of ["nack", "ackTimeout"] as const) {
           const { batch, broker, chunk, consume, plain } = yield* stage()
@@ -477,7 +475,7 @@ describe("a subscription without a cursor on the broker", () => {
         }
       }))
 
-    it.effect(`${type}: a chunked message under way is begun anew`, () =>
+    it.effect(`non-durable ${type}: a reconnect restarts the assembly of a chunked message`, () =>
       Effect.gen(function*() {
         const { broker, chunk, consume, plain } = yield* stage()
         const consumer = yield* consume(shared)
@@ -491,7 +489,7 @@ describe("a subscription without a cursor on the broker", () => {
       }))
   }
 
-  it.effect("what is asked for by its id, or is late, while there is no connection comes with the next one", () =>
+  it.effect("non-durable: a nack by id or an ack timeout while disconnected is served after the reconnect", () =>
     Effect.gen(function*() {
       for (const type of ["exclusive", "shared"] as const) {
         for (const how of ["id", "late"] as const) {
@@ -514,7 +512,7 @@ describe("a subscription without a cursor on the broker", () => {
       }
     }))
 
-  it.effect("shared: what another consumer leaves behind is handed over, though it lies in front of what this one had", () =>
+  it.effect("non-durable Shared: a reconnected consumer gets the earlier messages of a consumer that has left", () =>
     Effect.gen(function*() {
       const on = yield* stage()
       const shared = { ...options, type: "shared", receiverQueueSize: 3 } as const
@@ -529,7 +527,7 @@ describe("a subscription without a cursor on the broker", () => {
       yield* TestClock.adjust("1 second")
       yield* Scope.close(scope, Exit.void)
       yield* TestClock.adjust("1 second")
-      // What this one has in hand it has, whoever else got it meanwhile.
+      // The consumer doesn't get its own messages again, even if the other consumer had them meanwhile.
       assert.deepStrictEqual([...yield* rest(consumer)].sort(), [...theirs].sort(), `beside ${mine}`)
     }))
 })

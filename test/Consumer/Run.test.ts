@@ -1,6 +1,4 @@
-/**
- * `run`: what a handler's outcome does to its message, in which order messages are handled, and how it ends.
- */
+/** `run`: how a handler's outcome settles its message, the order of handling, and shutdown. */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Exit, Fiber, Metric, Scope } from "effect"
 import { TestClock } from "effect/testing"
@@ -13,7 +11,7 @@ import { topicName } from "../support/memoryClient.ts"
 
 const numbers = (count: number) => Array.from({ length: count }, (_, i) => String(i))
 
-/** A handler that takes a second, and writes down when it began and ended with what. */
+/** A handler that takes a second, and logs the start and end of each message. */
 const slow = () => {
   const log: Array<string> = []
   const atWork = new Set<string>()
@@ -30,8 +28,8 @@ const slow = () => {
   return { atWork, handler, log, most: () => most }
 }
 
-describe("what becomes of a message", () => {
-  it.effect("the choice goes by the error; a defect, and a choice that dies, ask again", () =>
+describe("handler outcomes", () => {
+  it.effect("onFailure chooses the action by the error, and a defect or a throwing onFailure nacks", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ type: "shared", nackDelay: "10 seconds" })
@@ -61,7 +59,7 @@ describe("what becomes of a message", () => {
       assertAllAcked(broker)
     }))
 
-  it.effect("what failed is counted by its kind; a failure is logged with what becomes of the message, a bug with its cause", () =>
+  it.effect("run counts failures by kind, and logs errors as warnings and defects as errors", () =>
     Effect.gen(function*() {
       const { lines, within } = logs()
       const { consume, plain } = yield* stage()
@@ -89,7 +87,7 @@ describe("what becomes of a message", () => {
       assert.deepStrictEqual(counts.sort(), [["defect", 1], ["error", 2], ["interrupted", 1]])
     }))
 
-  it.effect("a failure that the application has judged is one line at the level info, with what becomes of the message", () =>
+  it.effect("with onFailure, a failure logs one info line with the action taken", () =>
     Effect.gen(function*() {
       const { lines, within } = logs()
       const { consume, plain } = yield* stage()
@@ -124,7 +122,7 @@ describe("what becomes of a message", () => {
       ])
     }))
 
-  it.effect("a handler that has settled its message has the last word", () =>
+  it.effect("a handler's own ack stands although it fails afterwards", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ type: "shared", nackDelay: "1 second", ackReceipt: true })
@@ -137,7 +135,7 @@ describe("what becomes of a message", () => {
 })
 
 describe("handlers that do what their type forbids", () => {
-  /** An error whose text can't be had. */
+  /** An error whose message and stack getters throw. */
   const unprintable = () =>
     Object.defineProperties(new Error("hidden"), {
       message: {
@@ -164,7 +162,7 @@ describe("handlers that do what their type forbids", () => {
   }
 
   for (const concurrency of [1, 2]) {
-    it.effect(`each is asked for again and counted, and run goes on with all of its ${concurrency}`, () =>
+    it.effect(`run with concurrency ${concurrency} nacks and counts non-Effect results and unprintable errors, and keeps all workers`, () =>
       Effect.gen(function*() {
         const { broker, consume, plain } = yield* stage()
         const subscription = `wild ${concurrency}`
@@ -193,7 +191,7 @@ describe("handlers that do what their type forbids", () => {
       }))
   }
 
-  it.effect("a codec that takes the fiber down with it: run fails, and doesn't end well", () =>
+  it.effect("run dies when the codec crashes a worker's fiber", () =>
     Effect.gen(function*() {
       const { consumeAs, plain } = yield* stage()
       const consumer = yield* consumeAs<string>({
@@ -209,7 +207,7 @@ describe("handlers that do what their type forbids", () => {
 })
 
 describe("order", () => {
-  it.effect("by key: a key's one at a time and in order, the others at once; without a key nobody waits", () =>
+  it.effect("ordering key handles each key's messages in order, and other messages concurrently", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ type: "keyShared" })
@@ -230,7 +228,7 @@ describe("order", () => {
       assertAllAcked(broker)
     }))
 
-  it.effect("by ordering key where there is one", () =>
+  it.effect("ordering key prefers the ordering key to the key", () =>
     Effect.gen(function*() {
       const { consume, plain } = yield* stage()
       const consumer = yield* consume({ type: "keyShared" })
@@ -241,7 +239,7 @@ describe("order", () => {
       assert.strictEqual(most(), 1)
     }))
 
-  it.effect("by partition: partitions at once, each in order", () =>
+  it.effect("ordering partition handles partitions concurrently, each in order", () =>
     Effect.gen(function*() {
       const { broker, consume } = yield* stage()
       broker.createPartitionedTopic(topicName, 3)
@@ -261,7 +259,7 @@ describe("order", () => {
       }
     }))
 
-  it.effect("a slow key doesn't draw the whole topic in: half the queue waits at most", () =>
+  it.effect("a slow key makes at most half the receiver queue wait", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ type: "keyShared", receiverQueueSize: 10 })
@@ -270,7 +268,7 @@ describe("order", () => {
       yield* Effect.forkChild(consumer.run(handler, { concurrency: 4, ordering: "key" }))
       yield* settle
       const [{ permits }] = broker.stats(topicName).subscriptions["s"].consumers
-      // At work, waiting for it, and the queue; not more.
+      // One running message, five waiting for their key, and a full receiver queue.
       assert.isAtMost(permits.spent, 1 + 5 + 10)
       for (let i = 0; i < 100; i++) yield* TestClock.adjust("1 second")
       assert.deepStrictEqual(log, numbers(100).flatMap((value) => [`+${value}`, `-${value}`]))
@@ -278,7 +276,7 @@ describe("order", () => {
       assertAllAcked(broker)
     }))
 
-  it.effect("what waits for its key keeps nobody waiting: its ack timeout begins with its handler", () =>
+  it.effect("the ack timeout of a message that waits for its key starts with its handler", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ type: "keyShared", ackTimeout: "1500 millis" })
@@ -292,7 +290,7 @@ describe("order", () => {
     }))
 
   for (const ordering of ["key", "none"] as const) {
-    it.effect(`what comes again after a reconnect is handled once, at work or waiting: ordering ${ordering}`, () =>
+    it.effect(`with ordering ${ordering}, running and waiting messages are handled once across reconnects`, () =>
       Effect.gen(function*() {
         const { batch, broker, consume, plain } = yield* stage()
         const consumer = yield* consume({ type: "keyShared" })
@@ -311,7 +309,7 @@ describe("order", () => {
       }))
   }
 
-  it.effect("one that fails while it has come again is handled again at once, by one worker at a time", () =>
+  it.effect("a redelivered copy waits for the running handler, and is handled when that fails", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume()
@@ -331,7 +329,7 @@ describe("order", () => {
       assertAllAcked(broker)
     }))
 
-  it.effect("a handler that never ends keeps its message from nobody when there is an ack timeout, nor others in any case", () =>
+  it.effect("a hung handler blocks no other message, and ackTimeout redelivers its own", () =>
     Effect.gen(function*() {
       for (const ackTimeout of [undefined, "5 seconds"] as const) {
         const { broker, consume, plain } = yield* stage()
@@ -353,7 +351,7 @@ describe("order", () => {
       }
     }))
 
-  it.effect("an ordering that isn't one is refused", () =>
+  it.effect("an invalid ordering or drainTimeout fails with InvalidConfigError", () =>
     Effect.gen(function*() {
       const { consume } = yield* stage()
       const consumer = yield* consume()
@@ -364,8 +362,8 @@ describe("order", () => {
     }))
 })
 
-describe("the end", () => {
-  it.effect("interrupted: nothing more is begun, what is at work finishes and is acknowledged, the rest can be received", () =>
+describe("shutdown", () => {
+  it.effect("interrupting run finishes and acknowledges the running handlers, and puts the rest back", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume()
@@ -385,7 +383,7 @@ describe("the end", () => {
       assert.deepStrictEqual(yield* rest(consumer), ["1", "2", "3", "4"])
     }))
 
-  it.effect("interrupted with one at work and the others idle: they wait for it, and for nothing else", () =>
+  it.effect("interrupting run with idle workers waits only for the running handler", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ type: "shared" })
@@ -401,7 +399,7 @@ describe("the end", () => {
       assertAllAcked(broker)
     }))
 
-  it.effect("the consumer is closed: handlers at work finish and acknowledge first; run says that it was closed", () =>
+  it.effect("closing lets running handlers finish and acknowledge, and then run fails with AlreadyClosedError", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const scope = yield* Scope.make()
@@ -422,7 +420,7 @@ describe("the end", () => {
       assert.strictEqual(broker.backlog(topicName, "s"), 2)
     }))
 
-  it.effect("a handler that takes too long is interrupted, and its message comes again", () =>
+  it.effect("after drainTimeout a handler is interrupted, and its message is redelivered", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ type: "shared", nackDelay: "1 second" })
@@ -448,7 +446,7 @@ describe("the end", () => {
       assert.deepStrictEqual(yield* rest(consumer), ["endless"])
     }))
 
-  it.effect("a handler may close the consumer, or ask again while somebody closes it: no dead-lock", () =>
+  it.effect("a handler can close its own consumer without a deadlock", () =>
     Effect.gen(function*() {
       const { consume, plain } = yield* stage()
       const scope = yield* Scope.make()
@@ -464,7 +462,7 @@ describe("the end", () => {
       assert.isTrue(Exit.isFailure(yield* Fiber.join(fiber)))
     }))
 
-  it.effect("the topic's end: what waits for its key is still handled, in order", () =>
+  it.effect("at the end of a topic, messages that wait for their key are still handled in order", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ ackGrouping: { maxDelay: 0 } })

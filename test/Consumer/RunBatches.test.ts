@@ -1,6 +1,4 @@
-/**
- * `consumer.runBatches`, and the gathering that it shares with `receiveBatch` and `runTransactions`.
- */
+/** `consumer.runBatches`, and the grouping that it shares with `receiveBatch` and `runTransactions`. */
 import { assert, describe, it } from "@effect/vitest"
 import { Clock, Effect, Fiber, Metric } from "effect"
 import { TestClock } from "effect/testing"
@@ -20,7 +18,7 @@ const lettersOn = (broker: TestBroker.TestBroker) =>
     ? broker.entries(`${topicName}-s-DLQ`).map(({ payload }) => new TextDecoder().decode(payload))
     : []
 
-/** Publishes one message for each letter of `values`, and writes down the group of each call. */
+/** Publishes one message for each character of `values`, and records the group of each handler call. */
 const start = Effect.fnUntraced(function*<E>(
   values: string,
   handler: (messages: Group, consumer: Consumer.Consumer<string>) => Effect.Effect<unknown, E>,
@@ -45,7 +43,7 @@ const failsOn = (value: string) => (messages: Group) =>
 const deadLetter = { maxRedeliverCount: 1, initialSubscription: "support" }
 
 describe("runBatches", () => {
-  it.effect("makes groups within maxMessages and maxBytes, in order", () =>
+  it.effect("runBatches makes groups within maxMessages and maxBytes, in order", () =>
     Effect.gen(function*() {
       assert.deepStrictEqual((yield* start("abcde", () => Effect.void, { maxMessages: 2 })).calls, ["ab", "cd", "e"])
       const { broker, calls } = yield* start("abcde", () => Effect.void, { maxBytes: 3 })
@@ -53,7 +51,7 @@ describe("runBatches", () => {
       assertAllAcked(broker)
     }))
 
-  it.effect("counts maxWait from the first message", () =>
+  it.effect("runBatches counts maxWait from the first message", () =>
     Effect.gen(function*() {
       const { calls, plain } = yield* start("", () => Effect.void, { maxWait: "1 second" })
       yield* pass(5000)
@@ -65,7 +63,7 @@ describe("runBatches", () => {
       assert.deepStrictEqual(calls, ["ab"])
     }))
 
-  it.effect("halves a failed group at once, and treats the single failure as run does", () =>
+  it.effect("runBatches halves a failed group at once, and passes the single failure to onFailure", () =>
     Effect.gen(function*() {
       const judged: Array<string> = []
       const { broker, calls } = yield* start("abcdefgh", failsOn("c"), {
@@ -81,7 +79,7 @@ describe("runBatches", () => {
       assert.deepStrictEqual<unknown>(counted.map(({ state }) => "count" in state && state.count), [1, 0, 0])
     }).pipe(Effect.provideService(Metric.MetricRegistry, new Map())))
 
-  it.effect("halves after a defect, and after a handler that returns no Effect", () =>
+  it.effect("runBatches halves a group after a defect or a non-Effect result", () =>
     Effect.gen(function*() {
       for (const bug of [() => Effect.die("bug"), () => 5 as never]) {
         const { calls, log } = yield* start("ab", (messages) => valuesOf(messages).includes("b") ? bug() : Effect.void)
@@ -90,7 +88,7 @@ describe("runBatches", () => {
       }
     }))
 
-  it.effect("leaves the messages that the handler has settled out of the halves", () =>
+  it.effect("runBatches leaves the messages that the handler has settled out of the halves", () =>
     Effect.gen(function*() {
       const { broker, calls } = yield* start("abcd", (messages, consumer) =>
         messages.length < 4
@@ -102,7 +100,7 @@ describe("runBatches", () => {
       assertAllAcked(broker)
     }))
 
-  it.effect("fails the whole group after a timeout, with one log line", () =>
+  it.effect("runBatches fails the whole group after a timeout, with one log line", () =>
     Effect.gen(function*() {
       const { calls, log } = yield* start("abcd", () => Effect.timeout(Effect.never, 100))
       assert.deepStrictEqual(calls, ["abcd"])
@@ -110,7 +108,7 @@ describe("runBatches", () => {
       assert.include(log.lines[0], "and 3 more; it will be redelivered")
     }))
 
-  it.effect("tries a last delivery alone, so an outage that ends makes no dead letter of its neighbours", () =>
+  it.effect("runBatches handles each last delivery alone, so only the failing message is dead-lettered", () =>
     Effect.gen(function*() {
       const outage = (messages: Group) => Effect.mapError(failsOn("b")(messages), () => ({ isRetryable: true }))
       const { broker, calls } = yield* start("abc", outage, {}, { deadLetter })
@@ -120,7 +118,7 @@ describe("runBatches", () => {
     }))
 
   for (const action of ["ack", "deadLetter"] as const) {
-    it.effect(`tries each message alone before onFailure may ${action} it for a retryable error`, () =>
+    it.effect(`runBatches tries each message alone before onFailure may ${action} it for a retryable error`, () =>
       Effect.gen(function*() {
         const outage = (messages: Group) => Effect.mapError(failsOn("b")(messages), () => ({ isRetryable: true }))
         const { broker, calls } = yield* start("abc", outage, { onFailure: () => action }, { deadLetter })
@@ -129,7 +127,7 @@ describe("runBatches", () => {
       }))
   }
 
-  it.effect("gives each half its own ack timeout", () =>
+  it.effect("runBatches gives each half its own ack timeout", () =>
     Effect.gen(function*() {
       const slow = (messages: Group) => Effect.delay(failsOn("a")(messages), 700)
       const { calls, log } = yield* start("abcd", slow, {}, { ackTimeout: "1 second" })
@@ -138,7 +136,7 @@ describe("runBatches", () => {
       assert.notMatch(log.lines.join(), /ack timeout/)
     }))
 
-  it.effect("starts no second call for the copies that a reconnect brings", () =>
+  it.effect("runBatches starts no second call for the copies that a reconnect redelivers", () =>
     Effect.gen(function*() {
       const { broker, calls } = yield* start("ab", () => Effect.sleep("5 seconds"), { concurrency: 2 })
       broker.dropConnections()
@@ -147,7 +145,7 @@ describe("runBatches", () => {
       assertAllAcked(broker)
     }))
 
-  it.effect("drains its running call at shutdown, and puts a group that it was gathering back", () =>
+  it.effect("runBatches finishes its running call at shutdown, and puts a half-collected group back", () =>
     Effect.gen(function*() {
       const options = { maxMessages: 2, maxWait: "1 minute", concurrency: 2 } as const
       const { broker, calls, consumer, running } = yield* start("abc", () => Effect.sleep("1 second"), options)
@@ -156,7 +154,7 @@ describe("runBatches", () => {
       assert.strictEqual(broker.backlog(topicName, "s"), 1)
     }))
 
-  it.effect("after drainTimeout nacks the interrupted half, and puts the other half back", () =>
+  it.effect("after drainTimeout, runBatches nacks the interrupted half and puts the other half back", () =>
     Effect.gen(function*() {
       const hangs = (messages: Group) => messages.length === 4 ? Effect.fail("bad") : Effect.never
       const { consumer, running } = yield* start("abcd", hangs, { drainTimeout: 100 })
@@ -166,7 +164,7 @@ describe("runBatches", () => {
       assert.deepStrictEqual(valuesOf(yield* receive(consumer, 2)), ["a", "b"])
     }))
 
-  it.effect("handles its last group, and ends, on a terminated topic", () =>
+  it.effect("runBatches handles its last group and ends on a terminated topic", () =>
     Effect.gen(function*() {
       const { broker, running } = yield* start("abc", () => Effect.void)
       broker.terminate(topicName)
@@ -175,7 +173,7 @@ describe("runBatches", () => {
     }))
 })
 
-describe("gathering claims", () => {
+describe("groups of claim-check messages", () => {
   const claims = Effect.fnUntraced(function*(fetchMillis: number) {
     const { broker, consumeAs } = yield* stage()
     const memory = yield* ClaimCheckStore.makeMemory
@@ -186,14 +184,14 @@ describe("gathering claims", () => {
     return yield* consumeAs(codecWith({ ...memory, get: (key) => Effect.delay(memory.get(key), fetchMillis) }))
   })
 
-  it.effect("counts the fetched bytes toward maxBytes", () =>
+  it.effect("receiveBatch counts fetched claim-check bytes toward maxBytes", () =>
     Effect.gen(function*() {
       const group = yield* Effect.forkChild((yield* claims(0)).receiveBatch({ maxBytes: 3000, maxWait: "1 minute" }))
       yield* pass(500)
       assert.lengthOf(yield* Fiber.join(group), 3)
     }))
 
-  it.effect("calls the handler after maxWait although more claims are queued", () =>
+  it.effect("runBatches calls the handler after maxWait although more claim checks are queued", () =>
     Effect.gen(function*() {
       const calls: Array<readonly [number, number]> = []
       const note = ({ length }: ReadonlyArray<unknown>) =>
@@ -203,7 +201,7 @@ describe("gathering claims", () => {
       assert.deepStrictEqual(calls, [[130, 4]])
     }))
 
-  it.effect("gives receiveBatch a message whose fetch takes longer than maxWait", () =>
+  it.effect("receiveBatch returns a message whose claim-check fetch takes longer than maxWait", () =>
     Effect.gen(function*() {
       const consumer = yield* claims(300)
       yield* settle

@@ -1,6 +1,4 @@
-/**
- * Moving a subscription: what SEEK carries, what is dropped, what is void afterwards, and what goes wrong.
- */
+/** `seek` and `lastMessageIds`: the SEEK command, the messages that are dropped, and failures. */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Fiber } from "effect"
 import { TestClock } from "effect/testing"
@@ -25,7 +23,7 @@ import { topicName } from "../support/memoryClient.ts"
 
 const numbers = (count: number, from = 0) => Array.from({ length: count }, (_, i) => String(from + i))
 
-/** A seek that is awaited while the clock goes on. */
+/** Runs a seek, and advances the test clock until it completes. */
 const seeking = Effect.fnUntraced(function*<A>(
   consumer: Consumer.Consumer<A>,
   to: Consumer.Destination,
@@ -53,7 +51,7 @@ const chunked = ({ chunk }: Stage, uuid: string, parts: ReadonlyArray<string>) =
   parts.forEach((_, id) => chunk(uuid, id, parts))
 
 describe("seek", () => {
-  it.effect("by id, behind it or to it; to the ends; the backlog is what lies behind", () =>
+  it.effect("seek moves after or to a message id, or to either end of the topic", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ receiverQueueSize: 10 })
@@ -77,7 +75,7 @@ describe("seek", () => {
       assert.deepStrictEqual(seeksOf(broker).slice(0, 2), [{ entry: 6, left: [] }, { entry: 5, left: [] }])
     }))
 
-  it.effect("by time: a Date, milliseconds, or so long ago", () =>
+  it.effect("seek accepts a Date, milliseconds or { ago }", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       yield* TestClock.setTime(1_000_000)
@@ -104,7 +102,7 @@ describe("seek", () => {
     }))
 
   for (const batchIndexAcks of [true, false]) {
-    it.effect(`to each message of batches, ${batchIndexAcks ? "with" : "without"} batch index acks`, () =>
+    it.effect(`seek reaches each message of a batch, ${batchIndexAcks ? "with" : "without"} batch index acks`, () =>
       Effect.gen(function*() {
         const { batch, broker, consume } = yield* stage({ batchIndexAcks })
         const consumer = yield* consume({ receiverQueueSize: 20 })
@@ -119,14 +117,14 @@ describe("seek", () => {
           assertPermits(broker, 20)
         }
         yield* seeking(consumer, messages[3].messageId)
-        // What lies before the place counts as settled: nothing of the batch stays when the rest is acknowledged.
+        // The batch's messages before the position count as acknowledged, so acknowledging the rest completes it.
         yield* consumer.ackAll(yield* receive(consumer, 5))
         yield* TestClock.adjust("1 second")
         assertAllAcked(broker)
       }))
   }
 
-  it.effect("a chunked id: to its first chunk; behind its last one; what was half assembled is forgotten", () =>
+  it.effect("seek to a chunked message starts at its first chunk, or after its last", () =>
     Effect.gen(function*() {
       const on = yield* stage()
       const { broker, chunk, consume, plain } = on
@@ -143,7 +141,7 @@ describe("seek", () => {
       const all = yield* receive(consumer, 3)
       assert.deepStrictEqual(valuesOf(all), ["m0/m0", "m1/m1", "xyz"])
       assert.deepStrictEqual(seeksOf(broker), [{ entry: 3, left: [] }, { entry: 0, left: [] }])
-      // From bytes an id knows its first and its last chunk: it has to begin with the first, and drops the message.
+      // A deserialized id names only two chunks, so the seek starts at the first and drops the message.
       const fromBytes = MessageId.fromBytes(MessageId.toBytes(m1.messageId))
       assert(fromBytes._tag === "Success")
       yield* seeking(consumer, fromBytes.success)
@@ -156,7 +154,7 @@ describe("seek", () => {
       assert.deepStrictEqual(yield* rest(consumer), ["end"])
     }))
 
-  it.effect("behind a chunked message that has another's chunks in between: the other one isn't torn", () =>
+  it.effect("seek after a chunked message keeps an interleaved message whole", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume, plain } = yield* stage()
       const consumer = yield* consume({ receiverQueueSize: 10 })
@@ -174,12 +172,12 @@ describe("seek", () => {
       assert.deepStrictEqual(valuesOf(again), ["bb"])
       yield* consumer.ackAll(again)
       yield* TestClock.adjust("1 second")
-      // What was dropped on the way lies before the place: it is acknowledged.
+      // The entries that were dropped before the position are acknowledged.
       assertAllAcked(broker)
       assertPermits(broker, 10)
     }))
 
-  it.effect("to the plain id of a chunk in the middle: the orphans don't stop what comes behind", () =>
+  it.effect("seek to a middle chunk still delivers the later messages", () =>
     Effect.gen(function*() {
       const on = yield* stage()
       const { broker, consume, plain } = on
@@ -193,7 +191,7 @@ describe("seek", () => {
       assertPermits(broker, 10)
     }))
 
-  it.effect("nothing from before comes out once it is called, with a receive waiting or not", () =>
+  it.effect("no old message is delivered once seek is called, even to a waiting receive", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ receiverQueueSize: 50 })
@@ -212,7 +210,7 @@ describe("seek", () => {
       assertPermits(broker, 50)
     }))
 
-  it.effect("what was received before is void: neither its acknowledgement nor its nack moves anything", () =>
+  it.effect("ack and nack of a message from before a seek do nothing", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ nackDelay: "1 second" })
@@ -232,7 +230,7 @@ describe("seek", () => {
       assertAllAcked(broker)
     }))
 
-  it.effect("acknowledgements that wait during the seek are void with it, and sent when it fails", () =>
+  it.effect("acks made during a seek are dropped if it succeeds, and sent if it fails", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ type: "shared" })
@@ -248,7 +246,7 @@ describe("seek", () => {
       }
     }))
 
-  it.effect("refused or unanswered: the error goes to the caller, and the consumer goes on from its old place", () =>
+  it.effect("a refused or unanswered seek fails, and the consumer continues at its old position", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ receiverQueueSize: 10 })
@@ -256,7 +254,7 @@ describe("seek", () => {
       const [first] = yield* receive(consumer, 1)
       broker.on("SEEK", 1, TestBroker.replyError("MetadataError", "no"))
       const refusing = yield* Effect.forkChild(Effect.flip(consumer.seek(first.messageId)), { startImmediately: true })
-      // It might be that the broker was about to let the topic go.
+      // The client waits briefly, in case the error is part of a topic unload.
       yield* TestClock.adjust("1 second")
       const refused = yield* Fiber.join(refusing)
       assert.strictEqual(refused.operation, "seek")
@@ -272,7 +270,7 @@ describe("seek", () => {
     }))
 
   for (const order of ["CLOSE_CONSUMER first", "SUCCESS first", "stale messages in between"] as const) {
-    it.effect(`answered with ${order}`, () =>
+    it.effect(`seek succeeds when the broker answers with ${order}`, () =>
       Effect.gen(function*() {
         const { broker, consume, plain } = yield* stage()
         const consumer = yield* consume({ receiverQueueSize: 10 })
@@ -296,7 +294,7 @@ describe("seek", () => {
       }))
   }
 
-  it.effect("SUBSCRIBE and SEEK are slow: it resolves once the consumer is back", () =>
+  it.effect("seek completes only when the consumer has resubscribed", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume()
@@ -312,7 +310,7 @@ describe("seek", () => {
       assert.deepStrictEqual(yield* rest(consumer), numbers(4, 2))
     }))
 
-  it.effect("while it reconnects, and when the connection is lost before the answer: it is asked again", () =>
+  it.effect("seek waits for a reconnect, and is resent after a connection loss", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume()
@@ -335,7 +333,7 @@ describe("seek", () => {
       assert.strictEqual(commandsOf(broker, "SEEK").length, 3)
     }))
 
-  it.effect("two at once: one behind the other, and the second one's place counts", () =>
+  it.effect("concurrent seeks run one at a time, and the second position wins", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume()
@@ -351,7 +349,7 @@ describe("seek", () => {
       assert.deepStrictEqual(seeksOf(broker).map((seek) => "entry" in seek && seek.entry), [2, 4])
     }))
 
-  it.effect("interrupted before it is answered: what was set aside is handed over", () =>
+  it.effect("an interrupted seek delivers the messages that it had set aside", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume()
@@ -367,7 +365,7 @@ describe("seek", () => {
       assert.deepStrictEqual(yield* rest(consumer), numbers(4))
     }))
 
-  it.effect("shared: all of its consumers are moved and come back; failover: the one that waits can move it too", () =>
+  it.effect("seek moves all consumers of a Shared subscription, and works from an inactive Failover consumer", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       for (const value of numbers(9)) plain(value)
@@ -390,7 +388,7 @@ describe("seek", () => {
         yield* consume({ ...options, consumerName: "b" }),
         yield* consume({ ...options, consumerName: "c" })
       ]
-      // A new active consumer waits a second for the old one's acknowledgements.
+      // The broker delays delivery to a newly active consumer by a second.
       yield* TestClock.adjust("2 seconds")
       const first = yield* Effect.forEach(failover, (consumer) => rest(consumer))
       const active = first.findIndex((values) => values.length > 0)
@@ -405,7 +403,7 @@ describe("seek", () => {
       assert.strictEqual(broker.stats(topicName).subscriptions["f"].consumers.length, 3)
     }))
 
-  it.effect("partitions: ends and times move all, an id its own, a function each", () =>
+  it.effect("seek moves all partitions to an end, one by its id, or each by a function", () =>
     Effect.gen(function*() {
       const { broker, consume } = yield* stage()
       broker.createPartitionedTopic(topicName, 3)
@@ -443,7 +441,7 @@ describe("seek", () => {
       assert.deepStrictEqual(yield* rest(consumer), ["end"])
     }))
 
-  it.effect("one of several partitions fails: the error comes, nothing is lost", () =>
+  it.effect("a seek that fails on one partition loses no message", () =>
     Effect.gen(function*() {
       const { broker, consume } = yield* stage()
       broker.createPartitionedTopic(topicName, 2)
@@ -457,7 +455,7 @@ describe("seek", () => {
       assert.deepStrictEqual((yield* rest(consumer)).toSorted(), ["0", "1"])
     }))
 
-  it.effect("a topic that has ended: back into it while partitions are open; an error when all have ended", () =>
+  it.effect("seek fails with TopicTerminatedError after the end of a terminated topic", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume()
@@ -470,7 +468,7 @@ describe("seek", () => {
       assert.strictEqual(error.reason._tag, "TopicTerminatedError")
     }))
 
-  it.effect("not durable: it goes on behind the new place after a reconnect, whatever was taken before", () =>
+  it.effect("a non-durable consumer resumes at its seek position after a reconnect", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       yield* TestClock.setTime(1_000_000)
@@ -497,7 +495,7 @@ describe("seek", () => {
 })
 
 describe("lastMessageIds", () => {
-  it.effect("plain, batch, chunked, empty; equal to what is received", () =>
+  it.effect("lastMessageIds equals the id of the last plain, batched or chunked message, and is -1 on an empty topic", () =>
     Effect.gen(function*() {
       const on = yield* stage()
       const { batch, consume, plain } = on
@@ -514,7 +512,7 @@ describe("lastMessageIds", () => {
       assert.strictEqual(MessageId.Order(yield* last, whole.messageId), 0)
     }))
 
-  it.effect("of partitions each; while reconnecting it waits, and gives up in the end", () =>
+  it.effect("lastMessageIds reports each partition, waits for a reconnect, and times out without an answer", () =>
     Effect.gen(function*() {
       const { broker, consume } = yield* stage()
       broker.createPartitionedTopic(topicName, 3)

@@ -1,6 +1,4 @@
-/**
- * A broker that forgets something, and a network that swallows everything without a word.
- */
+/** A broker that silently loses permits, consumers or seeks, and a network that drops all traffic. */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Stream } from "effect"
 import { TestClock } from "effect/testing"
@@ -13,7 +11,7 @@ import { logs } from "../support/logs.ts"
 const pass = (seconds: number) =>
   Effect.repeat(Effect.andThen(TestClock.adjust("1 second"), settle), { times: seconds - 1 })
 
-/** The causes of the silences that `connection.changes` tells from now on. */
+/** Collects the silence causes that `connection.changes` reports from now on. */
 const silencesOf = (consumer: Consumer.Consumer<string>) => {
   const causes: Array<string> = []
   return consumer.connection.changes.pipe(
@@ -25,11 +23,11 @@ const silencesOf = (consumer: Consumer.Consumer<string>) => {
   )
 }
 
-/** Without those of probes, which have subscriptions of their own. */
+/** Counts the SUBSCRIBE commands, without those of probe subscriptions. */
 const subscribesOf = (broker: TestBroker.TestBroker) =>
   broker.commands.filter(({ command }) => command.subscribe?.subscription === "s").length
 
-/** The broker's view of a consumer that should be getting a message. */
+/** Scripted consumer statistics with free permits and a backlog of one. */
 const permitsAndBacklog = TestBroker.reply(({ command }) => ({
   type: CommandType.CONSUMER_STATS_RESPONSE,
   consumerStatsResponse: {
@@ -41,7 +39,7 @@ const permitsAndBacklog = TestBroker.reply(({ command }) => ({
 
 describe("a silent broker", () => {
   for (const type of ["exclusive", "shared", "keyShared"] as const) {
-    it.effect(`${type}: forgotten permits are granted again, and that is told once`, () =>
+    it.effect(`${type}: permits that the broker has lost are granted again, with one warning`, () =>
       Effect.gen(function*() {
         const { broker, consume, plain } = yield* stage()
         const log = logs()
@@ -70,7 +68,7 @@ describe("a silent broker", () => {
       assert.strictEqual(subscribesOf(broker), 1)
     }))
 
-  it.effect("a forgotten consumer subscribes again", () =>
+  it.effect("a consumer that the broker has forgotten subscribes again", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       broker.on(
@@ -89,8 +87,8 @@ describe("a silent broker", () => {
       assert.deepStrictEqual(causes, ["consumer_forgotten"])
     }))
 
-  for (const [remedy, ignored, subscribes] of [["one more permit", 1, 1], ["subscribing anew", Infinity, 2]] as const) {
-    it.effect(`a broker that knows the permits and doesn't deliver is woken by ${remedy}`, () =>
+  for (const [remedy, ignored, subscribes] of [["one more permit", 1, 1], ["resubscribing", Infinity, 2]] as const) {
+    it.effect(`a broker with permits and a backlog that sends nothing is woken by ${remedy}`, () =>
       Effect.gen(function*() {
         const { broker, consume, plain } = yield* stage()
         let flows = 0
@@ -109,7 +107,7 @@ describe("a silent broker", () => {
   }
 
   for (const type of ["exclusive", "shared"] as const) {
-    it.effect(`${type}: a backlog that nobody can get is one warning`, () =>
+    it.effect(`${type}: an undeliverable backlog logs one warning`, () =>
       Effect.gen(function*() {
         const { broker, consume, plain } = yield* stage()
         const log = logs()
@@ -124,7 +122,7 @@ describe("a silent broker", () => {
       }))
   }
 
-  it.effect("a broker that keeps failing to name the last entry is one warning", () =>
+  it.effect("a persistently failing GET_LAST_MESSAGE_ID logs one warning", () =>
     Effect.gen(function*() {
       const { broker, consume } = yield* stage()
       const log = logs()
@@ -137,7 +135,7 @@ describe("a silent broker", () => {
       assert.include(log.lines[0], "can't name the last entry (no bookie)")
     }))
 
-  it.effect("a delayed message at the head of the backlog is no warning", () =>
+  it.effect("a delayed message at the head of the backlog logs no warning", () =>
     Effect.gen(function*() {
       const { consume, plain } = yield* stage()
       const log = logs()
@@ -147,7 +145,7 @@ describe("a silent broker", () => {
       assert.deepStrictEqual(log.lines, [])
     }))
 
-  it.effect("a consumer that holds a message doesn't subscribe anew, which would deliver it twice", () =>
+  it.effect("a consumer with an unacknowledged message doesn't resubscribe on silence", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ type: "shared", receiverQueueSize: 1 })
@@ -158,7 +156,7 @@ describe("a silent broker", () => {
       assert.strictEqual(subscribesOf(broker), 1)
     }))
 
-  it.effect("a backlog that is delayed, or with another consumer, is no silence", () =>
+  it.effect("a backlog that is delayed or held by another consumer is not reported as silence", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const log = logs()
@@ -171,7 +169,7 @@ describe("a silent broker", () => {
       for (const { permits } of broker.stats("t").subscriptions["s"].consumers) assert.isAtMost(permits.most, 10)
     }))
 
-  it.effect("a busy consumer asks nothing, and an idle one once a minute", () =>
+  it.effect("a busy consumer sends no GET_LAST_MESSAGE_ID, and an idle one sends one per minute", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       yield* Effect.forkScoped((yield* consume()).run(() => Effect.void))
@@ -193,7 +191,7 @@ describe("a silent broker", () => {
 
 describe("acknowledgements without a confirmation", () => {
   for (const how of ["ack", "ackCumulative"] as const) {
-    it.effect(`${how} during a silent cut of 75 seconds: nothing comes again, and the log warns once`, () =>
+    it.effect(`${how} during 75 seconds of dropped traffic causes no duplicates, and warns once`, () =>
       Effect.gen(function*() {
         const { batch, broker, consume } = yield* stage({ batchIndexAcks: true })
         const log = logs()
@@ -226,7 +224,7 @@ describe("acknowledgements without a confirmation", () => {
 
 describe("a seek that the broker confirms and forgets", () => {
   for (const to of ["earliest", "id", "time"] as const) {
-    it.effect(`to ${to}: it is made again`, () =>
+    it.effect(`a lost seek to ${to} is repeated`, () =>
       Effect.gen(function*() {
         const { broker, consume, plain } = yield* stage()
         const consumer = yield* consume()

@@ -1,6 +1,6 @@
 /**
- * A broker that forgets, on a Shared subscription, who gets the rest of a message, as real ones do now and then when
- * permits are short: nothing is delivered to anybody any more, until somebody asks.
+ * A broker that forgets which consumer of a Shared subscription gets the rest of a chunked message. Real brokers do so
+ * when permits are short, and then deliver nothing until a redelivery request.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Schema } from "effect"
@@ -13,7 +13,7 @@ const options = { type: "shared", receiverQueueSize: 1 } as const
 const ab = ["a", "b"]
 
 describe("stalls of a Shared subscription", () => {
-  it.effect("the last chunk has nobody to go to: all chunks are asked for again, and what is behind them arrives", () =>
+  it.effect("a stall before the last chunk is ended by redelivering the earlier chunks", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume, plain } = yield* stage()
       const consumers = [yield* consume(options), yield* consume(options)]
@@ -34,7 +34,7 @@ describe("stalls of a Shared subscription", () => {
       assert.deepStrictEqual(broker.violations, [])
     }))
 
-  it.effect("a slow producer is no stall: there is no more on the topic", () =>
+  it.effect("a slow producer is not taken for a stall", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* stage()
       const consumer = yield* consume(options)
@@ -51,7 +51,7 @@ describe("stalls of a Shared subscription", () => {
       assertPermits(broker, 1)
     }))
 
-  it.effect("other traffic is no stall; neither is anything with stallTimeout 0, or where one consumer gets all", () =>
+  it.effect("no stall is detected while other messages arrive, on Exclusive, or with stallTimeout 0", () =>
     Effect.gen(function*() {
       for (const type of ["shared", "exclusive"] as const) {
         const { broker, chunk, consume, plain } = yield* stage()
@@ -75,7 +75,7 @@ describe("stalls of a Shared subscription", () => {
 })
 
 describe("StallWatch", () => {
-  it("two looks without news; then it waits longer each time, until there is news or nothing to look for", () => {
+  it("StallWatch reports a stall after two quiet checks, and doubles its wait until an entry arrives", () => {
     const watch = new StallWatch(100)
     assert.strictEqual(watch.begin(), 100)
     assert.strictEqual(watch.begin(), undefined)
@@ -89,7 +89,7 @@ describe("StallWatch", () => {
     assert.strictEqual(new StallWatch(Infinity).begin(), undefined)
   })
 
-  it.prop("never calls it a stall unless nothing came for that long, and always looks again while a message waits", {
+  it.prop("StallWatch reports a stall only after that much silence, and keeps checking while a message is pending", {
     events: Schema.Array(Schema.Literals(["heard", "begin", "look", "empty"]))
   }, ({ events }) => {
     const watch = new StallWatch(100)

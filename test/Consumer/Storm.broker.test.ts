@@ -1,6 +1,4 @@
-/**
- * The redelivery storm, small: `npm run test:redelivery` runs it in full size.
- */
+/** A small run of the redelivery storm. `npm run test:redelivery` runs the full size. */
 import { assert, describe, it } from "@effect/vitest"
 import { inject } from "vitest"
 import { run } from "./storm/run.ts"
@@ -12,7 +10,7 @@ describe.skipIf("missing" in given)("redelivery storm", () => {
 
   for (const type of ["shared", "keyShared"] as const) {
     it(
-      `${type}: handlers fail, consumers are killed: each message is handled or a dead letter, none again once that is confirmed`,
+      `${type}: with failing handlers and killed consumers, each message is handled or dead-lettered, and not repeated after its ack receipt`,
       async () => {
         const report = await run({
           ...given,

@@ -1,6 +1,4 @@
-/**
- * Chunked messages that are read as they come.
- */
+/** Chunked messages that are read as streams, with `assembly: "stream"`. */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Exit, Fiber, Scheduler, Stream } from "effect"
 import { TestClock } from "effect/testing"
@@ -52,11 +50,11 @@ type Streamed = Message<Consumer.ByteStream>
 
 const decoder = new TextDecoder()
 
-/** All bytes, as text. */
+/** Reads a message's whole payload as text. */
 const read = (message: Streamed): Effect.Effect<string, PulsarError> =>
   Effect.map(Stream.runCollect(message.value), (parts) => decoder.decode(Buffer.concat(parts)))
 
-/** Reads in the background; what has come so far can be looked at. */
+/** Reads a payload in the background, and exposes the parts read so far. */
 const reading = Effect.fnUntraced(function*(message: Streamed) {
   const parts: Array<string> = []
   const fiber = yield* Effect.forkChild(
@@ -69,11 +67,11 @@ const reading = Effect.fnUntraced(function*(message: Streamed) {
 const reasonOf = (error: PulsarError): string =>
   error.reason._tag === "IncompleteError" ? error.reason.reason : error.reason._tag
 
-describe("messages that are read as they come", () => {
-  it.effect("a message begins with its first chunk, ends with its last, and is acknowledged as a whole", () =>
+describe("streamed messages", () => {
+  it.effect("a streamed message starts at its first chunk, ends at its last, and is acknowledged whole", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* streamStage()
-      // A shared one would never get the last but one chunk behind the last.
+      // Exclusive, because a Shared subscription would not deliver a middle chunk after the last one.
       const consumer = yield* consume({ type: "exclusive" })
       chunk("u", 0, abc, { partitionKey: "k", uncompressedSize: 3 })
       const message = yield* consumer.receive
@@ -81,7 +79,7 @@ describe("messages that are read as they come", () => {
       const { fiber, parts } = yield* reading(message)
       yield* settle
       assert.deepStrictEqual(parts, ["a"])
-      // Out of order: the last one has to wait.
+      // The last chunk arrives early, and must wait for the middle one.
       chunk("u", 2, abc)
       yield* settle
       assert.deepStrictEqual(parts, ["a"])
@@ -99,14 +97,14 @@ describe("messages that are read as they come", () => {
       assertPermits(broker, 10)
     }))
 
-  it.effect("the last chunk comes at any moment of the reader's: he gets it", () =>
+  it.effect("a stream's reader gets the last chunk, at whatever step it arrives", () =>
     Effect.gen(function*() {
       const { chunk, consume } = yield* streamStage()
       const consumer = yield* consume()
       for (let turns = 0; turns < 40; turns++) {
         chunk(`u${turns}`, 0, ["a", "b"])
         const message = yield* consumer.receive
-        // Others have their turn after every few operations, and the chunk after more of them each time.
+        // Yield every few operations, and send the chunk a little later in each round.
         const reading = yield* Effect.forkChild(
           Effect.provideService(read(message), Scheduler.MaxOpsBeforeYield, 3 + turns % 2),
           { startImmediately: true }
@@ -114,13 +112,13 @@ describe("messages that are read as they come", () => {
         for (let i = 0; i < turns >> 1; i++) yield* Effect.yieldNow
         chunk(`u${turns}`, 1, ["a", "b"])
         yield* settle
-        assert.isDefined(reading.pollUnsafe(), `after ${turns >> 1} turns he waits for ever`)
+        assert.isDefined(reading.pollUnsafe(), `after ${turns >> 1} turns the reader waits for ever`)
         assert.strictEqual(yield* Fiber.join(reading), "ab")
         yield* consumer.ack(message)
       }
     }))
 
-  it.effect("one whose chunks say that it is larger than it is never begins", () =>
+  it.effect("a message with a contradictory uncompressedSize is not streamed", () =>
     Effect.gen(function*() {
       const { chunk, consume } = yield* streamStage()
       const consumer = yield* consume()
@@ -130,7 +128,7 @@ describe("messages that are read as they come", () => {
       assert.strictEqual((yield* consumer.receive).chunk?.uuid, "good")
     }))
 
-  it.effect("acknowledged by whoever waits for its last byte: once", () =>
+  it.effect("an ack right after a stream's last byte is sent once", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* streamStage()
       const consumer = yield* consume({ ackGrouping: { maxDelay: 0 } })
@@ -149,7 +147,7 @@ describe("messages that are read as they come", () => {
       assertAllAcked(broker)
     }))
 
-  it.effect("300 chunks through a window of 10, with a reader that is slower than the broker", () =>
+  it.effect("a slow reader gets 300 chunks with receiverQueueSize 10, and the broker stays at most 20 ahead", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* streamStage()
       const consumer = yield* consume()
@@ -175,7 +173,7 @@ describe("messages that are read as they come", () => {
       assertPermits(broker, 10)
     }))
 
-  it.effect("a slow reader's message doesn't expire while it is the reader who is waited for", () =>
+  it.effect("a streamed message doesn't expire while it has unread chunks", () =>
     Effect.gen(function*() {
       const { chunk, consume } = yield* streamStage()
       const consumer = yield* consume({ chunks: { expireIncompleteAfter: 100, cleanupInterval: 20 } })
@@ -193,7 +191,7 @@ describe("messages that are read as they come", () => {
       assert.include(error.message, "ends after 2 of 3 chunks")
     }))
 
-  it.effect("acknowledged in the middle: the rest is dropped, and all of it acknowledged when it is here", () =>
+  it.effect("an ack in mid-stream drops the rest, and is sent when the last chunk has arrived", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* streamStage()
       const consumer = yield* consume()
@@ -213,7 +211,7 @@ describe("messages that are read as they come", () => {
       assertPermits(broker, 10)
     }))
 
-  it.effect("asked for again in the middle: what has come and what will comes again, and is a message again", () =>
+  it.effect("a nack in mid-stream fails the reader, and redelivers the whole message", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* streamStage()
       const consumer = yield* consume()
@@ -239,7 +237,7 @@ describe("messages that are read as they come", () => {
       assertPermits(broker, 10)
     }))
 
-  it.effect("asked for before it is whole: asked for when it is, and the backoff grows as for any message", () =>
+  it.effect("a nack in mid-stream starts its backoff at the last chunk", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* streamStage()
       const consumer = yield* consume({
@@ -262,7 +260,7 @@ describe("messages that are read as they come", () => {
       }
     }))
 
-  it.effect("left early on purpose: the message is still there to be acknowledged", () =>
+  it.effect("a stream that is left early on purpose can still be acknowledged", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* streamStage()
       const consumer = yield* consume()
@@ -278,7 +276,7 @@ describe("messages that are read as they come", () => {
       assertPermits(broker, 10)
     }))
 
-  it.effect("broken off by a failure or an interruption: the message comes again", () =>
+  it.effect("a failed or interrupted read redelivers the streamed message", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* streamStage()
       const consumer = yield* consume()
@@ -299,7 +297,7 @@ describe("messages that are read as they come", () => {
       assertPermits(broker, 10)
     }))
 
-  it.effect("run: read to the end, not read at all, and a handler that fails in the middle", () =>
+  it.effect("run acknowledges read and unread streams, and redelivers one whose handler fails", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* streamStage()
       const consumer = yield* consume()
@@ -324,7 +322,7 @@ describe("messages that are read as they come", () => {
       assertPermits(broker, 10)
     }))
 
-  it.effect("cut off by a reconnect: the reader hears it, and the message comes again from its beginning", () =>
+  it.effect("a reconnect fails the stream's reader, and redelivers the message from its start", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* streamStage()
       const consumer = yield* consume({ type: "exclusive" })
@@ -338,7 +336,7 @@ describe("messages that are read as they come", () => {
       for (const id of [1, 2]) chunk("u", id, abc)
       const again = yield* consumer.receive
       assert.strictEqual(yield* read(again), "abc")
-      // The first one is not there any more: this says nothing to the broker.
+      // A nack of the lost delivery sends nothing to the broker.
       yield* consumer.nack(message)
       yield* consumer.ack(again)
       yield* consumer.flushAcks
@@ -348,7 +346,7 @@ describe("messages that are read as they come", () => {
     }))
 
   for (const way of ["message", "id"] as const) {
-    it.effect(`whole and being read when the connection is lost: acknowledged by its ${way}, what came again holds nothing`, () =>
+    it.effect(`acknowledging a streamed message by ${way} after a reconnect frees its redelivered copy`, () =>
       Effect.gen(function*() {
         const { broker, chunk, consume, plain } = yield* streamStage()
         const consumer = yield* consume({ receiverQueueSize: 3 })
@@ -368,7 +366,7 @@ describe("messages that are read as they come", () => {
       }))
   }
 
-  it.effect("read to its end, and half of it has come again when it is acknowledged: nothing is asked for again", () =>
+  it.effect("acknowledging a streamed message that is half redelivered causes no further redelivery", () =>
     Effect.gen(function*() {
       for (const type of ["exclusive", "shared"] as const) {
         const { broker, chunk, consume, plain } = yield* streamStage()
@@ -389,7 +387,7 @@ describe("messages that are read as they come", () => {
       }
     }))
 
-  it.effect("the producer begins anew in the middle: so does the message", () =>
+  it.effect("a producer's resend fails the stream as restarted, and delivers a new one", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* streamStage()
       const consumer = yield* consume()
@@ -408,7 +406,7 @@ describe("messages that are read as they come", () => {
       assertPermits(broker, 10)
     }))
 
-  it.effect("messages of several producers at the same time; one after the other for a reader of one", () =>
+  it.effect("interleaved streamed messages can be read one after the other", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* streamStage()
       const consumer = yield* consume()
@@ -426,7 +424,7 @@ describe("messages that are read as they come", () => {
       assertPermits(broker, 10)
     }))
 
-  it.effect("a reader gets on, however much is in front of it that nobody takes, where no limit says otherwise", () =>
+  it.effect("a stream's reader gets its chunks past a full queue, with maxPendingChunkBytes 0", () =>
     Effect.gen(function*() {
       const { chunk, consume, plain } = yield* streamStage()
       const consumer = yield* consume({ maxReceiveBytes: 10, chunks: { maxPendingChunkBytes: 0 } })
@@ -440,7 +438,7 @@ describe("messages that are read as they come", () => {
       yield* Fiber.join(fiber)
     }))
 
-  it.effect("what is read is not pushed out by others; what isn't is, and asked for again", () =>
+  it.effect("eviction spares a message that is being read, and redelivers unread ones", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* streamStage()
       const consumer = yield* consume({ chunks: { maxPendingChunkedMessages: 2 } })
@@ -456,7 +454,7 @@ describe("messages that are read as they come", () => {
       assert.strictEqual(redeliveriesOf(broker).flat().length, 2)
     }))
 
-  it.effect("one entry, batches, compressed chunks and tombstones are streams, too", () =>
+  it.effect("plain, batched, compressed and null messages are streams too", () =>
     Effect.gen(function*() {
       const { batch, broker, chunk, consume, plain } = yield* streamStage()
       const consumer = yield* consume()
@@ -483,7 +481,7 @@ describe("messages that are read as they come", () => {
       assert.deepStrictEqual(complaintsOf(broker), [])
     }))
 
-  it.effect("reuseBuffers: views that are good until the next is asked for; permits come back all the same", () =>
+  it.effect("with reuseBuffers, a stream yields the right bytes and returns its permits", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* streamStage()
       const consumer = yield* consume({ reuseBuffers: true })
@@ -499,7 +497,7 @@ describe("messages that are read as they come", () => {
       assertPermits(broker, 10)
     }))
 
-  it.effect("its bytes can be read once", () =>
+  it.effect("a second read of a streamed payload fails with NotAllowedError", () =>
     Effect.gen(function*() {
       const { chunk, consume } = yield* streamStage()
       const consumer = yield* consume()
@@ -509,7 +507,7 @@ describe("messages that are read as they come", () => {
       assert.strictEqual(reasonOf(yield* Effect.flip(read(message))), "NotAllowedError")
     }))
 
-  it.effect("the events are those of every chunked message", () => {
+  it.effect("a streamed message emits the usual chunk events", () => {
     const events: Array<ChunkEvent> = []
     return Effect.gen(function*() {
       const { chunk, consume } = yield* streamStage()
@@ -528,7 +526,7 @@ describe("messages that are read as they come", () => {
     }))
   })
 
-  it.effect("what can't be with it is refused", () =>
+  it.effect("assembly stream refuses other codecs, durable false, deadLetter, deliverIncomplete and ackCumulative", () =>
     Effect.gen(function*() {
       const { consume } = yield* streamStage()
       const text = Topic.make(topicName, { codec: Codec.string }) as unknown as Topic.Topic<Uint8Array>

@@ -1,6 +1,4 @@
-/**
- * Consumers of several topics, and of all that match a pattern, over a broker in memory; and the decisions about names.
- */
+/** Consumers of several topics or of a pattern, over an in-memory broker, and the parsing of the `topic` option. */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Fiber, Result, Schema, Stream } from "effect"
 import { TestClock } from "effect/testing"
@@ -18,7 +16,7 @@ import { start } from "../support/memoryClient.ts"
 const nameOf = (topic: string) => `persistent://public/default/${topic}`
 const text = (topic: string) => Topic.make(nameOf(topic), { codec: Codec.string })
 
-/** A broker, and text consumers on it. */
+/** Starts a broker, with helpers to publish, consume and read. */
 const stage = Effect.fnUntraced(function*(options: TestBroker.Options = {}) {
   const { broker, client } = yield* start(options)
   const consume = <A>(options: Partial<Consumer.Options<A>> & Pick<Consumer.Options<A>, "topic">) =>
@@ -44,7 +42,7 @@ describe("names and patterns", () => {
       [".*-partition-.*", { "a-partition-1": false, "a-partition-x": true }]
     ] as const
   ) {
-    it(`${pattern}`, () => {
+    it(`the pattern ${pattern} matches whole topic names of its namespace`, () => {
       const selection = Result.getOrThrow(resolve(pattern))
       assert.strictEqual(selection.name, pattern)
       for (const [topic, expected] of Object.entries(topics)) {
@@ -66,14 +64,14 @@ describe("names and patterns", () => {
       [{ pattern: "\\Qx\\E", ...text }, "Invalid regular expression"]
     ] as const
   ) {
-    it(`${JSON.stringify(topics)}: ${why}`, () => {
+    it(`the topic option refuses ${JSON.stringify(topics)}: ${why}`, () => {
       const resolved = Topics.resolve<string>(topics)
       assert(resolved._tag === "Failure")
       assert.include(resolved.failure, why)
     })
   }
 
-  it("what has come and what is gone", () => {
+  it("Topics.changes lists the added and removed topics that match", () => {
     const { pattern } = Result.getOrThrow(resolve("a.*"))
     const names = (...topics: ReadonlyArray<string>) => topics.map(nameOf)
     assert.deepStrictEqual(Topics.changes(pattern!, names("a1", "a2"), names("a2", "a3", "b", "a4-partition-0")), {
@@ -83,10 +81,10 @@ describe("names and patterns", () => {
   })
 })
 
-describe("all topics that match", () => {
+describe("a pattern consumer", () => {
   const matching = Topic.matching("orders-.*", { codec: Codec.string })
 
-  it.effect("all of them, with their partitions; others as soon as they are there, from their beginning", () =>
+  it.effect("a pattern consumer reads all matching partitions, and new topics from their start", () =>
     Effect.gen(function*() {
       const { broker, consume, put } = yield* stage()
       put("orders-a", "a1")
@@ -106,18 +104,18 @@ describe("all topics that match", () => {
       assert.deepStrictEqual(broker.violations, [])
     }))
 
-  for (const how of ["told", "asked for", "refused to be told", "not told"] as const) {
-    it.effect(`topics come and go, at first there is none: ${how}`, () =>
+  for (const how of ["a topic watcher", "polling", "a refused watcher", "an unanswered watcher"] as const) {
+    it.effect(`a pattern consumer follows created and deleted topics with ${how}`, () =>
       Effect.gen(function*() {
-        const { broker, consume, put } = yield* stage({ topicWatchers: how !== "asked for" })
-        if (how === "refused to be told") {
+        const { broker, consume, put } = yield* stage({ topicWatchers: how !== "polling" })
+        if (how === "a refused watcher") {
           broker.on("WATCH_TOPIC_LIST", "always", TestBroker.replyError("AuthorizationError"))
         }
-        if (how === "not told") {
+        if (how === "an unanswered watcher") {
           broker.on("WATCH_TOPIC_LIST", "always", TestBroker.drop)
         }
         const consumer = yield* consume({ topic: matching, partitionUpdateInterval: "1 minute" })
-        const pass = Effect.andThen(how === "told" ? Effect.void : TestClock.adjust("2 minutes"), settle)
+        const pass = Effect.andThen(how === "a topic watcher" ? Effect.void : TestClock.adjust("2 minutes"), settle)
         const waiting = yield* Effect.forkChild(consumer.receive, { startImmediately: true })
         assert.strictEqual((yield* consumer.connection.state)._tag, "Idle")
         put("orders-a", "a1", "a2")
@@ -127,7 +125,7 @@ describe("all topics that match", () => {
         assert.strictEqual(first.topic, nameOf("orders-a"))
         broker.deleteTopic(nameOf("orders-a"))
         yield* pass
-        // Nobody has brought it back; what waited of it is gone, and what was received can still be settled.
+        // The topic is not recreated. Its queued messages are gone, and its received one can still be settled.
         assert.deepStrictEqual(broker.topics(), [nameOf("orders-b")])
         yield* consumer.ack(first)
         yield* consumer.nack(first)
@@ -143,7 +141,7 @@ describe("all topics that match", () => {
       }))
   }
 
-  it.effect("others than persistent ones; an id needs its topic, however many match", () =>
+  it.effect("a pattern matches non-persistent topics, and an id then needs its topic", () =>
     Effect.gen(function*() {
       const { broker, consume } = yield* stage()
       const name = "non-persistent://public/default/n1"
@@ -161,7 +159,7 @@ describe("all topics that match", () => {
       }
     }))
 
-  it.effect("the connection that tells is lost: it is asked for again, and nothing is missed", () =>
+  it.effect("a pattern consumer restores its topic watcher after an outage, and misses no topic", () =>
     Effect.gen(function*() {
       const { broker, consume, put } = yield* stage()
       const consumer = yield* consume({ topic: matching })
@@ -178,11 +176,11 @@ describe("all topics that match", () => {
       const lists = commandsOf(broker, "GET_TOPICS_OF_NAMESPACE").map(({ getTopicsOfNamespace }) =>
         getTopicsOfNamespace!
       )
-      // The first one asks for all, the others for what is different.
+      // Only the first request asks for the full list. The others send its hash.
       assert.strictEqual(lists.filter(({ topicsHash }) => topicsHash === "").length, 1)
     }))
 
-  it.effect("one that can't be subscribed to is seen, and tried again; the others go on", () =>
+  it.effect("a refused topic of a pattern is reported and retried, while the others continue", () =>
     Effect.gen(function*() {
       const { broker, consume, put } = yield* stage()
       const consumer = yield* consume({ topic: matching })
@@ -202,7 +200,7 @@ describe("all topics that match", () => {
       assert.deepStrictEqual(yield* rest(consumer), ["b1"])
     }))
 
-  it.effect("one that is deleted before it is subscribed to spoils nothing", () =>
+  it.effect("a topic deleted between listing and subscribing doesn't fail a pattern consumer", () =>
     Effect.gen(function*() {
       const { broker, consume, put } = yield* stage()
       put("orders-a", "a1")
@@ -222,7 +220,7 @@ describe("all topics that match", () => {
       assert.strictEqual((yield* consumer.connection.state)._tag, "Connected")
     }))
 
-  it.effect("letters go to a topic that is named, and doesn't match", () =>
+  it.effect("a pattern consumer needs an explicit dead letter topic outside its pattern", () =>
     Effect.gen(function*() {
       const { broker, consume, put } = yield* stage()
       const refused = (deadLetter: Consumer.Options<string>["deadLetter"]) =>
@@ -237,7 +235,7 @@ describe("all topics that match", () => {
 })
 
 describe("several topics", () => {
-  it.effect("all of them arrive, of partitions as well; one that is named twice comes once", () =>
+  it.effect("a consumer of several topics reads all their partitions, and a repeated topic once", () =>
     Effect.gen(function*() {
       const { broker, consume, put } = yield* stage()
       broker.createPartitionedTopic(nameOf("b"), 2)
@@ -258,7 +256,7 @@ describe("several topics", () => {
       for (const topic of ["a", "b"]) assert.strictEqual(broker.backlog(nameOf(topic), "s"), 0)
     }))
 
-  it.effect("each is decoded by its own codec, also what comes from the retry topic", () =>
+  it.effect("each topic's messages use its own codec, also on the retry topic", () =>
     Effect.gen(function*() {
       const { broker, consume, put } = yield* stage()
       const Order = Schema.Struct({ id: Schema.Number })
@@ -273,11 +271,11 @@ describe("several topics", () => {
       for (const message of yield* receive(consumer, 2)) yield* consumer.reconsumeLater(message, 0)
       const again = yield* receive(consumer, 2)
       assert.deepStrictEqual(again.map(({ value }) => value).sort(), [{ id: 7 }, "seven"])
-      // The first topic gives the shared ones their names, as with the Java client.
+      // The shared retry and dead letter topics are named after the first topic, as in the Java client.
       assert.strictEqual(again[0].topic, nameOf("notes-s-RETRY"))
       for (const message of again) yield* consumer.reconsumeLater(message, 0)
       assert.strictEqual(broker.entries(nameOf("notes-s-DLQ")).length, 2)
-      // Nobody knows how to read what is of neither.
+      // A retry message without a known origin has no codec, and is not delivered.
       put("notes-s-RETRY", "whose?")
       yield* settle
       assert.deepStrictEqual(yield* rest(consumer), [])
@@ -293,7 +291,7 @@ describe("several topics", () => {
       for (const topic of ["a", "b"]) assert.strictEqual(broker.entries(nameOf(`${topic}-s-DLQ`)).length, 1)
     }))
 
-  it.effect("an id needs its topic: to be acknowledged, asked for again, and as a place to go to", () =>
+  it.effect("with several topics, ack, nack and seek need an id's topic", () =>
     Effect.gen(function*() {
       const { broker, consume, put } = yield* stage()
       broker.createPartitionedTopic(nameOf("b"), 2)
@@ -334,7 +332,7 @@ describe("several topics", () => {
       assert.deepStrictEqual(yield* rest(consumer), ["a3"])
     }))
 
-  it.effect("a reader: all of each, to the end, from a place in one of them", () =>
+  it.effect("a reader of several topics reads each to its end, and seeks within one", () =>
     Effect.gen(function*() {
       const { broker, put, read } = yield* stage()
       broker.createPartitionedTopic(nameOf("b"), 2)
@@ -358,7 +356,7 @@ describe("several topics", () => {
       assert.include(String(error), "{ topic, messageId }")
     }))
 
-  it.effect("one can't be subscribed to: no consumer; later the others go on, and the connection says which is away", () =>
+  it.effect("a refused topic fails the creation, but later only shows in connection while the others continue", () =>
     Effect.gen(function*() {
       const { broker, consume, put } = yield* stage()
       const topic = [text("a"), text("b"), text("c")]
@@ -386,7 +384,7 @@ describe("several topics", () => {
       assert.deepStrictEqual(yield* rest(consumer), ["2"])
     }))
 
-  it.effect("the stream ends when all of them are terminated and read", () =>
+  it.effect("messages ends only when all topics are terminated and read", () =>
     Effect.gen(function*() {
       const { broker, consume, put } = yield* stage()
       const consumer = yield* consume({ topic: [text("a"), text("b")] })
@@ -405,7 +403,7 @@ describe("several topics", () => {
       yield* Fiber.join(reading)
     }))
 
-  it.effect("what may wait here is shared out, also when partitions come", () =>
+  it.effect("the limit of 50,000 queued messages is shared among partitions, including added ones", () =>
     Effect.gen(function*() {
       const { broker, consume } = yield* stage()
       broker.createPartitionedTopic(nameOf("b"), 1)

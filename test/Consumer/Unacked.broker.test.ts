@@ -1,6 +1,4 @@
-/**
- * What a real broker counts as unacknowledged, and what it does about it.
- */
+/** How a real broker counts and limits unacknowledged messages. */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Layer, type Scope } from "effect"
 import { randomUUID } from "node:crypto"
@@ -24,7 +22,7 @@ describe.skipIf("missing" in given)("unacknowledged messages on a real broker", 
   const unacked = (topic: string) => async () => (await api.stats(topic)).subscriptions["s"].unackedMessages
 
   test(
-    "the broker stops at the limit of unacknowledged messages, and goes on when some are, whoever acknowledges them",
+    "the broker blocks at maxUnackedMessagesOnConsumer, and resumes after acks from any consumer",
     Effect.gen(function*() {
       const topic = newTopic()
       yield* Effect.promise(() => api.createTopic(topic.name))
@@ -55,7 +53,7 @@ describe.skipIf("missing" in given)("unacknowledged messages on a real broker", 
       yield* consumer.flushAcks
       yield* drain
       assert.isAbove(all.length, 700)
-      // By id, through a consumer that didn't receive them.
+      // Acknowledge by id, through a consumer that didn't receive the messages.
       const other = yield* Consumer.make({ ...options, startPaused: true })
       yield* other.ackAll(all.slice(300).map(({ messageId }) => messageId))
       yield* other.flushAcks
@@ -68,7 +66,7 @@ describe.skipIf("missing" in given)("unacknowledged messages on a real broker", 
   )
 
   test(
-    "confirmed acknowledgements take from what the broker counts: whole entries, and single messages of batches",
+    "confirmed acks lower the broker's unackedMessages, for whole entries and batched messages",
     Effect.gen(function*() {
       const settings = yield* Effect.promise(() =>
         api.request<Record<string, string>>("GET", "brokers/configuration/runtime")
@@ -104,7 +102,7 @@ describe.skipIf("missing" in given)("unacknowledged messages on a real broker", 
   )
 
   test(
-    "what an operator skips doesn't come again",
+    "ackTimeout doesn't redeliver a message after skip_all",
     Effect.gen(function*() {
       const topic = newTopic()
       const consumer = yield* Consumer.make({ topic, subscription: "s", type: "shared", ackTimeout: "1 second" })

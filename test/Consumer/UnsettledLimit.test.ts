@@ -6,7 +6,7 @@ import type { Delivery } from "../../src/Message.ts"
 
 const mebi = 1024 * 1024
 
-it("large messages behind many small ones never keep more than 64 MiB", () => {
+it("a Stream's unsettled messages keep at most 64 MiB, also after many small ones", () => {
   const unsettled = new UnsettledMessages()
   const session = {}
   const pull = (byteLength: number) => {
@@ -14,7 +14,7 @@ it("large messages behind many small ones never keep more than 64 MiB", () => {
     unsettled.add([{ _tag: "Incomplete", received, buffer: { byteLength } } as unknown as Delivery<unknown>])
     unsettled.shrink()
   }
-  // Their number alone causes no sweep between 1,024 and 2,048 messages.
+  // The message count alone triggers no sweep between 1,024 and 2,048 messages.
   for (let i = 0; i < 1100; i++) pull(1)
   for (let i = 0; i < 40; i++) {
     pull(4 * mebi)

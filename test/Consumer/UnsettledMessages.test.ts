@@ -1,6 +1,4 @@
-/**
- * The messages that a Stream has emitted, when the Stream ends; and takers by the thousand.
- */
+/** The unsettled messages of a Stream that ends, and thousands of concurrent receivers. */
 import { assert, describe, it } from "@effect/vitest"
 import { Deferred, Effect, Fiber, Stream } from "effect"
 import { TestClock } from "effect/testing"
@@ -14,7 +12,7 @@ import { logs } from "../support/logs.ts"
 const numbers = (count: number, from = 0) => Array.from({ length: count }, (_, i) => String(from + i))
 
 describe("a Stream that ends", () => {
-  it.effect("puts back the unsettled messages of all its pulls, in order; settling by id counts", () =>
+  it.effect("an ended Stream puts back the unsettled messages of all its pulls, but none settled by id", () =>
     Effect.gen(function*() {
       const { consume, plain } = yield* stage()
       const consumer = yield* consume({ type: "shared", receiverQueueSize: 2 })
@@ -33,7 +31,7 @@ describe("a Stream that ends", () => {
       assert.deepStrictEqual(yield* rest(consumer), ["0", "4", "8"])
     }))
 
-  it.effect("puts back a message whose dead letter failed while the Stream pulled on", () =>
+  it.effect("an ended Stream puts back a message whose dead letter failed", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ type: "shared", deadLetter: { maxRedeliverCount: 3 } })
@@ -52,7 +50,7 @@ describe("a Stream that ends", () => {
       assert.deepStrictEqual(yield* rest(consumer), ["0"])
     }))
 
-  it.effect("has the broker send again what was too much to keep, once somebody takes", () =>
+  it.effect("unsettled messages beyond a Stream's memory limit are redelivered at the next receive", () =>
     Effect.gen(function*() {
       const { batch, broker, consume } = yield* stage()
       const consumer = yield* consume()
@@ -64,7 +62,7 @@ describe("a Stream that ends", () => {
       assert.strictEqual(commandsOf(broker, "SUBSCRIBE").length, 2)
     }))
 
-  it.effect("doesn't end by itself before the topic is terminated and its delayed messages have come", () =>
+  it.effect("a Stream ends only after the topic is terminated and its delayed messages have arrived", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ type: "shared" })
@@ -81,8 +79,8 @@ describe("a Stream that ends", () => {
     }))
 })
 
-describe("thousands that wait", () => {
-  it.effect("20,000 receives each get their message", () =>
+describe("thousands of receivers", () => {
+  it.effect("20,000 concurrent receives each get a message", () =>
     Effect.gen(function*() {
       const { batch, consume } = yield* stage()
       const consumer = yield* consume()
@@ -94,7 +92,7 @@ describe("thousands that wait", () => {
       assert.strictEqual(new Set(valuesOf(yield* Fiber.join(all))).size, 20_000)
     }))
 
-  it("20,000 fibers of which each resumes the next one don't fill the stack", () => {
+  it("a chain of 20,000 fibers that resume each other doesn't overflow the stack", () => {
     const turns = Array.from({ length: 20_001 }, () => Deferred.makeUnsafe<void>())
     for (let i = 0; i < 20_000; i++) {
       Effect.runFork(Effect.map(Deferred.await(turns[i]), () => resolve(turns[i + 1], Effect.void)))
@@ -104,8 +102,8 @@ describe("thousands that wait", () => {
   })
 })
 
-describe("the next taker after a Stream", () => {
-  it.effect("run requests the messages beyond the limit before it handles the queued ones", () =>
+describe("the next receiver after a Stream", () => {
+  it.effect("after a Stream overflowed its memory limit, run starts with the oldest dropped message", () =>
     Effect.gen(function*() {
       const { batch, consume } = yield* stage()
       const consumer = yield* consume()
@@ -116,7 +114,7 @@ describe("the next taker after a Stream", () => {
       assert.strictEqual(yield* Deferred.await(first), "0")
     }))
 
-  it.effect("gets no redelivery for messages beyond the limit that a cumulative acknowledgement has covered", () =>
+  it.effect("ackCumulative cancels the redelivery of messages beyond a Stream's memory limit", () =>
     Effect.gen(function*() {
       const { batch, broker, consume } = yield* stage()
       const consumer = yield* consume()
@@ -126,14 +124,14 @@ describe("the next taker after a Stream", () => {
       assert.lengthOf(commandsOf(broker, "SUBSCRIBE"), 1)
     }))
 
-  it.effect("gets its own message, not the one that an earlier taker had begun to decode", () =>
+  it.effect("receive never gets the value that an earlier receiveBatch had begun to decode for another message", () =>
     Effect.gen(function*() {
       const { consumeAs, plain } = yield* stage()
       const decode: typeof Codec.string.decode = (bytes) => Effect.delay(Codec.string.decode(bytes), 100)
       const consumer = yield* consumeAs(Codec.make({ ...Codec.string, decode }), { type: "shared" })
       const [, b] = ["a", "b", "c"].map((value) => plain(value))
       yield* settle
-      // The fetch of "a" uses up the time. So "b" is begun and put back, and is then acknowledged.
+      // Decoding "a" uses up maxWait. So "b" is begun and put back, and is then acknowledged.
       const [group] = yield* Effect.all([consumer.receiveBatch({ maxWait: 50 }), TestClock.adjust(100)], {
         concurrency: 2
       })
@@ -157,7 +155,7 @@ describe("the next taker after a Stream", () => {
       assert.strictEqual(decoded, 200)
     }))
 
-  it.effect("without an ack timeout the log names a message that ten Streams have ended with", () =>
+  it.effect("without ackTimeout, a warning names a message that ten Streams have left unsettled", () =>
     Effect.gen(function*() {
       const { consume, plain } = yield* stage()
       const log = logs()

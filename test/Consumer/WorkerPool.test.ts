@@ -11,7 +11,7 @@ const numbers = (count: number) => Array.from({ length: count }, (_, i) => Strin
 describe("a loop whose handlers compute for 4 ms", () => {
   for (const concurrency of [1, 50]) {
     for (const loop of ["run", "run with a promise", "runBatches"] as const) {
-      it.effect(`${loop} with concurrency ${concurrency} ends the event loop's turn after 10 ms`, () =>
+      it.effect(`${loop} with concurrency ${concurrency} yields to the event loop after 10 ms of handler time`, () =>
         Effect.gen(function*() {
           const { batch, consume } = yield* stage()
           const inner = yield* Clock.Clock
@@ -42,7 +42,7 @@ describe("a loop whose handlers compute for 4 ms", () => {
 })
 
 describe("a fiber that a handler forks", () => {
-  it.effect("lives on after the handler with forkChild, and ends with it under Effect.scoped", () =>
+  it.effect("a handler's forkChild fiber outlives the handler, and a scoped one ends with it", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume()
@@ -61,7 +61,7 @@ describe("a fiber that a handler forks", () => {
 })
 
 describe("a handler that the shutdown interrupts", () => {
-  it.effect("makes no dead letter of a last delivery", () =>
+  it.effect("a handler interrupted at shutdown doesn't dead-letter its last delivery", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ type: "shared", nackDelay: 100, deadLetter: { maxRedeliverCount: 1 } })

@@ -1,4 +1,4 @@
-/** What the redelivery storm's parent and its consumers say to each other, and the payloads between them. */
+/** The messages between the redelivery storm's parent and its consumer processes, and the payload format. */
 import { Buffer } from "node:buffer"
 import { crc32 } from "node:zlib"
 
@@ -7,15 +7,15 @@ export interface Task {
   readonly topic: string
   readonly subscription: string
   readonly type: "shared" | "keyShared"
-  /** Where messages go whose handler fails a third time. */
+  /** The dead letter topic, for messages whose handler fails three times. */
   readonly letters: string
-  /** The share of messages whose handler fails, each time. */
+  /** The probability that a handler call fails. */
   readonly failing: number
 }
 
 export type FromWorker =
   | { readonly _tag: "ready" }
-  /** The handler succeeded; the parent answers with the number, and only then it is acknowledged. */
+  /** The handler succeeded. The consumer acknowledges only after the parent has echoed the number. */
   | {
     readonly _tag: "handled"
     readonly n: number
@@ -23,21 +23,21 @@ export type FromWorker =
     readonly id: string
     readonly received: number
   }
-  /** The handler failed: the message is asked for again, and with it what isn't acknowledged of its batch. */
+  /** The handler failed, so the message is redelivered with the unacknowledged rest of its batch. */
   | { readonly _tag: "failed"; readonly entry: string }
   /** The broker has confirmed the acknowledgement. */
   | { readonly _tag: "confirmed"; readonly n: number; readonly at: number }
-  /** The connection was lost, and the client makes another one. */
+  /** The connection was lost, and the client is reconnecting. */
   | { readonly _tag: "reconnected" }
   | { readonly _tag: "broken"; readonly what: string }
 
-/** A payload that says its number, and whose bytes can be checked. */
+/** A payload that carries its number and a checksum. */
 export const payloadOf = (n: number, size: number): Uint8Array => {
   const body = Buffer.alloc(size, String(n % 10))
   return Buffer.concat([Buffer.from(`${n} ${crc32(body)}\n`), body])
 }
 
-/** The number of a payload; a sentence when its bytes are not those that were sent. */
+/** The number of a payload, or an error text if its bytes are corrupt. */
 export const stampOf = (payload: Uint8Array): number | string => {
   const bytes = Buffer.from(payload.buffer, payload.byteOffset, payload.byteLength)
   const end = bytes.indexOf(10)

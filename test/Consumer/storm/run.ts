@@ -1,16 +1,14 @@
 /**
- * The redelivery storm: consumers whose handlers fail by chance share a subscription, and one after the other is killed
- * without warning. In the end each message was handled successfully once, or is a dead letter because its handler failed
- * three times; the subscription has no backlog and no hole.
+ * The redelivery storm: consumers with randomly failing handlers share a subscription, and are killed one after the
+ * other. In the end each message must be handled once, or dead-lettered after three failures, with no backlog or hole.
  *
- * "Once" is what can be promised: a message whose acknowledgement the broker has confirmed never comes again, but for
- * a copy that was under way. One that was handled, and whose consumer was killed before the confirmation, may. Whatever else
- * is handled twice, or is a letter twice, is a violation. That needs a broker that takes acknowledgements of single messages of a
- * batch: without them the neighbours of one that fails come again, and to other consumers too.
+ * "Once" means that a message is not redelivered after its ack receipt, apart from a copy already in flight. A message
+ * may repeat if its consumer was killed before the receipt. Any other duplicate is a violation. This needs batch index
+ * acks on the broker, or a failure would redeliver the whole batch.
  *
- * Messages travel in batches, and one in fifty in chunks. On Shared those go first, a few at a time and before the first
- * consumer is killed: a broker (seen on 4.0.8) delivers some messages to nobody until the topic is unloaded, when a consumer
- * dies between the first and the last chunk, or when all are out of permits in the middle of one (docs/chunking.md).
+ * Messages are batched, and one in fifty is chunked. On Shared the chunked ones are sent first, a few at a time, before
+ * any kill. A broker (seen on 4.0.8) withholds messages until the topic is unloaded if a consumer dies, or all run out
+ * of permits, in the middle of a chunked message (docs/chunking.md).
  */
 import { Effect, Fiber, Layer } from "effect"
 import { type ChildProcess, fork } from "node:child_process"
@@ -28,23 +26,25 @@ export interface Options {
   readonly messages: number
   readonly consumers: number
   readonly killEveryMillis: number
-  /** The storm is given up when nothing is handled for that long. */
+  /** The run fails when no message is handled for this long. */
   readonly silenceMillis: number
   readonly log?: ((line: string) => void) | undefined
 }
 
 export interface Report {
   readonly handled: number
-  /** Handled again because the consumer was killed between handling and confirmation. */
+  /** Messages handled again because their consumer was killed before the ack receipt. */
   readonly again: number
-  /** Messages that became dead letters; and those among them that were handled, too: before a kill, or by a copy. */
+  /**
+   * `letters` counts dead-lettered messages. `both` counts those that were also handled, before a kill or as a copy.
+   */
   readonly letters: number
   readonly both: number
-  /** Letters written again because the consumer was killed between the letter and its acknowledgement. */
+  /** Dead letters written again because the consumer was killed before it acknowledged the original. */
   readonly lettersAgain: number
-  /** Handled again because another message of its batch was asked for before its acknowledgement had reached the broker. */
+  /** Messages handled again because their batch was nacked before their ack reached the broker. */
   readonly neighbours: number
-  /** Entries with messages that two consumers handled at nearly the same time: the broker has delivered them twice. */
+  /** Entries that the broker delivered to two consumers at nearly the same time. */
   readonly copies: number
   readonly kills: number
   readonly backlog: number
@@ -55,8 +55,8 @@ export interface Report {
 const subscription = "storm"
 
 /**
- * Under load a 4.0.8 broker delivers an entry that was asked for again to two consumers of a Shared subscription now and
- * then, some milliseconds apart: about one in ten thousand. What comes later than that, or more often, is a fault.
+ * Under load a 4.0.8 broker sends about one in 10,000 redelivered entries to two Shared consumers, milliseconds apart.
+ * A later or more frequent duplicate is a fault.
  */
 const underWayMillis = 5000
 const copiesOf = (type: Task["type"], messages: number): number => type === "shared" ? Math.ceil(messages / 1000) : 0
@@ -72,12 +72,12 @@ export const run = async (options: Options): Promise<Report> => {
   await api.createSubscription(topic, subscription, "earliest")
 
   const task: Task = { serviceUrl, topic, subscription, type, letters: `${topic}-letters`, failing: 0.1 }
-  /** Of each message, who handled it last. */
+  /** The process that last handled each message. */
   const handled = new Map<number, ChildProcess>()
   let again = 0
-  /** When the broker had confirmed it. */
+  /** The time of each message's ack receipt. */
   const confirmed = new Map<number, number>()
-  /** When its letter came last. */
+  /** The time at which each message's latest dead letter arrived. */
   const letters = new Map<number, number>()
   let lettersAgain = 0
   const isChunked = (n: number): boolean => n % 50 === 0 && (type === "keyShared" || n < messages / 10)
@@ -88,7 +88,7 @@ export const run = async (options: Options): Promise<Report> => {
   let last = Date.now()
   let isOver = false
   const copies = new Set<string>()
-  /** Batches of which a message was asked for again. */
+  /** The batches that had a nacked message. */
   const asked = new Set<string>()
   let neighbours = 0
 
@@ -125,7 +125,7 @@ export const run = async (options: Options): Promise<Report> => {
     }
   }
 
-  /** Starts a consumer; done when it has subscribed. */
+  /** Starts a consumer process, and resolves when it has subscribed. */
   const start = (): Promise<ChildProcess> =>
     new Promise((resolve, reject) => {
       const worker = fork(fileURLToPath(new URL("worker.ts", import.meta.url)), [JSON.stringify(task)])
@@ -139,7 +139,7 @@ export const run = async (options: Options): Promise<Report> => {
     })
 
   let kills = 0
-  /** The last time. */
+  /** The time of the last kill. */
   let killed = 0
   const client = PulsarClient.layer({ serviceUrl }).pipe(Layer.provide(NodeTransport.layer))
   await api.createTopic(task.letters)
@@ -201,7 +201,7 @@ export const run = async (options: Options): Promise<Report> => {
       for (const n of letters.keys()) if (handled.has(n)) both++
       return messages - handled.size - letters.size + both
     }
-    // A confirmation may be lost with its consumer: that its message won't come again the backlog shows.
+    // An ack receipt may be lost with its consumer, so also check that the backlog is empty.
     const isDone = async () => missing() === 0 && await api.backlog(topic, subscription) === 0
     while (!await isDone()) {
       await sleep(100)

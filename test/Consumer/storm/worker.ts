@@ -1,9 +1,8 @@
 /**
- * One consumer of the redelivery storm, a process of its own so that it can be killed without warning.
+ * One consumer of the redelivery storm, in its own process so that it can be killed.
  *
- * It tells the parent what it has handled and waits for the parent to have heard it, then acknowledges and waits for
- * the broker's receipt, and tells the parent that too. So whatever moment it is killed at, the parent knows of every
- * message that can't come again.
+ * It reports each handled message and waits for the parent's echo. Then it acknowledges, waits for the ack receipt, and
+ * reports that too. So the parent knows every message that must not be redelivered, whenever the kill happens.
  */
 import { Effect, Layer, References, Stream } from "effect"
 import { Codec, Consumer, NodeTransport, PulsarClient, Topic } from "../../../src/index.ts"
@@ -18,7 +17,7 @@ process.on("message", (n: number) => {
   waiting.get(n)?.()
   waiting.delete(n)
 })
-// The parent is gone: nobody would ever kill this.
+// Exit when the parent is gone, because nothing else would kill this process.
 process.on("disconnect", () => process.exit(1))
 
 const told = (n: number, entry: string, id: string, received: number) =>
@@ -51,7 +50,7 @@ const program = Effect.gen(function*() {
         const received = Date.now()
         const n = stampOf(message.value)
         if (typeof n === "string") return tell({ _tag: "broken", what: n })
-        // A message that fails does so after a while, like others.
+        // Failing handlers take as long as successful ones.
         yield* Effect.sleep(Math.random() * 5)
         const entry = `${message.messageId.ledgerId}:${message.messageId.entryId}`
         if (Math.random() < task.failing) {
@@ -67,7 +66,7 @@ const program = Effect.gen(function*() {
 }).pipe(
   Effect.scoped,
   Effect.provide(PulsarClient.layer({ serviceUrl: task.serviceUrl }).pipe(Layer.provide(NodeTransport.layer))),
-  // One in ten is meant to fail.
+  // Turn logging off, because one handler call in ten fails on purpose.
   Effect.provideService(References.MinimumLogLevel, "None")
 )
 

@@ -1,6 +1,5 @@
 /**
- * The trackers of a session, each alone: what is acknowledged and not told, what is asked for again, what is with the
- * application; and the backoff between the times.
+ * A session's bookkeeping classes, each alone: redelivery backoffs, nacked entries and unconfirmed acknowledgements.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Schema } from "effect"
@@ -22,7 +21,7 @@ describe("Backoff", () => {
     return [-1, 0, 1, 2, 3, 4, 1e6].map(delayOf.success)
   }
 
-  it("doubles from min to max, by default", () => {
+  it("a redelivery backoff grows by its multiplier from min to max", () => {
     assert.deepStrictEqual(delays({ min: 100, max: 1000 }), [100, 100, 200, 400, 800, 1000, 1000])
     assert.deepStrictEqual(delays({ min: 100, max: 1000, multiplier: 1.5 }), [100, 100, 150, 225, 337, 506, 1000])
     assert.deepStrictEqual(delays({ min: 0, max: 1000 }), [0, 0, 0, 0, 0, 0, 0])
@@ -31,7 +30,7 @@ describe("Backoff", () => {
 })
 
 describe("NackedEntries", () => {
-  it("the delay goes by the count; asking again changes nothing", () => {
+  it("the nack delay follows the redelivery count, and a second nack doesn't change it", () => {
     const tracker = new NackedEntries((count) => 10 * 2 ** count)
     tracker.add([entry(3)], 1, 0)
     tracker.add([entry(3)], 0, 5)
@@ -42,7 +41,7 @@ describe("NackedEntries", () => {
     assert.deepStrictEqual(tracker.takeDue(1e9), [])
   })
 
-  it("a message known by fewer of its entries is completed, not forgotten", () => {
+  it("a second nack with more chunks adds them to the redelivery", () => {
     const tracker = new NackedEntries(() => 10)
     tracker.add([entry(5)], 0, 0)
     tracker.add([entry(1), entry(3), entry(5)], 0, 0)
@@ -50,7 +49,7 @@ describe("NackedEntries", () => {
     assert.strictEqual(tracker.size, 0)
   })
 
-  it("what is acknowledged meanwhile isn't asked for", () => {
+  it("an acknowledged entry is not redelivered", () => {
     const tracker = new NackedEntries(() => 10)
     tracker.add([entry(1), entry(2)], 0, 0)
     tracker.add([entry(4)], 0, 0)
@@ -63,7 +62,7 @@ describe("NackedEntries", () => {
 describe("IncompleteBackoff", () => {
   const times = (count: number, next: (i: number) => number) => Array.from({ length: count }, (_, i) => next(i))
 
-  it("where the broker counts: doubles from the delay of a nack to the time that a part waits for the others", () => {
+  it("on Shared, the backoff for incomplete messages doubles from nackDelay up to the expiry time", () => {
     const patience = new IncompleteBackoff({ isCounted: true, nackDelay: 1000, holdMillis: 60_000 })
     assert.deepStrictEqual(times(8, (i) => patience.next([entry(1)], i)), [
       0,
@@ -79,7 +78,7 @@ describe("IncompleteBackoff", () => {
     assert.deepStrictEqual([0, 1, 2, 100].map((count) => eager.next([entry(1)], count)), [0, 200, 400, 3_600_000])
   })
 
-  it("elsewhere it counts itself: minutes, up to an hour, and anew when more has come", () => {
+  it("on Exclusive, the backoff for incomplete messages grows to an hour, and restarts with more chunks", () => {
     const patience = new IncompleteBackoff({ isCounted: false, nackDelay: 100, holdMillis: 60_000 })
     const minutes = (entries: ReadonlyArray<EntryId>) => patience.next(entries, 0) / 60_000
     assert.deepStrictEqual(times(8, () => minutes([entry(1), entry(2)])), [0, 2, 4, 8, 16, 32, 60, 60])
@@ -92,7 +91,7 @@ describe("IncompleteBackoff", () => {
 })
 
 describe("UnconfirmedAcks", () => {
-  it("cumulative: the furthest; what it took along is known until there is a new subscription", () => {
+  it("only the furthest cumulative ack is sent, and it is remembered until the next subscribe", () => {
     const tracker = new UnconfirmedAcks(10, () => 0)
     tracker.addUpTo(entry(10), [entry(10)])
     tracker.addUpTo(entry(5), [entry(5)])
@@ -106,7 +105,7 @@ describe("UnconfirmedAcks", () => {
     assert.isFalse(tracker.duplicates.isDone(entry(7)))
   })
 
-  it("entries of every kind count to a full group", () => {
+  it("whole entries and partly acknowledged batches both count toward a full group", () => {
     const part = { entries: [entry(1)], isDone: false, ackSet: ackSetOf(2, (i) => i === 1) }
     for (const first of ["part", "whole"]) {
       const tracker = new UnconfirmedAcks(2, () => 0)
@@ -119,7 +118,7 @@ describe("UnconfirmedAcks", () => {
     }
   })
 
-  it("a batch that is finished before it is told of goes by its entry alone", () => {
+  it("a batch that is completed before the flush is sent without an ack set", () => {
     const tracker = new UnconfirmedAcks(10, () => 0)
     const part = { entries: [entry(1)], isDone: false, ackSet: ackSetOf(2, (i) => i === 1) }
     tracker.addPart(part)
@@ -128,7 +127,7 @@ describe("UnconfirmedAcks", () => {
     assert.deepInclude(tracker.take(), { entries: [entry(1)], parts: [] })
   })
 
-  it("an entry whose acknowledgement goes again after a reconnect is known as done until the next one", () => {
+  it("an ack resent after a reconnect is remembered until the next reconnect", () => {
     const tracker = new UnconfirmedAcks(1000, () => 0)
     tracker.add([entry(1)])
     tracker.take()
@@ -146,7 +145,7 @@ describe("UnconfirmedAcks", () => {
   })
 
   it.prop(
-    "with receipts: whatever gets lost, all is told in the end, and no receipt before its acknowledgement",
+    "every ack is sent despite losses, and no receipt completes before its ack is confirmed",
     { steps: Schema.Array(step) },
     ({ steps }) => {
       let receipts = 0
@@ -228,7 +227,7 @@ describe("UnconfirmedAcks", () => {
 
 describe("ackSetOf", () => {
   it.prop(
-    "a bit for each message that is left, over words of 64",
+    "ackSetOf sets one bit per remaining message, in words of 64 bits",
     { left: Schema.Array(Schema.Boolean) },
     ({ left }) => {
       const words = ackSetOf(left.length, (i) => left[i])

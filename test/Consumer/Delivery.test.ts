@@ -1,6 +1,6 @@
 /**
- * The application's side of a consumer: waiting, interrupting, streams that end early, `run`, closing and the end of a
- * topic. Nothing is lost, and nobody waits for what can't come.
+ * Delivery to the application: interrupted receives, Streams that end early, `run`, closing, and the end of a topic. No
+ * message is lost, and no call waits for ever.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Cause, Deferred, Effect, Exit, Fiber, Scheduler, Scope, Stream } from "effect"
@@ -30,14 +30,14 @@ const letters = ["a", "b", "c"]
 const numbers = (count: number, from = 0) => Array.from({ length: count }, (_, i) => String(from + i))
 
 describe("receive", () => {
-  it.effect("an interrupted wait takes nothing, whenever it is interrupted", () =>
+  it.effect("an interrupted receive consumes no message, whenever it is interrupted", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ type: "shared", receiverQueueSize: 10 })
       const got: Array<string> = []
       for (let i = 0; i < 1000; i++) {
         const waiting = yield* Effect.forkChild(consumer.receive, { startImmediately: true })
-        // Before, with, or after the message's arrival.
+        // Interrupt before, during or after the message's arrival.
         if (i % 3 === 0) waiting.interruptUnsafe()
         plain(String(i))
         if (i % 3 === 1) yield* settle
@@ -58,7 +58,7 @@ describe("receive", () => {
       assertAllAcked(broker)
     }))
 
-  it.effect("of two that wait the second gets the message when the first is interrupted", () =>
+  it.effect("the second waiting receive gets the message when the first is interrupted", () =>
     Effect.gen(function*() {
       const { consume, plain } = yield* stage()
       const consumer = yield* consume()
@@ -69,7 +69,7 @@ describe("receive", () => {
       assert.strictEqual((yield* Fiber.join(second)).value, "a")
     }))
 
-  it.effect("closing ends what waits, and what is begun afterwards", () =>
+  it.effect("closing fails waiting and later calls of receive, messages and run with AlreadyClosedError", () =>
     Effect.gen(function*() {
       const { consume, plain } = yield* stage()
       const scope = yield* Scope.make()
@@ -89,7 +89,7 @@ describe("receive", () => {
       assert.strictEqual((yield* Effect.flip(consumer.receive)).reason._tag, "AlreadyClosedError")
     }))
 
-  it.effect("what is queued when the consumer closes stays with the broker", () =>
+  it.effect("messages still queued at closing go to the next consumer", () =>
     Effect.gen(function*() {
       const { consume, plain } = yield* stage()
       const scope = yield* Scope.make()
@@ -117,7 +117,7 @@ describe("receive", () => {
       assert.strictEqual(commandsOf(broker, "SUBSCRIBE").length, 1)
     }))
 
-  it.effect("while others use the subscription, unsubscribing is refused and the consumer goes on", () =>
+  it.effect("unsubscribe fails while another consumer is connected, and the consumer keeps working", () =>
     Effect.gen(function*() {
       const { consume, plain } = yield* stage()
       const first = yield* consume({ type: "shared" })
@@ -130,12 +130,12 @@ describe("receive", () => {
     }))
 })
 
-describe("interrupted between any two steps: each message once, to whoever asks next, and nobody waits", () => {
+describe("interruption at any step", () => {
   type Consuming = (
     consumer: Consumer.Consumer<string>,
     handle: (messages: ReadonlyArray<Message.Message<string>>) => Effect.Effect<void>
   ) => Effect.Effect<unknown, PulsarError.PulsarError>
-  /** What is received is handled, whatever comes in between. */
+  /** Makes the handling uninterruptible once a receive has returned. */
   const received = <A>(receive: Effect.Effect<A, PulsarError.PulsarError>, handle: (a: A) => Effect.Effect<void>) =>
     Effect.uninterruptibleMask((restore) => Effect.flatMap(restore(receive), handle))
   const ways: Record<string, Consuming> = {
@@ -144,7 +144,7 @@ describe("interrupted between any two steps: each message once, to whoever asks 
     messages: (consumer, handle) =>
       Stream.runForEach(consumer.messages, (message) => Effect.uninterruptible(handle([message]))),
     run: (consumer, handle) => consumer.run((message) => Effect.uninterruptible(handle([message]))),
-    "run, two at once": (consumer, handle) =>
+    "run with concurrency 2": (consumer, handle) =>
       consumer.run((message) => Effect.uninterruptible(handle([message])), { concurrency: 2 })
   }
   const slow: Codec.Codec<string> = {
@@ -153,10 +153,10 @@ describe("interrupted between any two steps: each message once, to whoever asks 
   }
   const cases = Object.entries(ways).flatMap(([name, consume]) => [
     { name, consume, codec: Codec.string },
-    { name: `${name}, with values that take a while`, consume, codec: slow }
+    { name: `${name} with an asynchronous codec`, consume, codec: slow }
   ])
   for (const { codec, consume, name } of cases) {
-    it.effect(name, () =>
+    it.effect(`interrupting ${name} at any step delivers each message once`, () =>
       Effect.gen(function*() {
         const it = yield* stage()
         const consumer = yield* it.consumeAs(codec, { type: "shared", receiverQueueSize: 10 })
@@ -169,7 +169,7 @@ describe("interrupted between any two steps: each message once, to whoever asks 
               got.push(...valuesOf(messages))
               return Effect.orDie(consumer.ackAll(messages))
             })
-          // Others have their turn after every few operations, and more of them each time before it is interrupted.
+          // Yield every few operations, and interrupt a little later in each round.
           const consuming = yield* Effect.forkChild(
             Effect.provideService(consume(consumer, handle), Scheduler.MaxOpsBeforeYield, 3 + steps % 2),
             { startImmediately: true }
@@ -189,7 +189,7 @@ describe("interrupted between any two steps: each message once, to whoever asks 
 })
 
 describe("streams", () => {
-  it.effect("one that ends early gives back what nobody saw; what was settled doesn't come twice", () =>
+  it.effect("a Stream that ends early puts its unseen messages back, and repeats no acknowledged one", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ receiverQueueSize: 100 })
@@ -212,7 +212,7 @@ describe("streams", () => {
       assertPermits(broker, 100)
     }))
 
-  it.effect("one that is interrupted in the middle of a message: that one comes again, and all behind it", () =>
+  it.effect("an interrupted Stream puts back its current message and all later ones", () =>
     Effect.gen(function*() {
       const { consume, plain } = yield* stage()
       const consumer = yield* consume()
@@ -228,7 +228,7 @@ describe("streams", () => {
       assert.deepStrictEqual(yield* rest(consumer), numbers(7, 3))
     }))
 
-  it.effect("one that is interrupted while it waits puts back what nobody settled", () =>
+  it.effect("a Stream interrupted while it waits puts back its unsettled messages", () =>
     Effect.gen(function*() {
       const { consume, plain } = yield* stage()
       const consumer = yield* consume()
@@ -243,7 +243,7 @@ describe("streams", () => {
       assert.deepStrictEqual(yield* rest(consumer), numbers(3))
     }))
 
-  it.effect("what was asked for again isn't put back as well: it comes after its delay, once", () =>
+  it.effect("an ended Stream doesn't put back nacked messages, which are redelivered once after nackDelay", () =>
     Effect.gen(function*() {
       const { consume, plain } = yield* stage()
       const consumer = yield* consume({ type: "shared", nackDelay: "1 second" })
@@ -255,7 +255,7 @@ describe("streams", () => {
       assert.deepStrictEqual(yield* rest(consumer), ["0", "1"])
     }))
 
-  it.effect("what was acknowledged cumulatively isn't put back", () =>
+  it.effect("an ended Stream doesn't put back cumulatively acknowledged messages", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume()
@@ -285,7 +285,7 @@ describe("streams", () => {
       assert.strictEqual(anewOf(broker).length, 1)
     }))
 
-  it.effect("interrupted while a large message is decompressed: it and all around it stay, once each, in order", () =>
+  it.effect("interrupting a Stream during decompression keeps all messages, once each and in order", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ type: "shared" })
@@ -321,7 +321,7 @@ describe("streams", () => {
       assertAllAcked(broker)
     }))
 
-  it.effect("an undecodable message that is put back is still what it was", () =>
+  it.effect("an undecodable message keeps its payload when a Stream puts it back", () =>
     Effect.gen(function*() {
       const { broker, consume } = yield* stage()
       const consumer = yield* consume({ type: "shared" })
@@ -340,7 +340,7 @@ describe("streams", () => {
 })
 
 describe("run", () => {
-  it.effect("acknowledges what succeeds; what fails, dies or is interrupted inside is asked for again", () =>
+  it.effect("run acknowledges a success, and nacks after a failure, a defect or a self-interruption", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ type: "shared", nackDelay: "1 second" })
@@ -371,7 +371,7 @@ describe("run", () => {
       assert.isUndefined(fiber.pollUnsafe())
     }))
 
-  it.effect("handles as many at once as it is told", () =>
+  it.effect("run starts at most concurrency handlers at once", () =>
     Effect.gen(function*() {
       const { consume, plain } = yield* stage()
       const consumer = yield* consume()
@@ -394,7 +394,7 @@ describe("run", () => {
       assert.strictEqual(error.reason._tag, "InvalidConfigError")
     }))
 
-  it.effect("interrupted: what is being handled is left to the next consumer", () =>
+  it.effect("interrupting run leaves the message in progress to the next consumer", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const scope = yield* Scope.make()
@@ -409,14 +409,14 @@ describe("run", () => {
       assert.strictEqual((yield* (yield* consume({ type: "shared" })).receive).value, "a")
     }))
 
-  it.effect("the topic's end doesn't disturb who is still at work", () =>
+  it.effect("run waits for a running handler at the end of a terminated topic", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume()
       plain("a")
       let finished = false
       const fiber = yield* Effect.forkChild(consumer.run((message) =>
-        // It acknowledges at once and tidies up afterwards.
+        // The handler acknowledges at once, and keeps running afterwards.
         Effect.andThen(
           Effect.andThen(consumer.ack(message), consumer.flushAcks),
           Effect.andThen(
@@ -437,7 +437,7 @@ describe("run", () => {
 })
 
 describe("the end of a topic", () => {
-  it.effect("ends streams after the last message, receive says so", () =>
+  it.effect("a terminated topic ends messages, and fails receive with TopicTerminatedError", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ ackGrouping: { maxDelay: 0 } })
@@ -452,7 +452,7 @@ describe("the end of a topic", () => {
       assert.strictEqual((yield* Effect.flip(consumer.receive)).reason._tag, "TopicTerminatedError")
     }))
 
-  it.effect("of some partitions isn't the end of all; of all it is, even before the consumer is made", () =>
+  it.effect("a Stream ends only when all partitions are terminated, even if that was before subscribing", () =>
     Effect.gen(function*() {
       const { broker, consume } = yield* stage()
       broker.createPartitionedTopic(topicName, 3)
@@ -470,7 +470,7 @@ describe("the end of a topic", () => {
       broker.terminate(partition(1))
       yield* Stream.runDrain(consumer.messages)
 
-      // One partition is slow: the others have told of their end before the consumer exists.
+      // Delay one partition, so that the others report their end before the consumer exists.
       broker.on("SUBSCRIBE", 2, TestBroker.delay("5 seconds"))
       const making = yield* Effect.forkChild(consume({ subscription: "late", initialPosition: "latest" }))
       yield* TestClock.adjust("6 seconds")
@@ -481,7 +481,7 @@ describe("the end of a topic", () => {
 })
 
 describe("brokerIndex", () => {
-  it.effect("counts the messages of a batch one by one", () =>
+  it.effect("brokerIndex counts each message of a batch", () =>
     Effect.gen(function*() {
       const { batch, consume, plain } = yield* stage({ brokerEntryMetadata: true })
       plain("alone")

@@ -1,6 +1,4 @@
-/**
- * The decisions about letters: names, when, and what a letter says.
- */
+/** The dead letter policy: topic names, limits, and the properties of dead letters and retry messages. */
 import { assert, describe, it } from "@effect/vitest"
 import { Clock, Deferred, Effect, Scope } from "effect"
 import * as DeadLetter from "../../src/Consumer/deadLetter/policy.ts"
@@ -57,8 +55,8 @@ const messageOf = (properties: Record<string, string>, metadata: Partial<Message
     0
   )
 
-describe("the policy", () => {
-  it("names are the Java client's, after the topic without its partition", () => {
+describe("the deadLetter option", () => {
+  it("the default topics end in -DLQ and -RETRY, as in the Java client", () => {
     const policy = policyOf({ maxRedeliverCount: 3, retryTopic: true })
     assert.strictEqual(policy.topic, `${topicName}-s-DLQ`)
     assert.strictEqual(policy.retryTopic, `${topicName}-s-RETRY`)
@@ -79,13 +77,13 @@ describe("the policy", () => {
     [{ maxRedeliverCount: 1, topic: "x", retryTopic: "x" }, {}, "are the same"]
   ]
   for (const [options, of, text] of wrong) {
-    it(`refuses ${JSON.stringify(options)}${of.isCounted === false ? " when nothing is counted" : ""}: ${text}`, () => {
+    it(`deadLetter refuses ${JSON.stringify(options)}${of.isCounted === false ? " on Exclusive" : ""}: ${text}`, () => {
       const policy = DeadLetter.resolve(options, { ...source, ...of })
       assert.include(policy._tag === "Failure" ? policy.failure : "", text)
     })
   }
 
-  it.effect("a consumer refuses what it can't do, and says what to set", () =>
+  it.effect("conflicting dead letter options fail with an InvalidConfigError that names the remedy", () =>
     Effect.gen(function*() {
       const { consume } = yield* stage()
       for (
@@ -105,7 +103,7 @@ describe("the policy", () => {
       }
     }))
 
-  it("past the count: after max + 1 deliveries, the first of which counts 0; never without a count", () => {
+  it("a message is exhausted after maxRedeliverCount + 1 deliveries, and never without that option", () => {
     const counts = [0, 1, 2, 3, 4]
     assert.deepStrictEqual(
       counts.filter((count) => DeadLetter.isExhausted(policyOf({ maxRedeliverCount: 2 }), count)),
@@ -115,8 +113,8 @@ describe("the policy", () => {
   })
 })
 
-describe("a letter", () => {
-  it("says where its message came from, unless it is a retry that says so itself", () => {
+describe("the properties of dead letters and retry messages", () => {
+  it("a dead letter names its origin, and a retry message keeps its first origin", () => {
     const policy = policyOf({})
     assert.deepStrictEqual(DeadLetter.deadLetter(policy, messageOf({ a: "b" })).properties, {
       a: "b",
@@ -134,12 +132,12 @@ describe("a letter", () => {
     assert.deepStrictEqual(DeadLetter.deadLetter({ ...policy, retryTopic: topicName }, messageOf(own)).properties, own)
   })
 
-  it("keeps a property called __proto__", () => {
+  it("a dead letter keeps a property called __proto__", () => {
     const { properties } = DeadLetter.deadLetter(policyOf({}), messageOf(JSON.parse(`{"__proto__":"x"}`)))
     assert.strictEqual(Object.getOwnPropertyDescriptor(properties, "__proto__")?.value, "x")
   })
 
-  it("counts retries on the message, up to the count, and starts over with what isn't a number", () => {
+  it("RECONSUMETIMES counts retries up to maxRedeliverCount, and restarts from an invalid value", () => {
     const policy = { ...policyOf({ maxRedeliverCount: 2, retryTopic: true }), retryTopic: topicName }
     const of = (before: string | undefined) => {
       const message = messageOf(before === undefined ? {} : { RECONSUMETIMES: before })
@@ -156,7 +154,7 @@ describe("a letter", () => {
     assert.deepStrictEqual(["", "x", "-3", "1.5", "1e400"].map(of), Array.from({ length: 5 }, () => [1, false]))
   })
 
-  it("sent again it is the message that it was, and begins anew", () => {
+  it("sentWith restores the original fields, so a resent message starts with no retries", () => {
     const policy = policyOf({ maxRedeliverCount: 1, retryTopic: true })
     const key = { partitionKey: "AQI=", partitionKeyB64Encoded: true }
     const { letter } = DeadLetter.retryLetter(policy, messageOf({ a: "b", RECONSUMETIMES: "1" }, key), 1500)
@@ -170,7 +168,7 @@ describe("a letter", () => {
     assert.isFalse(DeadLetter.retryLetter(policy, messageOf(again.properties), 0).isDead)
   })
 
-  it("of an incomplete message: what it was to be, and which chunks these are", () => {
+  it("the dead letter of an incomplete message lists its reason and its received chunks", () => {
     const ids = [0, 1, 2, 5, 7, 8]
     const message = new IncompleteMessage(
       receivedOf(ids.map((chunkId) => ({ chunkId, compression: pulsar.proto.CompressionType.ZSTD })), {
@@ -195,7 +193,7 @@ describe("a letter", () => {
   })
 })
 
-describe("letters under way", () => {
+describe("dead letters in flight", () => {
   const lettersWith = Effect.fnUntraced(function*(send: Effect.Effect<void>) {
     const scope = yield* Scope.make()
     const events: Array<TelemetryEvent> = []
@@ -225,7 +223,7 @@ describe("letters under way", () => {
     )
   let count = 0
 
-  it.effect("no more of them than the limits, whatever their number and size; a single one may be larger", () =>
+  it.effect("dead letters in flight are limited by count and bytes, but a single one may be larger", () =>
     Effect.gen(function*() {
       const many = yield* lettersWith(Effect.never)
       const taken = Array.from({ length: maxLetters + 5 }, () => many.letters.deadLetterIfExhausted(sized(1)))
@@ -247,7 +245,7 @@ describe("letters under way", () => {
       assert.isTrue(two.letters.deadLetterIfExhausted(sized(half)))
     }))
 
-  it.effect("what was handed over for the last time is held until it is acknowledged, and no longer", () =>
+  it.effect("a message on its last delivery is kept only until it is acknowledged", () =>
     Effect.gen(function*() {
       const { letters } = yield* lettersWith(Effect.void)
       const messages = Array.from({ length: 1000 }, () => sized(1))

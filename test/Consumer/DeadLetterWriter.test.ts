@@ -1,6 +1,4 @@
-/**
- * Dead letters and retry letters against a broker in memory: what goes out when, and what happens when it can't.
- */
+/** Writing dead letters and retry messages against an in-memory broker, including failed writes. */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Exit, Fiber, Metric, Schema, Scope, Stream } from "effect"
 import { TestClock } from "effect/testing"
@@ -34,7 +32,7 @@ const retryTopic = `${topicName}-s-RETRY`
 const abc = ["aaaa", "bbbb", "cccc"]
 const shared = { type: "shared", nackDelay: "1 second", deadLetter: { maxRedeliverCount: 1 } } as const
 
-/** The text of what is on a topic, and its properties; none when there is no such topic. */
+/** The payload text and properties of a topic's messages. Empty if the topic doesn't exist. */
 const lettersOn = (broker: TestBroker.TestBroker, topic = deadTopic) =>
   broker.topics().includes(topic)
     ? broker.entries(topic).map(({ metadata, payload }) => ({
@@ -45,7 +43,7 @@ const lettersOn = (broker: TestBroker.TestBroker, topic = deadTopic) =>
 
 const textsOn = (broker: TestBroker.TestBroker, topic = deadTopic) => lettersOn(broker, topic).map(({ text }) => text)
 
-/** Events of letters, as they are told. */
+/** Creates a consumer, and collects its dead letter and retry events. */
 const listening = <A, E, R>(effect: Effect.Effect<A, E, R>) => {
   const events: Array<TelemetryEvent> = []
   return Effect.map(
@@ -56,7 +54,7 @@ const listening = <A, E, R>(effect: Effect.Effect<A, E, R>) => {
   )
 }
 
-/** Asks again for what comes, once, and lets the delay pass. */
+/** Receives and nacks one message, and lets the nack delay pass. */
 const nackOnce = Effect.fnUntraced(function*(consumer: {
   readonly receive: Effect.Effect<any, PulsarError>
   readonly nack: (message: any) => Effect.Effect<void, PulsarError>
@@ -66,7 +64,7 @@ const nackOnce = Effect.fnUntraced(function*(consumer: {
 })
 
 describe("dead letters", () => {
-  it.effect("the letter's receipt first, then all chunks in one acknowledgement, and nothing is asked for again", () =>
+  it.effect("a chunked message is acknowledged only after its dead letter's send receipt", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* stage()
       const consumer = yield* consume(shared)
@@ -91,7 +89,7 @@ describe("dead letters", () => {
       assertPermits(broker, 1000)
     }))
 
-  it.effect("a letter without an answer: nothing is acknowledged, and the message is asked for again later", () =>
+  it.effect("a dead letter without a send receipt leaves its message unacknowledged and redelivered", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const { consumer, events } = yield* listening(consume(shared))
@@ -103,7 +101,7 @@ describe("dead letters", () => {
       for (const message of good) if (message.value === "bad") yield* consumer.nack(message)
       yield* TestClock.adjust("29 seconds")
       assert.deepStrictEqual([acksOf(broker), redeliveriesOf(broker), events], [[], [[0]], []])
-      // Others go on meanwhile.
+      // Other messages are delivered meanwhile.
       plain("more")
       assert.strictEqual((yield* consumer.receive).value, "more")
       yield* TestClock.adjust("3 seconds")
@@ -118,7 +116,7 @@ describe("dead letters", () => {
       assert.deepStrictEqual(acksOf(broker), [{ ids: [0] }])
     }))
 
-  it.effect("the topic can't be had: told by log, event and counter, without hammering, until it can", () =>
+  it.effect("a refused dead letter producer is retried with backoff, and reported by event and metric", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const { consumer, events } = yield* listening(consume({ ...shared, nackDelay: 0 }))
@@ -130,7 +128,7 @@ describe("dead letters", () => {
         Effect.forever(Effect.flatMap(consumer.receive, (message) => consumer.nack(message)))
       )
       yield* TestClock.adjust("20 seconds")
-      // A pause that grows to 5 seconds; without one it would be thousands.
+      // The backoff grows to 5 seconds. Without it there would be thousands of attempts.
       assert.isAtLeast(producers(), 4)
       assert.isAtMost(producers(), 20)
       assert.strictEqual(events.length, producers())
@@ -161,7 +159,7 @@ describe("dead letters", () => {
       yield* Fiber.interrupt(fiber)
     }))
 
-  it.effect("a topic where the broker may keep no letters: said once, unless the option says what is done about it", () =>
+  it.effect("the first dead letter logs a retention warning, unless initialSubscription is set", () =>
     Effect.gen(function*() {
       const warningsWith = Effect.fnUntraced(function*(initialSubscription: string | false | undefined) {
         const { lines, within } = logs()
@@ -181,7 +179,7 @@ describe("dead letters", () => {
       assert.deepStrictEqual(yield* warningsWith("support"), [])
     }))
 
-  it.effect("everything that is late goes to the dead letter topic: no redelivery of nothing, which would be all", () =>
+  it.effect("an ack timeout that dead-letters its messages redelivers only the others", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ ...shared, ackTimeout: "2 seconds" })
@@ -196,7 +194,7 @@ describe("dead letters", () => {
       assert.deepStrictEqual(redeliveriesOf(broker), [[0, 1], [2]])
     }))
 
-  it.effect("asked for by id: the same way", () =>
+  it.effect("a nack by id dead-letters a message on its last delivery", () =>
     Effect.gen(function*() {
       const { batch, broker, consume } = yield* stage()
       const consumer = yield* consume({ ...shared, ackTimeout: "5 seconds" })
@@ -225,7 +223,7 @@ describe("dead letters", () => {
       broker.withholdReceipts(deadTopic)
       yield* consumer.nack(yield* consumer.receive)
       yield* settle
-      // The source's session is lost; the producer's, on the same connection, is not.
+      // Only the consumer is closed. The dead letter producer on the same connection stays open.
       broker.closeConsumer({ topic: topicName })
       yield* TestClock.adjust("5 seconds")
       assert.deepStrictEqual(yield* rest(consumer), [])
@@ -239,7 +237,7 @@ describe("dead letters", () => {
       assertAllAcked(broker)
     }))
 
-  it.effect("everything asked for at once: what was received goes there, what only waited comes again", () =>
+  it.effect("redeliverUnacknowledged dead-letters received last deliveries, and redelivers queued ones", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume(shared)
@@ -255,7 +253,7 @@ describe("dead letters", () => {
       assert.deepStrictEqual([seen.value, ...valuesOf(left)].sort(), ["a", "b", "c"])
     }))
 
-  it.effect("the same with a stream, which takes several at once", () =>
+  it.effect("redeliverUnacknowledged under a Stream dead-letters only the messages that the Stream has emitted", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume(shared)
@@ -279,7 +277,7 @@ describe("dead letters", () => {
       assert.deepStrictEqual(textsOn(broker).sort(), old.sort())
     }))
 
-  it.effect("letters under way are written before the consumer is closed, and acknowledged", () =>
+  it.effect("closing finishes the dead letters in flight, and acknowledges their messages", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const scope = yield* Scope.make()
@@ -295,7 +293,7 @@ describe("dead letters", () => {
       assert.strictEqual(broker.stats(deadTopic).publishers.length, 0)
     }))
 
-  it.effect("closing waits five seconds for a letter without an answer; its message stays", () =>
+  it.effect("closing waits five seconds for an unanswered dead letter, and leaves its message in the backlog", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const scope = yield* Scope.make()
@@ -312,7 +310,7 @@ describe("dead letters", () => {
       assert.strictEqual(broker.backlog(topicName, "s"), 1)
     }))
 
-  it.effect("damaged ones are no letters: the broker is told what is wrong, and has its permits back", () =>
+  it.effect("corrupt entries are discarded with a validation error, and never dead-lettered", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume, plain } = yield* stage()
       const { consumer, events } = yield* listening(
@@ -338,7 +336,7 @@ describe("dead letters", () => {
       assert.deepStrictEqual([textsOn(broker), events], [[], []])
     }))
 
-  it.effect("an encrypted message is never a letter: nobody could read it", () =>
+  it.effect("a message that can't be decrypted is redelivered, and never dead-lettered", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const { consumer, events } = yield* listening(consume({ ...shared, onUndecodable: "deadLetter" }))
@@ -349,7 +347,7 @@ describe("dead letters", () => {
       assert.deepStrictEqual([textsOn(broker), redeliveriesOf(broker)], [[], [[0]]])
     }))
 
-  it.effect("the message's own schema goes with its letter; none when the broker doesn't know it any more", () =>
+  it.effect("a dead letter has its writer's schema, or none if the broker has lost that version", () =>
     Effect.gen(function*() {
       const { broker, consumeAs, plain } = yield* stage()
       const codec = Codec.json(Schema.Struct({ id: Schema.String }))
@@ -370,7 +368,7 @@ describe("dead letters", () => {
       assert.deepStrictEqual(schemas, [its, null, own])
     }))
 
-  it.effect("a topic that knows many schemas: a few producers at a time, and no letter is lost", () =>
+  it.effect("dead letters of 20 schema versions are all written, with at most 8 producers", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ deadLetter: {} })
@@ -383,7 +381,7 @@ describe("dead letters", () => {
       assert.isAtMost(broker.stats(deadTopic).publishers.length, 8)
     }))
 
-  it.effect("a tombstone stays one, and a key of bytes too", () =>
+  it.effect("a dead letter keeps a null value and a binary key", () =>
     Effect.gen(function*() {
       const { broker, consumeAs } = yield* stage()
       const consumer = yield* consumeAs(Codec.nullable(Codec.string), { deadLetter: {} })
@@ -395,7 +393,7 @@ describe("dead letters", () => {
       for (const { metadata } of entries) assert.include(metadata, key)
     }))
 
-  it.effect("one that is waited for fails with its reason, and the message is as it was", () =>
+  it.effect("a failed or interrupted deadLetter call leaves the message unacknowledged", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ ...shared, ackTimeout: "2 seconds" })
@@ -404,7 +402,7 @@ describe("dead letters", () => {
       broker.on("PRODUCER", 1, TestBroker.replyError("AuthorizationError", "not yours"))
       const error = yield* Effect.flip(consumer.deadLetter(message))
       assert.strictEqual(error.reason._tag, "AuthorizationError")
-      // Given up by whoever waited.
+      // Next, the caller interrupts a write in flight.
       yield* TestClock.adjust("1 second")
       broker.withholdReceipts(deadTopic)
       const waiting = yield* Effect.forkChild(consumer.deadLetter(message), { startImmediately: true })
@@ -413,7 +411,7 @@ describe("dead letters", () => {
       assert.strictEqual(second.reason._tag, "NotAllowedError")
       yield* Fiber.interrupt(waiting)
       assert.deepStrictEqual(acksOf(broker), [])
-      // Its time begins anew when it is given back.
+      // The ack timeout restarts when the write is interrupted.
       yield* TestClock.adjust("3 seconds")
       assert.deepStrictEqual(redeliveriesOf(broker), [[0]])
       assert.strictEqual((yield* consumer.receive).value, "bad")
@@ -424,7 +422,7 @@ describe("dead letters", () => {
 describe("incomplete chunked messages", () => {
   const chunks = { expireIncompleteAfter: 200, cleanupInterval: 50, onIncomplete: "deadLetter" } as const
 
-  it.effect("what arrived goes to the dead letter topic, with what it is, though nobody receives", () =>
+  it.effect("onIncomplete deadLetter writes the received chunks with their description, without any receive", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume, plain } = yield* stage()
       const { consumer, events } = yield* listening(consume({ chunks, deadLetter: {} }))
@@ -458,7 +456,7 @@ describe("incomplete chunked messages", () => {
         "incomplete"
       ])
       assert.deepStrictEqual(complaintsOf(broker), [])
-      // What comes late is on its own.
+      // A late chunk becomes a dead letter of its own.
       chunk("u", 1, abc)
       plain("whole")
       assert.strictEqual((yield* consumer.receive).value, "whole")
@@ -470,7 +468,7 @@ describe("incomplete chunked messages", () => {
       assert.strictEqual(broker.backlog(topicName, "s"), 1)
     }))
 
-  it.effect("it can't be written: asked for again, and tried again", () =>
+  it.effect("a failed dead letter of an incomplete message is retried after redelivery", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* stage()
       yield* consume({ type: "shared", nackDelay: "1 second", chunks, deadLetter: {} })
@@ -484,8 +482,8 @@ describe("incomplete chunked messages", () => {
     }))
 })
 
-describe("retry letters", () => {
-  it.effect("one that is interrupted leaves the message as it was", () =>
+describe("reconsumeLater", () => {
+  it.effect("an interrupted reconsumeLater leaves the message to be acknowledged", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ deadLetter: { maxRedeliverCount: 1, retryTopic: true } })
@@ -502,7 +500,7 @@ describe("retry letters", () => {
       broker.releaseReceipts()
     }))
 
-  it.effect("a batch: each message by itself, and the entry when all are acknowledged", () =>
+  it.effect("reconsumeLater retries batched messages individually, and acknowledges the entry after the last", () =>
     Effect.gen(function*() {
       const { batch, broker, consume } = yield* stage()
       const { consumer, events } = yield* listening(
@@ -530,7 +528,7 @@ describe("retry letters", () => {
 })
 
 describe("run", () => {
-  it.effect("a choice by error: later, and to the dead letter topic; what can't be done comes again", () =>
+  it.effect("onFailure routes messages to the retry or dead letter topic, and exhausted retries become dead letters", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({
@@ -557,7 +555,7 @@ describe("run", () => {
     { action: "deadLetter" as const, option: "option deadLetter" },
     { action: { reconsumeLater: "1 minute" } as const, option: "deadLetter.retryTopic" }
   ])(
-    "without a place for it: asked for again, and told which option is missing: $option",
+    "without $option, the call fails and run nacks, both naming the option",
     ({ action, option }) =>
       Effect.gen(function*() {
         const { broker, consume, plain } = yield* stage()
@@ -577,7 +575,7 @@ describe("run", () => {
       })
   )
 
-  it.effect("a message that came again while it was at work isn't handled beside its letter, but after one that fails", () =>
+  it.effect("a redelivered copy is handled only if the dead letter of the first delivery fails", () =>
     Effect.gen(function*() {
       for (const isWritten of [true, false]) {
         const { broker, consume, plain } = yield* stage()
@@ -601,7 +599,7 @@ describe("run", () => {
     }))
 
   for (const action of ["deadLetter", { reconsumeLater: 0 }] as const) {
-    it.effect(`of a batch: one letter, however often its neighbour is asked for again, ${JSON.stringify(action)}`, () =>
+    it.effect(`onFailure ${JSON.stringify(action)} writes a batched message once, however often its batch is redelivered`, () =>
       Effect.gen(function*() {
         const { batch, broker, consume } = yield* stage()
         const consumer = yield* consume({ ...shared, deadLetter: { maxRedeliverCount: 100, retryTopic: true } })
@@ -623,14 +621,14 @@ describe("run", () => {
       }))
   }
 
-  it.effect("of a batch: though it has one count, each message has all of its tries", () =>
+  it.effect("each message of a batch gets all its attempts, although the batch has one redelivery count", () =>
     Effect.gen(function*() {
       const { batch, broker, consume } = yield* stage()
       const consumer = yield* consume({ ...shared, deadLetter: { maxRedeliverCount: 3 } })
       const slow = Array.from({ length: 10 }, (_, i) => `slow ${i}`)
       batch(["bad", ...slow])
       const tries = new Map<string, number>()
-      // The first never works, the others do the fourth time.
+      // The first message always fails. The others succeed on their fourth attempt.
       yield* Effect.forkChild(consumer.run(({ value }) =>
         Effect.gen(function*() {
           const count = (tries.get(value) ?? 0) + 1
@@ -647,7 +645,7 @@ describe("run", () => {
       assertAllAcked(broker)
     }))
 
-  it.effect("handlers that only fail: max + 1 times, then the dead letter topic", () =>
+  it.effect("an always failing handler runs maxRedeliverCount + 1 times before the dead letter", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume({ ...shared, deadLetter: { maxRedeliverCount: 2 } })

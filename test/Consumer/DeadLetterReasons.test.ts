@@ -1,4 +1,4 @@
-/** A dead letter says why it was written, and gives no data away. */
+/** A dead letter records why it was written, without leaking message data. */
 import { assert, describe, it } from "@effect/vitest"
 import { Data, Effect, Result, Schema } from "effect"
 import { maxMessageLength, messageOf, tagOf } from "../../src/Consumer/deadLetter/failureText.ts"
@@ -45,7 +45,7 @@ describe("a dead letter", () => {
   }
   const cases: Record<string, readonly [RegExp, ...Parameters<typeof whyOf>]> = {
     "has the last attempt's error": [/^redelivered . Declined . attempt 1$/, ({ run }) => run(decline)],
-    "has the error that onFailure judged": [
+    "has the error that was passed to onFailure": [
       /^requested . Declined . attempt 0$/,
       ({ run }) => run(decline, { onFailure: () => "deadLetter" })
     ],
@@ -58,7 +58,7 @@ describe("a dead letter", () => {
       /^redelivered . Declined . attempt 1$/,
       (one) => one.runTransactions(([first]) => decline(first))
     ],
-    "has a defect without the payload": [
+    "has a defect's text without the payload": [
       /TypeError . bad …$/,
       ({ run }) => run(({ value }) => Effect.die(new TypeError(`bad ${value}`)))
     ],
@@ -69,8 +69,10 @@ describe("a dead letter", () => {
       topic: Topic.make("t", { codec: Codec.withoutSchema(Codec.json(Schema.Struct({ id: Schema.String }))) }),
       onUndecodable: "deadLetter"
     }],
-    "has only the tag on request": [/Declined$/, ({ run }) => run(decline), { deadLetter: { errorMessage: false } }],
-    "has the application's text": [/Declined . mine$/, ({ run }) => run(decline), {
+    "has only the error's tag with errorMessage false": [/Declined$/, ({ run }) => run(decline), {
+      deadLetter: { errorMessage: false }
+    }],
+    "has the text of a custom errorMessage": [/Declined . mine$/, ({ run }) => run(decline), {
       deadLetter: { errorMessage: () => "mine" }
     }],
     "is written when errorMessage throws": [/Declined$/, ({ run }) => run(decline), {
@@ -78,11 +80,11 @@ describe("a dead letter", () => {
     }]
   }
   for (const [title, [expected, ...given]] of Object.entries(cases)) {
-    it.live(title, () => Effect.map(whyOf(...given), (why) => assert.match(why, expected)))
+    it.live(`a dead letter ${title}`, () => Effect.map(whyOf(...given), (why) => assert.match(why, expected)))
   }
 })
 
-describe("the text of an error", () => {
+describe("a dead letter's error text", () => {
   it.each([
     "connect postgres://app:SECRET@db/orders",
     "GET https://api/x?sig=SECRET failed",
@@ -92,9 +94,9 @@ describe("the text of an error", () => {
     `Expected number, got SECRET`,
     `no user "SECRET"`,
     Result.merge(Result.try(() => JSON.parse(`["a",SECRET]`)))
-  ])("hides the data in %s", (error) => assert.notInclude(messageOf(error, null), "SECRET"))
+  ])("the error text hides the secret in %s", (error) => assert.notInclude(messageOf(error, null), "SECRET"))
 
-  it("keeps a schema's path, is one bounded line, and survives a getter that throws", () => {
+  it("the error text keeps a schema path, is one bounded line, and survives a throwing getter", () => {
     assert.strictEqual(messageOf(`Missing key\n  at ["total"]`, null), `Missing key at ["total"]`)
     assert.lengthOf(messageOf("😀\n".repeat(1e5), null), maxMessageLength)
     const odd = new Proxy({}, { get: () => assert.fail() })

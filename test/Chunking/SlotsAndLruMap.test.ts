@@ -1,6 +1,4 @@
-/**
- * The structures under the reducer, each against the plain one that it stands for.
- */
+/** The reducer's data structures, each compared with a simple model. */
 import { assert, describe, it } from "@effect/vitest"
 import * as Schema from "effect/Schema"
 import * as Memory from "../../src/Chunking/internal/lruMap.ts"
@@ -11,7 +9,7 @@ const options = { arbitrary: { runs: 300, size: 60 } }
 
 describe("slots", () => {
   it.prop(
-    "are a sparse array, and stay what they were",
+    "Slots behaves like a sparse array, and earlier versions stay unchanged",
     { length: int(1, 200_000), writes: Schema.Array(Schema.Tuple([int(0, 199_999), int(0, 9)])) },
     ({ length, writes }) => {
       const expected = new Map<number, number>()
@@ -36,16 +34,16 @@ describe("slots", () => {
     options
   )
 
-  it("allocate nothing for what a header claims", () => {
+  it("Slots handles a declared length of 2^31 - 1 without allocating it", () => {
     const slots = Slots.set(Slots.make<string>(2 ** 31 - 1), 2 ** 31 - 2, "last")
     assert.strictEqual(Slots.get(slots, 2 ** 31 - 2), "last")
     assert.strictEqual(Slots.get(slots, 5), undefined)
   })
 })
 
-describe("memory", () => {
+describe("lruMap", () => {
   it.prop(
-    "is least recently used, within both bounds",
+    "lruMap evicts the least recently used keys to stay within its size and weight",
     {
       size: int(0, 4),
       weight: int(1, 12),
