@@ -9,8 +9,7 @@ const h = JSX.createElement
 /** TypeDoc's own navigation starts closed, so it keeps only the API reference. */
 class ManualTheme extends DefaultTheme {
   buildNavigation(project) {
-    return super.buildNavigation(project).flatMap((group) => group.children ?? [group])
-      .filter(({ kind }) => kind !== ReflectionKind.Document)
+    return super.buildNavigation(project).filter(({ kind }) => kind !== ReflectionKind.Document)
   }
 }
 
