@@ -52,9 +52,6 @@ export type {
   Unsent
 }
 
-/** @internal */
-export type { AutoProduce } from "./Codec/model.ts"
-
 const essence = (contentType: string): string => contentType.split(";", 1)[0].trim().toLowerCase()
 
 /**

@@ -46,9 +46,6 @@ export class Envelope {
    *
    * The array is a view: its `buffer` may hold other bytes from the broker. Copy it with `slice()` before you keep it
    * for long or pass it to a worker thread.
-   *
-   * This is a view: its `buffer` may hold other bytes from the broker. Copy it with `slice()` before you keep it for long, or
-   * pass it to a worker thread.
    */
   payload: Uint8Array | null
   /** A batched message's own metadata. It starts as the whole batch, and is parsed on first access. */
@@ -255,8 +252,6 @@ export class Envelope {
   /**
    * How the message was encrypted, and whether it still is. `undefined` if it was sent unencrypted. After decryption,
    * `raw` has no encryption fields.
-   *
-   * Of a message that is decrypted `raw` says nothing of encryption.
    */
   get encryption(): EncryptionContext | undefined {
     return contextOf(this.received.metadata, this.received.batchSize)

@@ -5,9 +5,6 @@
  * or received, `chunks` lists all entries. Only `firstChunk` survives serialization to bytes. Order and equality
  * compare ledger, entry, partition and batch index. So a chunked id equals the plain id of its last chunk, and has the
  * same hash.
- *
- * Order and equality look at (ledger, entry, partition, batch index), so a chunked id equals the plain id of its last
- * chunk, and their hashes agree.
  */
 import * as Equal from "effect/Equal"
 import * as Hash from "effect/Hash"

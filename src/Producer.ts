@@ -1,8 +1,6 @@
 /**
- * Producers: typed, scoped resources that send to a topic. Closing the scope settles what is under way, then closes
- * the producer on the broker.
- *
- * @since 0.1.0
+ * Producers send typed messages to a topic. A producer is scoped: closing its scope waits for the pending sends, and
+ * then closes the producer on the broker.
  */
 import type * as Config from "effect/Config"
 import type * as Context from "effect/Context"
@@ -33,76 +31,51 @@ import { PulsarClient } from "./PulsarClient.ts"
 import * as PulsarError from "./PulsarError.ts"
 import { CurrentTransaction } from "./Transaction/openTransaction.ts"
 
-export type {
-  /**
-   * @category models
-   * @since 0.1.0
-   */
-  Deduplicated,
-  /**
-   * @category models
-   * @since 0.1.0
-   */
-  SendReceipt
-}
+export type { Deduplicated, SendReceipt }
 
 export type { MessageProperties } from "./internal/messageProperties.ts"
 export type { HashingScheme, Routing } from "./Producer/router.ts"
 export type { CompressionType } from "./Protocol/compression.ts"
 
-export type {
-  /**
-   * @category models
-   * @since 0.1.0
-   */
-  BatchOptions,
-  /**
-   * @category models
-   * @since 0.1.0
-   */
-  Options,
-  /**
-   * @category models
-   * @since 0.1.0
-   */
-  SendingOptions,
-  /**
-   * @category models
-   * @since 0.1.0
-   */
-  SendOptions,
-  /**
-   * @category models
-   * @since 0.1.0
-   */
-  SendStreamOptions
-}
+export type { BatchOptions, Options, SendingOptions, SendOptions, SendStreamOptions }
 
-export type {
-  /**
-   * @category models
-   * @since 0.1.0
-   */
-  Producer
-}
+export type { Producer }
 
-/** Messages of a `sink` that are under way where the queue has no limit. */
+/** How many messages of a `sink` may be in flight when `maxPendingMessages` sets no limit. */
 const sinkMessages = 1000
 
-/** Waits for the caller's sends that stand at their transaction's gate. No send path knows them yet. */
+/**
+ * Waits for the caller's transactional sends whose partition is still being registered. They are in no pipeline yet.
+ */
 const waitingSends = Effect.flatMap(CurrentTransaction, (transaction) => transaction?.gate.passed ?? Effect.void)
 
 /**
- * Makes a producer. Succeeds when the broker has accepted it (one on each partition); from then on it reconnects by
- * itself. The scope's end closes it: no new sends, receipts are waited for up to the send timeout.
+ * Creates a producer. It succeeds when the broker has accepted the producer on each partition, and from then on it
+ * reconnects automatically. Closing the scope rejects new sends, and waits up to `sendTimeout` for outstanding
+ * receipts.
  *
- * Fails with an `InvalidConfigError`, `TopicNotFoundError`, `AuthorizationError`, `BusyError` (the name is taken, or
- * another has the topic exclusively), `EncryptionError` (a public key can't be had), `ProducerFencedError`
- * (`accessMode: "exclusive"`, and there is another), and whatever else keeps the broker from answering within the
- * operation timeout.
+ * Fails with one of these reasons, or with any other error that prevents the broker from answering within the operation
+ * timeout:
+ *
+ * - `InvalidConfigError`, `TopicNotFoundError` or `AuthorizationError`.
+ * - `BusyError`: the name is taken, or another producer has exclusive access.
+ * - `ProducerFencedError`: `accessMode` is `"exclusive"`, and the topic has another producer.
+ * - `EncryptionError`: a public key is unavailable.
+ *
+ * @example Sending one message
+ * ```ts
+ * import { Effect } from "effect"
+ * import { Codec, Producer, Topic } from "effect-pulsar"
+ *
+ * const greetings = Topic.make("greetings", { codec: Codec.string })
+ *
+ * const program = Effect.scoped(Effect.gen(function*() {
+ *   const producer = yield* Producer.make({ topic: greetings, compression: "lz4" })
+ *   yield* producer.send("hello")
+ * }))
+ * ```
  *
  * @category constructors
- * @since 0.1.0
  */
 export const make = <A>(
   options: Lenient<Options<A>>
@@ -128,24 +101,23 @@ const makeAll = Effect.fnUntraced(function*<A>(
     connection: board,
     name: sessions[0].name,
     ...calls,
-    // A sink that fails when the queue is full must not fill it by itself.
+    // With `onQueueFull: "fail"` the sink sends one array at a time, so that it doesn't fill the queue by itself.
     sink: settings.onQueueFull === "fail"
       ? Sink.forEachArray((values) => calls.sendAll(values))
       : SendSink.make(calls.sendAll, settings.maxPendingMessages || sinkMessages),
     flush: Effect.flatMap(waitingSends, () => {
-      const each = Effect.forEach(sessions, ({ path }) => Effect.exit(path.flush), { concurrency: "unbounded" })
+      const each = Effect.forEach(sessions, ({ pipeline }) => Effect.exit(pipeline.flush), { concurrency: "unbounded" })
       return Effect.flatMap(each, (exits) => exits.find(Exit.isFailure) ?? Effect.void)
     }),
-    lastSequenceId: Effect.sync(() => Math.max(...sessions.map((session) => session.path.sequenceIds.last))),
-    pendingMessages: Effect.sync(() => sessions.reduce((sum, session) => sum + session.path.pendingMessages, 0))
+    lastSequenceId: Effect.sync(() => Math.max(...sessions.map((session) => session.pipeline.sequenceIds.last))),
+    pendingMessages: Effect.sync(() => sessions.reduce((sum, session) => sum + session.pipeline.pendingMessages, 0))
   }, () => ({ _id: "Producer", topic: settings.topic, name: sessions[0].name, connection: board }))
 })
 
 /**
- * A producer as a layer for a service of yours.
+ * Creates a layer that provides a producer as the given service.
  *
- * **Example** (A producer as a service)
- *
+ * @example A producer as a service
  * ```ts
  * import { Context } from "effect"
  * import { Codec, Producer, Topic } from "effect-pulsar"
@@ -158,7 +130,6 @@ const makeAll = Effect.fnUntraced(function*<A>(
  * ```
  *
  * @category layers
- * @since 0.1.0
  */
 export const layer = <I, A>(
   service: Context.Key<I, Producer<A>>,
@@ -166,10 +137,9 @@ export const layer = <I, A>(
 ): Layer.Layer<I, PulsarError.PulsarError, PulsarClient> => Layer.effect(service, make(options))
 
 /**
- * A producer as a layer, its options made from Config.
+ * Like {@link layer}, with options that come from a `Config`.
  *
- * **Example** (The topic from the environment)
- *
+ * @example The topic from the environment
  * ```ts
  * import { Config, Context } from "effect"
  * import { Codec, Producer, Topic } from "effect-pulsar"
@@ -183,7 +153,6 @@ export const layer = <I, A>(
  * ```
  *
  * @category layers
- * @since 0.1.0
  */
 export const layerConfig = <I, A>(
   service: Context.Key<I, Producer<A>>,

@@ -1,7 +1,5 @@
 /**
- * The client: connections, lookups, the memory budget and the ids that producers and consumers share.
- *
- * @since 0.1.0
+ * The Pulsar client. It owns what producers and consumers share: connections, lookups, the memory limit and ids.
  */
 import * as Clock from "effect/Clock"
 import * as Config from "effect/Config"
@@ -42,61 +40,67 @@ import { type TlsOptions, Transport } from "./Transport.ts"
 export type { Lenient, Size } from "./internal/lenient.ts"
 
 /**
- * How to reach Pulsar, and how patient to be with it.
+ * The options of a client: the cluster's address, credentials, timeouts and limits.
  *
  * @category models
- * @since 0.1.0
  */
 export interface Options {
-  /** `pulsar://host:port`, `pulsar+ssl://host:port`, several hosts with commas. */
+  /** The cluster's address: `pulsar://host:port` or `pulsar+ssl://host:port`. Separate several hosts with commas. */
   readonly serviceUrl: string
-  /** Default `Auth.none`. */
+  /** The authentication method. Default `Auth.none`. */
   readonly auth?: Auth.Auth | undefined
   /**
-   * For `pulsar+ssl://` only. Default: the system's certificates, host names verified. An Effect is asked at every
-   * connection, so that renewed certificates need no restart; its failure is an `AuthenticationError`.
+   * The TLS settings, for `pulsar+ssl://` only. Default: trust the system's certificates, and verify host names. An
+   * Effect runs for every connection, so renewed certificates need no restart. If it fails, the connection fails with
+   * an `AuthenticationError`.
    */
   readonly tls?: TlsOptions | Effect.Effect<TlsOptions, unknown> | undefined
-  /** Dialling and the handshake. Default 10 seconds. */
+  /** The time limit for opening a connection, including the handshake. Default 10 seconds. */
   readonly connectTimeout?: Duration.Input | undefined
   /**
-   * One request to the broker, and the whole of making a producer or consumer, retries included. Default 30 seconds.
+   * The time limit for one request to the broker. It also limits the whole creation of a producer or consumer,
+   * including retries. Default 30 seconds.
    */
   readonly operationTimeout?: Duration.Input | undefined
   /**
-   * How often each broker is pinged. One that shows no sign of life from one ping to the next is given up. Default 30
+   * How often each broker is pinged. A connection that receives nothing between two pings is closed. Default 30
    * seconds.
    */
   readonly keepAliveInterval?: Duration.Input | undefined
-  /** A connection that nobody uses is closed after this; `Duration.infinity` keeps it. Default 60 seconds. */
+  /** How long an unused connection stays open. `Duration.infinity` keeps it open. Default 60 seconds. */
   readonly connectionMaxIdle?: Duration.Input | undefined
-  /** The waits between two attempts: doubling from `initial` to `max`, with jitter. Default 100 ms to 10 s. */
+  /** The delay between retries, which doubles from `initial` to `max`, with jitter. Default 100 ms to 10 s. */
   readonly backoff?: { readonly initial: Duration.Input; readonly max: Duration.Input } | undefined
   /**
-   * Payload bytes of all producers that may wait for receipts, in bytes; 0 is no limit. A message larger than that is
-   * sent when nothing else waits. Default 64 MiB.
+   * The limit on payload bytes that await receipts, over all producers. 0 means no limit. A message larger than the
+   * limit is sent when no other message is pending. Default 64 MiB.
    */
   readonly memoryLimit?: number | undefined
-  /** How often a lookup follows a redirect. Default 20. */
+  /** The maximum number of redirects that one lookup follows. Default 20. */
   readonly maxLookupRedirects?: number | undefined
-  /** Lookups that a connection may turn down or leave unanswered before it is closed for another. Default 50. */
+  /**
+   * How many lookups a broker may reject or leave unanswered within a minute before its connection is replaced. Default
+   * 50.
+   */
   readonly maxRejectedLookups?: number | undefined
   /**
-   * Lookups under way at the same time, on all brokers; others wait. A broker that is lost sends all its producers and
-   * consumers asking at once, and brokers turn down those who ask too much. Default 500.
+   * The limit on lookups in flight, over all brokers. Further lookups wait. When a broker is lost, all its producers
+   * and consumers look up their topics at once, and brokers reject clients that send too many lookups. Default 500.
    */
   readonly maxConcurrentLookups?: number | undefined
   /**
-   * Whether producers make a span for each send and pass its context on, and `run` handles each message in a span below it;
-   * see `Tracing`. Producers and consumers have the same option for themselves. Default false: no spans.
+   * Whether producers create a span for each send and propagate its context, and `run` handles each message in a child
+   * span. See `Tracing`. Producers and consumers can override it with their own option. Default false.
    */
   readonly tracing?: boolean | undefined
   /**
-   * Properties for every message that this client sends, also for dead letters and retry letters. For the same name, the
-   * message's own property wins, then the producer's. Default: none.
+   * Properties to add to every message that this client sends, including dead letters and retry messages. If a name
+   * occurs twice, the message's own property wins, then the producer's. Default: none.
    */
   readonly messageProperties?: MessageProperties | undefined
-  /** The broker's advertised listener to be sent to, for brokers with several networks. */
+  /**
+   * The name of the advertised listener to connect to, for brokers on several networks. Default: the broker's choice.
+   */
   readonly listenerName?: string | undefined
 }
 
@@ -104,55 +108,56 @@ export interface Options {
  * The options of a client with several clusters. Each cluster brings its own `serviceUrl`, `auth` and `tls`.
  *
  * @category models
- * @since 0.1.0
  */
 export interface ClustersOptions extends Omit<Options, "serviceUrl" | "auth" | "tls"> {
   /**
-   * `Clusters.failover`, `Clusters.poll`, or a Stream whose latest value is the cluster to use. Making the client waits for
-   * the Stream's first value, up to `operationTimeout`.
+   * Selects the cluster: `Clusters.failover`, `Clusters.poll`, or a Stream whose latest value is the cluster to use.
+   * Creating the client waits for the Stream's first value, up to `operationTimeout`.
    */
   readonly clusters: Clusters.Failover | Stream.Stream<Clusters.Cluster, unknown>
 }
 
 /**
+ * The property that marks an object as a {@link PulsarClient}.
+ *
  * @category type IDs
- * @since 0.1.0
  */
 export const TypeId = "~effect-pulsar/PulsarClient"
 
 /**
- * Made by {@link make} only. For tests there is `TestBroker.layer`.
+ * A Pulsar client. Only {@link make} and the layers create one. For tests, use `TestBroker.layer`.
  *
  * @category models
- * @since 0.1.0
  */
 export interface PulsarClient {
   readonly [TypeId]: typeof TypeId
-  /** The service URL of the cluster that is in use now. */
+  /** The service URL of the cluster that is currently in use. */
   readonly serviceUrl: string
-  /** The cluster that is in use now, and then each switch. */
+  /** Streams the cluster that is currently in use, and then each switch. */
   readonly cluster: Stream.Stream<Clusters.ClusterInUse>
   /**
-   * Moves all producers, consumers and readers to another cluster, and waits until that cluster answers. Open transactions
-   * get up to 2 seconds to end first. A service URL that can't be right is an `InvalidConfigError`, and nothing is switched.
-   * After any other failure the client stays on the new cluster, and goes on trying.
+   * Moves all producers, consumers and readers to another cluster, and waits until that cluster answers. Open
+   * transactions get up to 2 seconds to finish first. An invalid service URL fails with an `InvalidConfigError`, and
+   * nothing is switched. After any other failure the client stays on the new cluster, and keeps trying to connect.
    *
-   * A cluster in the list of `Clusters.failover` keeps the settings that the call leaves out. Settings that the call gives
-   * replace those of the list, also for the probes.
+   * If the cluster is listed in `Clusters.failover`, settings that the call omits come from that list. Settings that
+   * the call gives replace those of the list, also for the probes.
    */
   readonly switchTo: (cluster: Clusters.Cluster) => Effect.Effect<void, PulsarError.PulsarError>
-  /** Whether all producers and consumers of this client are connected; `Idle` while there is none. */
+  /** The combined connection state of all producers and consumers of this client. It is `Idle` while there are none. */
   readonly connection: ConnectionState.Connection
-  /** Payload bytes that wait for receipts now. */
+  /** The payload bytes that currently await receipts, and so count against `memoryLimit`. */
   readonly memoryUsed: Effect.Effect<number>
   /** @internal */
   readonly internals: Internals
 }
 
-/** @internal What producers and consumers are made from. */
+/** @internal The shared parts of a client that producers and consumers use. */
 export interface Internals {
   readonly clusters: ActiveCluster
-  /** `pool` and `coordinators` are those of the cluster in use. Don't keep them over a switch. */
+  /**
+   * `pool` and `coordinators` belong to the current cluster. Don't keep a reference to them across a cluster switch.
+   */
   readonly pool: ConnectionPool.ConnectionPool
   readonly lookup: Lookup.Lookup
   readonly coordinators: Coordinators.Coordinators
@@ -162,37 +167,41 @@ export interface Internals {
   readonly outages: Outages.Outages
   readonly backoff: Backoff.Backoff
   readonly operationTimeout: Duration.Duration
-  /** See {@link LongestGathering}. */
+  /** The upper limit on batch and ack grouping delays. See {@link LongestGathering}. */
   readonly longestGathering: Duration.Duration
-  /** See {@link Ending}. */
+  /** Wraps each wait at shutdown. See {@link Ending}. */
   readonly ending: <A>(wait: Effect.Effect<A>) => Effect.Effect<A>
-  /** Whether producers and consumers make spans that don't say so themselves. */
+  /** The default of the option `tracing` for producers and consumers. */
   readonly tracing: boolean
   readonly messageProperties: MessageProperties | undefined
-  /** The warnings about options of repeated calls that have been logged. */
+  /** The option warnings that were already logged, so that repeated calls don't log them again. */
   readonly warned: Set<string>
   readonly nextProducerId: () => number
   readonly nextConsumerId: () => number
 }
 
 /**
+ * The service that producers, consumers and readers get their client from. Provide it with {@link layer}.
+ *
  * @category services
- * @since 0.1.0
  */
 export const PulsarClient: Context.Service<PulsarClient, PulsarClient> = Context.Service<PulsarClient>(
   "effect-pulsar/PulsarClient"
 )
 
 /**
- * @internal The longest that messages wait for others to share a batch with, and acknowledgements to share a command. None
- * where nobody would end that wait: under a TestClock.
+ * @internal The upper limit on the batching delay and the ack grouping delay. `TestBroker.layer` sets it to zero,
+ * because under a TestClock those delays would never end.
  */
 export const LongestGathering: Context.Reference<Duration.Duration> = Context.Reference(
   "effect-pulsar/PulsarClient/LongestGathering",
   { defaultValue: () => Duration.infinity }
 )
 
-/** @internal How what ends waits for what is still at work. Under a TestClock somebody has to let the time pass for it. */
+/**
+ * @internal Wraps the wait for running work at shutdown. `TestBroker.layer` overrides it to advance the TestClock
+ * meanwhile.
+ */
 export const Ending: Context.Reference<Internals["ending"]> = Context.Reference(
   "effect-pulsar/PulsarClient/Ending",
   { defaultValue: () => (wait) => wait }
@@ -228,16 +237,26 @@ const rules = O.struct<Options | ClustersOptions>()({
 const clientVersion = "effect-pulsar-0.1.0"
 
 /**
- * Makes a client. Only the probes of automatic failover dial before the first producer or consumer; closing the scope
- * closes every connection. Fails with an `InvalidConfigError` for options that can't be right.
+ * Creates a client. It opens no connection before the first producer or consumer, except for the probes of automatic
+ * failover. Closing the scope closes every connection. Fails with an `InvalidConfigError` for invalid options.
+ *
+ * @example A client for one program
+ * ```ts
+ * import { Effect } from "effect"
+ * import { NodeTransport, PulsarClient } from "effect-pulsar"
+ *
+ * const program = Effect.gen(function*() {
+ *   const client = yield* PulsarClient.make({ serviceUrl: "pulsar://localhost:6650" })
+ *   yield* Effect.log(yield* Effect.provideService(PulsarClient.partitions("orders"), PulsarClient.PulsarClient, client))
+ * }).pipe(Effect.scoped, Effect.provide(NodeTransport.layer))
+ * ```
  *
  * @category constructors
- * @since 0.1.0
  */
 export const make = Effect.fnUntraced(function*(
   options: Lenient<Options | ClustersOptions>
 ): Effect.fn.Return<PulsarClient, PulsarError.PulsarError, Scope.Scope | Transport> {
-  // An installer only warns of an old Node.js. Messages that it can't decompress would be taken for damaged, and discarded.
+  // Refuse a Node.js without zstd; installers only warn about it. Its zstd messages would be discarded as corrupt.
   const unfit = Compression.missing("zstd")
   if (unfit !== undefined) return yield* PulsarError.invalidConfig("runtime", unfit)
   const checked = yield* O.check(rules, options, { operation: "client" })
@@ -311,13 +330,13 @@ export const make = Effect.fnUntraced(function*(
 })
 
 /**
- * The whole names of a topic's partitions, in order. A topic without partitions, or a single partition, gives its own name.
+ * Lists the full names of a topic's partitions, in order. For a non-partitioned topic or a single partition, it returns
+ * that name alone.
  *
- * Fails with a `TopicNotFoundError` for a topic that doesn't exist, and doesn't create it. Pulsar 2.10 can't be asked in that
- * way: it answers as it would answer a producer.
+ * Fails with a `TopicNotFoundError` for a topic that doesn't exist, and doesn't create it. Pulsar 2.10 can't report a
+ * missing topic: it treats the request like a producer's, and may create the topic.
  *
  * @category accessors
- * @since 0.1.0
  */
 export const partitions = Effect.fnUntraced(function*(
   topic: string | { readonly name: string }
@@ -333,20 +352,27 @@ export const partitions = Effect.fnUntraced(function*(
 })
 
 /**
- * The client as a layer. Keep it in a `const`: layers are shared by reference, and a second call makes a second client.
+ * Provides a client as a layer. Keep the layer in a `const`: layers are shared by reference, so a second call creates a
+ * second client.
+ *
+ * @example The client over TCP
+ * ```ts
+ * import { Layer } from "effect"
+ * import { NodeTransport, PulsarClient } from "effect-pulsar"
+ *
+ * const client = PulsarClient.layer({ serviceUrl: "pulsar://localhost:6650" }).pipe(Layer.provide(NodeTransport.layer))
+ * ```
  *
  * @category layers
- * @since 0.1.0
  */
 export const layer = (
   options: Lenient<Options | ClustersOptions>
 ): Layer.Layer<PulsarClient, PulsarError.PulsarError, Transport> => Layer.effect(PulsarClient, make(options))
 
 /**
- * The client as a layer, from Config: any field, or all of the options, can be a Config.
+ * Like {@link layer}, with options from `Config`. Any single option, or the whole options object, can be a `Config`.
  *
- * **Example** (The service URL from the environment)
- *
+ * @example The service URL from the environment
  * ```ts
  * import { Config } from "effect"
  * import { PulsarClient } from "effect-pulsar"
@@ -355,7 +381,6 @@ export const layer = (
  * ```
  *
  * @category layers
- * @since 0.1.0
  */
 export const layerConfig = (
   options: Config.Wrap<Lenient<Options>> | Config.Config<Lenient<Options | ClustersOptions>>

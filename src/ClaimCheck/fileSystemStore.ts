@@ -1,5 +1,5 @@
 /**
- * Objects as files: `<folder>/ab/cd/<key>`, `ab` and `cd` the first digits of the key's digest.
+ * Stores each object as the file `<folder>/ab/cd/<key>`, where `ab` and `cd` are the first digits of the key's digest.
  *
  * A file is renamed into place only after it is fully on disk, so no reader sees a partial file, even after a crash.
  * Files that are being written or removed have temporary names in `<folder>/.incoming`.

@@ -16,7 +16,7 @@ import type { Transport } from "../Transport.ts"
 import type { CheckedCluster, LinkSettings } from "./clusterLink.ts"
 import * as Connection from "./connection.ts"
 import { unanswered } from "./connectionErrors.ts"
-import { isOfMissingListener } from "./serverError.ts"
+import { isMissingListener } from "./serverError.ts"
 import type { HostPort } from "./serviceUrl.ts"
 
 export const defaultProbeTopic = "persistent://public/default/effect-pulsar-probe"
@@ -38,7 +38,7 @@ export type Probe = Effect.Effect<{ readonly wasBroken: boolean }, PulsarError, 
 /** Whether a lookup error still shows a working broker. A cluster that lacks the client's listener counts as down. */
 const provesBrokerUp = (error: PulsarError): boolean =>
   ["TopicNotFoundError", "AuthorizationError", "NotAllowedError"].includes(error.reason._tag) &&
-  !isOfMissingListener(error)
+  !isMissingListener(error)
 
 /** Creates the probe for one service URL. `cluster` returns its current settings. */
 export const makeProbe = Effect.fnUntraced(function*(

@@ -103,7 +103,10 @@ export const switchByHand = Effect.fnUntraced(
     let failure = tooLate("switchTo", operationTimeout)
     yield* probe.pipe(
       Effect.tapError((error) => Effect.sync(() => failure = error)),
-      Effect.retry({ while: (error) => ServerError.lineOf(error).create === "again", schedule: Schedule.spaced(500) }),
+      Effect.retry({
+        while: (error) => ServerError.retryPolicyOf(error).create === "again",
+        schedule: Schedule.spaced(500)
+      }),
       Effect.timeoutOrElse({ duration: operationTimeout, orElse: () => Effect.fail(failure) })
     )
   },

@@ -125,7 +125,7 @@ export class Coordinators {
       // A rejection ends the session, so that its callers fail at once. The next caller starts a new session.
       // Exception: credentials that worked before may be rejected briefly while they are renewed.
       isFinal: (error) =>
-        !error.isRetryable && ServerError.lineOf(error).create === "fails" &&
+        !error.isRetryable && ServerError.retryPolicyOf(error).create === "fails" &&
         !(session.wasConnected && error.reason._tag === "AuthenticationError"),
       fail: (error) => this.end(session, error.reason._tag === "NotAllowedError" ? noTransactions() : error)
     }).pipe(Scope.provide(this.scope), Effect.setContext(this.context))

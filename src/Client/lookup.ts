@@ -337,7 +337,7 @@ interface Path {
 }
 
 const outcomeOf = (error: PulsarError.PulsarError, { redirects }: Path): ServiceHosts.Outcome => {
-  if (redirects === 0 && ServerError.isOfHost(error)) return "failed"
+  if (redirects === 0 && ServerError.isHostFailure(error)) return "failed"
   // A permanent error (rejected credentials, a missing topic) would be the same on every host, so it counts as an
   // answer.
   return error.isRetryable ? "refused" : "answered"

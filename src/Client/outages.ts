@@ -44,7 +44,7 @@ export class Outage {
 
   /** Whether a warning or reminder is due now. If so, it also schedules the next reminder. */
   isDue(error: PulsarError | undefined, now: number): boolean {
-    const isNews = this.pause === 0 && error !== undefined && ServerError.isOfHost(error)
+    const isNews = this.pause === 0 && error !== undefined && ServerError.isHostFailure(error)
     if (now < this.nextWarningAt && !isNews) return false
     this.pause = Math.max(reminderMillis, 2 * this.pause)
     this.nextWarningAt = now + this.pause

@@ -132,7 +132,7 @@ const retryPolicies: { readonly [kind in Tag | "Handshake" | "OldCredentials" | 
 }
 
 /** Returns the retry policy for a failure to look up, create or reconnect a producer or consumer. */
-export const lineOf = ({ operation, reason }: PulsarError.PulsarError): RetryPolicy => {
+export const retryPolicyOf = ({ operation, reason }: PulsarError.PulsarError): RetryPolicy => {
   const isOfAnswer = reason._tag === "TimeoutError" || reason._tag === "ProtocolError"
   if (isOfAnswer && operation === "connect") return retryPolicies.Handshake
   if (reason._tag === "AuthenticationError" && reason.outdated === true) return retryPolicies.OldCredentials
@@ -153,7 +153,7 @@ export const toMessageReason = (code: number, text: string): PulsarError.Reason 
  * Classifies the error of a SEND. `"ends"`: the producer fails permanently. `"fails"`: only this message fails, because
  * it would be rejected again. `"again"`: the producer reconnects and resends all pending messages.
  */
-export const ofMessage = ({ reason }: PulsarError.PulsarError): "ends" | "fails" | "again" => {
+export const sendErrorOutcome = ({ reason }: PulsarError.PulsarError): "ends" | "fails" | "again" => {
   switch (reason._tag) {
     case "TopicTerminatedError":
     case "ProducerFencedError":
@@ -174,19 +174,18 @@ export const isOfUnknownConsumer = ({ reason }: PulsarError.PulsarError): boolea
   reason._tag === "ServerError" && reason.message === "Consumer not found"
 
 /** Whether the host was unreachable, silent or violated the protocol, as opposed to a broker's error response. */
-export const isOfHost = ({ reason }: PulsarError.PulsarError): boolean =>
+export const isHostFailure = ({ reason }: PulsarError.PulsarError): boolean =>
   reason._tag === "ConnectionError" || reason._tag === "CertificateError" || reason._tag === "TimeoutError" ||
   reason._tag === "ProtocolError"
 
-export const isOfMissingListener = ({ reason }: PulsarError.PulsarError): boolean =>
-  missingListener.test(reason.message)
+export const isMissingListener = ({ reason }: PulsarError.PulsarError): boolean => missingListener.test(reason.message)
 
 /**
  * Whether the failure concerns access to the cluster as a whole, not one topic. Another cluster may accept the client.
  */
-export const isOfAccess = (error: PulsarError.PulsarError): boolean =>
+export const isAccessFailure = (error: PulsarError.PulsarError): boolean =>
   error.reason._tag !== "AlreadyClosedError" &&
-  (error.operation === "connect" || error.reason._tag === "AuthenticationError" || isOfMissingListener(error))
+  (error.operation === "connect" || error.reason._tag === "AuthenticationError" || isMissingListener(error))
 
 /**
  * Whether the broker reports the error of this consumer's earlier failed subscribe. With this response the broker

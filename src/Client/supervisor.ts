@@ -139,7 +139,8 @@ export const lastStep = <A, R>(
 
 /** Whether an error fails a creation immediately, without retrying until the deadline. */
 const failsAtOnce = (error: PulsarError, clusters: Clusters | undefined): boolean =>
-  ServerError.lineOf(error).create === "fails" && !(clusters?.hasStandby === true && ServerError.isOfAccess(error))
+  ServerError.retryPolicyOf(error).create === "fails" &&
+  !(clusters?.hasStandby === true && ServerError.isAccessFailure(error))
 
 /** The fraction of a backoff that always elapses, even if another session connects meanwhile. */
 const leastWait = 0.25
@@ -170,7 +171,7 @@ export const run = Effect.fnUntraced(function*(
   const clock = yield* Clock.Clock
   const now = () => monotonicMillis(clock)
   const {
-    isFinal = (error: PulsarError) => ServerError.lineOf(error).reconnect === "ends",
+    isFinal = (error: PulsarError) => ServerError.retryPolicyOf(error).reconnect === "ends",
     life,
     onState = () => {},
     outages,
@@ -295,7 +296,7 @@ export const run = Effect.fnUntraced(function*(
       const wait = deadline === undefined ? delay : Math.min(delay, Math.max(0, deadline.at - now()))
       // If the broker was unreachable, end the backoff early when another session connects. Keep a minimum wait: with a
       // broker that accepts and drops connections, two sessions would otherwise wake each other forever.
-      const pause = deadline === undefined && failure !== undefined && ServerError.isOfHost(failure)
+      const pause = deadline === undefined && failure !== undefined && ServerError.isHostFailure(failure)
         ? Effect.raceFirst(
           Effect.sleep(wait),
           Effect.andThen(Effect.sleep(wait * leastWait), route.pool.nextConnection())

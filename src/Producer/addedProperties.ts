@@ -1,8 +1,8 @@
 /**
  * The properties that the client and the producer add to each message of a call.
  *
- * A call doesn't wait for a slow `messageProperties` function. Its messages take their places in the queue at once, like
- * values that are still being encoded, so sends keep their order and `flush` knows of them.
+ * A send doesn't wait for a slow `messageProperties` function before it joins the wait queue. Like a value that is
+ * still being encoded, it keeps its order, and `flush` waits for it.
  */
 import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
@@ -14,7 +14,7 @@ import type { Fields } from "./pipeline/pendingSend.ts"
 
 type Pairs = NonNullable<Fields["properties"]>
 
-/** An `Exit` if the properties are known already. */
+/** The properties to add to the messages of one call. It is an `Exit` if they are already known. */
 export type AddedProperties = Effect.Effect<Pairs, PulsarError.PulsarError>
 
 type WithAdded = <A, E, R>(
@@ -24,7 +24,10 @@ type WithAdded = <A, E, R>(
 const merged = (records: ReadonlyArray<Properties>): Pairs =>
   pairsOf(records.reduce((all, one) => ({ ...all, ...one })))
 
-/** Later options win over earlier ones. Undefined if none is set. `timeout` is for calls whose send timeout has not started yet. */
+/**
+ * Combines the client's and the producer's `messageProperties`; later ones win. Returns undefined if none is set.
+ * `timeout` limits the evaluation for calls whose send timeout has not started yet.
+ */
 export const withAddedProperties = (
   given: ReadonlyArray<MessageProperties | undefined>,
   topic: string,
@@ -55,7 +58,7 @@ export const withAddedProperties = (
     })
 }
 
-/** The message's own properties win. */
+/** Adds properties to a message's fields. The message's own properties win. */
 export const addProperties = (fields: Fields, added: Pairs): Fields => {
   const own = fields.properties
   return {

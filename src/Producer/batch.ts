@@ -1,7 +1,7 @@
 /**
- * Batches: messages that wait to leave as one entry, all in one container or in one for each key.
+ * Batch containers, which collect messages into one entry, or into one entry per key.
  *
- * Pure state. The send path decides when a batch leaves.
+ * They are plain state: the pipeline decides when a batch is flushed.
  */
 import { MessageId } from "../MessageId.ts"
 import type { MessageIdData } from "../Protocol/PulsarApiGenerated.js"
@@ -10,14 +10,14 @@ import * as Uint64 from "../Protocol/uint64.ts"
 import { type Fields, type Messages, payloadOf, type SendGroup } from "./pipeline/pendingSend.ts"
 
 /**
- * Batches by key: each entry has messages of one key only, so that a Key_Shared subscription can give every key to its
- * consumer. The ordering key counts where a message has one. The limits hold for all batches together, as in Java.
+ * Key-based batching: each entry holds messages of one key, so that a Key_Shared subscription can route it to that
+ * key's consumer. The ordering key takes precedence over the key. The limits apply to all batches together, as in Java.
  *
- * Keys A B B A A make two entries, A 0 3 4 and B 1 2. They are sent in the order of their last ids, B then A, and each
- * goes by its last id alone: a broker that deduplicates compares one number an entry, and would take A for old if it
- * saw the 0.
+ * The keys A B B A A make two entries: A with sequence ids 0 3 4, and B with 1 2. They are sent in the order of their
+ * last ids (B, then A), and each carries only its last id. Deduplication compares one id per entry, and would drop A as
+ * a duplicate if it saw the 0.
  */
-export class KeyedBatches implements Gathering {
+export class KeyedBatches implements BatchCollector {
   private readonly limits: BatchLimits
   private batches = new Map<string, BatchContainer>()
   count = 0
@@ -31,10 +31,10 @@ export class KeyedBatches implements Gathering {
     return this.count >= this.limits.maxMessages || this.bytes >= this.limits.maxBytes
   }
 
-  get movedAt(): number {
-    let movedAt = Infinity
-    for (const batch of this.batches.values()) movedAt = Math.min(movedAt, batch.movedAt)
-    return movedAt
+  get progressedAt(): number {
+    let progressedAt = Infinity
+    for (const batch of this.batches.values()) progressedAt = Math.min(progressedAt, batch.progressedAt)
+    return progressedAt
   }
 
   hasRoomFor(size: number, metadataSize: number, limit: number, fields: Fields | undefined): boolean {
@@ -69,7 +69,7 @@ export class KeyedBatches implements Gathering {
   }
 }
 
-/** Two keys that differ in anything that is sent are two keys. */
+/** The batch key of a message. Keys that differ on the wire, such as text and bytes, get separate batches. */
 const keyOf = (fields: Fields | undefined): string =>
   fields?.orderingKey !== undefined
     ? `o${Buffer.from(fields.orderingKey).toString("latin1")}`
@@ -77,63 +77,63 @@ const keyOf = (fields: Fields | undefined): string =>
     ? `${fields.partitionKeyB64Encoded ? "b" : "k"}${fields.partitionKey}`
     : ""
 
-/** When a batch is full. */
+/** The limits at which a batch is full. */
 export interface BatchLimits {
   readonly maxMessages: number
   readonly maxBytes: number
 }
 
-/** A container that gathers messages until they leave: in one batch, or in one for each key. */
-export interface Gathering {
-  /** The messages in it. */
+/** Collects messages until they are flushed: in one batch, or in one batch per key. */
+export interface BatchCollector {
+  /** The number of messages collected. */
   readonly count: number
-  /** Their payloads' bytes. */
+  /** The total size of the collected payloads, in bytes. */
   readonly bytes: number
   readonly isFull: boolean
-  /** When the oldest message was sent, or got on. */
-  readonly movedAt: number
+  /** The earliest time of last progress among the collected messages, from which their send timeout counts. */
+  readonly progressedAt: number
   /**
-   * Whether a message still belongs into it: `size` is its payload's, `metadataSize` what its own metadata takes beside,
-   * `limit` what an entry may have without its outer metadata. With nothing in it, it takes any message.
+   * Whether another message fits. `size` is its payload size, and `metadataSize` the size of its own metadata. `limit`
+   * is the maximum entry size without the outer metadata. An empty container accepts any message.
    */
   hasRoomFor(size: number, metadataSize: number, limit: number, fields: Fields | undefined): boolean
-  /** Adds message `index` of a group under its sequence id, which is above those of the messages before it. */
+  /** Adds message `index` of a group. Its sequence id must be higher than those added before. */
   add(group: SendGroup, index: number, sequenceId: number): void
-  /** Empties it: the batches in the order in which they have to be sent. */
+  /** Empties the container, and returns its batches in the order in which they must be sent. */
   takeAll(): ReadonlyArray<TakenBatch>
 }
 
 /** Consecutive messages of one group, with consecutive sequence ids. */
 export interface Range extends Messages {
-  /** The first one's. */
+  /** The sequence id of the range's first message. */
   readonly sequenceId: number
   count: number
 }
 
-/** A batch that is taken. */
+/** A finished batch, ready to be compressed and framed. */
 export interface TakenBatch {
-  /** All its messages have one key, and other entries hold messages that were sent between them. */
+  /** Whether it is a key-based batch. Its sequence ids then interleave with those of other entries. */
   readonly isKeyed: boolean
   readonly ranges: ReadonlyArray<Range>
   readonly count: number
-  /** The messages as they stand in the entry, not compressed. */
+  /** The serialized messages, before compression. */
   readonly body: Uint8Array
-  /** The payloads' bytes. */
+  /** The total size of the messages' payloads, in bytes. */
   readonly payloadBytes: number
   readonly firstSequenceId: number
   readonly lastSequenceId: number
-  /** The metadata of the first message: its key is the entry's, as with other clients. */
+  /** The first message's metadata. As in other clients, its key becomes the entry's key. */
   readonly first: Fields | undefined
 }
 
-/** When the oldest of these messages was sent, or got on. */
-export const movedAtOf = (ranges: ReadonlyArray<Range>): number => {
-  let movedAt = Infinity
-  for (const { group } of ranges) movedAt = Math.min(movedAt, group.movedAt)
-  return movedAt
+/** The earliest time of last progress among these messages, from which their send timeout counts. */
+export const progressedAtOf = (ranges: ReadonlyArray<Range>): number => {
+  let progressedAt = Infinity
+  for (const { group } of ranges) progressedAt = Math.min(progressedAt, group.progressedAt)
+  return progressedAt
 }
 
-/** Gives the messages of an entry their receipts; without an id the broker had them already. */
+/** Stores the receipt of each message of an entry in its group. Without an id, the broker deduplicated the entry. */
 export const giveReceipts = (
   ranges: ReadonlyArray<Range>,
   id: MessageIdData | undefined,
@@ -147,19 +147,19 @@ export const giveReceipts = (
     for (let i = 0; i < count; i++, index++) {
       group.receipts[start + i] = id === undefined
         ? { _tag: "Deduplicated", sequenceId: sequenceId + i }
-        // A message alone in its batch travelled as an ordinary one.
+        // A batch of one message was sent as an ordinary message, so its id has no batch index.
         : new MessageId(ledgerId, entryId, partition, size === 1 ? -1 : index, size === 1 ? 0 : size)
     }
   }
 }
 
-export class BatchContainer implements Gathering {
+export class BatchContainer implements BatchCollector {
   private readonly limits: BatchLimits
   private writer: BatchWriter | undefined
   private ranges: Array<Range> = []
   private payloadBytes = 0
   private lastSize = 0
-  /** The keys of the first message are in the outer metadata once more. */
+  /** The bytes that the first message's keys take again in the entry's outer metadata. */
   private outerKeys = 0
   private firstSequenceId = -1
   private lastSequenceId = -1
@@ -199,7 +199,7 @@ export class BatchContainer implements Gathering {
     this.lastSequenceId = sequenceId
     this.count++
     this.payloadBytes += payload.length
-    // A batch is mostly as large as the one before it. The writer doubles when it isn't.
+    // Size the buffer like the previous batch, which is usually a good guess. The writer doubles it when needed.
     this.writer ??= new BatchWriter(Math.max(Math.min(this.lastSize, this.limits.maxBytes), payload.length) + 256)
     const fields = item.fields
     if (item.payload !== null && isPlain(fields)) {
@@ -225,7 +225,7 @@ export class BatchContainer implements Gathering {
     }
   }
 
-  /** Empties the container. Undefined when it is empty. */
+  /** Empties the container and returns its batch, or undefined if it is empty. */
   take(isKeyed = false): TakenBatch | undefined {
     if (this.count === 0) return undefined
     const taken: TakenBatch = {
@@ -251,8 +251,8 @@ export class BatchContainer implements Gathering {
     return taken === undefined ? [] : [taken]
   }
 
-  get movedAt(): number {
-    return movedAtOf(this.ranges)
+  get progressedAt(): number {
+    return progressedAtOf(this.ranges)
   }
 }
 

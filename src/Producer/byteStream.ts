@@ -1,8 +1,8 @@
 /**
- * The bytes of a message that is sent from a stream, and the fiber that reads them. The send path says how much it wants for
- * its next chunk; the reader gives so much and waits. Each leaves a callback for what the other one does.
+ * The source of `sendStream`: a buffer for the stream's bytes, and the fiber that fills it. The pipeline requests the
+ * bytes of its next chunk, and the reader fiber supplies that many and waits. Each side wakes the other by a callback.
  *
- * Nothing is read before the message's turn, and never more than a chunk ahead.
+ * Reading starts only when it is the message's turn, and is never more than one chunk ahead.
  */
 import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
@@ -13,7 +13,7 @@ const isLonger = (length: number) => `the stream has more than the ${length} byt
 const isShorter = (length: number, received: number) =>
   `the stream ended after ${received} of the ${length} bytes that were said`
 
-/** The same stream, failing with a `StreamError` where it has not the length that was said. */
+/** Wraps a stream so that it fails with a `StreamError` if its length differs from the declared one. */
 export const exactly = <E, R>(
   stream: Stream.Stream<Uint8Array, E, R>,
   length: number,
@@ -33,40 +33,40 @@ export const exactly = <E, R>(
   })
 
 /**
- * Runs a send whose bytes come through `feed`, and the reading of `stream` beside it. A stream that fails fails the
- * whole with its own failure; one that has not the length that was said, with a `StreamError`.
+ * Runs a send together with the fiber that reads `stream` into `source`. If the stream fails, the send fails with that
+ * error. If its length differs from the declared one, the send fails with a `StreamError`.
  */
 export const whileReading = <A, E, R>(
   send: Effect.Effect<A, PulsarError.PulsarError>,
   stream: Stream.Stream<Uint8Array, E, R>,
-  feed: ByteStreamSource,
+  source: ByteStreamSource,
   topic: string
 ): Effect.Effect<A, PulsarError.PulsarError | E, R> =>
   Effect.suspend(() => {
     let own: Cause.Cause<E> | undefined
     const giveUp = (message: string, cause?: unknown) => {
-      feed.error = PulsarError.make(
+      source.error = PulsarError.make(
         "send",
         new PulsarError.StreamError({
           message,
-          length: feed.length,
-          received: feed.received,
+          length: source.length,
+          received: source.received,
           ...(cause === undefined ? undefined : { cause })
         }),
         topic
       )
-      feed.onProgress?.()
+      source.onProgress?.()
     }
-    const reading = Effect.matchCause(read(stream, feed), {
+    const reading = Effect.matchCause(read(stream, source), {
       onFailure: (cause) => {
         own = cause
-        giveUp(`the stream failed after ${feed.received} of ${feed.length} bytes`, Cause.squash(cause))
+        giveUp(`the stream failed after ${source.received} of ${source.length} bytes`, Cause.squash(cause))
       },
       onSuccess: (outcome) => {
-        if (outcome === "longer") return giveUp(isLonger(feed.length))
-        if (feed.received < feed.length) return giveUp(isShorter(feed.length, feed.received))
-        feed.ended = true
-        feed.onProgress?.()
+        if (outcome === "longer") return giveUp(isLonger(source.length))
+        if (source.received < source.length) return giveUp(isShorter(source.length, source.received))
+        source.ended = true
+        source.onProgress?.()
       }
     })
     return Effect.raceFirst(
@@ -78,20 +78,20 @@ export const whileReading = <A, E, R>(
     )
   })
 
-/** Reads until the stream ends, or gives more than it should. */
+/** Reads the stream on demand, until it ends or exceeds its declared length. */
 const read = <E, R>(
   stream: Stream.Stream<Uint8Array, E, R>,
-  feed: ByteStreamSource
+  source: ByteStreamSource
 ): Effect.Effect<"ended" | "longer", E, R> => {
   const wanted = Effect.callback<void>((resume) => {
-    if (feed.isWanted) return resume(Effect.void)
-    feed.onRoom = () => {
-      if (!feed.isWanted) return
-      feed.onRoom = undefined
+    if (source.isWanted) return resume(Effect.void)
+    source.onRoom = () => {
+      if (!source.isWanted) return
+      source.onRoom = undefined
       resume(Effect.void)
     }
     return Effect.sync(() => {
-      feed.onRoom = undefined
+      source.onRoom = undefined
     })
   })
   let longer = false
@@ -99,16 +99,16 @@ const read = <E, R>(
     let at = 0
     const step: Effect.Effect<boolean> = Effect.suspend(() => {
       while (at < bytes.length) {
-        if (feed.received === feed.length) {
+        if (source.received === source.length) {
           longer = true
           return Effect.succeed(false)
         }
-        const count = feed.push(bytes.subarray(at))
+        const count = source.push(bytes.subarray(at))
         if (count === 0) return Effect.andThen(wanted, step)
         at += count
-        feed.onProgress?.()
+        source.onProgress?.()
       }
-      return Effect.as(feed.isWanted ? Effect.void : wanted, true)
+      return Effect.as(source.isWanted ? Effect.void : wanted, true)
     })
     return step
   }
@@ -121,17 +121,17 @@ const read = <E, R>(
 const maxSpare = 2
 
 export class ByteStreamSource {
-  /** The stream's length as the caller gave it, in bytes. */
+  /** The stream's declared length, in bytes. */
   readonly length: number
-  /** The bytes that came from the stream so far. */
+  /** The number of bytes read from the stream so far. */
   received = 0
-  /** The stream is over, and had what was said. */
+  /** Whether the stream has ended with exactly its declared length. */
   ended = false
-  /** Why the rest will not come. */
+  /** Set if the stream failed or had the wrong length. */
   error: PulsarError.PulsarError | undefined
-  /** Called for all that comes from the stream. */
+  /** Called whenever the stream delivers bytes, ends or fails. */
   onProgress: (() => void) | undefined
-  /** Called when there may be room for more, or when nothing more is wanted. */
+  /** Wakes the reader fiber when the pipeline may want more bytes, or only the stream's end. */
   onRoom: (() => void) | undefined
   private readonly parts: Array<Uint8Array> = []
   private tail: Uint8Array | undefined
@@ -144,37 +144,39 @@ export class ByteStreamSource {
     this.length = length
   }
 
-  /** The bytes that are here. */
+  /** The number of buffered bytes. */
   get size(): number {
     return this.held
   }
 
-  /** Whether somebody waits for bytes, be it none but the end of the stream. */
+  /** Whether the pipeline is waiting for more bytes, or for the end of the stream. */
   get isWanted(): boolean {
     return this.wanted >= 0 && (this.room > 0 || this.received === this.length)
   }
 
-  /** How many more bytes are wanted now. */
+  /** How many more bytes the pipeline wants now. */
   get room(): number {
     return Math.min(this.wanted - this.held, this.length - this.received)
   }
 
-  /** The next `bytes` are wanted. */
+  /** Requests the next `bytes` bytes from the stream. */
   want(bytes: number): void {
     this.wanted = bytes
   }
 
-  /** Whether the next `bytes` can be taken. The last ones of all only when the stream has ended as it should. */
+  /** Whether the next `bytes` can be taken. The final bytes are released only after the stream has ended correctly. */
   has(bytes: number): boolean {
     const isLast = this.received - this.held + bytes === this.length
     return this.held >= bytes && (this.ended || !isLast)
   }
 
-  /** Takes what there is room for, as a copy: the stream may use its buffer again. Returns how many bytes that were. */
+  /**
+   * Copies as many bytes as are wanted, and returns their number. It copies because the stream may reuse its buffer.
+   */
   push(bytes: Uint8Array): number {
     const count = Math.min(bytes.length, Math.max(0, this.room))
     if (count === 0) return 0
-    // As large as the chunk: taking it then needs no second copy.
+    // Allocate a buffer of the chunk's size, so that taking the chunk needs no second copy.
     if (this.tail === undefined) this.tail = this.spareOf(this.room) ?? new Uint8Array(this.room)
     const fits = Math.min(count, this.tail.length - this.filled)
     this.tail.set(bytes.subarray(0, fits), this.filled)
@@ -186,11 +188,11 @@ export class ByteStreamSource {
   }
 
   /**
-   * Takes back the bytes of a chunk that nobody needs any more, to be filled again: the garbage of a long stream grows
-   * faster than it is collected.
+   * Keeps the buffer of a finished chunk for reuse. Otherwise a long stream creates garbage faster than it is
+   * collected.
    */
   recycle(chunk: Uint8Array): void {
-    // A part of a buffer has a neighbour that may be needed.
+    // Reuse only whole buffers: the rest of a shared buffer may still be in use.
     if (this.spare.length < maxSpare && chunk.length === chunk.buffer.byteLength) this.spare.push(chunk)
   }
 
@@ -206,7 +208,7 @@ export class ByteStreamSource {
     this.filled = 0
   }
 
-  /** The next `bytes`, which must be here. */
+  /** Removes and returns the next `bytes` bytes, which must already be buffered. */
   take(bytes: number): Uint8Array {
     this.seal()
     this.wanted = -1
@@ -230,7 +232,7 @@ export class ByteStreamSource {
     return out
   }
 
-  /** Puts back what was taken, in the order in which it was. */
+  /** Returns taken bytes to the front of the buffer, in their original order. */
   putBack(taken: ReadonlyArray<Uint8Array>): void {
     this.seal()
     const parts = taken.filter((part) => part.length > 0)

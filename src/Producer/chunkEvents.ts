@@ -1,8 +1,8 @@
-/** The events of a producer about the chunks it sends. Nothing is made when nobody listens. */
+/** Emits a producer's telemetry events about chunked messages. Without a listener it creates no events. */
 import * as ChunkTelemetry from "../Chunking/chunkTelemetry.ts"
 import type { TelemetryEvent } from "../Telemetry.ts"
 import type { Settings } from "./options.ts"
-import type { OwnEntryMessage } from "./unbatchedMessage.ts"
+import type { UnbatchedMessage } from "./unbatchedMessage.ts"
 
 export class ChunkEvents {
   private readonly settings: Settings
@@ -15,29 +15,29 @@ export class ChunkEvents {
     this.emit = emit
   }
 
-  /** A message was cut: when it is sent, and again when it has to be cut anew. */
-  started(outgoing: OwnEntryMessage): void {
-    if (this.emit === undefined || !outgoing.isChunked) return
-    this.emit(ChunkTelemetry.producerChunkStart(this.source(), outgoing.uuid, {
-      total_size: outgoing.size,
-      num_chunks: outgoing.numChunks,
-      chunk_size: outgoing.chunkSize
+  /** Reports that a message was split into chunks. It is called again if the message is split again for a resend. */
+  started(unbatched: UnbatchedMessage): void {
+    if (this.emit === undefined || !unbatched.isChunked) return
+    this.emit(ChunkTelemetry.producerChunkStart(this.source(), unbatched.uuid, {
+      total_size: unbatched.size,
+      num_chunks: unbatched.numChunks,
+      chunk_size: unbatched.chunkSize
     }))
   }
 
-  sent(outgoing: OwnEntryMessage, chunkId: number, bytes: number): void {
-    if (this.emit === undefined || !outgoing.isChunked) return
+  sent(unbatched: UnbatchedMessage, chunkId: number, bytes: number): void {
+    if (this.emit === undefined || !unbatched.isChunked) return
     this.emit(
-      ChunkTelemetry.producerChunkSent(this.source(), outgoing.uuid, { chunk_id: chunkId, chunk_size: bytes })
+      ChunkTelemetry.producerChunkSent(this.source(), unbatched.uuid, { chunk_id: chunkId, chunk_size: bytes })
     )
   }
 
-  completed(outgoing: OwnEntryMessage, now: number): void {
-    if (this.emit === undefined || !outgoing.isChunked) return
-    this.emit(ChunkTelemetry.producerChunkComplete(this.source(), outgoing.uuid, {
-      total_size: outgoing.size,
-      num_chunks: outgoing.numChunks,
-      duration_ms: now - outgoing.group.since
+  completed(unbatched: UnbatchedMessage, now: number): void {
+    if (this.emit === undefined || !unbatched.isChunked) return
+    this.emit(ChunkTelemetry.producerChunkComplete(this.source(), unbatched.uuid, {
+      total_size: unbatched.size,
+      num_chunks: unbatched.numChunks,
+      duration_ms: now - unbatched.group.since
     }))
   }
 

@@ -1,9 +1,9 @@
 /**
- * The data key of one producer, shared by its partitions: what entries are sealed with, until it has to be renewed.
+ * The data key with which a producer encrypts its entries, shared by all its partitions, and the renewal of that key.
  *
- * A plain class, driven by calls. Sealing never waits. Whether a message may be admitted does: when the data key is too
- * old the next one is asked for, and whoever wanted to admit something is told when there is one, or why there isn't.
- * What was admitted before is sealed with the key that it was admitted under.
+ * Encrypting never waits; admitting a message to the pipeline may. When the data key is too old, a new one is
+ * requested, and waiting pipelines are notified of the key or of the failure. A message is encrypted with the key that
+ * was current when it was admitted.
  */
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
@@ -16,14 +16,14 @@ import { monotonicMillis } from "../internal/monotonicMillis.ts"
 import * as PulsarError from "../PulsarError.ts"
 import type { EncryptionError } from "../PulsarError.ts"
 import type { TelemetryEvent } from "../Telemetry.ts"
-import type { Sealing } from "./options.ts"
+import type { EncryptionSettings } from "./options.ts"
 
 /**
- * Makes the encryption of a producer. Its first data key is made here, so that a producer
- * without its recipients' keys is never made.
+ * Creates a producer's encryption with its first data key, so that creating a producer fails without its recipients'
+ * keys.
  */
 export const makePayloadEncryption = Effect.fnUntraced(function*(
-  { keyNames, keys, onFailure, renewMillis, timeout }: Sealing,
+  { keyNames, keys, onFailure, renewMillis, timeout }: EncryptionSettings,
   topic: string,
   emit: ((event: TelemetryEvent) => void) | undefined
 ): Effect.fn.Return<PayloadEncryption, PulsarError.PulsarError, Scope.Scope> {
@@ -49,7 +49,7 @@ export const makePayloadEncryption = Effect.fnUntraced(function*(
     onFailure,
     now: () => monotonicMillis(clock),
     renew: (done) => {
-      // Never before the caller is done.
+      // Yield first, so that `done` never runs before `renew` has returned.
       renewing = runFork(Effect.andThen(
         Effect.yieldNow,
         Effect.flatMap(Effect.result(Effect.tapError(make, tell)), (result) => Effect.sync(() => done(result)))
@@ -58,30 +58,30 @@ export const makePayloadEncryption = Effect.fnUntraced(function*(
   })
 })
 
-/** After a failure with `onFailure: "send"` it isn't asked again for so long, in milliseconds. */
+/** After a failed renewal with `onFailure: "send"`, how long messages go in plain text before the next attempt. */
 const pauseMillis = 1000
 
 export interface Sealed extends Cipher.Sealed {
   readonly dataKey: DataKey.DataKey
 }
 
-/** Told when messages can be admitted again; with an error, what waited has to fail. */
+/** Called when a data key renewal has finished. With an error, the waiting sends must fail. */
 export type Admission = (error: EncryptionError | undefined) => void
 
 export interface PayloadEncryptionDeps {
   readonly renewMillis: number
   readonly onFailure: "fail" | "send"
-  /** Milliseconds that only grow. */
+  /** The monotonic time, in milliseconds. */
   readonly now: () => number
-  /** Makes a new data key. Calls back once, never before it has returned. */
+  /** Creates a new data key. It calls `done` once, and never synchronously. */
   readonly renew: (done: (result: Result.Result<DataKey.DataKey, EncryptionError>) => void) => void
 }
 
 export class PayloadEncryption {
   private readonly deps: PayloadEncryptionDeps
-  /** Undefined: what is admitted now goes in plain text. */
+  /** The current data key. While it is undefined, newly admitted messages are sent in plain text. */
   dataKey: DataKey.DataKey | undefined
-  /** The bytes that an entry grows by, at most, whichever of the data keys so far it is sealed with. */
+  /** The most bytes that encryption adds to an entry, over all data keys used so far. */
   overhead: number
   private since: number
   private count = 0
@@ -96,7 +96,10 @@ export class PayloadEncryption {
     this.since = deps.now()
   }
 
-  /** Whether messages may be admitted now. If not, `admission` is called once. */
+  /**
+   * Whether messages may be admitted now. If not, the data key is being renewed, and `admission` is called once
+   * afterwards.
+   */
   admits(admission: Admission): boolean {
     const now = this.deps.now()
     const isFresh = this.dataKey === undefined
@@ -130,14 +133,14 @@ export class PayloadEncryption {
     for (const admission of waiting) admission(error)
   }
 
-  /** Seals a payload with a data key of this sealer, under an IV of its own. */
+  /** Encrypts a payload with one of this producer's data keys and a fresh IV. */
   seal(dataKey: DataKey.DataKey, payload: Uint8Array): Sealed {
     this.count++
     return { ...Cipher.seal(dataKey.key, payload), dataKey }
   }
 }
 
-/** The payload that was sealed here. */
+/** Decrypts a payload that this producer has encrypted. */
 export const unseal = ({ dataKey, iv, payload }: Sealed): Uint8Array => {
   const plain = Cipher.open(dataKey.key, iv, payload)
   if (plain._tag === "Failure") throw new Error(plain.failure)

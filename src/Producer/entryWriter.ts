@@ -1,8 +1,7 @@
 /**
- * A producer's messages on the wire: which fit into an entry and which are cut, how large the pieces are,
- * and the frames themselves. It knows the producer's settings, the name that the broker gave it and the limit of the
- * connection as it is now, and decides what becomes of unconfirmed entries under a smaller limit. It knows nothing of
- * places, memory, order or connections.
+ * Turns a producer's messages into entries and frames: decides which are batched and which are chunked, and the chunk
+ * size. It also decides what happens to pending entries when a new broker has a smaller size limit. Queueing, memory,
+ * ordering and connections are handled elsewhere.
  */
 import type * as Duration from "effect/Duration"
 import * as Result from "effect/Result"
@@ -17,34 +16,39 @@ import * as Frame from "../Protocol/frame.ts"
 import { type MessageMetadataInput, pulsar } from "../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../PulsarError.ts"
 import type { OpenTransaction } from "../Transaction/openTransaction.ts"
-import { movedAtOf, type Range, type TakenBatch } from "./batch.ts"
+import { progressedAtOf, type Range, type TakenBatch } from "./batch.ts"
 import { type PayloadEncryption, type Sealed, unseal } from "./encryption.ts"
 import { protect } from "./payloadGuard.ts"
 import { type Fields, type Item, payloadOf, type SendGroup } from "./pipeline/pendingSend.ts"
-import { OwnEntryMessage } from "./unbatchedMessage.ts"
+import { UnbatchedMessage } from "./unbatchedMessage.ts"
 import type { Pending } from "./unconfirmedEntries.ts"
 
 export type Refit =
-  /** It fits, and is sent again as it is. */
+  /** The entry fits the new limit, and is resent unchanged. */
   | { readonly _tag: "Keep"; readonly entry: Entry }
-  /** It can't be sent, and a chunk of its message has arrived already. */
+  /**
+   * The entry is too large, and its message can't be split again because the broker has already confirmed a chunk of
+   * it.
+   */
   | { readonly _tag: "Fail"; readonly entry: Entry }
-  /** Nothing of these has arrived: their messages are sent anew, in the place of the first. */
+  /**
+   * No part of these entries is confirmed, so their messages are split again and resent at the first entry's position.
+   */
   | { readonly _tag: "Cut"; readonly entries: Array<Entry> }
 
-/** One fate after the other, in the order in which the entries wait. */
+/** Decides for each pending entry, in order, what happens to it under a smaller message size limit. */
 export const refitPending = (pending: ReadonlyArray<Entry>, limit: number): Array<Refit> => {
   const out: Array<Refit> = []
-  const cut = new Map<OwnEntryMessage, Array<Entry>>()
+  const cut = new Map<UnbatchedMessage, Array<Entry>>()
   for (let i = 0; i < pending.length; i++) {
     const entry = pending[i]
-    const { outgoing } = entry
-    const begun = outgoing === undefined ? undefined : cut.get(outgoing)
+    const { unbatched } = entry
+    const begun = unbatched === undefined ? undefined : cut.get(unbatched)
     if (begun !== undefined) {
       begun.push(entry)
     } else if (entry.isKeyed) {
-      // Messages that were sent one between the other lie in several batches: alone they have to go in their order, or
-      // a broker that deduplicates takes some for old.
+      // Key-based batches interleave their sequence ids, so split adjacent ones together and resend in id order.
+      // Otherwise deduplication would drop some messages as duplicates.
       let end = i + 1
       while (end < pending.length && pending[end].isKeyed) end++
       const run = pending.slice(i, end)
@@ -53,12 +57,12 @@ export const refitPending = (pending: ReadonlyArray<Entry>, limit: number): Arra
       else for (const entry of run) out.push({ _tag: "Keep", entry })
     } else if (entrySize(entry.frame) <= limit) {
       out.push({ _tag: "Keep", entry })
-    } else if (outgoing !== undefined && outgoing.settledChunks > 0) {
+    } else if (unbatched !== undefined && unbatched.settledChunks > 0) {
       out.push({ _tag: "Fail", entry })
     } else {
       const entries = [entry]
       out.push({ _tag: "Cut", entries })
-      if (outgoing !== undefined) cut.set(outgoing, entries)
+      if (unbatched !== undefined) cut.set(unbatched, entries)
     }
   }
   return out
@@ -66,26 +70,32 @@ export const refitPending = (pending: ReadonlyArray<Entry>, limit: number): Arra
 
 /** One entry on the wire: a batch or a single message, or a chunk of one. */
 export interface Entry extends Pending {
-  /** The messages of a batch, not compressed. Their callers may have changed their own bytes since. */
+  /**
+   * A batch's serialized messages, before compression. A resplit uses this copy, because callers may have reused their
+   * buffers.
+   */
   readonly batchBody?: Uint8Array | undefined
   frame: Frame.EntryFrame
-  /** The schema version in the frame. */
+  /** The schema version that the frame currently carries. */
   schemaVersion: Uint8Array | undefined
-  /** Set when its payload is encrypted. */
+  /** The ciphertext, IV and data key, if the entry's payload is encrypted. */
   readonly sealed: Sealed | undefined
-  /** The bytes taken from the budget: those of the payload before encryption. */
+  /** The bytes that the entry holds of the memory budget: its payload size before encryption. */
   readonly bytes: number
-  /** The messages of a batch. Empty for an entry of `outgoing`. */
+  /** The messages of a batch. Empty for an unbatched message or a chunk. */
   readonly ranges: ReadonlyArray<Range>
   /** The number of messages in a batch, 1 otherwise. */
   readonly count: number
-  /** A batch of one key: its messages lie among those of its neighbours. */
+  /** Whether the entry is a key-based batch, whose sequence ids interleave with those of adjacent entries. */
   readonly isKeyed: boolean
-  /** The bytes it takes of the chunk window. */
+  /** The bytes that the entry holds of the chunk window. */
   readonly windowed: number
-  readonly outgoing: OwnEntryMessage | undefined
+  readonly unbatched: UnbatchedMessage | undefined
   readonly transaction: OpenTransaction | undefined
-  /** The broker got it damaged once, and refused it; that later copies are duplicates says nothing then. */
+  /**
+   * Whether the broker once rejected the entry for a bad checksum. A later "duplicate" receipt then doesn't prove it is
+   * stored.
+   */
   damaged?: boolean
 }
 
@@ -96,14 +106,17 @@ const withId = (metadata: MessageMetadataInput, transaction: OpenTransaction | u
   transaction === undefined ? metadata : { ...metadata, ...transaction.id }
 
 const noRanges: ReadonlyArray<Range> = []
-/** More than any metadata takes without user data and the producer's name. */
+/** An upper bound on a message's metadata size, without user data and the producer's name. */
 const metadataAllowance = 1024
 
-/** The size that the broker's limit is about: metadata and payload. Magic, checksum and both lengths take 18 bytes. */
+/**
+ * An entry's size as the broker's limit counts it: metadata plus payload. Magic, checksum and both lengths take 18
+ * bytes.
+ */
 export const entrySize = ({ head, payload }: Frame.EntryFrame): number =>
   head.length - 18 - new DataView(head.buffer, head.byteOffset).getUint32(4) + payload.length
 
-/** The user's part of the metadata, at most. */
+/** An upper bound on the encoded size of the metadata that the user set: keys, properties and replication clusters. */
 export const encodedSize = (fields: Fields | undefined): number => {
   if (fields === undefined) return 0
   let size = 3 * (fields.partitionKey?.length ?? 0) + (fields.orderingKey?.length ?? 0)
@@ -112,31 +125,31 @@ export const encodedSize = (fields: Fields | undefined): number => {
   return size
 }
 
-/** The settings that decide about sizes and frames. */
+/** The producer settings that affect entry sizes and frames. */
 export interface EntrySettings {
   readonly topic: string
   readonly producerId: number
   readonly compression: Compression.CompressionType
   readonly chunking: boolean
-  /** The largest chunk the user wants, in payload bytes. */
+  /** The user's limit on a chunk's payload, in bytes. */
   readonly maxMessageSize: number | undefined
   readonly batching: { readonly maxDelay: Duration.Duration; readonly byKey?: boolean } | undefined
-  /** A random text, drawn once a producer. */
+  /** A random id of this producer instance, which makes its chunk uuids unique. */
   readonly instance: string
 }
 
 export class EntryWriter {
-  /** The highest sequence id of a chunked message that was written to its end. */
+  /** The highest sequence id of a chunked message whose last chunk has been written. */
   private lastChunkedId = -1
   private readonly settings: EntrySettings
-  /** The time of the day: messages say when they were published. */
+  /** The wall-clock time, for the publish time of messages. */
   private readonly now: () => number
   private readonly encryption: PayloadEncryption | undefined
-  /** Empty until the broker has told it. */
+  /** The producer's name. It is empty until the broker has accepted the producer. */
   producerName = ""
-  /** The broker's version of the producer's schema, written into every message; it has none without a schema. */
+  /** The broker's version of the producer's schema, which every message carries. Undefined without a schema. */
   schemaVersion: Uint8Array | undefined
-  /** The largest entry that the broker takes. */
+  /** The maximum entry size of the connected broker. */
   maxMessageSize = Frame.defaultMaxMessageSize
 
   constructor(settings: EntrySettings, now: () => number, encryption?: PayloadEncryption) {
@@ -149,21 +162,24 @@ export class EntryWriter {
     return PulsarError.make("send", reason, this.settings.topic)
   }
 
-  /** Below the limit by this and the user's own bytes, no size is computed. */
+  /**
+   * The bytes to reserve for an entry's metadata and encryption. A message that fits with this margin needs no exact
+   * size check.
+   */
   get allowance(): number {
     return metadataAllowance + 3 * this.producerName.length + (this.encryption?.overhead ?? 0)
   }
 
   /**
-   * The size gate, before anything is reserved: whether this payload goes into a batch, or alone, or not at all.
-   * `size` is the payload's before compression; for a message that goes alone the caller compresses and asks again.
+   * Decides whether a message joins a batch or gets its own entry, before any capacity is reserved. `size` is the
+   * payload size before compression. For an unbatched message, the caller then compresses it and calls `checkSize`.
    */
   placement(size: number, fields: Fields | undefined): "batch" | "alone" {
     const { batching } = this.settings
     if (batching === undefined || fields?.deliverAtTime !== undefined || fields?.replicateTo !== undefined) {
       return "alone"
     }
-    // A broker can't open an encrypted batch, so compaction would drop all of it by its first key.
+    // Don't mix keys in an encrypted batch: compaction can't open it, and would drop all of it by its first key.
     if (this.encryption !== undefined && fields?.partitionKey !== undefined && batching.byKey !== true) return "alone"
     return size + encodedSize(fields) + this.allowance > this.maxMessageSize ||
         (this.settings.maxMessageSize !== undefined && size > this.settings.maxMessageSize)
@@ -171,9 +187,12 @@ export class EntryWriter {
       : "batch"
   }
 
-  /** Whether a payload (as it would travel) can be sent at all. `item` is given for one that comes from a stream. */
+  /**
+   * Returns an error if a payload of this wire size can't be sent, whole or in chunks. `item` is given for a streamed
+   * payload.
+   */
   checkSize(size: number, fields: Fields | undefined, item?: Item): PulsarError.PulsarError | undefined {
-    if (this.goesWhole(size, fields)) return undefined
+    if (this.fitsOneEntry(size, fields)) return undefined
     const chunkSize = this.chunkSizeOf(this.metadataOf(fields, 0, item, this.dataKey))
     if (chunkSize instanceof PulsarError.PulsarError) return chunkSize
     if (size <= chunkSize) return undefined
@@ -182,7 +201,7 @@ export class EntryWriter {
     return split._tag === "Failure" ? this.tooLarge(size, split.failure.limit, split.failure.message) : undefined
   }
 
-  private goesWhole(size: number, fields: Fields | undefined): boolean {
+  private fitsOneEntry(size: number, fields: Fields | undefined): boolean {
     const limit = this.settings.maxMessageSize === undefined
       ? this.maxMessageSize
       : Math.min(this.maxMessageSize, this.settings.maxMessageSize)
@@ -212,8 +231,8 @@ export class EntryWriter {
   }
 
   /**
-   * What was sent behind a damaged message is stored, and a broker that deduplicates by sequence ids takes the message
-   * itself for an old one now. A receipt would be a lie.
+   * The error for a message that the broker first rejected as corrupt, and then deduplicated because later messages
+   * were already stored. The message is probably lost, so it must not get a receipt.
    */
   damaged(): PulsarError.PulsarError {
     return this.errorOf(
@@ -225,7 +244,9 @@ export class EntryWriter {
     )
   }
 
-  /** An old broker that deduplicates stores the first chunk, and takes the others for its duplicates. */
+  /**
+   * The error for an old broker with deduplication, which stores the first chunk and drops the others as duplicates.
+   */
   chunksDropped(): PulsarError.PulsarError {
     return this.errorOf(
       new PulsarError.NotAllowedError({
@@ -235,44 +256,45 @@ export class EntryWriter {
     )
   }
 
-  /** Decides how the message is cut, for the connection as it is now, or why it can't be sent. */
-  cut(outgoing: OwnEntryMessage): PulsarError.PulsarError | undefined {
-    const { size } = outgoing
-    outgoing.next = 0
-    outgoing.numChunks = 1
-    outgoing.chunkSize = size
-    if (this.goesWhole(size, outgoing.item.fields)) return undefined
-    const chunkSize = this.chunkSizeOf(outgoing.metadata)
+  /** Sets a message's chunk size and count for the current broker's limit. Returns an error if it can't be sent. */
+  cut(unbatched: UnbatchedMessage): PulsarError.PulsarError | undefined {
+    const { size } = unbatched
+    unbatched.next = 0
+    unbatched.numChunks = 1
+    unbatched.chunkSize = size
+    if (this.fitsOneEntry(size, unbatched.item.fields)) return undefined
+    const chunkSize = this.chunkSizeOf(unbatched.metadata)
     if (chunkSize instanceof PulsarError.PulsarError) return chunkSize
     if (size <= chunkSize) return undefined
     if (!this.settings.chunking) return this.tooLarge(size, chunkSize)
-    outgoing.chunkSize = chunkSize
-    outgoing.numChunks = ChunkSplitter.chunkCount(size, chunkSize)
+    unbatched.chunkSize = chunkSize
+    unbatched.numChunks = ChunkSplitter.chunkCount(size, chunkSize)
     return undefined
   }
 
-  /** The data key of messages that are admitted now. */
+  /** The data key for messages that are admitted now. */
   get dataKey(): DataKey | undefined {
     return this.encryption?.dataKey
   }
 
-  outgoingOf(group: SendGroup, index: number, sequenceId: number, dataKey: DataKey | undefined): OwnEntryMessage {
+  unbatchedOf(group: SendGroup, index: number, sequenceId: number, dataKey: DataKey | undefined): UnbatchedMessage {
     const item = protect(group.item(index))
     const { fields, payload } = item
-    // An id that a whole message had before names another message now. A retry of half a message keeps its uuid.
+    // If a fully written chunked message had this sequence id, use a fresh uuid. A retry of a partly written one keeps
+    // its uuid.
     const instance = sequenceId <= this.lastChunkedId ? uuidV4() : this.settings.instance
     const uuid = ChunkSplitter.uuid(this.producerName, sequenceId, instance)
     if (item.alone !== undefined) {
       const metadata = withId(this.metadataOf(fields, sequenceId, item, dataKey), group.transaction)
-      return new OwnEntryMessage(group, index, item, sequenceId, uuid, metadata, dataKey)
+      return new UnbatchedMessage(group, index, item, sequenceId, uuid, metadata, dataKey)
     }
     const { bytes, compression } = this.compress(payloadOf(item))
     const alone = { payload: payload === null ? null : bytes, fields, alone: payloadOf(item).length }
     const metadata = { ...this.metadataOf(fields, sequenceId, alone, dataKey), compression, ...group.transaction?.id }
-    return new OwnEntryMessage(group, index, alone, sequenceId, uuid, metadata, dataKey)
+    return new UnbatchedMessage(group, index, alone, sequenceId, uuid, metadata, dataKey)
   }
 
-  /** The bytes that travel instead of a payload, and what its metadata says of that. */
+  /** Encrypts a payload if there is a data key, and returns the wire bytes with their encryption metadata. */
   private seal(dataKey: DataKey | undefined, payload: Uint8Array) {
     if (dataKey === undefined) return { sealed: undefined, body: payload, iv: undefined }
     const sealed = this.encryption!.seal(dataKey, payload)
@@ -280,8 +302,9 @@ export class EntryWriter {
   }
 
   /**
-   * The bytes as they travel, and the number of their compression. Nothing is not compressed: the C++ client can't read an
-   * empty zlib stream. Nor is what a codec throws for, without memory, say: it is worse to keep the message back.
+   * Compresses a payload, and returns it with the protocol's compression type. An empty payload stays uncompressed,
+   * because the C++ client can't read an empty zlib stream. If the compressor throws, as for lack of memory, the
+   * payload is sent uncompressed rather than held back.
    */
   private compress(payload: Uint8Array): { readonly bytes: Uint8Array; readonly compression: number } {
     const plain = { bytes: payload, compression: Compression.toWire("none") }
@@ -315,43 +338,46 @@ export class EntryWriter {
       schemaVersion: this.schemaVersionOf(fields),
       encryptionKeys: dataKey?.recipients,
       ...(item?.payload === null ? { nullValue: true } : undefined),
-      // The size is what a reader checks, with or without compression.
+      // Always set the uncompressed size: consumers check it even without compression.
       uncompressedSize: item?.alone ?? item?.payload?.length ?? 0xffffffff,
-      // Nothing is not compressed: the C++ client can't read an empty zlib stream. Nor is a stream: the first chunk
-      // has to say how long the whole is.
+      // An empty payload is not compressed, because the C++ client can't read an empty zlib stream. A streamed payload
+      // is not either, because its first chunk must state the total size.
       ...(this.settings.compression === "none" || (item !== undefined && payloadOf(item).length === 0)
         ? undefined
         : { compression: Compression.toWire(this.settings.compression) })
     }
   }
 
-  /** The next chunk of a message, or all of it when it goes whole. Its bytes must be here. */
-  nextEntry(outgoing: OwnEntryMessage): Entry {
-    const { group: { transaction }, next: chunkId, sequenceId } = outgoing
-    const payload = outgoing.takeNext()
-    const { body, iv, sealed } = this.seal(outgoing.dataKey, payload)
-    // Nobody needs them any more: what is sent again is what was encrypted.
-    if (sealed !== undefined) outgoing.feed?.recycle(payload)
-    const chunked = outgoing.isChunked
-    // The version may have changed since the message got its place.
-    const schemaVersion = this.schemaVersionOf(outgoing.item.fields)
-    const whole = schemaVersion === outgoing.metadata.schemaVersion
-      ? outgoing.metadata
-      : { ...outgoing.metadata, schemaVersion }
-    if (chunked && outgoing.isWritten) this.lastChunkedId = Math.max(this.lastChunkedId, sequenceId)
+  /**
+   * Builds the entry for a message's next chunk, or for the whole message if it isn't chunked. The bytes must be
+   * available.
+   */
+  nextEntry(unbatched: UnbatchedMessage): Entry {
+    const { group: { transaction }, next: chunkId, sequenceId } = unbatched
+    const payload = unbatched.takeNext()
+    const { body, iv, sealed } = this.seal(unbatched.dataKey, payload)
+    // The plaintext buffer can be reused at once, because a resend uses the ciphertext.
+    if (sealed !== undefined) unbatched.source?.recycle(payload)
+    const chunked = unbatched.isChunked
+    // The schema version may have changed since the message was admitted.
+    const schemaVersion = this.schemaVersionOf(unbatched.item.fields)
+    const whole = schemaVersion === unbatched.metadata.schemaVersion
+      ? unbatched.metadata
+      : { ...unbatched.metadata, schemaVersion }
+    if (chunked && unbatched.isWritten) this.lastChunkedId = Math.max(this.lastChunkedId, sequenceId)
     const metadata = chunked
       ? ChunkSplitter.chunkMetadata(whole, {
-        uuid: outgoing.uuid,
+        uuid: unbatched.uuid,
         chunkId,
-        numChunks: outgoing.numChunks,
-        totalSize: outgoing.size
+        numChunks: unbatched.numChunks,
+        totalSize: unbatched.size
       })
       : whole
     return {
       isKeyed: false,
       sequenceId,
       highestSequenceId: sequenceId,
-      movedAt: () => outgoing.group.movedAt,
+      progressedAt: () => unbatched.group.progressedAt,
       frame: Frame.encodeSend(
         {
           producerId: this.settings.producerId,
@@ -368,24 +394,24 @@ export class EntryWriter {
       ranges: noRanges,
       count: 1,
       windowed: chunked ? payload.length : 0,
-      outgoing,
+      unbatched,
       transaction
     }
   }
 
-  /** `dataKey` is that under which its messages were admitted. */
+  /** Builds the entry for a batch. `dataKey` is the key that was current when its messages were admitted. */
   batchEntry(taken: TakenBatch, dataKey: DataKey | undefined): Entry {
     const { first, firstSequenceId, lastSequenceId } = taken
     const { transaction } = taken.ranges[0].group
     const single = taken.count === 1
-    // An entry by key is known by its last id alone (KeyedBatches).
+    // A key-based batch carries only its last sequence id; see KeyedBatches.
     const sequenceId = taken.isKeyed ? lastSequenceId : firstSequenceId
     const item = taken.ranges[0].group.item(taken.ranges[0].start)
-    // A message alone in its batch travels as an ordinary message.
+    // A batch of one message is sent as an ordinary message.
     const plain = single ? taken.body.subarray(taken.body.length - taken.payloadBytes) : taken.body
     let { bytes, compression } = this.compress(plain)
     if (bytes.length > plain.length && bytes.length + this.allowance > this.maxMessageSize) {
-      // Compression made it larger, and too large.
+      // Compression grew the batch beyond the size limit, so send it uncompressed.
       bytes = plain
       compression = Compression.toWire("none")
     }
@@ -414,7 +440,7 @@ export class EntryWriter {
       isKeyed: taken.isKeyed,
       sequenceId,
       highestSequenceId: lastSequenceId,
-      movedAt: () => movedAtOf(taken.ranges),
+      progressedAt: () => progressedAtOf(taken.ranges),
       frame: Frame.encodeSend(
         {
           producerId: this.settings.producerId,
@@ -433,7 +459,7 @@ export class EntryWriter {
       batchBody: taken.body,
       count: taken.count,
       windowed: 0,
-      outgoing: undefined,
+      unbatched: undefined,
       transaction
     }
   }
@@ -442,12 +468,15 @@ export class EntryWriter {
     return fields?.schema === undefined ? this.schemaVersion : fields.schema.version
   }
 
-  /** Gives an entry the version that its schema has now. The old version may be deleted, or name another schema. */
+  /**
+   * Rewrites an entry with its schema's current version. The old version may have been deleted, or now name another
+   * schema.
+   */
   renewSchemaVersion(entry: Entry): void {
-    const { frame, outgoing, ranges: [range] } = entry
-    const schemaVersion = this.schemaVersionOf((outgoing?.item ?? range.group.item(range.start)).fields)
+    const { frame, unbatched, ranges: [range] } = entry
+    const schemaVersion = this.schemaVersionOf((unbatched?.item ?? range.group.item(range.start)).fields)
     if (isDeepStrictEqual(schemaVersion, entry.schemaVersion)) return
-    // A new checksum would hide that the payload has changed in memory.
+    // Leave a corrupted frame as it is: a new checksum would hide that its payload has changed in memory.
     if (!Frame.verifyEntryFrame(frame)) return
     const { body, command } = Result.getOrThrow(
       Frame.decodeFrame(Buffer.concat([frame.head, frame.payload]).subarray(4))
@@ -457,21 +486,21 @@ export class EntryWriter {
     entry.schemaVersion = schemaVersion
   }
 
-  /** The messages of a batch, each by itself. */
-  unbatch(entry: Entry): Array<OwnEntryMessage> {
-    const pieces: Array<OwnEntryMessage> = []
+  /** Splits a batch entry into unbatched messages. */
+  unbatch(entry: Entry): Array<UnbatchedMessage> {
+    const pieces: Array<UnbatchedMessage> = []
     const singles = Result.getOrThrow(readBatch(entry.batchBody!, entry.count))
     for (const { count, group, sequenceId, start } of entry.ranges) {
       for (let i = 0; i < count; i++) {
         group.restoreBytes(start + i, singles[pieces.length].payload)
-        pieces.push(this.outgoingOf(group, start + i, sequenceId + i, entry.sealed?.dataKey))
+        pieces.push(this.unbatchedOf(group, start + i, sequenceId + i, entry.sealed?.dataKey))
       }
     }
     return pieces
   }
 
-  nextFits(outgoing: OwnEntryMessage): boolean {
-    const room = this.chunkSizeOf(outgoing.metadata)
-    return typeof room === "number" && outgoing.nextSize <= room
+  nextFits(unbatched: UnbatchedMessage): boolean {
+    const room = this.chunkSizeOf(unbatched.metadata)
+    return typeof room === "number" && unbatched.nextSize <= room
   }
 }

@@ -1,5 +1,5 @@
 /**
- * The causes behind a send's timeout and behind a broker's bare refusal, in words that name the cure. Pure.
+ * Error texts that explain a send timeout or a broker's terse rejection, and name the remedy.
  */
 import type { SessionState } from "../Client/sessionState.ts"
 import { pulsar } from "../Protocol/PulsarApiGenerated.js"
@@ -7,9 +7,9 @@ import { NotAllowedError, type PulsarError } from "../PulsarError.ts"
 import { type Entry, entrySize } from "./entryWriter.ts"
 import type { Settings } from "./options.ts"
 
-/** A time without a connection. `until` is `Infinity` while it lasts. */
+/** A period in which the producer had no connection. `until` is `Infinity` while it lasts. */
 export interface Outage {
-  /** Undefined when the broker has closed the producer without a reason. */
+  /** The cause of the outage. Undefined if the broker closed the producer without an error. */
   readonly error: PulsarError | undefined
   readonly until: number
 }
@@ -24,7 +24,7 @@ const causeOf = ({ error }: Outage): string => {
     : `${error.operation}: ${error.reason.message}`
 }
 
-/** Why a send has had no receipt since this time. */
+/** Explains why a send has had no receipt since the given time. */
 export const whyNoReceipt = (
   { connection }: Pick<SessionState, "connection">,
   outage: Outage | undefined,
@@ -42,11 +42,16 @@ export const whyNoReceipt = (
     "on one topic stops all topics of its connection; give the limited topic's producer dedicatedConnection: true"
 }
 
-/** A broker announces only its own limit, and gives a topic's lower one no error number. */
+/**
+ * Recognizes a rejection by the topic's own size limit. Brokers neither announce that limit nor give it an error code.
+ */
 export const isOverTopicLimit = ({ reason }: PulsarError): boolean =>
   reason.message.endsWith("Exceed maximum message size")
 
-/** The refused entry is not sent again in pieces: later entries may be stored, and deduplication would drop the pieces. */
+/**
+ * The error for an entry above the topic's size limit. It isn't split and resent: later entries may already be stored,
+ * and deduplication would then drop the pieces.
+ */
 export const overTopicLimit = ({ count, frame }: Entry, { chunking }: Pick<Settings, "chunking">): NotAllowedError => {
   const size = `${entrySize(frame)} bytes with metadata`
   const limit = "is over the topic's own size limit (its policy max-message-size)"

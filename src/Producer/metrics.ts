@@ -1,5 +1,5 @@
 /**
- * A producer's metrics, and its view for the inspector. Histograms are updated once an entry.
+ * A producer's metrics, and its view for the inspector. Histograms are updated once per entry.
  */
 import type * as Effect from "effect/Effect"
 import * as Metric from "effect/Metric"
@@ -9,13 +9,13 @@ import { metered } from "../internal/meter.ts"
 import type { ProducerSession } from "./session.ts"
 
 const pending = Metric.gauge("pulsar_producer_pending_messages", {
-  description: "Messages that have a place in the queue and no receipt"
+  description: "Messages that hold a queue slot and await a receipt"
 })
 const pendingBytes = Metric.gauge("pulsar_producer_pending_bytes", {
   description: "Payload bytes of the client's memory limit that this producer has taken"
 })
 const waiting = Metric.gauge("pulsar_producer_waiting_messages", {
-  description: "Messages whose senders wait for a place in the queue, or for memory"
+  description: "Messages whose senders wait for a queue slot or for memory"
 })
 const disconnected = Metric.gauge("pulsar_producer_disconnected", {
   description: "Topics, or partitions of them, whose producer is not connected"
@@ -25,7 +25,7 @@ const receipts = Metric.counter("pulsar_producer_receipts", {
   incremental: true
 })
 const deduplicated = Metric.counter("pulsar_producer_deduplicated", {
-  description: "Messages that the broker had already",
+  description: "Messages that the broker dropped as duplicates",
   incremental: true
 })
 const resent = Metric.counter("pulsar_producer_resent_entries", {
@@ -36,7 +36,7 @@ const failures = Metric.counter("pulsar_producer_failures", {
   description: "Messages that failed, by reason",
   incremental: true
 })
-/** The series of these reasons begin at zero, so that an alert on their increase sees the first failure. */
+/** The failure counters of these reasons start at zero, so that an alert on their increase sees the first failure. */
 const usualReasons = [
   "TimeoutError",
   "QueueFullError",
@@ -66,32 +66,32 @@ const sendMillis = Metric.histogram("pulsar_producer_send_millis", {
   boundaries: sendBoundaries
 })
 
-/** Shows a session to the inspector, until the scope closes. */
+/** Registers a producer session with the inspector until the scope closes. */
 export const inspect = (session: ProducerSession, activity: Activity, id: number) => {
-  const { life, path, settings: { topic } } = session
-  path.stats.onFailure = (reason) => activity.record(topic, `a send failed with ${reason}`)
+  const { life, pipeline, settings: { topic } } = session
+  pipeline.stats.onFailure = (reason) => activity.record(topic, `a send failed with ${reason}`)
   return showView(activity.producers, () => ({
     id,
     topic,
     name: session.name,
     broker: life.connection?.name ?? null,
-    pending: path.pendingMessages,
-    pendingBytes: path.inventory.bytes,
-    waiting: path.inventory.waiting,
-    receipts: path.stats.receipts,
-    failures: [...path.stats.failures.values()].reduce((sum, count) => sum + count, 0)
+    pending: pipeline.pendingMessages,
+    pendingBytes: pipeline.inventory.bytes,
+    waiting: pipeline.inventory.waiting,
+    receipts: pipeline.stats.receipts,
+    failures: [...pipeline.stats.failures.values()].reduce((sum, count) => sum + count, 0)
   }))
 }
 
-/** Shows what a producer does on one topic or partition, until the scope closes. */
-export const register = ({ life, path, settings }: ProducerSession): Effect.Effect<void, never, Scope.Scope> => {
+/** Registers the metrics of a producer on one topic or partition, until the scope closes. */
+export const register = ({ life, pipeline, settings }: ProducerSession): Effect.Effect<void, never, Scope.Scope> => {
   const { baseTopic, name } = settings
-  // A name that the broker has chosen is another one after each start.
+  // Label only with a name that the user chose: a broker-assigned name changes with each start.
   return metered({ topic: baseTopic, ...(name === undefined ? undefined : { producer: name }) }, (meter) => {
-    const { stats } = path
-    meter.gauge(pending, () => path.pendingMessages)
-    meter.gauge(pendingBytes, () => path.inventory.bytes)
-    meter.gauge(waiting, () => path.inventory.waiting)
+    const { stats } = pipeline
+    meter.gauge(pending, () => pipeline.pendingMessages)
+    meter.gauge(pendingBytes, () => pipeline.inventory.bytes)
+    meter.gauge(waiting, () => pipeline.inventory.waiting)
     meter.gauge(disconnected, () => life.connection === undefined ? 1 : 0)
     meter.counter(receipts, () => stats.receipts)
     meter.counter(deduplicated, () => stats.deduplicated)

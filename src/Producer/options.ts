@@ -1,13 +1,11 @@
 /**
- * The options of a producer and of a send, with the defaults, and what can't be right of it.
- *
- * @since 0.1.0
+ * The options of a producer and of a send, with their defaults and their validation.
  */
 import type * as Clock from "effect/Clock"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import { updateIntervalRule } from "../Client/partitions.ts"
-import type { AutoProduce } from "../Codec.ts"
+import type { AutoProduce } from "../Codec/model.ts"
 import { faultOf } from "../Codec/registration.ts"
 import * as SchemaInfo from "../Codec/schemaInfo.ts"
 import type * as Encryption from "../Encryption.ts"
@@ -25,13 +23,12 @@ import type { Fields } from "./pipeline/pendingSend.ts"
 import type * as Router from "./router.ts"
 
 /**
- * The settings of a producer on one topic or partition, with all defaults filled in. What users write is
- * `Producer.Options`.
+ * The settings of a producer on one topic or partition: `Producer.Options`, validated and with all defaults filled in.
  */
 export interface Settings {
   readonly topic: string
   readonly baseTopic: string
-  /** -1 on a topic without partitions. */
+  /** The partition index, or -1 on a non-partitioned topic. */
   readonly partition: number
   readonly producerId: number
   readonly name: string | undefined
@@ -40,177 +37,203 @@ export interface Settings {
   readonly initialSequenceId: number | undefined
   readonly initialSubscription: string | undefined
   readonly compression: Compression.CompressionType
-  /** Whether the broker is told that nothing will come in plain text. */
+  /** Whether the producer declares to the broker that it encrypts every message. */
   readonly encrypted: boolean
   readonly chunking: boolean
-  /** The largest chunk the user wants, in payload bytes. */
+  /** The user's limit on a chunk's payload, in bytes. */
   readonly maxMessageSize: number | undefined
   readonly batching: {
     readonly maxMessages: number
     readonly maxBytes: number
     readonly maxDelay: Duration.Duration
-    /** A batch for each key. */
+    /** Whether each key gets its own batch. */
     readonly byKey: boolean
   } | undefined
-  /** 0: no limit. */
+  /** The limit on messages that await receipts. 0 means no limit. */
   readonly maxPendingMessages: number
   readonly onQueueFull: "wait" | "fail"
   readonly onSwitch?: "resend" | "fail" | undefined
-  /** Zero: never. */
+  /** The send timeout. Zero means that sends never time out. */
   readonly sendTimeout: Duration.Duration
-  /** Chunks of a message in flight, in bytes. */
+  /** The limit on chunk bytes in flight. */
   readonly chunkWindow: number
-  /** The same of a message that comes from a stream: all that is held of it, but for the next chunk. */
+  /** The limit on chunk bytes in flight for a streamed message. Only these and the next chunk are held in memory. */
   readonly streamWindow: number
-  /** A random text, drawn once a producer. */
+  /** A random id of this producer instance, which makes its chunk uuids unique. */
   readonly instance: string
-  /** The schema of the messages; undefined: anything. */
+  /** The schema that the producer registers. Undefined for a producer without a schema. */
   readonly schema?: Schema | undefined
   /** @internal */
   readonly autoProduce?: AutoProduce | undefined
 }
 
 /**
- * When a batch leaves.
+ * The limits at which a batch is sent.
  *
  * @category models
- * @since 0.1.0
  */
 export interface BatchOptions {
-  /** Messages in a batch at most. Default 1000. */
+  /** The maximum number of messages in a batch. Default 1000. */
   readonly maxMessages?: number | undefined
-  /** Payload bytes in a batch at most, before compression. Default 131072 (128 KiB). */
+  /** The maximum payload bytes in a batch, before compression. Default 131072 (128 KiB). */
   readonly maxBytes?: number | undefined
-  /** How long the first message of a batch waits for others. Default 1 millisecond. */
+  /** How long the first message of a batch waits for more messages. Default 1 millisecond. */
   readonly maxDelay?: Duration.Input | undefined
   /**
-   * A batch for each key, for Key_Shared subscriptions: there an entry goes to one consumer, that of its first
-   * message's key. Default `false`: messages share a batch in the order of the sends. The limits above then hold for all
-   * open batches together. The order of messages with different keys is not kept.
+   * Whether each key gets its own batch. Use it for Key_Shared subscriptions, which dispatch a whole batch by the key
+   * of its first message. The limits on messages and bytes then apply to all open batches together, and messages with
+   * different keys may be reordered. Default `false`: messages share a batch in the order of the sends.
    */
   readonly byKey?: boolean | undefined
 }
 
 /**
- * The way of a message that is larger than a broker entry, and whether small ones share one:
+ * The option `sending` decides whether small messages are batched, and whether large ones are chunked:
  *
- * - `"batch"` (the default): messages share entries; one that is too large fails.
- * - `"chunk"`: every message travels alone, a large one in chunks.
- * - `"auto"`: small messages share entries, a large one goes in chunks, in the order of the sends.
+ * - `"batch"` (the default): messages are batched. A message above the broker's size limit fails.
+ * - `"chunk"`: no message is batched, and a large one is split into chunks.
+ * - `"auto"`: small messages are batched, and large ones are chunked. The order of the sends is kept.
  *
  * @category models
- * @since 0.1.0
  */
 export type SendingOptions = {
+  /** Turns batching off, and splits large messages into chunks. */
   readonly sending: "chunk"
   readonly batching?: undefined
-  /** The largest chunk, in payload bytes. Default, and at most: what the broker accepts. */
+  /** The maximum payload bytes of a chunk. The broker's limit is both the default and the upper bound. */
   readonly maxMessageSize?: number | undefined
 } | {
+  /** Batches small messages, and splits large ones into chunks. */
   readonly sending: "auto"
+  /** The limits at which a batch is sent. Default: 1000 messages, 128 KiB or 1 millisecond. */
   readonly batching?: BatchOptions | undefined
-  /** The largest message that isn't cut, and the largest chunk, in payload bytes. Default, and at most: what the broker accepts. */
+  /**
+   * The payload size in bytes above which a message is chunked, and the maximum size of a chunk. The broker's limit is
+   * both the default and the upper bound.
+   */
   readonly maxMessageSize?: number | undefined
 } | {
-  // The last one, since that is whose complaints the compiler tells.
+  // This member comes last, because the compiler reports type errors against a union's last member.
+  /** The default: batches messages, and fails a message above the broker's size limit. */
   readonly sending?: "batch" | undefined
-  /** `false`: every message is an entry of its own. */
+  /**
+   * The limits at which a batch is sent. `false` turns batching off. Default: 1000 messages, 128 KiB or 1 millisecond.
+   */
   readonly batching?: BatchOptions | false | undefined
   readonly maxMessageSize?: undefined
 }
 
 /**
+ * The options of a producer.
+ *
  * @category models
- * @since 0.1.0
  */
 export type Options<A> = SendingOptions & {
+  /** The topic to send to, with its codec. */
   readonly topic: Topic<A>
   /** The producer's name, unique on the topic. Needed for deduplication across restarts. Default: the broker's choice. */
   readonly name?: string | undefined
-  /** The other producers that may produce to the topic. Default `"shared"`: anybody. */
+  /** Whether other producers may write to the topic at the same time. Default `"shared"`: any number may. */
   readonly accessMode?: "shared" | "exclusive" | "waitForExclusive" | "exclusiveWithFencing" | undefined
-  /** Default `"none"`. */
+  /** The compression of payloads. Default `"none"`. */
   readonly compression?: Compression.CompressionType | undefined
   /** End-to-end encryption. Default: none. */
   readonly encryption?: Encryption.ProducerOptions | undefined
-  /** Messages without a receipt at most; 0 is no limit. Default 1000, a partition. */
+  /** The limit on messages that await receipts, per partition. 0 means no limit. Default 1000. */
   readonly maxPendingMessages?: number | undefined
-  /** At `maxPendingMessages`, or at the client's `memoryLimit`: suspend the sender, or fail. Default `"wait"`. */
+  /**
+   * What a send does at `maxPendingMessages` or the client's `memoryLimit`: wait, or fail with a `QueueFullError`.
+   * Default `"wait"`.
+   */
   readonly onQueueFull?: "wait" | "fail" | undefined
   /**
-   * The fate of sends without a receipt when the client switches to another cluster. The old cluster may have stored them.
-   * `"resend"`, the default, sends them to the new cluster. `"fail"` fails them with a `ConnectionError`.
+   * What happens to sends without a receipt when the client switches to another cluster. The old cluster may have
+   * stored them. `"resend"`, the default, sends them to the new cluster. `"fail"` fails them with a `ConnectionError`.
    */
   readonly onSwitch?: "resend" | "fail" | undefined
   /**
-   * How long a send may take, from its call to its receipt; 0 is for ever. Default 30 seconds. What has parts (chunks, a
-   * stream, a `sendAll`) is given up when none of them has moved for so long.
+   * How long a send may take from its call to its receipt. 0 means no limit. Default 30 seconds. A send with several
+   * parts (chunks, a stream, a `sendAll`) times out only when none of its parts has made progress for this long.
    */
   readonly sendTimeout?: Duration.Input | undefined
-  /** The sequence id before the first message's. Default: the broker's last for this name, -1 if it has none. */
+  /** The first message gets this sequence id plus one. Default: the broker's last id for this producer name, or -1. */
   readonly initialSequenceId?: number | undefined
-  /** Where messages without a key go on a partitioned topic. Default `"roundRobin"`. */
+  /** How messages without a key are assigned to partitions. Default `"roundRobin"`. */
   readonly routing?: Router.Routing | undefined
-  /** How a key picks its partition; all producers of a topic should agree. Default `"javaStringHash"`, as in Java. */
+  /**
+   * The hash that maps a key to a partition. All producers of a topic should use the same. Default `"javaStringHash"`,
+   * as in Java.
+   */
   readonly hashingScheme?: Router.HashingScheme | undefined
   /**
-   * A subscription that is made with the topic when there is none of this name, so that messages are kept for it from the first
-   * one on.
+   * The name of a subscription to create with the topic, unless it exists. It retains the messages from the first one
+   * on. Default: none.
    */
   readonly initialSubscription?: string | undefined
   /**
-   * How often a partitioned topic is looked at for new partitions, which are then sent to, too; `Duration.infinity`: never.
-   * Default 1 minute.
+   * How often to check a partitioned topic for new partitions, which the producer then uses too. `Duration.infinity`
+   * turns the check off. Default 1 minute.
    */
   readonly partitionUpdateInterval?: Duration.Input | undefined
   /**
-   * Gives the producer its own connection to each of its brokers. A broker enforces a topic's publish rate by not reading the
-   * connection, which stops everything else on it. Default false: the client has one connection per broker.
+   * Gives the producer its own connection to each of its brokers. A broker enforces a topic's publish rate by not
+   * reading the connection, which stalls everything else on it. Default false: the client shares one connection per
+   * broker.
    */
   readonly dedicatedConnection?: boolean | undefined
-  /** Whether each `send`, `sendAll` and `sendStream` is a span, whose context goes with the messages. Default: what the client says. */
+  /**
+   * Whether each `send`, `sendAll` and `sendStream` creates a span, and sends its context with the messages. Default:
+   * the client's option `tracing`.
+   */
   readonly tracing?: boolean | undefined
   /**
-   * Properties for every message of this producer. For the same name, the message's own property wins over these, and these win
-   * over the client's. Default: none.
+   * Properties to add to every message of this producer. If a name occurs twice, the message's own property wins over
+   * these, and these win over the client's. Default: none.
    */
   readonly messageProperties?: MessageProperties | undefined
-  /** Shown in the broker's statistics. */
+  /** Metadata for the producer in the broker's statistics. It is not added to messages. Default: none. */
   readonly properties?: Readonly<Record<string, string>> | undefined
 }
 
 /**
- * The fields that a single message carries beside its value.
+ * The metadata that one message carries besides its value.
  *
  * @category models
- * @since 0.1.0
  */
 export interface SendOptions {
-  /** Picks the partition, and the consumer of a Key_Shared subscription. */
+  /** The message key. It selects the partition, and the consumer of a Key_Shared subscription. */
   readonly key?: string | Uint8Array | undefined
-  /** Marks a message without a key as a separated pair whose key is null. Only a copy of encoded bytes needs it. */
+  /**
+   * Marks a message without a key as a separated key/value pair whose key is null. Needed only to forward encoded
+   * bytes. Default false.
+   */
   readonly nullKey?: boolean | undefined
-  /** Picks the consumer of a Key_Shared subscription instead of the key. */
+  /** Selects the consumer of a Key_Shared subscription, in place of `key`. */
   readonly orderingKey?: Uint8Array | undefined
+  /** The message's properties: text values by name, which consumers read from `message.properties`. */
   readonly properties?: Readonly<Record<string, string>> | undefined
-  /** When what the message tells of happened. Milliseconds since 1970, or a Date. */
+  /** The time of the event that the message describes, as milliseconds since 1970 or a Date. */
   readonly eventTime?: number | Date | undefined
-  /** Not delivered before this time, on Shared and Key_Shared subscriptions. Milliseconds since 1970, or a Date. */
+  /** Delays delivery until this time, on Shared and Key_Shared subscriptions. Milliseconds since 1970, or a Date. */
   readonly deliverAt?: number | Date | undefined
-  /** Not delivered before this much time has passed. */
+  /** Delays delivery by this duration, on Shared and Key_Shared subscriptions. */
   readonly deliverAfter?: Duration.Input | undefined
-  /** The message's own sequence id, rising from message to message. For deduplication by the source's numbers. */
+  /**
+   * The message's sequence id, for deduplication by your own numbering. It must grow from message to message. Default:
+   * the producer's next id.
+   */
   readonly sequenceId?: number | undefined
-  /** The clusters to replicate to, instead of the namespace's. */
+  /** The clusters to replicate this message to. Default: the namespace's replication clusters. */
   readonly replicateTo?: ReadonlyArray<string> | undefined
 }
 
 /**
+ * The options of `sendStream`: those of a message, and the stream's length.
+ *
  * @category models
- * @since 0.1.0
  */
 export interface SendStreamOptions extends SendOptions {
-  /** How many bytes the stream has, exactly. At most 2 GiB - 1. */
+  /** The exact number of bytes in the stream. At most 2 GiB - 1. */
   readonly length: number
 }
 
@@ -221,9 +244,14 @@ const accessModes = {
   exclusiveWithFencing: pulsar.proto.ProducerAccessMode.ExclusiveWithFencing
 }
 
-/** Chunks in flight: enough for any round trip on one connection, small beside the memory limit. */
+/**
+ * The limit on chunk bytes in flight. It covers any round trip on one connection, and stays below the default memory
+ * limit.
+ */
 const chunkWindowBytes = 32 * 1024 * 1024
-/** The window of a stream, which isn't in memory otherwise: two of the largest chunks, 240 MiB/s over 50 ms. */
+/**
+ * The limit on a streamed message's bytes in flight: two of the largest chunks, or 240 MiB/s at a round trip of 50 ms.
+ */
 const streamWindowBytes = 12 * 1024 * 1024
 
 const millisOf = (time: number | Date): number => typeof time === "number" ? time : time?.getTime?.() ?? NaN
@@ -249,7 +277,9 @@ export const sendOptionNames = Object.keys(
   } satisfies Record<keyof SendStreamOptions, 0>
 )
 
-/** The wire form of a message's options, or a sentence for the user. Plain code and no table, because it runs for each send. */
+/**
+ * Converts send options to their wire form, or returns an error text. It runs for each send, so it uses no rule table.
+ */
 export const fieldsOf = (options: SendOptions | undefined, clock: Clock.Clock): Fields | undefined | string => {
   if (options === undefined || options === null) return undefined
   const deliverAfter = options.deliverAfter ?? undefined
@@ -263,7 +293,7 @@ export const fieldsOf = (options: SendOptions | undefined, clock: Clock.Clock): 
   const sequenceId = options.sequenceId ?? undefined
   const id = sequenceId === undefined ? undefined : O.read(wholeNumber, sequenceId, "sequenceId")
   if (id?._tag === "Failure") return id.failure
-  // From plain JavaScript anything can come, and would be written as something else.
+  // Check the types: plain JavaScript can pass anything, and the encoder would silently write something else.
   if (key !== undefined && typeof key !== "string" && !(key instanceof Uint8Array)) {
     return O.refusalOf("key", key, "text or bytes")
   }
@@ -313,7 +343,7 @@ export const fieldsOf = (options: SendOptions | undefined, clock: Clock.Clock): 
 }
 
 export interface Checked extends Omit<Settings, "producerId" | "instance"> {
-  readonly sealing: Sealing | undefined
+  readonly encryptionSettings: EncryptionSettings | undefined
   readonly routing: Router.Routing
   readonly hashingScheme: Router.HashingScheme
   readonly partitionUpdateInterval: Duration.Duration
@@ -323,7 +353,7 @@ export interface Checked extends Omit<Settings, "producerId" | "instance"> {
 }
 
 /** {@link Encryption.ProducerOptions}, checked, with the defaults filled in. */
-export interface Sealing {
+export interface EncryptionSettings {
   readonly keyNames: ReadonlyArray<string>
   readonly keys: Encryption.PublicKeys
   readonly onFailure: "fail" | "send"
@@ -373,7 +403,7 @@ const rules = O.struct<Options<unknown>>()({
   properties: O.properties
 })
 
-/** Fills in the defaults, or says which option can't be right. */
+/** Validates a producer's options, and fills in the defaults. */
 export const settingsOf = Effect.fnUntraced(function*<A>(
   given: Lenient<Options<A>>,
   longestGathering: Duration.Duration
@@ -401,7 +431,7 @@ export const settingsOf = Effect.fnUntraced(function*<A>(
   const topic = TopicName.format(name.success)
   return {
     ...options,
-    sealing: encryption && { ...encryption, renewMillis: Duration.toMillis(encryption.renewAfter) },
+    encryptionSettings: encryption && { ...encryption, renewMillis: Duration.toMillis(encryption.renewAfter) },
     encrypted: encryption?.onFailure === "fail",
     topic,
     baseTopic: topic.replace(/-partition-\d+$/, ""),
@@ -412,7 +442,7 @@ export const settingsOf = Effect.fnUntraced(function*<A>(
     batching: sending === "chunk" || batching === false
       ? undefined
       : { ...batch, maxDelay: Duration.min(batch.maxDelay, longestGathering) },
-    // For ever is never.
+    // An infinite send timeout is stored as zero, which means no timeout.
     sendTimeout: Duration.isFinite(sendTimeout) ? sendTimeout : Duration.zero,
     chunkWindow: chunkWindowBytes,
     streamWindow: streamWindowBytes,

@@ -1,9 +1,10 @@
 /**
- * Brings what is sent together into the lines of its partitions, and its receipts back in the order of the values.
+ * Distributes the messages of one call to their partitions' pipelines, and returns the receipts in the order of the
+ * values.
  *
- * A value that isn't encoded yet has its place in the line from the call on: what is sent after it stays behind it, and
- * `flush` and `close` know of it. It is encoded beside that, so its caller hears in time when it is too late, whatever the
- * codec does.
+ * A value joins the wait queue when it is sent, even if it isn't encoded yet. So later sends stay after it, and `flush`
+ * and `close` wait for it. Encoding runs in a separate fiber, so the send times out on schedule even if the codec
+ * hangs.
  */
 import * as Cause from "effect/Cause"
 import type * as Context from "effect/Context"
@@ -15,42 +16,42 @@ import * as PulsarError from "../PulsarError.ts"
 import { notAllowed, type OpenTransaction } from "../Transaction/openTransaction.ts"
 import { protect } from "./payloadGuard.ts"
 import type { Item, SendGroup, SendReceipt } from "./pipeline/pendingSend.ts"
-import type { SendPath } from "./pipeline/pipeline.ts"
+import type { SendPipeline } from "./pipeline/pipeline.ts"
 
 type Receipts = Effect.Effect<ReadonlyArray<SendReceipt>, PulsarError.PulsarError>
 
-/** Values of one `sendAll` that are encoded at the same time, where a codec takes its time. */
+/** How many values of one `sendAll` an asynchronous codec encodes concurrently. */
 const encodedAtOnce = 16
 
-/** A message that is ready for its path, or the effect that makes it. */
+/** A message that is ready for its pipeline, or the effect that prepares it. */
 export type Prepared = Item | Effect.Effect<Item, PulsarError.PulsarError>
 
 export const isItem = (prepared: Prepared): prepared is Item => !isEffect(prepared)
 
-/** The messages of one call. */
+/** The messages of one `send` or `sendAll` call. */
 export class SendParts {
-  /** The path of each message, or the one of all. */
-  readonly paths: SendPath | ReadonlyArray<SendPath>
+  /** The pipeline of each message, or one pipeline for all of them. */
+  readonly pipelines: SendPipeline | ReadonlyArray<SendPipeline>
   readonly items: Array<Item>
-  /** The work that is left until all `items` are there. */
+  /** The encoding effects that must finish before all `items` are filled in. */
   readonly encoding: Array<Effect.Effect<void, PulsarError.PulsarError>> = []
-  /** Encoding has a limit of its own, and the send timeout counts from its end. */
-  readonly ownTime: boolean
+  /** Whether the codec has its own timeout, so that the send timeout starts after encoding. */
+  readonly hasOwnTimeout: boolean
   readonly transaction: OpenTransaction | undefined
 
   constructor(
     size: number,
-    paths: SendPath | ReadonlyArray<SendPath>,
-    ownTime: boolean,
+    pipelines: SendPipeline | ReadonlyArray<SendPipeline>,
+    hasOwnTimeout: boolean,
     transaction?: OpenTransaction
   ) {
     this.transaction = transaction
-    this.paths = paths
+    this.pipelines = pipelines
     this.items = new Array(size)
-    this.ownTime = ownTime
+    this.hasOwnTimeout = hasOwnTimeout
   }
 
-  /** Takes in a message, now or when it is encoded. Returns its failure when that is known already. */
+  /** Stores a message now, or once it is encoded. Returns its failure if that is already known. */
   put(index: number, item: Prepared): Exit.Exit<never, PulsarError.PulsarError> | undefined {
     if (isItem(item)) return void (this.items[index] = item)
     const exit = immediateExit(item)
@@ -71,17 +72,17 @@ export class SendParts {
 
 /** The messages of a call that go to one partition. */
 interface Part {
-  readonly path: SendPath
+  readonly pipeline: SendPipeline
   readonly group: SendGroup
-  /** Where they stand among all messages of the call; undefined: these are all. */
-  readonly places: ReadonlyArray<number> | undefined
+  /** The indexes of these messages among all messages of the call. Undefined if they are all of them. */
+  readonly indexes: ReadonlyArray<number> | undefined
 }
 
 const interruptedSend =
   "a send was interrupted before all of it was queued, so its transaction is aborted; wait for the " +
   "send inside the transaction"
 
-const isStreaming = ({ items }: SendGroup): boolean => items?.[0].feed !== undefined
+const isStreaming = ({ items }: SendGroup): boolean => items?.[0].source !== undefined
 
 /** One call of `send` or `sendAll`. */
 class SendCall {
@@ -90,24 +91,24 @@ class SendCall {
   private isOver = false
   private encoding: Fiber.Fiber<void> | undefined
 
-  constructor({ items, ownTime, paths, transaction }: SendParts, resume: (receipts: Receipts) => void) {
+  constructor({ items, hasOwnTimeout, pipelines, transaction }: SendParts, resume: (receipts: Receipts) => void) {
     this.resume = resume
-    if (!Array.isArray(paths)) {
-      const path = paths as SendPath
-      const group = path.enter(items.length, (receipts) => this.end(receipts), ownTime, transaction)
-      this.parts.push({ path, group, places: undefined })
+    if (!Array.isArray(pipelines)) {
+      const pipeline = pipelines as SendPipeline
+      const group = pipeline.enter(items.length, (receipts) => this.end(receipts), hasOwnTimeout, transaction)
+      this.parts.push({ pipeline, group, indexes: undefined })
       return
     }
-    const places = new Map<SendPath, Array<number>>()
-    paths.forEach((path: SendPath, i) => {
-      const own = places.get(path)
-      if (own === undefined) places.set(path, [i])
+    const indexes = new Map<SendPipeline, Array<number>>()
+    pipelines.forEach((pipeline: SendPipeline, i) => {
+      const own = indexes.get(pipeline)
+      if (own === undefined) indexes.set(pipeline, [i])
       else own.push(i)
     })
     const all: Array<SendReceipt> = new Array(items.length)
-    let left = places.size
-    for (const [path, own] of places) {
-      const group = path.enter(
+    let left = indexes.size
+    for (const [pipeline, own] of indexes) {
+      const group = pipeline.enter(
         own.length,
         (receipts) => {
           const exit = receipts as Exit.Exit<ReadonlyArray<SendReceipt>, PulsarError.PulsarError>
@@ -117,45 +118,50 @@ class SendCall {
           })
           if (--left === 0) this.end(Exit.succeed(all))
         },
-        ownTime,
+        hasOwnTimeout,
         transaction
       )
-      this.parts.push({ path, group, places: own })
+      this.parts.push({ pipeline, group, indexes: own })
       if (this.isOver) return
     }
   }
 
-  /** The caller hears once: of all receipts, or of the first failure. What has no place yet is not sent then. */
+  /**
+   * Resumes the caller once, with all receipts or the first failure. Messages that have no queue slot yet are
+   * withdrawn.
+   */
   private end(receipts: Receipts): void {
     if (this.isOver) return
     this.abandon()
     this.resume(receipts)
   }
 
-  /** Nobody hears that messages were withdrawn, so a transaction must not commit without them. */
+  /**
+   * Handles an interrupted caller. Nobody learns that messages were withdrawn, so their transaction must not commit.
+   */
   interrupt(): void {
     const cut = this.parts.find(({ group }) => !group.settled && (group.waiting > 0 || isStreaming(group)))
-    cut?.group.transaction?.doomBy(notAllowed("send", interruptedSend, cut.path.topic))
+    cut?.group.transaction?.doomBy(notAllowed("send", interruptedSend, cut.pipeline.topic))
     this.abandon()
   }
 
   private abandon(): void {
     this.isOver = true
-    // Nobody waits for a codec that can't be interrupted.
+    // Interrupt without waiting, because a codec may be uninterruptible.
     this.encoding?.interruptUnsafe()
-    for (const { group, path } of this.parts) path.abandon(group)
+    for (const { group, pipeline } of this.parts) pipeline.abandon(group)
   }
 
   ready(items: Array<Item>): void {
-    for (const { group, path, places } of this.parts) path.ready(group, places?.map((i) => items[i]) ?? items)
+    for (const { group, pipeline, indexes } of this.parts) pipeline.ready(group, indexes?.map((i) => items[i]) ?? items)
   }
 
-  /** Encodes in a fiber of its own, for a caller that has this context. */
+  /** Encodes the call's values in a separate fiber, with the caller's services. */
   encode({ encoding, items }: SendParts, context: Context.Context<never>): void {
     if (this.isOver) return
     const each = (one: Effect.Effect<void, PulsarError.PulsarError>) =>
       Effect.map(one, () => {
-        if (encoding.length > 1) { for (const { group, path } of this.parts) path.moved(group) }
+        if (encoding.length > 1) { for (const { group, pipeline } of this.parts) pipeline.moved(group) }
       })
     const all = Effect.forEach(encoding, each, { concurrency: encodedAtOnce, discard: true })
     this.encoding = Effect.runForkWith(context)(Effect.matchCause(all, {
@@ -163,40 +169,44 @@ class SendCall {
       onFailure: (cause) => {
         const error = Cause.findErrorOption(cause)
         const died = new PulsarError.EncodeError({ message: "encoding died", cause: Cause.squash(cause) })
-        for (const { group, path } of this.parts) {
-          path.giveUp(group, error._tag === "Some" ? error.value : PulsarError.make("send", died, path.topic))
+        for (const { group, pipeline } of this.parts) {
+          pipeline.giveUp(group, error._tag === "Some" ? error.value : PulsarError.make("send", died, pipeline.topic))
         }
       }
     }))
   }
 }
 
-/** Sends one encoded message outside a transaction, with as few objects as can be: each lives until the receipt. */
-export const submitOne = (path: SendPath, item: Item): Effect.Effect<SendReceipt, PulsarError.PulsarError> =>
-  Effect.map(enterPath(path, [item]), first)
+/**
+ * Sends one encoded message outside a transaction. It allocates as little as possible, because each object lives until
+ * the receipt.
+ */
+export const submitOne = (pipeline: SendPipeline, item: Item): Effect.Effect<SendReceipt, PulsarError.PulsarError> =>
+  Effect.map(enterPipeline(pipeline, [item]), first)
 
-/** The usual call: one partition, and nothing to wait for. */
-const enterPath = (path: SendPath, items: Array<Item>): Receipts =>
+/** The fast path of a call: one partition, all values encoded, and no transaction. */
+const enterPipeline = (pipeline: SendPipeline, items: Array<Item>): Receipts =>
   Effect.callback((resume) => {
-    const group = path.enter(items.length, resume)
-    path.ready(group, items)
-    return Effect.sync(() => path.abandon(group))
+    const group = pipeline.enter(items.length, resume)
+    pipeline.ready(group, items)
+    return Effect.sync(() => pipeline.abandon(group))
   })
 
 export const first = (receipts: ReadonlyArray<SendReceipt>): SendReceipt => receipts[0]
 
-/** Sends; succeeds with the receipts, in the order of the messages. */
+/** Submits the messages of a call to their pipelines. Succeeds with the receipts, in the order of the messages. */
 export const submit = (parts: SendParts): Receipts => {
-  const { encoding, items, paths, transaction } = parts
+  const { encoding, items, pipelines, transaction } = parts
   const waits = transaction !== undefined || encoding.length > 0
-  if (!waits && !Array.isArray(paths)) return enterPath(paths as SendPath, items)
-  // They wait before they reach their path, which protects the others.
+  if (!waits && !Array.isArray(pipelines)) return enterPipeline(pipelines as SendPipeline, items)
+  // These messages wait before they reach their pipeline, so guard their buffers here. The pipeline guards all others.
   if (waits) items.forEach(protect)
   return Effect.contextWith((context: Context.Context<never>) =>
     Effect.callback((resume) => {
       let call: SendCall | undefined
       let isInterrupted = false
-      // A send that is interrupted at the gate still enters, as it would have if the coordinator had known its partition.
+      // A send that is interrupted while its partition is added to the transaction still enters the pipeline, as it
+      // would have without that wait.
       const enter = (error?: PulsarError.PulsarError) => {
         if (error !== undefined) return resume(Effect.fail(error))
         call = new SendCall(parts, resume)
@@ -205,7 +215,7 @@ export const submit = (parts: SendParts): Receipts => {
         if (isInterrupted) call.interrupt()
       }
       if (transaction === undefined) enter()
-      else transaction.gate.pass(Array.from(new Set([paths].flat()), ({ topic }) => topic), enter)
+      else transaction.gate.pass(Array.from(new Set([pipelines].flat()), ({ topic }) => topic), enter)
       return Effect.sync(() => {
         isInterrupted = true
         call?.interrupt()

@@ -1,8 +1,8 @@
 /**
- * Protects a message from a caller that fills its buffer again before the receipt.
+ * Protects a message from a caller that reuses its buffer before the receipt.
  *
- * A small payload is copied. A large one would double the memory, so samples of it are compared before it is framed; from
- * then on the frame's checksum gives a change away.
+ * A small payload is copied. Copying a large one would double the memory, so samples of it are compared before it is
+ * framed. After that, the frame's checksum reveals a change.
  */
 import { Buffer } from "node:buffer"
 import { InvalidConfigError } from "../PulsarError.ts"
@@ -12,7 +12,7 @@ const maxCopiedBytes = 1024 * 1024
 const samples = 64
 const sampleBytes = 64
 
-/** Makes a message independent of its caller's buffer, or able to notice a change. */
+/** Copies a small payload, or fingerprints a large one so that a later change is detected. */
 export const protect = (item: Item): Item => {
   const { payload } = item
   if (payload === null || item.protection !== undefined) return item
@@ -33,7 +33,7 @@ export const changedError = (): InvalidConfigError =>
       "the payload changed while it was being sent; leave a buffer above 1 MiB alone until its receipt, or send a copy"
   })
 
-/** FNV-1a over evenly spread samples, both ends among them. */
+/** Computes FNV-1a over evenly spaced samples of the bytes, including both ends. */
 const fingerprintOf = (bytes: Uint8Array): number => {
   let hash = 0x811c9dc5
   for (let sample = 0; sample < samples; sample++) {

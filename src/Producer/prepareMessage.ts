@@ -1,8 +1,8 @@
 /**
- * `send`, `sendAll` and `sendStream`: a value's options are checked, its partition is chosen, and it is encoded and, when
- * it travels alone, compressed.
+ * Implements `send`, `sendAll` and `sendStream`: validates the options, chooses the partition, encodes the value, and
+ * compresses an unbatched message.
  *
- * The sender keeps no message and knows no connection: from `submit` on a message is the send path's.
+ * This file keeps no messages and uses no connection. After `submit`, a message belongs to the pipeline.
  */
 import * as Clock from "effect/Clock"
 import * as Duration from "effect/Duration"
@@ -38,14 +38,14 @@ import {
 import { first, isItem, type Prepared, SendParts, submit, submitOne } from "./partitionFanOut.ts"
 import { changedError, hasChanged, protect } from "./payloadGuard.ts"
 import type { Fields, Item, Resume, SendReceipt } from "./pipeline/pendingSend.ts"
-import type { SendPath } from "./pipeline/pipeline.ts"
+import type { SendPipeline } from "./pipeline/pipeline.ts"
 import type { Producer } from "./producer.ts"
 import * as Router from "./router.ts"
 import type { ProducerSession } from "./session.ts"
 
-/** Payloads from this size on are compressed on another thread, so that heartbeats and other traffic go on. */
+/** Payloads of at least this size are compressed on another thread, so that pings and other traffic aren't blocked. */
 const asyncCompressionBytes = 1024 * 1024
-/** The Java client's factor: keyless messages change their partition every so many batch delays. */
+/** As in the Java client, keyless messages move to the next partition after this many batch delays. */
 const switchEveryBatchDelays = 10
 
 const transferred =
@@ -97,7 +97,10 @@ export const makeSender = Effect.fnUntraced(
 
     const context = yield* Effect.context<never>()
     const encode = CodecRun.encoder(codec, context, fail)
-    /** For `sendAll`, which encodes all its values before the first one joins a batch. */
+    /**
+     * The encoder for `sendAll`, which encodes all values before batching any. It copies bytes that the codec may
+     * overwrite.
+     */
     const encodeOneOfMany: typeof encode =
       codec.encode === bytesCodec.encode || pooledFormOf(codec.encode) !== undefined
         ? encode
@@ -109,7 +112,10 @@ export const makeSender = Effect.fnUntraced(
     const { autoProduce } = codec
     const noFields = fieldsOf({}, clock) as Fields
 
-    /** A key is looked at once, because finding its nearest name costs more than a send. */
+    /**
+     * The option names already checked. Each is checked once, because finding a typo's nearest name costs more than a
+     * send.
+     */
     const seenKeys = new Set(sendOptionNames)
     const fieldsOfSend = (given: SendOptions | undefined) => {
       for (const key in given) {
@@ -122,7 +128,7 @@ export const makeSender = Effect.fnUntraced(
       return fieldsOf(given, clock)
     }
 
-    /** The fields of a send's options, with the key that the codec makes of the value. */
+    /** Combines a send's metadata fields with the key that the codec derives from the value. */
     const fieldsFor = (value: A, given: Fields | undefined | string): Fields | undefined | PulsarError.PulsarError => {
       if (typeof given === "string") return fail(new PulsarError.InvalidConfigError({ message: given }))
       const key = encodeKey?.(value)
@@ -168,12 +174,12 @@ export const makeSender = Effect.fnUntraced(
           )
       )
 
-    const ownTime = codec.hasOwnTimeout === true
+    const hasOwnTimeout = codec.hasOwnTimeout === true
 
     const withAdded = withAddedProperties(
       [internals.messageProperties, settings.messageProperties],
       settings.topic,
-      ownTime && !Duration.isZero(settings.sendTimeout) ? settings.sendTimeout : undefined
+      hasOwnTimeout && !Duration.isZero(settings.sendTimeout) ? settings.sendTimeout : undefined
     )
 
     const itemWithAdded = (
@@ -187,7 +193,7 @@ export const makeSender = Effect.fnUntraced(
       if (exit?._tag === "Success") {
         return itemFor(session, value, addProperties(fields ?? noFields, exit.value), encoded)
       }
-      // The caller may fill its buffer again while the properties are awaited.
+      // The caller may reuse its buffer while the properties are being computed.
       const held = Effect.mapEager(encoded, (payload) => protect({ payload, fields, alone: undefined }))
       return Effect.flatMapEager(held, (item) =>
         Effect.flatMap(added, (pairs) =>
@@ -203,12 +209,15 @@ export const makeSender = Effect.fnUntraced(
       item: Prepared,
       transaction: OpenTransaction | undefined
     ): Effect.Effect<SendReceipt, PulsarError.PulsarError> => {
-      if (transaction === undefined && isItem(item)) return submitOne(session.path, item)
-      const parts = new SendParts(1, session.path, ownTime, transaction)
+      if (transaction === undefined && isItem(item)) return submitOne(session.pipeline, item)
+      const parts = new SendParts(1, session.pipeline, hasOwnTimeout, transaction)
       return parts.put(0, item) ?? Effect.map(submit(parts), first)
     }
 
-    /** Runs in the caller's fiber. A message that can't join a batch at once resumes the caller with the rest of its way. */
+    /**
+     * Starts a single send in the caller's fiber. If it can't join a batch at once, the caller resumes with the effect
+     * that queues it.
+     */
     const beginSend = (
       value: A,
       sendOptions: SendOptions | undefined,
@@ -224,7 +233,7 @@ export const makeSender = Effect.fnUntraced(
       const item = added === undefined
         ? itemFor(session, value, fields, encode(value, kept))
         : itemWithAdded(session, value, fields, encode(value, kept), added)
-      if (transaction === undefined && isItem(item) && session.path.joinBatch(item, resume)) return
+      if (transaction === undefined && isItem(item) && session.pipeline.joinBatch(item, resume)) return
       resume(sendItem(session, item, transaction))
     }
 
@@ -283,9 +292,9 @@ export const makeSender = Effect.fnUntraced(
         }
         const session = sessionFor(fields, transaction)
         if (session instanceof PulsarError.PulsarError) return Effect.fail(session)
-        const feed = new ByteStreamSource(length)
+        const source = new ByteStreamSource(length)
         const itemWith = (fields: Fields | undefined): Effect.Effect<Item, PulsarError.PulsarError> => {
-          const item: Item = { payload: new Uint8Array(0), fields, alone: length, feed }
+          const item: Item = { payload: new Uint8Array(0), fields, alone: length, source }
           const tooLarge = session.entries.checkSize(length, fields, item)
           return tooLarge === undefined ? Exit.succeed(item) : Exit.fail(tooLarge)
         }
@@ -294,10 +303,13 @@ export const makeSender = Effect.fnUntraced(
           : Effect.flatMapEager(added, (pairs) => itemWith(addProperties(fields ?? noFields, pairs)))
         const exit = immediateExit(item)
         if (exit?._tag === "Failure") return Effect.failCause(exit.cause)
-        return whileReading(sendItem(session, exit?.value ?? item, transaction), stream, feed, session.settings.topic)
+        return whileReading(sendItem(session, exit?.value ?? item, transaction), stream, source, session.settings.topic)
       })
 
-    /** Every message with its partition, or the first failure, when nothing is sent. */
+    /**
+     * Prepares each message of a `sendAll` and chooses its partition. If one fails, returns that failure, and nothing
+     * is sent.
+     */
     const partsOf = (
       values: ReadonlyArray<A>,
       sendOptions: SendOptions | ((value: A, index: number) => SendOptions) | undefined,
@@ -305,8 +317,8 @@ export const makeSender = Effect.fnUntraced(
       added: AddedProperties | undefined,
       transaction: OpenTransaction | undefined
     ): SendParts | Exit.Exit<never, PulsarError.PulsarError> => {
-      const paths: Array<SendPath> | undefined = sessions.length === 1 ? undefined : new Array(values.length)
-      const parts = new SendParts(values.length, paths ?? sessions[0].path, ownTime, transaction)
+      const pipelines: Array<SendPipeline> | undefined = sessions.length === 1 ? undefined : new Array(values.length)
+      const parts = new SendParts(values.length, pipelines ?? sessions[0].pipeline, hasOwnTimeout, transaction)
       const common = typeof sendOptions === "function" ? undefined : fieldsOfSend(sendOptions)
       const encodeEach = values.length === 1 ? encode : encodeOneOfMany
       for (let i = 0; i < values.length; i++) {
@@ -315,7 +327,7 @@ export const makeSender = Effect.fnUntraced(
         if (fields instanceof PulsarError.PulsarError) return Exit.fail(fields)
         const session = sessionFor(fields, transaction)
         if (session instanceof PulsarError.PulsarError) return Exit.fail(session)
-        if (paths !== undefined) paths[i] = session.path
+        if (pipelines !== undefined) pipelines[i] = session.pipeline
         const encoded = encodeEach(values[i], kept)
         const failure = parts.put(
           i,
@@ -359,9 +371,9 @@ const prepare = (session: ProducerSession, bytes: Uint8Array | null, fields: Fie
     ? Exit.fail(PulsarError.make("send", new PulsarError.EncodeError({ message: transferred }), session.settings.topic))
     : session.entries.placement(bytes === null ? 0 : bytes.length, fields) === "batch"
     ? { payload: bytes, fields, alone: undefined, protection: undefined }
-    : prepareAlone(session, bytes, fields)
+    : prepareUnbatched(session, bytes, fields)
 
-const prepareAlone = (session: ProducerSession, bytes: Uint8Array | null, fields: Fields | undefined): Prepared => {
+const prepareUnbatched = (session: ProducerSession, bytes: Uint8Array | null, fields: Fields | undefined): Prepared => {
   const { settings } = session
   const size = bytes === null ? 0 : bytes.length
   const finish = (payload: Uint8Array | null): Prepared => {

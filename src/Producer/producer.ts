@@ -1,5 +1,5 @@
 /**
- * A producer as the application has it. A type only: `Producer.make` makes one.
+ * The public `Producer` interface. `Producer.make` implements it.
  */
 import type * as Effect from "effect/Effect"
 import type * as Sink from "effect/Sink"
@@ -10,56 +10,93 @@ import type { SendOptions, SendStreamOptions } from "./options.ts"
 import type { SendReceipt } from "./pipeline/pendingSend.ts"
 
 /**
+ * A producer that sends values of type `A` to one topic. Many fibers may use it at the same time.
+ *
  * @category models
- * @since 0.1.0
  */
 export interface Producer<A> {
+  /** The topic's full name. */
   readonly topic: string
-  /** Whether it is connected, and since when; on a partitioned topic all of its partitions together. */
+  /** The producer's connection state, combined over all partitions. */
   readonly connection: ConnectionState.Connection
-  /** The producer's name on the broker; on a partitioned topic that of its first partition. */
+  /** The producer's name on the broker. On a partitioned topic, its name on the first partition. */
   readonly name: string
   /**
-   * Sends one message, and succeeds with the broker's receipt for it. Sends made while others wait share a batch: run
-   * them concurrently, or use `sendAll` for values that are at hand. An interrupted send may still be stored.
+   * Sends one message, and succeeds with the broker's receipt. Concurrent sends share a batch, so run sends
+   * concurrently, or use `sendAll` for values that you already have. An interrupted send may still be stored.
+   *
+   * @example A message with a key and a property
+   * ```ts
+   * import type { Producer } from "effect-pulsar"
+   *
+   * const sendOrder = (producer: Producer.Producer<string>) =>
+   *   producer.send("order 17", { key: "customer-4", properties: { source: "shop" } })
+   * ```
    */
   readonly send: (value: A, options?: SendOptions) => Effect.Effect<SendReceipt, PulsarError.PulsarError>
   /**
-   * Sends many messages in order, the fast way: one suspension for all. Succeeds with their receipts, in the order of
-   * the values; fails with the first failure, when others may have been stored. The send timeout counts from what moved
-   * last.
+   * Sends many messages in order. It is the fastest way to send, because the caller suspends only once. Succeeds with
+   * the receipts in the order of the values. Fails with the first failure, and other messages may have been stored by
+   * then. The send timeout restarts whenever one of the messages makes progress.
+   *
+   * @example Each value with its own key
+   * ```ts
+   * import type { Producer } from "effect-pulsar"
+   *
+   * interface Order {
+   *   readonly customer: string
+   * }
+   *
+   * const sendOrders = (producer: Producer.Producer<Order>, orders: ReadonlyArray<Order>) =>
+   *   producer.sendAll(orders, (order) => ({ key: order.customer }))
+   * ```
    */
   readonly sendAll: (
     values: ReadonlyArray<A>,
     options?: SendOptions | ((value: A, index: number) => SendOptions)
   ) => Effect.Effect<ReadonlyArray<SendReceipt>, PulsarError.PulsarError>
   /**
-   * Sends one message whose bytes come from a stream of known length (a file), in chunks that leave as the bytes
-   * arrive: whatever the length, no more is held than what waits for receipts (12 MiB) and the next chunk. The bytes
-   * have to be what the topic's codec makes of a value. They are never compressed: the first chunk has to say how long the
-   * whole is.
+   * Sends one message from a stream of known length, such as a file. Each chunk is sent as soon as its bytes arrive.
+   * Memory holds only the chunks that await receipts (12 MiB) and the next chunk. The bytes must already be encoded as
+   * the topic's codec would encode them. They are never compressed, because the first chunk must state the total size.
    *
-   * Nothing else of this producer is sent meanwhile: other sends wait behind it, and their timeouts run. Give streams a
-   * producer of their own. The send timeout counts from what moved last, a receipt or bytes of the stream.
+   * The producer sends nothing else meanwhile: other sends wait, and their timeouts keep running. So give streams their
+   * own producer. The send timeout restarts with each receipt, and whenever the stream delivers bytes.
    *
-   * Needs `sending: "chunk"` or `"auto"` for more than an entry takes, and a persistent topic. Fails with the stream's
-   * own failure; with a `StreamError` when its length is not the one that was said; with a `MessageTooLargeError`
-   * above 2 GiB - 1 byte. A failure or an interrupt in the middle leaves the beginning of a message on the topic, which
-   * consumers drop as incomplete.
+   * It needs a persistent topic, and `sending: "chunk"` or `"auto"` for a message above the broker's size limit. It
+   * fails with the stream's own error, with a `StreamError` if the length differs from `length`, and with a
+   * `MessageTooLargeError` above 2 GiB - 1 byte. A failure or interruption midway leaves the first chunks on the topic,
+   * and consumers drop them as incomplete.
    *
-   * With a claim check the bytes are those of the codec inside. From its threshold on they are stored, however many, while
-   * other sends go on; then their claim is sent.
+   * With a claim check, the bytes must be encoded for the wrapped codec. A stream at or above the threshold is written
+   * to the store, whatever its size, while other sends continue. Then the message with its key is sent.
+   *
+   * @example Sending a file
+   * ```ts
+   * import { Effect, FileSystem } from "effect"
+   * import type { Producer } from "effect-pulsar"
+   *
+   * const sendFile = (producer: Producer.Producer<Uint8Array>, pipeline: string) =>
+   *   Effect.gen(function*() {
+   *     const fs = yield* FileSystem.FileSystem
+   *     const { size } = yield* fs.stat(pipeline)
+   *     return yield* producer.sendStream(fs.stream(pipeline), { length: Number(size) })
+   *   })
+   * ```
    */
   readonly sendStream: <E, R>(
     stream: Stream.Stream<Uint8Array, E, R>,
     options: SendStreamOptions
   ) => Effect.Effect<SendReceipt, PulsarError.PulsarError | E, R>
-  /** Sends everything that flows in, in its order; up to `maxPendingMessages` of it are under way. Ends with the first failure. */
+  /**
+   * A Sink that sends its input in order, with up to `maxPendingMessages` in flight. It fails with the first failed
+   * send.
+   */
   readonly sink: Sink.Sink<void, A, never, PulsarError.PulsarError>
-  /** Waits until everything that was sent before is settled. Fails when one of those sends fails meanwhile. */
+  /** Waits until all earlier sends have completed. Fails if one of them fails during the wait. */
   readonly flush: Effect.Effect<void, PulsarError.PulsarError>
-  /** The largest sequence id with a receipt, -1 before the first. */
+  /** The highest sequence id that the broker has confirmed, or -1 if there is none. */
   readonly lastSequenceId: Effect.Effect<number>
-  /** Messages that wait for their receipts. */
+  /** The number of messages that await their receipts. */
   readonly pendingMessages: Effect.Effect<number>
 }

@@ -1,14 +1,14 @@
 /**
- * Which partition a message goes to. Pure: the hash functions agree with the Java client bit for bit, so that both
- * send a key to the same partition; time and the random start come in.
+ * Chooses a message's partition. The hash functions match the Java client's bit for bit, so both clients send a key to
+ * the same partition. The caller supplies the time and the random start.
  */
 
-/** The hash functions that the Java client knows. */
+/** The hash function that maps a message key to a partition. Both are compatible with the Java client. */
 export type HashingScheme = "javaStringHash" | "murmur3"
 
 const positive = 0x7fffffff
 
-/** Java's `String.hashCode`, over UTF-16 units, without its sign. */
+/** Java's `String.hashCode` over UTF-16 code units, with the sign bit cleared. */
 export const javaStringHash = (key: string): number => {
   let hash = 0
   for (let i = 0; i < key.length; i++) hash = (Math.imul(hash, 31) + key.charCodeAt(i)) | 0
@@ -19,7 +19,7 @@ const rotate = (value: number, by: number): number => (value << by) | (value >>>
 
 const mix = (k: number): number => Math.imul(rotate(Math.imul(k, 0xcc9e2d51), 15), 0x1b873593)
 
-/** MurmurHash3 (32 bits, x86, seed 0) of bytes, without its sign. */
+/** MurmurHash3 (32 bits, x86, seed 0), with the sign bit cleared. */
 export const murmur3 = (bytes: Uint8Array): number => {
   let hash = 0
   const whole = bytes.length - (bytes.length % 4)
@@ -38,16 +38,17 @@ export const murmur3 = (bytes: Uint8Array): number => {
 
 const encoder = new TextEncoder()
 
-/** Java writes half a surrogate pair as a question mark, where JavaScript writes U+FFFD. */
+/** Encodes a key as Java does: a lone surrogate becomes a question mark, where JavaScript would write U+FFFD. */
 const utf8 = (key: string): Uint8Array => encoder.encode(key.isWellFormed() ? key : key.replace(/\p{Surrogate}/gu, "?"))
 
-/** The hash of a text key. */
+/** Hashes a text key with the given scheme. */
 export const hash = (scheme: HashingScheme, key: string): number =>
   scheme === "murmur3" ? murmur3(utf8(key)) : javaStringHash(key)
 
 /**
- * How keyless messages are spread: evenly in turn, or all to one partition that this producer drew once. A message
- * with a key goes where its hash says, whichever is chosen.
+ * How a producer chooses partitions. `"roundRobin"` spreads keyless messages evenly. `"single"` sends them all to one
+ * randomly chosen partition. With both, a message with a key goes to the partition of its hash. A function chooses the
+ * partition of every message.
  */
 export type Routing =
   | "roundRobin"
@@ -57,15 +58,18 @@ export type Routing =
 export interface Options {
   readonly routing: Routing
   readonly hashingScheme: HashingScheme
-  /** Keyless messages stay on a partition this long, so that they can share batches; 0: each message moves on. */
+  /**
+   * How long keyless messages stay on one partition, so that they share batches. With 0, each goes to the next
+   * partition.
+   */
   readonly switchMillis: number
-  /** Where to begin; a random number. */
+  /** A random number that selects the first partition. */
   readonly start: number
 }
 
 /**
- * A router over `partitions` partitions. `key` is the key as it travels; `now` in milliseconds. A function of the
- * user may throw or name a partition that isn't there: the caller has to look.
+ * Creates a router. It takes the key in its wire form, the number of partitions, and the time in milliseconds. The
+ * caller must handle a user's routing function that throws or returns an invalid partition.
  */
 export const make = (options: Options): (key: string | undefined, partitions: number, now: number) => number => {
   let counter = options.start

@@ -1,8 +1,8 @@
 /**
- * The schemas of one producer session: the one that it is created with, and those that single messages bring.
+ * The schemas of one producer session: the schema that it connects with, and those that individual messages carry.
  *
- * A version holds for one connection: the topic may count anew before the next. So a message names a `Registered`, whose
- * version is renewed with each connection.
+ * A schema version is valid for one connection only, because the topic's numbering may restart in between. So a message
+ * refers to a `Registered`, whose version is refreshed on each reconnect.
  */
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
@@ -12,8 +12,8 @@ import * as Backoff from "../Client/backoff.ts"
 import type { Connection } from "../Client/connection.ts"
 import { getOrCreateSchema, getSchema, noSchemaType, versionOf, withStoredEquivalent } from "../Client/schemas.ts"
 import type { SessionState } from "../Client/sessionState.ts"
-import type { AutoProduce } from "../Codec.ts"
 import { producerJudge } from "../Codec/compatibility.ts"
+import type { AutoProduce } from "../Codec/model.ts"
 import { headerConflictOf, headersOf } from "../Codec/registration.ts"
 import { fromWire, identityOf, type SchemaInfo, toWire } from "../Codec/schemaInfo.ts"
 import { immediateExit } from "../internal/immediateExit.ts"
@@ -39,9 +39,9 @@ export class ProducerSchemas {
   private readonly settings: Settings
   private readonly life: SessionState
   private readonly registered = new Map<string, Registered>()
-  /** Sends that wait for the same answer ask one after the other, so only the first asks the broker. */
+  /** Serializes schema requests, so that concurrent sends with the same new schema cause only one request. */
   private readonly turn = Semaphore.makeUnsafe(1)
-  /** The topic's schema, for a codec that has none of its own. */
+  /** The topic's latest known schema, for a codec that has no schema of its own. */
   private current: SchemaInfo | undefined
 
   constructor(settings: Settings, life: SessionState) {
@@ -49,14 +49,14 @@ export class ProducerSchemas {
     this.life = life
   }
 
-  /** Creates the producer with its schema, and renews the versions of messages that are under way. */
+  /** Creates the producer on the broker with its schema, and refreshes the schema versions of pending messages. */
   create(
     connection: Connection,
     hasSends: () => boolean,
     request: (schema: Schema | undefined) => Asking<BaseCommand>
   ): Asking<BaseCommand> {
     const { autoProduce, schema, topic } = this.settings
-    // The broker has the producer by then, and must not keep it after a failure.
+    // If a step after PRODUCER fails, close the producer, which the broker has already created.
     const leaveOnError = <A>(step: Asking<A>) => Effect.tapError(step, () => Effect.sync(() => this.life.leave()))
     if (autoProduce === undefined) {
       return Effect.tap(
@@ -66,7 +66,8 @@ export class ProducerSchemas {
       )
     }
     return Effect.gen({ self: this }, function*() {
-      // A reconnect must not change the meaning of the bytes that the application sends.
+      // With `encodedAs("topic")`, keep the schema across reconnects, so that the application's bytes keep their
+      // meaning.
       if (autoProduce.from === "message" || this.current === undefined) this.current = yield* this.latest(connection)
       const answer = yield* request(toWire(this.current))
       if (!hasSends()) this.registered.clear()
@@ -77,7 +78,7 @@ export class ProducerSchemas {
     })
   }
 
-  /** The schema of an encoded value, with its version. An `Exit` when the broker needn't be asked. */
+  /** Resolves the schema and version for an already encoded value. Returns an `Exit` if no broker request is needed. */
   forValue(value: unknown, autoProduce: AutoProduce): Asking<Registered> {
     if (autoProduce.from === "message") return this.register(autoProduce.schemaOf(value))
     const check = (schema: SchemaInfo | undefined) =>
@@ -123,13 +124,13 @@ export class ProducerSchemas {
     ).pipe(Effect.tap((version) => this.checkHeader(connection, schema, version)))
   }
 
-  /** Refuses a version whose readers would skip another number of bytes than the messages have in front. */
+  /** Rejects a schema version whose consumers would skip a header of a different length than this codec writes. */
   private checkHeader(connection: Connection, own: SchemaInfo | undefined, versionBytes: Uint8Array): Asking<void> {
     const { topic } = this.settings
     const version = versionOf(versionBytes)
     if (version === undefined || headersOf(own).length === 0) return Effect.void
     return getSchema(connection, topic, version).pipe(
-      // A producer needs no permission to read schemas.
+      // Skip the check if the schema is unreadable: a producer needs no permission to read schemas.
       Effect.catchIf(({ isRetryable }) => !isRetryable, () => Effect.undefined),
       Effect.flatMap((stored) => {
         const message = stored && headerConflictOf(own, fromWire(stored.schema))
@@ -153,13 +154,13 @@ export class ProducerSchemas {
     })
   }
 
-  /** Asks until the broker answers. The send timeout ends the wait. */
+  /** Retries a schema request until the broker answers. The send timeout limits the wait. */
   private ask<A>(question: (connection: Connection) => Asking<A>): Asking<A> {
     return this.turn.withPermit(Effect.gen({ self: this }, function*() {
       for (let attempt = 0;; attempt++) {
         const result = yield* Effect.result(question(yield* this.life.ready))
         if (result._tag === "Success") return result.success
-        // A broker also says "not found" of a topic that it has just unloaded.
+        // Retry "not found" too: a broker also reports it for a topic that it has just unloaded.
         if (!result.failure.isRetryable && result.failure.reason._tag !== "TopicNotFoundError") {
           return yield* result.failure
         }

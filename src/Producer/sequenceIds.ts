@@ -1,17 +1,17 @@
 /**
- * The sequence ids of one producer session: which were given, and which the broker has.
+ * The sequence ids of one producer session: which have been assigned, and which the broker has stored.
  */
 export class SequenceIds {
-  /** The id of the next message, unless its caller chose one. */
+  /** The sequence id for the next message, unless its sender chooses one. */
   next = -1
-  /** The largest id that has its receipt, -1 before. */
+  /** The highest sequence id that has a receipt, or -1 before the first. */
   last = -1
-  /** The largest id that the broker has for sure. */
+  /** The highest sequence id that the broker is known to have stored. */
   stored = -1
-  /** The first id that was given on the present connection. */
+  /** The first sequence id assigned on the current connection. Entries from this id on have never been resent. */
   neverResentFrom = 0
 
-  /** Goes on after `last`. `stored` is the last id that the broker has of this producer's name. */
+  /** Continues numbering after `last`. `stored` is the broker's last sequence id for this producer name. */
   startAt(last: number, stored: number): void {
     this.last = this.take(last)
     this.stored = stored

@@ -1,8 +1,8 @@
 /**
- * One producer on one topic or partition: its life on a connection. It creates the producer, hands receipts to the send
- * path, writes again what is pending on a new connection, and closes.
+ * A producer's session on one topic or partition. It creates the producer on the broker, passes receipts to the
+ * pipeline, resends pending entries after a reconnect, and closes the producer.
  *
- * Sends are taken whether it is on one or not. All that happens to a message is the send path's business.
+ * Sends are accepted even while it is disconnected. The pipeline handles everything that concerns single messages.
  */
 import type * as Clock from "effect/Clock"
 import * as Duration from "effect/Duration"
@@ -38,17 +38,17 @@ import type { PayloadEncryption } from "./encryption.ts"
 import { EntryWriter } from "./entryWriter.ts"
 import { isQuotaException, type Outage, whyNoReceipt } from "./failures.ts"
 import type { Settings } from "./options.ts"
-import { SendPath } from "./pipeline/pipeline.ts"
+import { SendPipeline } from "./pipeline/pipeline.ts"
 import { ProducerSchemas } from "./schemas.ts"
 
-/** How long `close` waits for receipts where the sends themselves may wait for ever. */
+/** How long `close` waits for receipts if the producer has no send timeout. */
 const longestClose = Duration.seconds(30)
 /**
- * After so long in the queue for exclusive access it goes there anew. A topic that is unloaded forgets its queue, and says
- * nothing (seen on 4.0.8): once the one that has the place ended, nobody would ever get it.
+ * A producer that waits for exclusive access queues again after this time. An unloaded topic silently forgets its queue
+ * (seen on 4.0.8), and no waiting producer would ever get access.
  */
-const queueAnewAfter = Duration.minutes(5)
-/** At a full quota, the least time between two attempts that waiting sends cause. */
+const requeueAfter = Duration.minutes(5)
+/** While the backlog quota is exceeded, the minimum time between the reconnects that waiting sends trigger. */
 const quotaPause = Duration.millis(250)
 
 const unknownAccessMode = ({ serverVersion }: Connection, topic: string): PulsarError.PulsarError => {
@@ -60,24 +60,24 @@ const unknownAccessMode = ({ serverVersion }: Connection, topic: string): Pulsar
 
 export class ProducerSession implements ProducerHandler {
   readonly settings: Settings
-  /** Messages on the wire: sizes, cuts, frames. */
+  /** Builds the entries and frames of this producer's messages. */
   readonly entries: EntryWriter
-  /** The messages and who waits for them. */
-  readonly path: SendPath
+  /** Holds this producer's messages from the send call to the receipt. */
+  readonly pipeline: SendPipeline
   private readonly clock: Clock.Clock
   private readonly lookup: Lookup
-  /** Where it is open, if it is. Sends are taken also when it isn't. */
+  /** The session's connection state. Sends are accepted even while the session is not open. */
   readonly life: SessionState
   readonly schemas: ProducerSchemas
   private epoch = 0
   private topicEpoch: Long | undefined
   private opened = false
-  /** From a switch of clusters until the producer is open on the new one. */
+  /** True from a cluster switch until the producer is open on the new cluster. */
   private isSwitching = false
   private timer: Fiber.Fiber<void> | undefined
   private readonly runFork: (effect: Effect.Effect<void>) => Fiber.Fiber<void>
   private outage: Outage | undefined
-  /** A refusal has ended the producer, and the broker is being asked for its cause. */
+  /** Whether a fatal send error has arrived, and the broker is being asked if the topic was migrated. */
   private isEnding = false
 
   constructor(
@@ -96,8 +96,8 @@ export class ProducerSession implements ProducerHandler {
     this.lookup = deps.lookup
     this.runFork = deps.runFork
     this.entries = new EntryWriter(settings, () => this.clock.currentTimeMillisUnsafe(), deps.encryption)
-    const onWritable = () => this.path.resending.writable()
-    this.path = new SendPath({
+    const onWritable = () => this.pipeline.resending.writable()
+    this.pipeline = new SendPipeline({
       settings,
       budget: deps.budget,
       entries: this.entries,
@@ -119,7 +119,7 @@ export class ProducerSession implements ProducerHandler {
     this.schemas = new ProducerSchemas(settings, this.life)
   }
 
-  /** The name the broker knows this producer by; empty until the first connection. */
+  /** The producer's name on the broker. It is empty until the first connection. */
   get name(): string {
     return this.entries.producerName
   }
@@ -133,7 +133,9 @@ export class ProducerSession implements ProducerHandler {
   onReceipt(receipt: CommandSendReceipt): void {
     const { messageId } = receipt
     const isDuplicate = messageId == null || Uint64.isMax(messageId.ledgerId)
-    if (this.path.receipts.onReceipt(Uint64.toNumber(receipt.sequenceId), isDuplicate ? undefined : messageId)) return
+    if (this.pipeline.receipts.onReceipt(Uint64.toNumber(receipt.sequenceId), isDuplicate ? undefined : messageId)) {
+      return
+    }
     this.life.connection?.die(this.error(
       new PulsarError.ProtocolError({
         message: "a receipt skipped a message that was sent before; reconnecting to send it again"
@@ -143,8 +145,8 @@ export class ProducerSession implements ProducerHandler {
 
   onSendError(command: CommandSendError): void {
     const error = this.error(ServerError.toMessageReason(command.error, command.message))
-    if (ServerError.ofMessage(error) === "ends") return this.endWith(error)
-    if (this.path.receipts.onRefusal(Uint64.toNumber(command.sequenceId), command.error, error)) return
+    if (ServerError.sendErrorOutcome(error) === "ends") return this.endWith(error)
+    if (this.pipeline.receipts.onRefusal(Uint64.toNumber(command.sequenceId), command.error, error)) return
     this.life.lose({ error })
   }
 
@@ -156,7 +158,7 @@ export class ProducerSession implements ProducerHandler {
     this.runFork(Effect.map(explainRefusal(connection, refusal), (error) => this.fail(error)))
   }
 
-  /** The end: nothing can be sent any more, and every caller hears why. */
+  /** Fails the producer permanently: all pending and later sends fail with this error. */
   fail(error: PulsarError.PulsarError): void {
     if (this.life.isClosed) return
     this.life.fail(error)
@@ -164,9 +166,9 @@ export class ProducerSession implements ProducerHandler {
   }
 
   private giveUp(error: PulsarError.PulsarError): void {
-    this.path.fail(error)
+    this.pipeline.fail(error)
     this.timer?.interruptUnsafe()
-    this.path.run()
+    this.pipeline.run()
   }
 
   // ---- connection ----------------------------------------------------------------------------------------------
@@ -184,27 +186,30 @@ export class ProducerSession implements ProducerHandler {
     this.life.lose({ error })
   }
 
-  /** Keeps the cause of the latest outage, for the sends that time out. */
+  /** Records the cause of the latest outage, for the error text of sends that time out. */
   onState(change: Change): void {
     if (change._tag === "Reconnecting") this.outage = { error: change.error, until: Infinity }
     else if (this.outage?.until === Infinity) this.outage = { ...this.outage, until: monotonicMillis(this.clock) }
   }
 
-  /** Only the broker knows when a full quota has room again. So a send doesn't wait for the backoff to ask. */
+  /**
+   * Ends the reconnect backoff when a send is waiting on a full backlog quota. Only a new attempt shows if the quota
+   * has cleared.
+   */
   untilWanted(failure: PulsarError.PulsarError): Effect.Effect<void> {
     if (!isQuotaException(failure)) return Effect.never
-    return Effect.asVoid(Effect.repeat(Effect.sleep(quotaPause), { until: () => this.path.hasSends }))
+    return Effect.asVoid(Effect.repeat(Effect.sleep(quotaPause), { until: () => this.pipeline.hasSends }))
   }
 
-  /** Forgets what holds on the old cluster only. The session has no connection now. */
+  /** Drops the state that is valid only on the old cluster. The session has no connection at this point. */
   onSwitch(): void {
     this.topicEpoch = undefined
     this.isSwitching = this.opened
-    if (this.settings.onSwitch === "fail") this.path.failAll(this.switched("the old cluster may have the message"))
-    else {this.path.resending.leaveCluster(
+    if (this.settings.onSwitch === "fail") this.pipeline.failAll(this.switched("the old cluster may have the message"))
+    else {this.pipeline.resending.leaveCluster(
         this.switched("the beginning of the stream is on the old cluster, so send it again")
       )}
-    this.path.run()
+    this.pipeline.run()
   }
 
   private switched(consequence: string): PulsarError.PulsarError {
@@ -212,14 +217,19 @@ export class ProducerSession implements ProducerHandler {
     return this.error(new PulsarError.ConnectionError({ message }))
   }
 
-  /** An earlier run under this name may have counted further on the new cluster, which would drop our next messages. */
+  /**
+   * Skips the sequence ids that an earlier producer of this name used on the new cluster. Deduplication would drop
+   * them.
+   */
   private skipUsedIds(last: number): void {
-    if (last <= this.path.sequenceIds.last || this.settings.initialSequenceId !== undefined) return
-    this.path.failAll(this.switched("that cluster's deduplication knows the sequence id, so send the message again"))
-    this.path.sequenceIds.startAt(last, last)
+    if (last <= this.pipeline.sequenceIds.last || this.settings.initialSequenceId !== undefined) return
+    this.pipeline.failAll(
+      this.switched("that cluster's deduplication knows the sequence id, so send the message again")
+    )
+    this.pipeline.sequenceIds.startAt(last, last)
   }
 
-  /** Creates the producer on a connection, and sends again what is pending. See `SessionState.open`. */
+  /** Creates the producer on a connection, and resends the pending entries. See `SessionState.open`. */
   attach(connection: Connection, within: Duration.Duration): Effect.Effect<boolean, PulsarError.PulsarError> {
     const { accessMode, encrypted, initialSubscription, name, producerId, properties, topic } = this.settings
     const { ExclusiveWithFencing, Shared, WaitForExclusive } = pulsar.proto.ProducerAccessMode
@@ -235,7 +245,7 @@ export class ProducerSession implements ProducerHandler {
           requestId,
           epoch: this.epoch++,
           producerAccessMode: accessMode,
-          // Any producer may be used in a transaction later.
+          // Always enable transactions, because any producer may be used in one later.
           txnEnabled: true,
           metadata: properties,
           schema,
@@ -248,36 +258,36 @@ export class ProducerSession implements ProducerHandler {
           ...(this.topicEpoch === undefined ? undefined : { topicEpoch: this.topicEpoch })
         }
       }), within)
-    const created = this.schemas.create(connection, () => this.path.hasSends, create).pipe(
+    const created = this.schemas.create(connection, () => this.pipeline.hasSends, create).pipe(
       Effect.mapError((error) => {
         if (!this.opened || !ServerError.isFencedByName(error, this.name)) return error
         const { message } = error.reason
         return PulsarError.make(error.operation, new PulsarError.BusyError({ message, holder: "producer" }), topic)
       }),
       Effect.tap(({ producerSuccess }) => {
-        // Without an epoch the broker has made a shared producer, and others can write beside it.
+        // Without a topic epoch, the broker has ignored the access mode and created a shared producer.
         if (accessMode === Shared || Object.hasOwn(producerSuccess!, "topicEpoch")) return Effect.void
         this.life.leave()
         return Effect.fail(unknownAccessMode(connection, topic))
       }),
       Effect.map((answer) => this.onCreated(connection, answer))
     )
-    const queueAnew = Effect.flatMap(Effect.sleep(queueAnewAfter), () => {
+    const requeue = Effect.flatMap(Effect.sleep(requeueAfter), () => {
       this.life.lose({ error: undefined, onPurpose: true })
       return Effect.never
     })
     const isQueued = accessMode === WaitForExclusive
-    return this.life.open(connection, isQueued ? Effect.raceFirst(created, queueAnew) : created, () => {
-      // First what is pending, then what may be sent meanwhile.
-      this.path.resending.writeAll()
-      this.path.run()
+    return this.life.open(connection, isQueued ? Effect.raceFirst(created, requeue) : created, () => {
+      // Resend the pending entries before admitting new sends, to keep their order.
+      this.pipeline.resending.writeAll()
+      this.pipeline.run()
     }).pipe(
       Effect.tapError((error) =>
         Effect.sync(() => {
           if (!isQuotaException(error)) return
-          // Waiting sends fail with it; later sends, too, until there is room.
-          this.path.failAll(this.error(error.reason))
-          this.path.run()
+          // Fail the waiting sends with the quota error. Later sends fail at the next attempt, until the quota clears.
+          this.pipeline.failAll(this.error(error.reason))
+          this.pipeline.run()
         })
       )
     )
@@ -291,29 +301,29 @@ export class ProducerSession implements ProducerHandler {
     if (!this.opened) {
       this.opened = true
       const last = Uint64.toNumber(success.lastSequenceId)
-      this.path.sequenceIds.startAt(this.settings.initialSequenceId ?? last, last)
+      this.pipeline.sequenceIds.startAt(this.settings.initialSequenceId ?? last, last)
     }
     if (this.isSwitching) this.skipUsedIds(Uint64.toNumber(success.lastSequenceId))
     this.isSwitching = false
-    this.path.receipts.deduplicatesChunks = BrokerVersion.deduplicatesChunks(connection.serverVersion)
-    this.path.resending.limitTo(connection.maxMessageSize)
+    this.pipeline.receipts.deduplicatesChunks = BrokerVersion.deduplicatesChunks(connection.serverVersion)
+    this.pipeline.resending.limitTo(connection.maxMessageSize)
   }
 
   // ---- close ---------------------------------------------------------------------------------------------------
 
   /**
-   * No new sends; what is in hand gets its receipt, or the send timeout's time to get it, on this connection or another;
-   * then the broker is told, and whoever still waits hears that the producer is closed. With nothing in hand it waits
-   * for nothing.
+   * Closes the producer. It rejects new sends, and waits up to the send timeout for outstanding receipts, also across a
+   * reconnect. Then it closes the producer on the broker, and fails the remaining sends. Without pending sends it
+   * doesn't wait.
    */
   readonly close: Effect.Effect<void> = Effect.suspend(() => {
     if (this.life.isClosed) return Effect.void
     const closed = this.error(new PulsarError.AlreadyClosedError({ message: "the producer is closed" }))
-    this.path.refuse(closed)
+    this.pipeline.refuse(closed)
     const { sendTimeout } = this.settings
     return Effect.andThen(
       Effect.raceFirst(
-        Effect.ignore(this.path.flush),
+        Effect.ignore(this.pipeline.flush),
         Effect.sleep(Duration.isZero(sendTimeout) ? longestClose : sendTimeout)
       ),
       Effect.suspend(() => {
@@ -325,13 +335,13 @@ export class ProducerSession implements ProducerHandler {
     )
   })
 
-  /** Looks for sends that are too old, as long as the scope is open. */
+  /** Periodically fails the sends that have timed out, until the scope closes. */
   readonly sweeper: Effect.Effect<void, never, Scope.Scope> = Effect.suspend(() => {
     const timeout = Duration.toMillis(this.settings.sendTimeout)
     if (timeout === 0) return Effect.void
     const interval = Math.min(1000, Math.max(10, timeout / 8))
     return Effect.asVoid(Effect.forkScoped(
-      Effect.forever(Effect.andThen(Effect.sleep(interval), Effect.sync(() => this.path.sweep())))
+      Effect.forever(Effect.andThen(Effect.sleep(interval), Effect.sync(() => this.pipeline.sweep())))
     ))
   })
 }

@@ -1,6 +1,5 @@
 /**
- * The sessions of a producer, one on each partition: opened together, joined by those of new partitions, and closed
- * together.
+ * The sessions of a producer, one per partition. They are opened and closed together, and new partitions add sessions.
  *
  * No message passes through here; `prepareMessage.ts` chooses a session for each.
  */
@@ -21,14 +20,16 @@ import type { Checked } from "./options.ts"
 import { ProducerSession } from "./session.ts"
 
 export const openSessions = Effect.fnUntraced(
-  function*({ dedicatedConnection, partitionUpdateInterval: updateInterval, sealing, ...settings }: Checked) {
+  function*(
+    { dedicatedConnection, partitionUpdateInterval: updateInterval, encryptionSettings, ...settings }: Checked
+  ) {
     const { internals } = yield* PulsarClient
     const clock = yield* Clock.Clock
     const runFork = Effect.runForkWith(yield* Effect.context<never>())
     const emit = yield* emitter
     const instance = uuidV4()
     const board = yield* ConnectionState.board({ canIdle: false })
-    const encryption = sealing && (yield* makePayloadEncryption(sealing, settings.topic, emit))
+    const encryption = encryptionSettings && (yield* makePayloadEncryption(encryptionSettings, settings.topic, emit))
 
     const deadline = yield* Supervisor.deadlineIn(internals.operationTimeout)
     const partitions = settings.partition >= 0 ? 0 : yield* Supervisor.retryCreate(
@@ -45,14 +46,15 @@ export const openSessions = Effect.fnUntraced(
       )
 
     const owner = dedicatedConnection ? yield* internals.clusters.newOwner : undefined
-    // All partitions live in one scope, and are closed together before it: each may wait for its receipts, and none takes
-    // sends while another is at it. One that is only being made is known, too: the broker may have it already.
+    // Close all partitions concurrently before their shared scope: each may wait for receipts, and none may accept
+    // sends meanwhile. `begun` includes sessions that are still opening, because the broker may have created them
+    // already.
     const parts = yield* Scope.make()
     const begun = new Set<ProducerSession>()
     const closing = Effect.forEach(begun, (session) => session.close, { concurrency: "unbounded", discard: true })
-    const sayWhy = Effect.sleep("1 second").pipe(
+    const warnIfSlow = Effect.sleep("1 second").pipe(
       Effect.andThen(Effect.suspend(() => {
-        const pending = [...begun].reduce((sum, { path }) => sum + path.pendingMessages, 0)
+        const pending = [...begun].reduce((sum, { pipeline }) => sum + pipeline.pendingMessages, 0)
         return Effect.logWarning(`${settings.topic}: closing waits for the receipts of messages under way: ${pending}`)
       })),
       Effect.andThen(Effect.never),
@@ -60,7 +62,7 @@ export const openSessions = Effect.fnUntraced(
     )
     yield* Effect.addFinalizer((exit) =>
       Effect.andThen(
-        internals.ending(Effect.raceFirst(closing, sayWhy)),
+        internals.ending(Effect.raceFirst(closing, warnIfSlow)),
         Scope.close(parts, exit)
       )
     )
@@ -105,9 +107,9 @@ export const openSessions = Effect.fnUntraced(
             : Partitions.guardOf(internals.lookup, session.settings, Math.max(partitions, partition + 1)),
           fail: (error) => error.reason._tag === "TopicNotFoundError" ? onDeleted(error) : session.fail(error)
         })
-        const lastSequenceId = session.path.sequenceIds.last
+        const lastSequenceId = session.pipeline.sequenceIds.last
         if (lastSequenceId >= Number.MAX_SAFE_INTEGER) {
-          // The next one would be the same number, and the broker would drop every message as a duplicate.
+          // Beyond this number the next id would be the same, and the broker would drop every message as a duplicate.
           const message =
             `the last sequence id of producer ${session.name} is ${lastSequenceId}, and this client counts to ` +
             `${Number.MAX_SAFE_INTEGER} only; choose another name`

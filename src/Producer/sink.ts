@@ -1,6 +1,6 @@
 /**
- * Sends what flows in, in its order, and several arrays at the same time: a stream of effects gives its values one by one, and
- * each alone would wait for a round trip.
+ * The producer's Sink. It sends its input in order, with several arrays in flight. A stream of effects emits values one
+ * by one, and each would otherwise wait for a full round trip.
  */
 import * as Arr from "effect/Array"
 import * as Effect from "effect/Effect"
@@ -10,7 +10,7 @@ import * as Sink from "effect/Sink"
 import * as Stream from "effect/Stream"
 import type { PulsarError } from "../PulsarError.ts"
 
-/** `atOnce` is how many messages may be under way. The first failure ends it. */
+/** Creates a Sink with at most `atOnce` messages in flight. It fails with the first failed send. */
 export const make = <A>(
   sendAll: (values: ReadonlyArray<A>) => Effect.Effect<unknown, PulsarError>,
   atOnce: number
@@ -22,10 +22,10 @@ export const make = <A>(
       const send = (some: ReadonlyArray<A>) =>
         Effect.andThen(
           room.take(some.length),
-          // What failed keeps its room, so that the end of the rest isn't taken for the end of all.
+          // A failed send keeps its permits, so that the final wait for all permits can't complete as a success.
           FiberSet.run(sending, Effect.tap(sendAll(some), room.release(some.length)))
         )
-      // There are always two halves, so that the next one is there when the first has its receipts.
+      // Send at most half the limit at once, so that one half is in flight while the other gets its receipts.
       const half = Math.ceil(atOnce / 2)
       const all = Stream.runForEachArray(
         values,

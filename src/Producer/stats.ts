@@ -1,23 +1,26 @@
 /**
- * The counts of a send path, as plain numbers: they are read when somebody looks at the metrics, and a message costs
- * nothing but an addition.
+ * The counters of a pipeline, as plain numbers. Metrics read them on demand, so a message costs only an addition.
  */
 import type { PulsarError } from "../PulsarError.ts"
 
 export class SendStats {
-  /** Messages with a receipt. */
+  /** The number of messages that have received a receipt. */
   receipts = 0
-  /** Confirmed messages that the broker had already. */
+  /** The number of confirmed messages that the broker reported as duplicates. */
   deduplicated = 0
-  /** Entries that were written again on a new connection. */
+  /** The number of entries that were resent on a new connection. */
   resent = 0
-  /** Messages that failed, by reason; not those that were turned away before they came into the line for what they are. */
+  /**
+   * The number of failed messages by reason. It omits messages that were rejected as invalid before they were queued.
+   */
   readonly failures = new Map<PulsarError["reason"]["_tag"], number>()
-  /** Called when a reason is counted for the first time. */
+  /** Called when a failure reason is counted for the first time. */
   onNewReason: ((reason: PulsarError["reason"]["_tag"]) => void) | undefined
-  /** Called for each failure. */
+  /** Called with the reason whenever messages fail. */
   onFailure: ((reason: PulsarError["reason"]["_tag"]) => void) | undefined
-  /** Called once an entry: the messages in it, and how long the oldest took from its send to its receipt. */
+  /**
+   * Called once per confirmed entry, with its number of messages and its oldest message's time from send to receipt.
+   */
   onEntry: ((messages: number, millis: number) => void) | undefined
 
   failed(error: PulsarError, messages: number): void {

@@ -1,5 +1,6 @@
 /**
- * Fits a producer's codec to the topic before the producer is created: a codec may write by the topic's definition.
+ * Adapts a producer's codec to the topic before the producer is created, because a codec may encode with the topic's
+ * definition.
  */
 import * as Effect from "effect/Effect"
 import { fetchSchemas } from "../Client/storedSchemas.ts"
@@ -17,7 +18,8 @@ const codecFor = Effect.fnUntraced(function*<A>(topic: string, codec: Codec<A>) 
   const { internals } = yield* PulsarClient
   const decide = (count: number) =>
     fetchSchemas(internals, topic, count).pipe(
-      // A codec with a definition of its own needs no permission to read schemas, and may be the one to make the topic.
+      // Go on without schemas: the topic may not exist yet, and a codec with its own definition needs no permission to
+      // read them.
       Effect.catchIf(
         ({ reason }) =>
           reason._tag === "TopicNotFoundError" ||
@@ -38,12 +40,12 @@ const codecFor = Effect.fnUntraced(function*<A>(topic: string, codec: Codec<A>) 
   return fitted
 })
 
-/** The same options, with the codec that the producer writes by. */
+/** Returns the producer's options with the codec adapted to the topic's schema. */
 export const withTopicDefinition = <O extends { readonly topic: Topic<any> }>(
   options: O
 ): Effect.Effect<O, PulsarError.PulsarError, PulsarClient> => {
   const { topic } = options
-  // The check of the options has the words for a wrong topic.
+  // Pass an invalid topic through: the validation of the options reports it.
   const name = topic?.codec?.encode !== undefined && dependsOnTopic(topic.codec)
     ? TopicName.parse(topic.name)
     : undefined

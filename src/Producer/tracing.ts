@@ -1,5 +1,5 @@
 /**
- * The spans of a producer: one for each call, whose context travels with the messages.
+ * A producer's spans: one per call, whose context is sent with the messages.
  */
 import * as Effect from "effect/Effect"
 import type * as Tracer from "effect/Tracer"
@@ -9,7 +9,10 @@ import { attributesOf, parentOf, parentProperty, propertiesOf, withErrorType } f
 import type { SendOptions } from "./options.ts"
 import type { Producer } from "./producer.ts"
 
-/** A message that has a context already, such as a forwarded one, keeps it. The span links to that context. */
+/**
+ * Adds the span's context to messages. A message that already has one, such as a forwarded message, keeps it, and the
+ * span links to it.
+ */
 const carrierOf = (span: Tracer.Span): Carry => {
   const context = propertiesOf(span)
   const linked = new Set<string>()
@@ -26,11 +29,11 @@ const carrierOf = (span: Tracer.Span): Carry => {
   }
 }
 
-/** Adds the context of a span to what a message is sent with. */
+/** Adds a span's context to a message's send options. */
 type Carry = <O extends SendOptions>(options: O | undefined) => O
 type Calls<A> = Pick<Producer<A>, "send" | "sendAll" | "sendStream">
 
-/** The same calls, each in a span. */
+/** Wraps `send`, `sendAll` and `sendStream` so that each call runs in a span. */
 export const traceSends = <A>(
   topic: string,
   serviceUrl: () => string,
@@ -47,7 +50,7 @@ export const traceSends = <A>(
     })
   return {
     send: (value, options) => inSpan((carry) => send(value, carry(options))),
-    // One for all of them: they are one call, and mostly one command.
+    // One span covers all values: they are one call, and usually one SEND command.
     sendAll: (values, options) =>
       inSpan(
         (carry) =>

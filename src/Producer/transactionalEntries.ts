@@ -1,9 +1,9 @@
 /**
- * The entries that one send path has written in transactions: which are on their way to the broker, and which are stored
- * exactly once.
+ * Tracks the entries that one pipeline has written in transactions: which are in flight, and which are stored exactly
+ * once.
  *
- * The send path forgets an entry whose send has failed, although the frame may still arrive. This record does not, because
- * a transaction must not end before that frame. Entries outside transactions are never kept here.
+ * The pipeline forgets an entry whose send has failed, although its frame may still reach the broker. This record keeps
+ * it, because a transaction must not end before that frame arrives. Non-transactional entries are not tracked.
  */
 import * as Effect from "effect/Effect"
 import { callUserCode } from "../internal/callUserCode.ts"
@@ -14,34 +14,34 @@ import type { Entry } from "./entryWriter.ts"
 import type { SendGroup } from "./pipeline/pendingSend.ts"
 import { isOf } from "./unconfirmedEntries.ts"
 
-/** The send path, as far as a transaction needs it. */
-interface Path {
+/** The part of the pipeline that a transaction needs. */
+interface Pipeline {
   readonly topic: string
   readonly flush: Effect.Effect<void, PulsarError>
   withdraw(transaction: OpenTransaction, error: PulsarError): void
 }
 
-/** One transaction's part of a send path. */
+/** The sends of one transaction in one pipeline. */
 class TransactionSends implements SendParticipant {
   readonly groups = new Set<SendGroup>()
-  /** The written entries without a receipt, each with the number of its writes. */
+  /** The written entries that have no receipt, each with the number of times it was written. */
   readonly writes = new Map<Entry, number>()
-  /** The frames without an answer. */
+  /** The number of written frames that the broker has not answered. */
   inFlight = 0
   onQuiet: (() => void) | undefined
   private readonly transaction: OpenTransaction
-  private readonly path: Path
+  private readonly pipeline: Pipeline
 
-  constructor(transaction: OpenTransaction, path: Path) {
+  constructor(transaction: OpenTransaction, pipeline: Pipeline) {
     this.transaction = transaction
-    this.path = path
+    this.pipeline = pipeline
   }
 
   readonly settle = Effect.map(
-    Effect.suspend(() => this.groups.size === 0 ? Effect.void : Effect.ignore(this.path.flush)),
+    Effect.suspend(() => this.groups.size === 0 ? Effect.void : Effect.ignore(this.pipeline.flush)),
     () => {
       if (this.writes.size === 0) return
-      this.transaction.doom("disconnected", `a message to ${this.path.topic} was written and got no receipt`)
+      this.transaction.doom("disconnected", `a message to ${this.pipeline.topic} was written and got no receipt`)
     }
   )
 
@@ -51,33 +51,36 @@ class TransactionSends implements SendParticipant {
   })
 
   withdraw(error: PulsarError): void {
-    if (this.groups.size > 0) this.path.withdraw(this.transaction, error)
+    if (this.groups.size > 0) this.pipeline.withdraw(this.transaction, error)
   }
 }
 
 export class TransactionalEntries {
-  private readonly path: Path
+  private readonly pipeline: Pipeline
   private readonly inFlight = new Fifo<Entry>()
 
-  constructor(path: Path) {
-    this.path = path
+  constructor(pipeline: Pipeline) {
+    this.pipeline = pipeline
   }
 
-  /** A group becomes a part of a transaction. Returns the error when the transaction has ended meanwhile. */
+  /** Adds a send group to a transaction. Returns an error if the transaction has already ended. */
   join(group: SendGroup, transaction: OpenTransaction): PulsarError | undefined {
-    if (!transaction.isOpen) return transaction.endedError("send", this.path.topic)
-    if (!transaction.sends.has(this)) transaction.sends.set(this, new TransactionSends(transaction, this.path))
+    if (!transaction.isOpen) return transaction.endedError("send", this.pipeline.topic)
+    if (!transaction.sends.has(this)) transaction.sends.set(this, new TransactionSends(transaction, this.pipeline))
     group.transaction = transaction
     this.sendsOf(transaction).groups.add(group)
     return undefined
   }
 
-  /** Nothing of the group is under way any more. */
+  /** Removes a group from its transaction once none of its messages is pending. */
   onGroupEnded(group: SendGroup): void {
     if (group.transaction !== undefined) this.sendsOf(group.transaction).groups.delete(group)
   }
 
-  /** Writes an entry. One whose transaction is over holds the line up until the abort withdraws it. */
+  /**
+   * Writes an entry, and tracks it if it is transactional. An entry of an ended transaction blocks later entries until
+   * the abort withdraws it.
+   */
   write(entry: Entry, write: (frame: Entry["frame"]) => boolean): boolean {
     const { frame, transaction } = entry
     if (transaction === undefined) return write(frame)
@@ -89,7 +92,7 @@ export class TransactionalEntries {
     return true
   }
 
-  /** The broker has answered a frame, with a receipt or an error. */
+  /** Marks a frame as answered, whether by a receipt or by an error. */
   onAnswer(sequenceId: number, isOutOfTurn: boolean): void {
     const first = this.inFlight.peek()
     if (first === undefined) return
@@ -99,27 +102,32 @@ export class TransactionalEntries {
     for (const entry of this.inFlight.filter((other) => other !== found)) this.arrived(entry)
   }
 
-  /** The broker has made the producer anew, or the producer has ended: earlier frames are not stored any more. */
+  /** Called when the producer reconnects or ends. Frames written before that can no longer reach the topic. */
   onSessionEnded(): void {
     for (const entry of this.inFlight.clear()) this.arrived(entry)
   }
 
-  /** An entry has its receipt. `isNew`: the broker has stored this write, and not dropped it as a duplicate. */
+  /**
+   * Aborts the transaction if a receipt shows that its entry may be stored twice or was dropped. `isNew` is false for a
+   * duplicate.
+   */
   onReceipt(entry: Entry, isNew: boolean): void {
     const { transaction } = entry
     if (transaction === undefined) return
     const { writes } = this.sendsOf(transaction)
     const isRepeated = writes.get(entry) !== 1
     writes.delete(entry)
-    const message = `a message to ${this.path.topic}`
+    const message = `a message to ${this.pipeline.topic}`
     if (isNew && isRepeated) {
       transaction.doom("disconnected", `${message} was written again after a reconnect, and may be stored twice`)
-    } else if (!isNew && (!isRepeated || entry.damaged === true || entry.outgoing?.damaged === true)) {
+    } else if (!isNew && (!isRepeated || entry.damaged === true || entry.unbatched?.damaged === true)) {
       transaction.doom("duplicate", `deduplication dropped ${message}; check the producer's name and initialSequenceId`)
     }
   }
 
-  /** The broker has refused an entry. An earlier write of it may be stored all the same. */
+  /**
+   * Forgets an entry that the broker rejected, unless it was written more than once: an earlier write may be stored.
+   */
   onRefused(entry: Entry): void {
     const writes = entry.transaction && this.sendsOf(entry.transaction).writes
     if (writes?.get(entry) === 1) writes.delete(entry)
@@ -128,7 +136,7 @@ export class TransactionalEntries {
   private arrived({ transaction }: Entry): void {
     const sends = this.sendsOf(transaction!)
     const { onQuiet } = sends
-    // Later, because the send path is in the middle of a change.
+    // Call back in a microtask, because the pipeline is in the middle of a state change.
     if (--sends.inFlight === 0 && onQuiet !== undefined) queueMicrotask(() => callUserCode(onQuiet))
   }
 

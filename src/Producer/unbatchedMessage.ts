@@ -1,8 +1,8 @@
 /**
- * A message that travels by itself, not in a batch: whole, or in chunks. How far it has been written and what has been
- * received is all here; the send path does the writing.
+ * A message that is not batched, and is sent whole or in chunks. It tracks which chunks are written and which are
+ * confirmed; the pipeline does the writing.
  *
- * Its bytes are at hand, or come from a stream while it is written (`feed`).
+ * Its bytes are either in memory, or come from a stream (`source`) while it is written.
  */
 import * as ChunkSplitter from "../Chunking/chunkSplitter.ts"
 import type { DataKey } from "../Encryption/dataKey.ts"
@@ -11,36 +11,39 @@ import type { MessageMetadataInput } from "../Protocol/PulsarApiGenerated.js"
 import type { ByteStreamSource } from "./byteStream.ts"
 import { type Item, payloadOf, type SendGroup, type SendReceipt } from "./pipeline/pendingSend.ts"
 
-export class OwnEntryMessage {
+export class UnbatchedMessage {
   readonly group: SendGroup
   readonly index: number
   readonly item: Item
-  /** Where the bytes come from, when they are not at hand. */
-  readonly feed: ByteStreamSource | undefined
-  /** The whole message's bytes, as they travel. */
+  /** The source of a streamed message's bytes. Undefined if the payload is in memory. */
+  readonly source: ByteStreamSource | undefined
+  /** The size of the whole payload, after compression. */
   readonly size: number
   readonly sequenceId: number
   readonly uuid: string
   /** The message's metadata without the chunk fields. */
   readonly metadata: MessageMetadataInput
-  /** The data key of the whole message, whatever key comes after it; its metadata knows the recipients. */
+  /**
+   * The data key for all chunks of this message, even if the producer renews its key meanwhile. The metadata lists its
+   * recipients.
+   */
   readonly dataKey: DataKey | undefined
-  /** Payload bytes of a chunk; the whole payload's when it goes whole. */
+  /** The payload bytes per chunk. For a message that isn't chunked, the whole payload size. */
   chunkSize = 0
   numChunks = 1
-  /** The next chunk to write. */
+  /** The id of the next chunk to write. */
   next = 0
-  /** The entries of the chunks that have their receipt. */
+  /** The entry ids of the confirmed chunks. */
   readonly entries: Array<MessageId.EntryId> = []
-  /** The chunks that have their receipt; one that says "deduplicated" names no entry. */
+  /** The number of confirmed chunks, including deduplicated ones, which have no entry id. */
   settledChunks = 0
-  /** The broker has the message already, under the same sequence id. */
+  /** Whether the broker reported the message as a duplicate of its sequence id. */
   isDuplicate = false
-  /** The producer gave it a new sequence id and has written it once only, so it can't be a duplicate. */
+  /** Whether the message has a fresh sequence id and was written only once, so that it can't really be a duplicate. */
   isFirstTry = false
-  /** The broker got a chunk of it damaged once, and refused it. */
+  /** Whether the broker has rejected one of this message's chunks for a bad checksum. */
   damaged = false
-  /** No chunk of it is written any more, and its receipts mean nothing. */
+  /** Whether the message was abandoned: no more chunks are written, and its receipts are ignored. */
   dropped = false
 
   constructor(
@@ -55,8 +58,8 @@ export class OwnEntryMessage {
     this.group = group
     this.index = index
     this.item = item
-    this.feed = item.feed
-    this.size = item.feed?.length ?? payloadOf(item).length
+    this.source = item.source
+    this.size = item.source?.length ?? payloadOf(item).length
     this.sequenceId = sequenceId
     this.uuid = uuid
     this.metadata = metadata
@@ -67,14 +70,14 @@ export class OwnEntryMessage {
     return this.numChunks > 1
   }
 
-  /** Every chunk is in the pending queue or settled. */
+  /** Whether every chunk is pending or confirmed. */
   get isWritten(): boolean {
     return this.next === this.numChunks
   }
 
-  /** Some of its bytes have not come yet, and only its caller can bring them. */
+  /** Whether the message still needs bytes from its caller's stream. */
   get isIncomplete(): boolean {
-    return this.feed !== undefined && !this.feed.ended
+    return this.source !== undefined && !this.source.ended
   }
 
   /** The next chunk's size in bytes. */
@@ -83,15 +86,15 @@ export class OwnEntryMessage {
     return end - start
   }
 
-  /** Whether the next chunk's bytes are here. */
+  /** Whether the next chunk's bytes are available. */
   get hasNext(): boolean {
-    return this.feed === undefined || this.feed.has(this.nextSize)
+    return this.source === undefined || this.source.has(this.nextSize)
   }
 
-  /** The next chunk's bytes, and one on. */
+  /** Returns the next chunk's bytes, and advances to the following chunk. */
   takeNext(): Uint8Array {
     const { end, start } = ChunkSplitter.chunkRange(this.next++, this.size, this.chunkSize)
-    return this.feed === undefined ? payloadOf(this.item).subarray(start, end) : this.feed.take(end - start)
+    return this.source === undefined ? payloadOf(this.item).subarray(start, end) : this.source.take(end - start)
   }
 
   forgetReceipts(): void {
@@ -100,7 +103,7 @@ export class OwnEntryMessage {
     this.isDuplicate = false
   }
 
-  /** The caller's receipt, when every chunk has its receipt. */
+  /** Builds the message's receipt, once every chunk is confirmed. */
   receipt(partition: number): SendReceipt {
     const last = this.entries[this.entries.length - 1]
     return this.isDuplicate || last === undefined

@@ -1,44 +1,45 @@
 /**
- * The entries of one producer that wait for their receipts, oldest first, and which of them are written. Receipts and time
- * come in, what they settle comes out.
+ * The pending queue: a producer's entries that await receipts, oldest first, and which of them are written. It matches
+ * receipts and timeouts to entries.
  *
- * Receipts are matched strictly in order: all chunks of a message share a sequence id, so an id alone does not say
- * which entry is meant (protocol/wire.md 1.5 tells what brokers send).
+ * Receipts are matched strictly in order. All chunks of a message share a sequence id, so an id alone doesn't identify
+ * an entry (see docs/protocol.md#receipts).
  */
 import { Fifo } from "../internal/fifo.ts"
 
-/** An entry, as far as the queue needs it. */
+/** The part of an entry that the pending queue needs. */
 export interface Pending {
   readonly sequenceId: number
   /** The last sequence id of a batch; the same as `sequenceId` otherwise. */
   readonly highestSequenceId: number
   /**
-   * When the oldest message in it was sent, or got on, in milliseconds. No getter: V8 makes the getter of an object literal in
-   * the old generation, where it would keep all receipts until the next full collection.
+   * The earliest time of last progress among the entry's messages, in milliseconds. It is a function, not a getter: V8
+   * allocates an object literal's getter in the old generation, where it would retain all receipts until a full
+   * collection.
    */
-  readonly movedAt: () => number
-  /** The connection that it was written on last, by its number. */
+  readonly progressedAt: () => number
+  /** The number of the connection on which the entry was last written. */
   writtenOn?: number
 }
 
-/** The meaning of a receipt. */
+/** The result of matching a receipt to the pending queue. */
 export type ReceiptOutcome<E> =
-  /** It settles the oldest entry, which has left the queue. */
+  /** The receipt confirms this entry, which has been removed from the queue. */
   | { readonly _tag: "Completed"; readonly entry: E }
-  /** It is for an entry that was given up. */
+  /** The receipt is for an entry that has already failed or timed out. */
   | { readonly _tag: "Late" }
-  /** It skips the oldest entry: something was lost on the way. Reconnect and send everything again. */
+  /** The receipt skips the oldest entry, so something was lost. The producer must reconnect and resend everything. */
   | { readonly _tag: "LostOrder" }
 
 export class UnconfirmedEntries<E extends Pending> {
   private readonly entries = new Fifo<E>()
   private readonly writeEntry: (entry: E) => boolean
-  /** Counts the connections. */
+  /** The number of the current connection, which grows with each reconnect. */
   private connection = 0
-  /** An entry was not taken: nothing that comes after it is written before it. */
-  private isHeldUp = false
+  /** Whether the connection refused an entry. Later entries must not be written before that one. */
+  private isBlocked = false
 
-  /** `writeEntry` writes one, if there is a connection that takes it; whether there is. */
+  /** `writeEntry` writes an entry, and returns false if there is no connection that accepts it. */
   constructor(writeEntry: (entry: E) => boolean) {
     this.writeEntry = writeEntry
   }
@@ -51,41 +52,41 @@ export class UnconfirmedEntries<E extends Pending> {
     return this.entries.peek()
   }
 
-  /** Adds an entry, and writes it when those before it are written. */
+  /** Appends an entry, and writes it unless an earlier entry is still unwritten. */
   push(entry: E): void {
     this.entries.push(entry)
-    if (!this.isHeldUp) this.take(entry)
+    if (!this.isBlocked) this.take(entry)
   }
 
   private take(entry: E): void {
     if (this.writeEntry(entry)) entry.writtenOn = this.connection
-    else this.isHeldUp = true
+    else this.isBlocked = true
   }
 
-  /** Writes what isn't written yet, as far as it is taken. Returns how many entries were written for another time. */
+  /** Writes the unwritten entries in order, until the connection refuses one. Returns how many of them were resends. */
   write(): number {
-    this.isHeldUp = false
+    this.isBlocked = false
     let again = 0
     for (const entry of this.entries) {
       const { writtenOn } = entry
       if (writtenOn === this.connection) continue
       this.take(entry)
-      if (this.isHeldUp) break
+      if (this.isBlocked) break
       if (writtenOn !== undefined) again++
     }
     return again
   }
 
-  /** Writes everything on a new connection, as `write` does. */
+  /** Resends all entries on a new connection, and returns the number of resends. */
   rewrite(): number {
     this.connection++
     return this.write()
   }
 
   /**
-   * A receipt for a sequence id. A broker that drops a duplicate says so at once, ahead of the receipts of what it is
-   * still storing. So one that `isOutOfTurn` belongs to the entry of that id wherever it is; of a message's chunks, to the
-   * last, the only one that is compared.
+   * Matches a receipt to an entry. A broker reports a duplicate at once, ahead of the receipts for entries that it is
+   * still storing. So a receipt that `isOutOfTurn` matches its entry anywhere in the queue. For a chunked message that
+   * is the last chunk, the only one that deduplicates.
    */
   receipt(sequenceId: number, isOutOfTurn = false): ReceiptOutcome<E> {
     if (isOutOfTurn) {
@@ -95,7 +96,7 @@ export class UnconfirmedEntries<E extends Pending> {
         else if (found !== undefined) break
       }
       if (found === undefined) return { _tag: "Late" }
-      // Many may come in a row, when a source is read again.
+      // Removing the head is the cheap case. Many duplicates may come in a row when an application replays its source.
       if (found === this.entries.peek()) this.entries.shift()
       else this.entries.filter((entry) => entry !== found)
       return { _tag: "Completed", entry: found }
@@ -109,23 +110,24 @@ export class UnconfirmedEntries<E extends Pending> {
     return { _tag: sequenceId < head.sequenceId ? "Late" : "LostOrder" }
   }
 
-  /** The entries that go by this id: one, or several chunks of a message. */
+  /** The pending entries with this sequence id: one entry, or several chunks of a message. */
   named(sequenceId: number): Array<E> {
     const named: Array<E> = []
     for (const entry of this.entries) if (isOf(entry, sequenceId)) named.push(entry)
     return named
   }
 
-  /** Removes what got on at `deadline` for the last time, or before. */
+  /** Removes and returns the entries that have made no progress since `deadline`. */
   expire(deadline: number): Array<E> {
-    // Ages need not rise along the queue: a message that moves gets younger, a batch is as old as its oldest one.
+    // Check every entry, because ages aren't sorted: progress resets a message's age, and a batch is as old as its
+    // oldest message.
     let some = false
-    for (const entry of this.entries) some ||= entry.movedAt() <= deadline
+    for (const entry of this.entries) some ||= entry.progressedAt() <= deadline
     if (!some) return []
-    return this.entries.filter((entry) => entry.movedAt() > deadline)
+    return this.entries.filter((entry) => entry.progressedAt() > deadline)
   }
 
-  /** Removes what `drop` says. */
+  /** Removes and returns the entries for which `drop` is true. */
   remove(drop: (entry: E) => boolean): Array<E> {
     return this.entries.filter((entry) => !drop(entry))
   }
@@ -139,6 +141,6 @@ export class UnconfirmedEntries<E extends Pending> {
   }
 }
 
-/** A SEND_ERROR names a batch by its last id, and so does the C++ broker proxy. */
+/** Whether a sequence id names this entry. SEND_ERROR and the C++ broker proxy name a batch by its last id. */
 export const isOf = (entry: Pending, sequenceId: number): boolean =>
   sequenceId === entry.sequenceId || sequenceId === entry.highestSequenceId

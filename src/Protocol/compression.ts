@@ -21,7 +21,7 @@ import * as JsFallbacks from "./jsFallbacks.ts"
 import * as NativePackages from "./nativePackages.ts"
 import { pulsar } from "./PulsarApiGenerated.js"
 
-/** The names of the codecs. */
+/** The compression algorithms for message payloads. */
 export type CompressionType = "none" | "lz4" | "zlib" | "zstd" | "snappy"
 
 const types: ReadonlyArray<CompressionType> = ["none", "lz4", "zlib", "zstd", "snappy"]

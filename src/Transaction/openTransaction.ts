@@ -54,7 +54,7 @@ export class OpenTransaction implements Closable {
   readonly id: TransactionId
   readonly name: string
   readonly gate: PartitionGate
-  /** The participants, by their send path or consumer session. */
+  /** The participants, by their producer pipeline or consumer session. */
   readonly sends = new Map<object, SendParticipant>()
   readonly acks = new Map<object, AckParticipant>()
   readonly afterCommit: Array<Effect.Effect<unknown>> = []

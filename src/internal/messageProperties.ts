@@ -12,7 +12,6 @@ import type { Properties } from "./properties.ts"
  * of `send`, `sendAll` or `sendStream`, with the caller's services. If it fails, that call fails with an `EncodeError`.
  *
  * @category models
- * @since 0.1.0
  */
 export type MessageProperties =
   | Readonly<Record<string, string>>

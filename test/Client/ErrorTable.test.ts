@@ -24,7 +24,7 @@ describe("docs/errors.md", () => {
     ({ code, create, later, tag }) => {
       const error = PulsarError.make("createProducer", ServerError.toReason(code, ""))
       assert.strictEqual(error.reason._tag, tag)
-      assert.deepStrictEqual(ServerError.lineOf(error), { create, reconnect: later })
+      assert.deepStrictEqual(ServerError.retryPolicyOf(error), { create, reconnect: later })
     }
   )
 
@@ -45,7 +45,7 @@ describe("docs/errors.md", () => {
       said,
       reasons.map((reason, i) => {
         const isHandshake = i === 2 || i === 4
-        const line = ServerError.lineOf(PulsarError.make(isHandshake ? "connect" : "lookup", reason))
+        const line = ServerError.retryPolicyOf(PulsarError.make(isHandshake ? "connect" : "lookup", reason))
         return [isHandshake, reason._tag, line.create, line.reconnect]
       })
     )

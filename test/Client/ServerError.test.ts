@@ -44,7 +44,7 @@ describe("ServerError", () => {
     for (const code of [26, 99, -1, 2147483647]) {
       const error = errorOf(code, "")
       assert.deepInclude(error.reason, { _tag: "ServerError", code, message: `unknown error ${code}` })
-      assert.deepStrictEqual(ServerError.lineOf(error), { create: "again", reconnect: "again" })
+      assert.deepStrictEqual(ServerError.retryPolicyOf(error), { create: "again", reconnect: "again" })
     }
   })
 
@@ -53,7 +53,7 @@ describe("ServerError", () => {
     "The broker 'localhost:8080' does not have 'nowhere' listener configured."
   ])("a missing listener fails at once, and names the option: %s", (text) => {
     const error = errorOf(6, text)
-    assert.deepStrictEqual([error.reason._tag, ServerError.lineOf(error).create], ["NotAllowedError", "fails"])
+    assert.deepStrictEqual([error.reason._tag, ServerError.retryPolicyOf(error).create], ["NotAllowedError", "fails"])
     assert.include(error.message, "option listenerName")
   })
 
@@ -65,7 +65,7 @@ describe("ServerError", () => {
   it("A message's refusal ends the producer, fails that message, or is no matter of the message", () => {
     const ways = Object.entries(pulsar.proto.ServerError).map(([name, code]) => [
       name,
-      ServerError.ofMessage(PulsarError.make("send", ServerError.toMessageReason(code, "")))
+      ServerError.sendErrorOutcome(PulsarError.make("send", ServerError.toMessageReason(code, "")))
     ])
     assert.deepStrictEqual(ways.filter(([, way]) => way === "ends").map(([name]) => name), [
       "TopicTerminatedError",

@@ -1,6 +1,6 @@
 import { assert, describe, it } from "@effect/vitest"
 import * as Schema from "effect/Schema"
-import { BatchContainer, movedAtOf } from "../../src/Producer/batch.ts"
+import { BatchContainer, progressedAtOf } from "../../src/Producer/batch.ts"
 import { CallGroup, type Fields } from "../../src/Producer/pipeline/pendingSend.ts"
 import { readBatch } from "../../src/Protocol/batchView.ts"
 import { filled } from "../support/producing.ts"
@@ -77,11 +77,11 @@ describe("BatchContainer", () => {
     container.add(group([1], undefined, 500), 0, 0)
     container.add(group([1], undefined, 300), 0, 1)
     container.add(many, 0, 2)
-    assert.strictEqual(container.movedAt, 100)
+    assert.strictEqual(container.progressedAt, 100)
     const { ranges } = container.take()!
     // Of several messages that were sent together, one got on.
-    many.movedAt = 400
-    assert.strictEqual(movedAtOf(ranges), 300)
+    many.progressedAt = 400
+    assert.strictEqual(progressedAtOf(ranges), 300)
     assert.isUndefined(container.take())
   })
 })

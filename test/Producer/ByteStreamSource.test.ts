@@ -18,69 +18,69 @@ describe("ByteStreamSource", () => {
     restartAfter: Schema.Int.check(Schema.isBetween({ minimum: 0, maximum: 6 }))
   }, ({ cuts, length, pieces, restartAfter }) => {
     const bytes = noise(length)
-    const feed = new ByteStreamSource(length)
+    const source = new ByteStreamSource(length)
     let given = 0
     const give = () => {
-      while (feed.isWanted && given < length) {
+      while (source.isWanted && given < length) {
         // The buffer is used again, as some streams do.
         const piece = new Uint8Array(bytes.subarray(given, given + pieces[given % pieces.length]))
-        const count = feed.push(piece)
+        const count = source.push(piece)
         piece.fill(0)
         if (count === 0) break
         given += count
       }
-      if (given === length && feed.isWanted) feed.ended = true
+      if (given === length && source.isWanted) source.ended = true
     }
     let taken: Array<Uint8Array> = []
     let out = 0
     let restarted = false
     for (let i = 0; out < length || taken.length === 0; i++) {
       const chunk = Math.min(cuts[i % cuts.length], length - out)
-      if (!feed.has(chunk)) {
-        feed.want(chunk)
-        const held = feed.size
+      if (!source.has(chunk)) {
+        source.want(chunk)
+        const held = source.size
         give()
-        assert.isAtMost(feed.size, Math.max(held, chunk))
+        assert.isAtMost(source.size, Math.max(held, chunk))
       }
-      assert.isTrue(feed.has(chunk))
-      taken.push(feed.take(chunk))
+      assert.isTrue(source.has(chunk))
+      taken.push(source.take(chunk))
       out += chunk
       if (!restarted && taken.length === restartAfter) {
         restarted = true
-        feed.putBack(taken)
-        assert.strictEqual(feed.size, out)
+        source.putBack(taken)
+        assert.strictEqual(source.size, out)
         taken = []
         out = 0
       }
       if (length === 0) break
     }
     assert.strictEqual(Buffer.compare(Buffer.concat(taken), bytes), 0)
-    assert.strictEqual(feed.size, 0)
+    assert.strictEqual(source.size, 0)
   }, { arbitrary: { runs: 500 } })
 
   it("the last bytes are not given out before the stream has ended", () => {
-    const feed = new ByteStreamSource(10)
-    assert.isFalse(feed.isWanted)
-    feed.want(6)
-    assert.strictEqual(feed.push(noise(10)), 6)
-    assert.isFalse(feed.isWanted)
-    assert.isTrue(feed.has(6))
-    feed.take(6)
-    feed.want(4)
-    assert.strictEqual(feed.push(noise(4)), 4)
-    assert.isTrue(feed.isWanted)
-    assert.isFalse(feed.has(4))
-    feed.ended = true
-    assert.isTrue(feed.has(4))
+    const source = new ByteStreamSource(10)
+    assert.isFalse(source.isWanted)
+    source.want(6)
+    assert.strictEqual(source.push(noise(10)), 6)
+    assert.isFalse(source.isWanted)
+    assert.isTrue(source.has(6))
+    source.take(6)
+    source.want(4)
+    assert.strictEqual(source.push(noise(4)), 4)
+    assert.isTrue(source.isWanted)
+    assert.isFalse(source.has(4))
+    source.ended = true
+    assert.isTrue(source.has(4))
   })
 
   it("nothing is a message, too, when its stream has ended", () => {
-    const feed = new ByteStreamSource(0)
-    feed.want(0)
-    assert.isTrue(feed.isWanted)
-    assert.isFalse(feed.has(0))
-    feed.ended = true
-    assert.isTrue(feed.has(0))
-    assert.strictEqual(feed.take(0).length, 0)
+    const source = new ByteStreamSource(0)
+    source.want(0)
+    assert.isTrue(source.isWanted)
+    assert.isFalse(source.has(0))
+    source.ended = true
+    assert.isTrue(source.has(0))
+    assert.strictEqual(source.take(0).length, 0)
   })
 })

@@ -133,10 +133,10 @@ const histories = (
       assert.isTrue(Exit.isExit(exit))
       if (Exit.isSuccess(exit)) assert.strictEqual(exit.value.filter((it) => it !== undefined).length, items.length)
     }
-    const { path } = session
-    const group = path.enter(items.length, resume)
-    caller.abandon = () => path.abandon(group)
-    const encoded = (fails: boolean) => fails ? path.giveUp(group, failed) : path.ready(group, items)
+    const { pipeline } = session
+    const group = pipeline.enter(items.length, resume)
+    caller.abandon = () => pipeline.abandon(group)
+    const encoded = (fails: boolean) => fails ? pipeline.giveUp(group, failed) : pipeline.ready(group, items)
     if (isEncoded) encoded(false)
     else encoding.push(encoded)
   }
@@ -144,7 +144,7 @@ const histories = (
   const sendSingly = (size: number, again: boolean) => {
     // Nobody tells the path of an interruption: it answers all the same, and Effect drops the answer.
     const caller: Caller = { heard: 0, interrupted: false, abandon: () => void (caller.interrupted = false) }
-    const hasJoined = session.path.joinBatch(item(size), (effect) => {
+    const hasJoined = session.pipeline.joinBatch(item(size), (effect) => {
       caller.heard++
       const exit = effect as Exit.Exit<SendReceipt, PulsarError.PulsarError>
       if (Exit.isFailure(exit)) return
@@ -171,21 +171,21 @@ const histories = (
     fields: fieldsOf(size),
     alone: session.entries.placement(size, undefined) === "alone" ? size : undefined
   })
-  const feeds: Array<ByteStreamSource> = []
+  const sources: Array<ByteStreamSource> = []
   /** What a stream gives when it has so many bytes, as far as they are wanted; then its end. */
-  const give = (feed: ByteStreamSource, bytes: number) => {
-    for (let left = bytes; left > 0 && feed.room > 0;) {
-      left -= feed.push(filled(Math.min(left, 1500)))
-      feed.onProgress?.()
+  const give = (source: ByteStreamSource, bytes: number) => {
+    for (let left = bytes; left > 0 && source.room > 0;) {
+      left -= source.push(filled(Math.min(left, 1500)))
+      source.onProgress?.()
     }
-    if (feed.isWanted && feed.received === feed.length && !feed.ended) {
-      feed.ended = true
-      feed.onProgress?.()
+    if (source.isWanted && source.received === source.length && !source.ended) {
+      source.ended = true
+      source.onProgress?.()
     }
   }
   const failed = PulsarError.make("send", new PulsarError.StreamError({ message: "x", length: 1, received: 0 }))
   const check = (step: string) => {
-    const books = session.path.inventory
+    const books = session.pipeline.inventory
     assert.strictEqual(books.places, books.placed, `places after ${step}`)
     assert.strictEqual(budget.used, books.bytes + others, `bytes after ${step}`)
     assert.strictEqual(books.window, books.windowed, `window after ${step}`)
@@ -233,22 +233,22 @@ const histories = (
         }
         break
       case "sendStream": {
-        const feed = new ByteStreamSource(step.length)
-        const streamed = { payload: filled(0), fields: undefined, alone: step.length, feed }
+        const source = new ByteStreamSource(step.length)
+        const streamed = { payload: filled(0), fields: undefined, alone: step.length, source }
         if (session.entries.checkSize(step.length, undefined, streamed) === undefined) {
-          feeds.push(feed)
+          sources.push(source)
           send([streamed])
         }
         break
       }
       case "streamed":
-        for (const feed of feeds) give(feed, step.bytes)
+        for (const source of sources) give(source, step.bytes)
         break
       case "streamFails": {
-        const feed = feeds.find(({ isWanted }) => isWanted)
-        if (feed !== undefined) {
-          feed.error = failed
-          feed.onProgress?.()
+        const source = sources.find(({ isWanted }) => isWanted)
+        if (source !== undefined) {
+          source.error = failed
+          source.onProgress?.()
         }
         break
       }
@@ -286,7 +286,7 @@ const histories = (
         break
       case "time":
         now.millis += step.seconds * 1000
-        session.path.sweep()
+        session.pipeline.sweep()
         break
       case "interrupt": {
         const caller = callers[step.which]
@@ -300,7 +300,7 @@ const histories = (
         linger()
         break
       case "flush":
-        Effect.runFork(Effect.ignore(session.path.flush))
+        Effect.runFork(Effect.ignore(session.pipeline.flush))
         break
       case "other": {
         const before = others
@@ -321,13 +321,13 @@ const histories = (
   session.onConnectionLost(lost)
   const good = connection = connect(20_000)
   for (const encoded of encoding) encoded(false)
-  for (let i = 0; i < 2000 && session.path.inventory.places + session.path.inventory.waiting > 0; i++) {
+  for (let i = 0; i < 2000 && session.pipeline.inventory.places + session.pipeline.inventory.waiting > 0; i++) {
     linger()
-    for (const feed of feeds) give(feed, 25_000)
+    for (const source of sources) give(source, 25_000)
     good.receipt()
   }
   check("the end")
-  assert.deepStrictEqual(session.path.inventory, {
+  assert.deepStrictEqual(session.pipeline.inventory, {
     places: 0,
     placed: 0,
     bytes: 0,

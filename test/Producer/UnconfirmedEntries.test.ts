@@ -2,10 +2,10 @@ import { assert, describe, it } from "@effect/vitest"
 import * as Schema from "effect/Schema"
 import { type Pending, UnconfirmedEntries } from "../../src/Producer/unconfirmedEntries.ts"
 
-const entry = (sequenceId: number, highestSequenceId = sequenceId, movedAt = 0): Pending => ({
+const entry = (sequenceId: number, highestSequenceId = sequenceId, progressedAt = 0): Pending => ({
   sequenceId,
   highestSequenceId,
-  movedAt: () => movedAt
+  progressedAt: () => progressedAt
 })
 
 describe("UnconfirmedEntries", () => {
@@ -49,8 +49,8 @@ describe("UnconfirmedEntries", () => {
     const queue = new UnconfirmedEntries<Pending>(() => true)
     for (const since of [5, 1, 3, 9]) queue.push(entry(since, since, since))
     assert.deepStrictEqual(queue.expire(0), [])
-    assert.deepStrictEqual(queue.expire(3).map(({ movedAt }) => movedAt()), [1, 3])
-    assert.deepStrictEqual([...queue].map(({ movedAt }) => movedAt()), [5, 9])
+    assert.deepStrictEqual(queue.expire(3).map(({ progressedAt }) => progressedAt()), [1, 3])
+    assert.deepStrictEqual([...queue].map(({ progressedAt }) => progressedAt()), [5, 9])
   })
 
   it("an entry that isn't taken is written later, in its turn, and once a connection", () => {
@@ -109,8 +109,11 @@ describe("UnconfirmedEntries", () => {
           model.shift()
         } else assert.strictEqual(outcome._tag, head === undefined || id < head.sequenceId ? "Late" : "LostOrder")
       } else if ("expire" in one) {
-        assert.deepStrictEqual(queue.expire(one.expire), model.filter(({ movedAt }) => movedAt() <= one.expire))
-        model = model.filter(({ movedAt }) => movedAt() > one.expire)
+        assert.deepStrictEqual(
+          queue.expire(one.expire),
+          model.filter(({ progressedAt }) => progressedAt() <= one.expire)
+        )
+        model = model.filter(({ progressedAt }) => progressedAt() > one.expire)
       } else {
         const drop = ({ sequenceId }: Pending) => sequenceId % one.remove === 0
         assert.deepStrictEqual(queue.remove(drop), model.filter(drop))

@@ -218,13 +218,13 @@ export class FakeConnection {
 
 /** Sends messages that are encoded already. Returns what an interrupted caller runs. */
 export const submit = (
-  { path }: ProducerSession,
+  { pipeline }: ProducerSession,
   items: ReadonlyArray<Item>,
   resume: (effect: Effect.Effect<ReadonlyArray<SendReceipt>, PulsarError>) => void
 ): () => void => {
-  const group = path.enter(items.length, resume)
-  path.ready(group, [...items])
-  return () => path.abandon(group)
+  const group = pipeline.enter(items.length, resume)
+  pipeline.ready(group, [...items])
+  return () => pipeline.abandon(group)
 }
 
 /** A session with its clock in `now.millis`. */

@@ -1,15 +1,15 @@
 /**
- * The room that one producer's messages take until they have their receipts: places in its queue, bytes of the client's
- * memory, and a window of chunks on their way. Mutable, one a producer.
+ * Accounts for the capacity that a producer's messages hold until their receipts: queue slots, bytes of the client's
+ * memory budget, and the window of chunks in flight.
  *
- * It makes nobody wait, and knows no message. Memory is shared: what is free goes back at the beginning of a turn of the send
- * path, and other producers, who may do anything then, are woken at its end.
+ * It only counts, and never blocks. The memory budget is shared with other producers. Freed bytes are returned at the
+ * start of a pipeline turn. Waiting producers are woken at its end, when it is safe to run their code.
  */
 import type { MemoryBudget, Waiter } from "../../Client/memoryBudget.ts"
 import { QueueFullError } from "../../PulsarError.ts"
 import type { Entry } from "../entryWriter.ts"
 import type { Settings } from "../options.ts"
-import type { OwnEntryMessage } from "../unbatchedMessage.ts"
+import type { UnbatchedMessage } from "../unbatchedMessage.ts"
 import type { Item } from "./pendingSend.ts"
 
 export class SendLimits {
@@ -19,66 +19,71 @@ export class SendLimits {
   private readonly settings: Pick<Settings, "maxPendingMessages" | "chunkWindow" | "streamWindow">
   private readonly budget: MemoryBudget
   private readonly waiter: Waiter
-  /** Whether there was no memory in this turn, or the last one. */
-  isShort = false
+  /** Whether a memory reservation failed in the current or the latest pipeline turn. */
+  lacksMemory = false
 
-  /** `onMemory` is called when there may be memory after there was none. */
+  /** `onMemory` is called when memory may be available after a failed reservation. */
   constructor(settings: SendLimits["settings"], budget: MemoryBudget, onMemory: () => void) {
     this.settings = settings
     this.budget = budget
     this.waiter = { wake: onMemory }
   }
 
-  /** Messages that have a place. */
+  /** The number of messages that hold a queue slot. */
   get places(): number {
     return this.taken
   }
 
-  /** Bytes of chunks on their way. */
+  /** The bytes of the chunks in flight. */
   get windowed(): number {
     return this.inWindow
   }
 
-  /** Bytes that go back to the budget with the next turn. */
+  /** The freed bytes that return to the memory budget in the next pipeline turn. */
   get freed(): number {
     return this.toGiveBack
   }
 
-  // ---- a turn of the send path ---------------------------------------------------------------------------------
+  // ---- a turn of the pipeline ----------------------------------------------------------------------------------
 
   beginTurn(): void {
     const bytes = this.toGiveBack
     this.toGiveBack = 0
     if (bytes > 0) this.budget.release(bytes)
-    this.isShort = false
+    this.lacksMemory = false
   }
 
-  /** A producer that wants no memory any more doesn't stand in the way of others. */
+  /**
+   * Leaves the memory budget's queue if this producer needs no more memory, so that it doesn't block other producers.
+   */
   endTurn(): void {
-    if (!this.isShort) this.budget.cancel(this.waiter)
+    if (!this.lacksMemory) this.budget.cancel(this.waiter)
     this.budget.wake()
   }
 
-  // ---- taken and given back ------------------------------------------------------------------------------------
+  // ---- reserving and releasing capacity ------------------------------------------------------------------------
 
-  get hasPlace(): boolean {
+  get hasSlot(): boolean {
     const { maxPendingMessages } = this.settings
     return maxPendingMessages === 0 || this.taken < maxPendingMessages
   }
 
-  takePlace(): void {
+  takeSlot(): void {
     this.taken++
   }
 
-  /** So many messages are settled, or dropped. */
+  /** Frees the queue slots of `count` messages that were confirmed, failed or dropped. */
   leave(count: number): void {
     this.taken -= count
   }
 
-  /** Takes memory. Without any it stands in line for it, until a turn ends in which none was wanted. */
+  /**
+   * Reserves memory. On failure the producer waits in the budget's queue, until a turn ends without a failed
+   * reservation.
+   */
   takeMemory(bytes: number): boolean {
     const taken = this.budget.take(this.waiter, bytes)
-    if (!taken) this.isShort = true
+    if (!taken) this.lacksMemory = true
     return taken
   }
 
@@ -86,66 +91,71 @@ export class SendLimits {
     this.toGiveBack += bytes
   }
 
-  /** Whether so many bytes of a message may be on their way, too. One that goes whole needs no window. */
-  hasWindow({ feed, isChunked }: OwnEntryMessage, bytes: number): boolean {
+  /** Whether the chunk window has capacity for `bytes` more of this message. An unchunked message needs no window. */
+  hasWindow({ source, isChunked }: UnbatchedMessage, bytes: number): boolean {
     const { chunkWindow, streamWindow } = this.settings
     return !isChunked || this.inWindow === 0 ||
-      this.inWindow + bytes <= (feed === undefined ? chunkWindow : streamWindow)
+      this.inWindow + bytes <= (source === undefined ? chunkWindow : streamWindow)
   }
 
-  /** An entry is on its way. Its memory was taken before. */
+  /** Counts an entry against the chunk window. Its memory was reserved earlier. */
   hold({ windowed }: Entry): void {
     this.inWindow += windowed
   }
 
-  /** It isn't any more. The places are its messages', who `leave` by themselves. */
+  /** Frees an entry's window and memory. Its messages' queue slots are freed separately, by `leave`. */
   release({ bytes, windowed }: Entry): void {
     this.inWindow -= windowed
     this.toGiveBack += bytes
   }
 
-  // ---- refused -------------------------------------------------------------------------------------------------
-  // With `onQueueFull: "fail"` what is sent together is taken whole or not at all; but what is larger than a limit is taken
-  // when nothing is in front of it, and goes bit by bit.
+  // ---- rejecting sends -----------------------------------------------------------------------------------------
+  // With `onQueueFull: "fail"`, the messages of one call are accepted all or none. A call that is larger than a limit is
+  // accepted when nothing is ahead of it, and is then sent in parts.
 
-  /** Why so many messages have no room behind those that wait. `isStuck`: the first of these has some of its places. */
-  whyNotBehind(waiting: number, size: number, isStuck: boolean): QueueFullError | undefined {
+  /**
+   * The error for `size` messages that would queue after `waiting` others, if they don't fit. `isStuck` means that the
+   * first waiting call has only some of its slots.
+   */
+  checkAfterWaiting(waiting: number, size: number, isStuck: boolean): QueueFullError | undefined {
     const before = this.taken + waiting
-    if (!isStuck) return this.noPlaces(before, size)
-    return this.isShort ? noMemory(this.budget) : noPlace(before, this.settings.maxPendingMessages)
+    if (!isStuck) return this.checkSlots(before, size)
+    return this.lacksMemory ? noMemoryError(this.budget) : noSlotError(before, this.settings.maxPendingMessages)
   }
 
-  /** Why messages that are sent together have no room now, with nobody in front of them. */
-  whyNotNow(items: ReadonlyArray<Item>, largestEntry: number): QueueFullError | undefined {
-    return this.noPlaces(this.taken, items.length) ?? this.noMemoryFor(items, largestEntry)
+  /** The error for the messages of a call at the head of the wait queue, if they don't fit now. */
+  checkAtHead(items: ReadonlyArray<Item>, largestEntry: number): QueueFullError | undefined {
+    return this.checkSlots(this.taken, items.length) ?? this.checkMemory(items, largestEntry)
   }
 
-  private noPlaces(before: number, size: number): QueueFullError | undefined {
+  private checkSlots(before: number, size: number): QueueFullError | undefined {
     const { maxPendingMessages } = this.settings
     return maxPendingMessages === 0 || before === 0 || before + size <= maxPendingMessages
       ? undefined
-      : noPlace(before, maxPendingMessages)
+      : noSlotError(before, maxPendingMessages)
   }
 
-  /** A large message takes its bytes bit by bit, no more than `largestEntry` at once. */
-  private noMemoryFor(items: ReadonlyArray<Item>, largestEntry: number): QueueFullError | undefined {
+  /**
+   * Checks the memory for a call. A chunked message reserves memory per chunk, so it counts as at most `largestEntry`.
+   */
+  private checkMemory(items: ReadonlyArray<Item>, largestEntry: number): QueueFullError | undefined {
     const { limit, used, waiting } = this.budget
     if (limit === 0 || (used === 0 && waiting === 0)) return undefined
-    const sizes = items.map(({ feed, payload }) => Math.min(feed?.length ?? payload?.length ?? 0, largestEntry))
+    const sizes = items.map(({ source, payload }) => Math.min(source?.length ?? payload?.length ?? 0, largestEntry))
     const bytes = sizes.reduce((sum, size) => sum + size, 0)
-    // Others wait, and were first.
-    return waiting === 0 && used + (bytes > limit ? sizes[0] : bytes) <= limit ? undefined : noMemory(this.budget)
+    // If other producers already wait for memory, they come first.
+    return waiting === 0 && used + (bytes > limit ? sizes[0] : bytes) <= limit ? undefined : noMemoryError(this.budget)
   }
 }
 
-/** `before` messages have a place, or wait for one. */
-const noPlace = (before: number, limit: number): QueueFullError =>
+/** The error for `maxPendingMessages`. `before` is the number of messages that hold or await a queue slot. */
+const noSlotError = (before: number, limit: number): QueueFullError =>
   new QueueFullError({
     message: `${before} messages wait for receipts, maxPendingMessages is ${limit}`,
     bound: "maxPendingMessages"
   })
 
-const noMemory = ({ limit, used }: MemoryBudget): QueueFullError =>
+const noMemoryError = ({ limit, used }: MemoryBudget): QueueFullError =>
   new QueueFullError({
     message: `${used} bytes wait for receipts, memoryLimit is ${limit}`,
     bound: "memoryLimit"

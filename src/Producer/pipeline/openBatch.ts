@@ -1,27 +1,27 @@
 /**
- * The batch that a send path is filling: which messages may join it, and its timer.
+ * The batch that a pipeline is currently filling: which messages may join it, and its delay timer.
  */
 import type { DataKey } from "../../Encryption/dataKey.ts"
 import type * as PulsarError from "../../PulsarError.ts"
 import type { OpenTransaction } from "../../Transaction/openTransaction.ts"
-import { BatchContainer, type Gathering, KeyedBatches, type TakenBatch } from "../batch.ts"
+import { type BatchCollector, BatchContainer, KeyedBatches, type TakenBatch } from "../batch.ts"
 import { encodedSize } from "../entryWriter.ts"
 import type { Registered } from "../schemas.ts"
 import { type Item, payloadOf, type Resume, type SendGroup, type SendReceipt, SingleSends } from "./pendingSend.ts"
 import type { Deps, SendState } from "./state.ts"
 
 export class OpenBatch {
-  readonly container: Gathering
-  /** The number of its first group. */
+  readonly container: BatchCollector
+  /** The serial number of the batch's first send group. */
   serial = 0
-  /** The transaction of its messages. An abort takes whole entries. */
+  /** The transaction of all messages in the batch. They can't be mixed, because an abort discards whole entries. */
   transaction: OpenTransaction | undefined
   private dataKey: DataKey | undefined
-  /** The schema of its messages. A batch has one version. */
+  /** The schema of all messages in the batch, because an entry carries one schema version. */
   private schema: Registered | undefined
   private singles: SingleSends | undefined
   private lingering = false
-  private readonly letGo = () => this.flush()
+  private readonly flushForMemory = () => this.flush()
   private readonly deps: Deps
   private readonly state: SendState
   private readonly run: () => void
@@ -34,7 +34,7 @@ export class OpenBatch {
     this.container = limits.byKey ? new KeyedBatches(limits) : new BatchContainer(limits)
   }
 
-  /** Ends the open batch unless this message may be a part of it. */
+  /** Flushes the open batch unless this message can join it. */
   makeRoomFor(item: Item, transaction: OpenTransaction | undefined): void {
     const { allowance, dataKey, maxMessageSize } = this.deps.entries
     const { fields } = item
@@ -48,18 +48,18 @@ export class OpenBatch {
     this.schema = fields?.schema
   }
 
-  /** Adds the group's next message, whose memory is taken. */
+  /** Adds a group's next message to the batch. Its memory must already be reserved. */
   add(group: SendGroup, sequenceId: number): void {
-    this.state.limits.takePlace()
+    this.state.limits.takeSlot()
     if (this.container.count === 0) this.serial = group.serial
     this.container.add(group, group.next, this.state.sequenceIds.take(sequenceId))
     group.releaseBytes(group.next++)
     if (this.container.isFull) this.flush()
   }
 
-  /** Adds a single send that has not stood in the line, and whose memory is taken. */
+  /** Adds a single send that bypassed the wait queue. Its memory must already be reserved. */
   addSingle(item: Item, resume: Resume<SendReceipt>): void {
-    // Batches by key get their receipts at different times, so their sends can't share a deadline.
+    // Key-based batches get their receipts at different times, so their sends can't share a group and its deadline.
     if (this.singles === undefined || this.deps.settings.batching!.byKey) {
       this.singles = this.state.sends.begin(new SingleSends(this.deps.now()))
     }
@@ -67,11 +67,11 @@ export class OpenBatch {
     this.add(this.singles, this.state.sequenceIds.next)
   }
 
-  /** One timer for the container, armed by its first message. */
+  /** Starts the batch delay timer, unless it is already running. */
   linger(): void {
-    this.deps.budget.holdingBack.add(this.letGo)
+    this.deps.budget.holdingBack.add(this.flushForMemory)
     if (this.lingering) return
-    // A timer of no time may be over before it is returned.
+    // Set the flag first: a timer with zero delay may fire synchronously.
     this.lingering = true
     this.deps.afterBatchDelay(() => {
       this.lingering = false
@@ -93,7 +93,7 @@ export class OpenBatch {
   }
 
   private takeBatches(): ReadonlyArray<TakenBatch> {
-    this.deps.budget.holdingBack.delete(this.letGo)
+    this.deps.budget.holdingBack.delete(this.flushForMemory)
     this.singles = undefined
     return this.container.takeAll()
   }

@@ -1,8 +1,8 @@
 /**
- * Messages on their way, and the callers that wait for them. A group is one call, or the single sends of one batch.
+ * Pending messages, and the callers that wait for them. A send group is one call, or the single sends of one batch.
  *
- * Each caller gets one answer, whatever happens to the messages. A group only prepares the answer: the send path gives it
- * when its state is whole.
+ * Each caller is resumed exactly once, whatever happens to its messages. A group only prepares that callback: the
+ * pipeline runs it when its state is consistent.
  */
 import * as Effect from "effect/Effect"
 import { callUserCodeWith } from "../../internal/callUserCode.ts"
@@ -14,26 +14,26 @@ import type { ByteStreamSource } from "../byteStream.ts"
 import type { Registered } from "../schemas.ts"
 
 /**
- * The broker had this message already, under the same producer name and sequence id, and stored it no second time.
- * Not an error, and there is no id to tell. On a non-persistent topic: the broker had too much to do, and dropped it.
+ * The result of a send that the broker deduplicated: it already had a message with this producer name and sequence id.
+ * This is not an error, but there is no message id. On a non-persistent topic it means that an overloaded broker
+ * dropped the message.
  *
  * @category models
- * @since 0.1.0
  */
 export interface Deduplicated {
   readonly _tag: "Deduplicated"
+  /** The sequence id of the deduplicated message. */
   readonly sequenceId: number
 }
 
 /**
- * How a send ended well.
+ * The result of a successful send: the stored message's id, or {@link Deduplicated}.
  *
  * @category models
- * @since 0.1.0
  */
 export type SendReceipt = MessageId.MessageId | Deduplicated
 
-/** A message's metadata as it travels, apart from what the producer adds. */
+/** A message's metadata in wire form, without the fields that the producer adds. */
 export interface Fields {
   readonly partitionKey: string | undefined
   readonly partitionKeyB64Encoded: boolean
@@ -43,31 +43,34 @@ export interface Fields {
   readonly deliverAtTime: number | undefined
   readonly sequenceId: number | undefined
   readonly replicateTo: ReadonlyArray<string> | undefined
-  /** The message is a separated pair whose key is null. */
+  /** Set if the message is a separated key/value pair whose key is null. */
   readonly nullPartitionKey?: true | undefined
   /** @internal The message's own schema, in place of the producer's. */
   readonly schema?: Registered | undefined
 }
 
-/** One message of a group. */
+/** One encoded message of a send group. */
 export interface Item {
-  /** The encoded value, `null` for a tombstone; compressed already when `alone`. */
+  /** The encoded value, or `null` for a tombstone. It is already compressed if `alone` is set. */
   payload: Uint8Array | null
-  /** The payload is the producer's own, or has this fingerprint (`payloadGuard.ts`). Undefined: its caller may change it. */
+  /**
+   * `"own"` if the payload is the producer's copy, or its fingerprint (`payloadGuard.ts`). Undefined while the caller
+   * may still change it.
+   */
   protection?: "own" | number | undefined
   readonly fields: Fields | undefined
-  /** Set for a message that goes by itself, in chunks if need be: its size before compression. */
+  /** The size before compression. Set only for a message that is not batched. */
   readonly alone: number | undefined
-  /** Set for a message whose bytes come from a stream: it goes by itself, and `payload` is empty. */
-  readonly feed?: ByteStreamSource | undefined
+  /** The source of a streamed message. Such a message is not batched, and its `payload` is empty. */
+  readonly source?: ByteStreamSource | undefined
 }
 
 export const nothing = new Uint8Array(0)
 
-/** The bytes of a message that has none, too. */
+/** A message's payload, with empty bytes for a tombstone. */
 export const payloadOf = (item: Item): Uint8Array => item.payload ?? nothing
 
-/** Stands for every message without fields whose bytes are in a batch. */
+/** A shared placeholder for any message without metadata fields whose bytes have been copied into a batch. */
 const batched: Item = { payload: nothing, fields: undefined, alone: undefined, protection: "own" }
 
 export type Resume<A> = (effect: Effect.Effect<A, PulsarError>) => void
@@ -79,53 +82,56 @@ export interface Messages {
   readonly count: number
 }
 
-/** @internal Published declarations import this file for its receipts, and must not reach a session. */
+/**
+ * @internal Messages that share a send timeout. Internal, because published declarations import this file and must not
+ * reach a session.
+ */
 export abstract class SendGroup {
-  /** How many messages it has. */
+  /** The number of messages in the group. */
   size: number
-  /** The messages; undefined while they are being encoded. */
+  /** The group's messages. Undefined while they are being encoded. */
   items: Array<Item> | undefined
-  /** When the call was made, in milliseconds. */
+  /** The time of the send call, in milliseconds. */
   readonly since: number
   /**
-   * The time that the send timeout counts from: the call, or what moved last where there are parts to move: chunks, a stream, many
-   * messages. Infinity while it doesn't count.
+   * The time from which the send timeout counts: the call, or the latest progress of a send with several parts (chunks,
+   * a stream, many messages). Infinity while the timeout has not started.
    */
-  movedAt: number
-  /** Groups are numbered in the order of their calls. */
+  progressedAt: number
+  /** The group's number, in the order of the send calls. */
   serial = 0
   readonly receipts: Array<SendReceipt>
-  /** The next message that has no place in the queue yet. */
+  /** The index of the first message that has no queue slot yet. */
   next = 0
-  /** Its caller has the answer, or is gone. */
+  /** Whether the caller has been resumed or was interrupted. */
   settled = false
-  /** The transaction that its messages belong to. */
+  /** The transaction that the group's messages belong to. */
   transaction: OpenTransaction | undefined = undefined
-  /** Its neighbours among the unsettled groups. A Set of them would be rebuilt all the time. */
+  /** Links in the list of unfinished groups. A Set would be rehashed constantly. */
   older: SendGroup | undefined = undefined
   newer: SendGroup | undefined = undefined
-  /** Messages that may still be stored. */
+  /** The number of messages whose outcome is still open. */
   protected left: number
 
   constructor(size: number, since: number) {
     this.size = size
     this.since = since
-    this.movedAt = since
+    this.progressedAt = since
     this.left = size
     this.receipts = new Array(size)
   }
 
-  /** Messages that have no place yet. */
+  /** The number of messages that have no queue slot yet. */
   get waiting(): number {
     return this.size - this.next
   }
 
-  /** One of its messages, which must be encoded. */
+  /** Returns one of the group's messages, which must already be encoded. */
   item(index: number): Item {
     return this.items![index]
   }
 
-  /** A batch has a copy of this message's bytes, so the caller's may be collected. */
+  /** Drops the reference to a message's payload once a batch has copied it, so that it can be garbage collected. */
   releaseBytes(index: number): void {
     const item = this.item(index)
     if (item.payload === null) return
@@ -133,23 +139,26 @@ export abstract class SendGroup {
     else item.payload = nothing
   }
 
-  /** The message leaves its batch, with these bytes. */
+  /** Restores a message's payload when its batch is split into single messages. */
   restoreBytes(index: number, bytes: Uint8Array): void {
     const item = this.item(index)
     this.items![index] = { ...item, payload: item.payload && bytes, protection: "own" }
   }
 
-  /** So many of its messages are stored, or never will be. True when nothing of it is under way any more. */
+  /** Marks `count` messages as stored or failed. Returns true when no message of the group is left. */
   done(count: number): boolean {
     this.left -= count
     return this.left === 0
   }
 
-  /** The answer that is due now that these messages are done: stored, or failed with `error`. */
+  /**
+   * Returns the callback that resumes the callers, if one is due now that these messages are stored or have failed with
+   * `error`.
+   */
   abstract answerFor(messages: Messages, error?: PulsarError): (() => void) | undefined
 }
 
-/** @internal The messages of one call. The caller hears of all receipts, or of the first failure. */
+/** @internal The messages of one call. Its caller is resumed with all receipts, or with the first failure. */
 export class CallGroup extends SendGroup {
   private readonly resume: Resume<ReadonlyArray<SendReceipt>>
 
@@ -166,8 +175,8 @@ export class CallGroup extends SendGroup {
 }
 
 /**
- * @internal The single sends that went straight into one batch. A batch is late when its oldest message is, so they share
- * their times too. A send then costs three array slots until its receipt.
+ * @internal The single sends that went straight into one batch. They share their timestamps, because a batch times out
+ * with its oldest message. Each send then costs only three array slots until its receipt.
  */
 export class SingleSends extends SendGroup {
   private readonly callers: Array<Resume<SendReceipt>> = []

@@ -1,15 +1,15 @@
 /**
- * The send path of one producer on one topic or partition: it admits sends in the order of their calls, and drives the
- * parts that bring them to their receipts.
+ * The send pipeline of one producer on one topic or partition. It admits sends in call order, and drives them to their
+ * receipts.
  *
- * A plain class with mutable fields, driven by calls: a send, a receipt, the sweeper, a new connection. Each call
- * changes state, then `run` gives back what became free, moves what can move and tells those whose messages are
- * settled. All that reaches other code (another producer that waits for memory, a caller's fiber) happens in `run`,
- * when the state is whole again: that code may send, flush or be interrupted at once.
+ * It is a plain mutable class, driven by events: a send, a receipt, the timeout sweep, a new connection. Each event
+ * changes state. Then `run` releases freed capacity, advances waiting sends, and resumes the callers of finished ones.
+ * Outside code (a producer that waits for memory, a caller's fiber) is called only from `run`, when the state is
+ * consistent, because that code may send, flush or be interrupted at once.
  *
- * A send passes these gates in this order (docs/architecture.md): size, line, place and budget and sequence id in one
- * step, batch or chunks, frame, pending queue, receipt. It knows no connection, no broker's command and no fiber; time,
- * timers and the writing of frames are given to it.
+ * A send passes these stages in order (docs/architecture.md): size check; wait queue; queue slot, memory and sequence
+ * id in one step; batch or chunks; frame; pending queue; receipt. The pipeline uses no connection, command or fiber:
+ * time, timers and frame writing are injected.
  */
 import * as Effect from "effect/Effect"
 import { callUserCode } from "../../internal/callUserCode.ts"
@@ -22,7 +22,7 @@ import { changedError, hasChanged, protect } from "../payloadGuard.ts"
 import type { SequenceIds } from "../sequenceIds.ts"
 import type { SendStats } from "../stats.ts"
 import { TransactionalEntries } from "../transactionalEntries.ts"
-import type { OwnEntryMessage } from "../unbatchedMessage.ts"
+import type { UnbatchedMessage } from "../unbatchedMessage.ts"
 import { OpenBatch } from "./openBatch.ts"
 import { CallGroup, type Item, payloadOf, type Resume, type SendGroup, type SendReceipt } from "./pendingSend.ts"
 import { Receipts } from "./receipts.ts"
@@ -30,22 +30,22 @@ import { Resending } from "./resending.ts"
 import { type Deps, SendState } from "./state.ts"
 import { failLateSends } from "./timeout.ts"
 
-export class SendPath {
+export class SendPipeline {
   readonly receipts: Receipts
   readonly resending: Resending
   private readonly deps: Deps
   private readonly state: SendState
   private readonly batch: OpenBatch
-  /** Why new sends are turned away. */
+  /** Once set, new sends are rejected with this error. */
   private refused: PulsarError.PulsarError | undefined
-  /** Set at the end: nothing is written any more. */
+  /** The error that ended the producer. Once set, nothing more is written. */
   private ended: PulsarError.PulsarError | undefined
   private running = false
-  /** `run` is telling callers, so the state is whole. */
-  private isTelling = false
+  /** Whether `run` is resuming callers, during which the state is consistent. */
+  private isResuming = false
   private again = false
   private readonly admission: Admission = (error) => {
-    if (error !== undefined) this.state.failLine(this.state.queue.clear(), this.state.error(error))
+    if (error !== undefined) this.state.failWaiting(this.state.queue.clear(), this.state.error(error))
     this.run()
   }
 
@@ -58,7 +58,7 @@ export class SendPath {
     this.resending = new Resending(deps, this.state, this.batch)
   }
 
-  // ---- what is open --------------------------------------------------------------------------------------------
+  // ---- state ---------------------------------------------------------------------------------------------------
 
   get topic(): string {
     return this.deps.settings.topic
@@ -76,14 +76,14 @@ export class SendPath {
     return this.state.sends.size > 0
   }
 
-  /** Messages that have a place and no receipt. */
+  /** The number of messages that hold a queue slot and await a receipt. */
   get pendingMessages(): number {
     return this.state.limits.places
   }
 
   /**
-   * The counts that have to agree at the end of every event, for tests: places are the messages in container, queue and `current`,
-   * bytes those of the container and the entries.
+   * Counts that tests compare after every event. `places` (slots held) must equal `placed`, the messages in the open
+   * batch, the pending queue and `current`. `bytes` is the memory that the open batch and the pending entries hold.
    */
   get inventory(): {
     readonly places: number
@@ -97,13 +97,13 @@ export class SendPath {
     let placed = this.batch.container.count
     let bytes = this.batch.container.bytes
     let windowed = 0
-    const alone = new Set<OwnEntryMessage>()
+    const alone = new Set<UnbatchedMessage>()
     if (this.state.current !== undefined) alone.add(this.state.current)
     for (const entry of this.state.pending) {
       bytes += entry.bytes
       windowed += entry.windowed
-      if (entry.outgoing === undefined) placed += entry.count
-      else alone.add(entry.outgoing)
+      if (entry.unbatched === undefined) placed += entry.count
+      else alone.add(entry.unbatched)
     }
     return {
       places: this.state.limits.places,
@@ -119,41 +119,41 @@ export class SendPath {
   // ---- sending -------------------------------------------------------------------------------------------------
 
   /**
-   * Puts a single send outside a transaction straight into the batch. False when it has to `enter` the line instead. It has
-   * its place at once, so an interrupted caller has nothing to take back.
+   * The fast path: adds a single non-transactional send straight to the open batch. Returns false if the send must
+   * `enter` the wait queue instead. The send gets its queue slot at once, so an interruption has nothing to withdraw.
    */
   joinBatch(item: Item, resume: Resume<SendReceipt>): boolean {
     if (item.alone !== undefined || item.fields?.sequenceId !== undefined || !this.isClear) return false
     this.batch.makeRoomFor(item, undefined)
     if (!this.deps.budget.tryTake(payloadOf(item).length)) return false
     this.batch.addSingle(item, resume)
-    // A new batch needs its timer.
+    // The first message of a batch must start the batch timer.
     if (this.batch.container.count === 1) this.run()
     return true
   }
 
-  /** Whether a new message would pass all gates up to the memory without waiting. */
+  /** Whether a new message could be admitted without waiting, apart from the memory check. */
   private get isClear(): boolean {
-    return this.refused === undefined && (!this.running || this.isTelling) && this.state.current === undefined &&
-      this.state.queue.isEmpty && this.state.limits.hasPlace &&
+    return this.refused === undefined && (!this.running || this.isResuming) && this.state.current === undefined &&
+      this.state.queue.isEmpty && this.state.limits.hasSlot &&
       this.state.sequenceIds.next > this.state.sequenceIds.stored &&
       this.deps.encryption?.admits(this.admission) !== false
   }
 
   /**
-   * Takes a place in the line for `size` messages that are sent together. Nothing of them has been reserved yet, and they need
-   * not be encoded: `ready` brings them, and what is sent meanwhile stays behind. The send timeout counts from now, or
-   * with `ownTime` from `ready`. `abandon` is what an interrupted caller runs.
+   * Appends a call of `size` messages to the wait queue, without reserving anything. The messages need not be encoded
+   * yet: `ready` supplies them, and later sends wait after them. The send timeout starts now, or with `hasOwnTimeout` at
+   * `ready`. An interrupted caller must call `abandon`.
    */
   enter(
     size: number,
     resume: Resume<ReadonlyArray<SendReceipt>>,
-    ownTime = false,
+    hasOwnTimeout = false,
     transaction?: OpenTransaction
   ): SendGroup {
     const group = this.state.sends.begin(new CallGroup(size, this.deps.now(), resume))
-    if (ownTime) group.movedAt = Infinity
-    const refused = this.refused ?? this.crowded(size) ??
+    if (hasOwnTimeout) group.progressedAt = Infinity
+    const refused = this.refused ?? this.queueFullError(size) ??
       (transaction && this.state.transactional.join(group, transaction))
     if (refused === undefined) {
       this.state.queue.push(group)
@@ -164,34 +164,37 @@ export class SendPath {
     return group
   }
 
-  /** The messages of a group are encoded. */
+  /** Supplies a group's encoded messages, so that they can be admitted. */
   ready(group: SendGroup, items: Array<Item>): void {
     if (group.settled) return
     group.items = items
-    if (group.movedAt === Infinity) group.movedAt = this.deps.now()
-    for (const { feed } of items) if (feed !== undefined) feed.onProgress = () => this.progressed(feed)
-    if (this.isTelling) this.admitAtOnce(group)
+    if (group.progressedAt === Infinity) group.progressedAt = this.deps.now()
+    for (const { source } of items) if (source !== undefined) source.onProgress = () => this.progressed(source)
+    if (this.isResuming) this.admitAtOnce(group)
     this.run()
-    // The others are in a batch by now, as copies.
+    // Guard the buffers of the messages that still wait. Those already admitted have been copied into a batch.
     for (let i = group.next; i < group.size; i++) protect(items[i])
   }
 
-  /** A caller that hears of its receipt mostly sends again. Its message goes into the batch now, so it needs no copy. */
+  /**
+   * Admits a send made from a receipt callback, which is common. It joins the batch at once, so it needs no defensive
+   * copy.
+   */
   private admitAtOnce(group: SendGroup): void {
     if (this.ended !== undefined || this.deps.settings.onQueueFull === "fail" || this.state.queue.next() !== group) {
       return
     }
-    this.isTelling = false
-    this.admitAll(group, group.movedAt)
-    this.isTelling = true
+    this.isResuming = false
+    this.admitAll(group, group.progressedAt)
+    this.isResuming = true
   }
 
-  /** Some messages of a group are encoded, others aren't. */
+  /** Restarts a group's send timeout, because another of its values has been encoded. */
   moved(group: SendGroup): void {
-    if (group.movedAt < Infinity) group.movedAt = this.deps.now()
+    if (group.progressedAt < Infinity) group.progressedAt = this.deps.now()
   }
 
-  /** The messages of a group can't be encoded. */
+  /** Fails a group whose values could not be encoded. */
   giveUp(group: SendGroup, error: PulsarError.PulsarError): void {
     if (group.settled) return
     this.state.failGroup(group, error)
@@ -199,8 +202,8 @@ export class SendPath {
   }
 
   /**
-   * The caller is gone. What has no place yet is taken back; what has one stays in order and is sent, but for a stream:
-   * nobody reads it to its end.
+   * Handles an interrupted caller. Messages without a queue slot are withdrawn. Admitted messages are still sent in
+   * order, except an unfinished stream, which nobody reads any more.
    */
   abandon(group: SendGroup): void {
     if (group.settled) return
@@ -215,34 +218,40 @@ export class SendPath {
     this.run()
   }
 
-  /** `onQueueFull: "fail"`: who comes behind others that wait for room, or behind a queue's worth of any, fails at once. */
-  private crowded(size: number): PulsarError.PulsarError | undefined {
+  /**
+   * With `onQueueFull: "fail"`, returns the error for a new call that would have to wait for capacity after earlier
+   * calls.
+   */
+  private queueFullError(size: number): PulsarError.PulsarError | undefined {
     if (this.deps.settings.onQueueFull === "wait" || this.state.queue.isEmpty) return undefined
-    // One that has some of its places waits for the others.
+    // A call that has only some of its queue slots is waiting for the rest.
     const isStuck = (this.state.queue.next()?.next ?? 0) > 0
-    const full = this.state.limits.whyNotBehind(this.state.queue.messages, size, isStuck)
+    const full = this.state.limits.checkAfterWaiting(this.state.queue.messages, size, isStuck)
     return full && this.state.error(full)
   }
 
-  /** `onQueueFull: "fail"`: whoever would have to wait at the head of the line for places or memory fails instead. */
-  private turnedAway(group: SendGroup): boolean {
+  /**
+   * With `onQueueFull: "fail"`, fails the group at the head of the wait queue if it lacks slots or memory. Returns
+   * whether it did.
+   */
+  private failIfQueueFull(group: SendGroup): boolean {
     if (this.deps.settings.onQueueFull === "wait" || group.next > 0) return false
-    const full = this.state.limits.whyNotNow(group.items!, this.deps.entries.maxMessageSize)
+    const full = this.state.limits.checkAtHead(group.items!, this.deps.entries.maxMessageSize)
     if (full !== undefined) this.state.failGroup(group, this.state.error(full))
     return full !== undefined
   }
 
-  /** Something came from the stream of a message: bytes, its end, its failure. */
-  private progressed(feed: ByteStreamSource): void {
+  /** Handles progress of a streamed message's source: new bytes, its end, or its failure. */
+  private progressed(source: ByteStreamSource): void {
     const { current } = this.state
-    if (current?.feed !== feed) return
-    current.group.movedAt = this.deps.now()
-    if (feed.error !== undefined || current.hasNext) this.run()
+    if (current?.source !== source) return
+    current.group.progressedAt = this.deps.now()
+    if (source.error !== undefined || current.hasNext) this.run()
   }
 
   /**
-   * Gives back what is free, moves what can move, tells those who wait: until nothing is left to do. Every event ends
-   * here. What others do when they are told comes back as further events, which this same loop takes up.
+   * Releases freed capacity, advances waiting sends and resumes callers, until nothing is left to do. Every event ends
+   * here. Events that resumed callers cause are handled by the same loop, without recursion.
    */
   run(): void {
     this.again = true
@@ -257,11 +266,11 @@ export class SendPath {
         const { error, resume } = flush
         this.state.answers.push(() => resume(error === undefined ? Effect.void : Effect.fail(error)))
       }
-      const tell = this.state.answers
+      const due = this.state.answers
       this.state.answers = []
-      this.isTelling = true
-      for (const it of tell) callUserCode(it)
-      this.isTelling = false
+      this.isResuming = true
+      for (const it of due) callUserCode(it)
+      this.isResuming = false
     }
     this.running = false
   }
@@ -275,20 +284,20 @@ export class SendPath {
       }
       const group = this.state.queue.next()
       if (group === undefined) break
-      if (!this.turnedAway(group) && !this.admitAll(group, now)) break
+      if (!this.failIfQueueFull(group) && !this.admitAll(group, now)) break
     }
     if (
       this.state.queue.next() !== undefined || this.state.sends.isFlushing(this.batch.serial) ||
       this.batch.container.isFull
     ) {
-      // Somebody waits for receipts, not for a codec; what sits in the container must not wait for its timer on top.
+      // Flush now: a send or a flush is waiting for receipts, and must not wait for the batch timer as well.
       this.batch.flush()
     } else if (this.batch.container.count > 0) {
       this.batch.linger()
     }
   }
 
-  /** As many messages of a group as have room. False when the next one has none. */
+  /** Admits as many messages of a group as there is capacity for. Returns false if the next one must wait. */
   private admitAll(group: SendGroup, now: number): boolean {
     while (group.waiting > 0 && this.state.current === undefined) {
       if (this.deps.encryption?.admits(this.admission) === false || !this.admit(group, now)) return false
@@ -296,9 +305,9 @@ export class SendPath {
     return true
   }
 
-  /** Gives the group's next message its place, bytes and sequence id, all or none. */
+  /** Reserves a queue slot, memory and a sequence id for the group's next message: all three, or none. */
   private admit(group: SendGroup, now: number): boolean {
-    if (!this.state.limits.hasPlace) return false
+    if (!this.state.limits.hasSlot) return false
     const item = group.item(group.next)
     if (hasChanged(item)) {
       this.state.failGroup(group, this.state.error(changedError()))
@@ -306,101 +315,104 @@ export class SendPath {
     }
     const sequenceId = item.fields?.sequenceId ?? this.state.sequenceIds.next
     const isOld = sequenceId < this.state.sequenceIds.next || sequenceId <= this.state.sequenceIds.stored
-    // While it stores what was sent before, a broker that deduplicates can't say whether it has this one, and makes
-    // everybody begin anew.
+    // Hold a reused sequence id until earlier sends are confirmed. While the broker is still storing those, its
+    // deduplication can't decide, and it would make the producer reconnect.
     if (isOld && sequenceId > this.state.sequenceIds.stored && this.state.limits.places > 0) return false
     const size = payloadOf(item).length
-    // It may have been meant for a batch when the broker before this one took larger entries.
+    // Check the placement again: the message may have been prepared for a batch under a previous broker's larger limit.
     if (item.alone !== undefined || this.deps.entries.placement(size, item.fields) === "alone") {
-      return this.admitAlone(group, sequenceId, now)
+      return this.admitUnbatched(group, sequenceId, now)
     }
-    // The broker looks only at the lowest id of a batch: an old one would take new ones with it.
+    // Give a reused sequence id its own batch. The broker deduplicates by a batch's lowest id, and would drop new
+    // messages with it.
     if (isOld) this.batch.flush()
     this.batch.makeRoomFor(item, group.transaction)
     if (!this.state.limits.takeMemory(size)) return false
-    if (group.size > 1) group.movedAt = now
+    if (group.size > 1) group.progressedAt = now
     this.batch.add(group, sequenceId)
     if (isOld) this.batch.flush()
     return true
   }
 
   /**
-   * Its first entry's bytes come with the place: who is interrupted before has taken nothing. A stream's come later; it
-   * is read from here on.
+   * Admits an unbatched message. The memory for its first entry is reserved with its slot, so an earlier interruption
+   * holds nothing. A streamed message reserves memory later, and its stream is read from here on.
    */
-  private admitAlone(group: SendGroup, sequenceId: number, now: number): boolean {
-    const outgoing = this.deps.entries.outgoingOf(group, group.next, sequenceId, this.deps.entries.dataKey)
-    const error = this.deps.entries.cut(outgoing)
+  private admitUnbatched(group: SendGroup, sequenceId: number, now: number): boolean {
+    const unbatched = this.deps.entries.unbatchedOf(group, group.next, sequenceId, this.deps.entries.dataKey)
+    const error = this.deps.entries.cut(unbatched)
     if (error !== undefined) {
       this.state.failGroup(group, error)
       return true
     }
-    const bytes = outgoing.nextSize
-    const { feed } = outgoing
-    if (feed === undefined && (!this.state.limits.hasWindow(outgoing, bytes) || !this.state.limits.takeMemory(bytes))) {
+    const bytes = unbatched.nextSize
+    const { source } = unbatched
+    if (
+      source === undefined && (!this.state.limits.hasWindow(unbatched, bytes) || !this.state.limits.takeMemory(bytes))
+    ) {
       return false
     }
-    // Written in the order of the calls: what came before it may not come behind it.
+    // Flush the open batch first, so that earlier sends are written before this message.
     this.batch.flush()
-    outgoing.isFirstTry = outgoing.item.fields?.sequenceId === undefined && sequenceId > this.state.sequenceIds.stored
+    unbatched.isFirstTry = unbatched.item.fields?.sequenceId === undefined && sequenceId > this.state.sequenceIds.stored
     this.state.sequenceIds.take(sequenceId)
     group.next++
-    this.state.limits.takePlace()
-    this.deps.events.started(outgoing)
-    if (feed === undefined) this.pushNext(outgoing, now)
-    if (!outgoing.isWritten) this.state.current = outgoing
+    this.state.limits.takeSlot()
+    this.deps.events.started(unbatched)
+    if (source === undefined) this.pushNext(unbatched, now)
+    if (!unbatched.isWritten) this.state.current = unbatched
     return true
   }
 
   /**
-   * Writes the message's next chunks as far as its bytes are here, and window and budget go. True when it is written to
-   * its end, or given up.
+   * Writes a message's next chunks while bytes, window and memory are available. Returns true when the message is fully
+   * written or has failed.
    */
-  private writeChunks(outgoing: OwnEntryMessage, now: number): boolean {
-    const { feed } = outgoing
-    const error = hasChanged(outgoing.item) ? this.state.error(changedError()) : feed?.error
+  private writeChunks(unbatched: UnbatchedMessage, now: number): boolean {
+    const { source } = unbatched
+    const error = hasChanged(unbatched.item) ? this.state.error(changedError()) : source?.error
     if (error !== undefined) {
-      this.state.failEntries([], error, [outgoing])
+      this.state.failEntries([], error, [unbatched])
       return true
     }
-    while (!outgoing.isWritten) {
-      const bytes = outgoing.nextSize
-      if (feed !== undefined && !outgoing.hasNext) {
-        feed.want(bytes)
-        this.state.answers.push(() => feed.onRoom?.())
+    while (!unbatched.isWritten) {
+      const bytes = unbatched.nextSize
+      if (source !== undefined && !unbatched.hasNext) {
+        source.want(bytes)
+        this.state.answers.push(() => source.onRoom?.())
         return false
       }
-      if (!this.state.limits.hasWindow(outgoing, bytes) || !this.state.limits.takeMemory(bytes)) return false
-      this.pushNext(outgoing, now)
+      if (!this.state.limits.hasWindow(unbatched, bytes) || !this.state.limits.takeMemory(bytes)) return false
+      this.pushNext(unbatched, now)
     }
     this.state.current = undefined
     return true
   }
 
-  /** Writes a message's next chunk, or all of it when it goes whole. Its bytes have been taken from the budget. */
-  private pushNext(outgoing: OwnEntryMessage, now: number): void {
-    const { group, next: chunkId } = outgoing
-    const entry = this.deps.entries.nextEntry(outgoing)
-    // One that goes whole has to be there in time from its call on.
-    if (outgoing.isChunked || outgoing.feed !== undefined || group.size > 1) group.movedAt = now
+  /** Writes a message's next chunk, or the whole of an unchunked message. Its memory must already be reserved. */
+  private pushNext(unbatched: UnbatchedMessage, now: number): void {
+    const { group, next: chunkId } = unbatched
+    const entry = this.deps.entries.nextEntry(unbatched)
+    // Only a send with several parts restarts its timeout. A single unchunked message is timed from its call.
+    if (unbatched.isChunked || unbatched.source !== undefined || group.size > 1) group.progressedAt = now
     this.state.limits.hold(entry)
-    this.deps.events.sent(outgoing, chunkId, entry.bytes)
+    this.deps.events.sent(unbatched, chunkId, entry.bytes)
     this.state.pending.push(entry)
   }
 
-  // ---- the end -------------------------------------------------------------------------------------------------
+  // ---- timeouts, failure and flush -----------------------------------------------------------------------------
 
-  /** Called by the sweeper. */
+  /** Fails the sends that have timed out. The session's timer calls it periodically. */
   sweep(): void {
     if (failLateSends(this.deps, this.state, this.batch)) this.run()
   }
 
-  /** No new sends from now on; those that are in hand go on. */
+  /** Rejects all new sends with this error. Sends that were already accepted continue. */
   refuse(error: PulsarError.PulsarError): void {
     this.refused ??= error
   }
 
-  /** Nothing can be sent any more, and every caller hears why. */
+  /** Ends the pipeline: all pending and later sends fail with this error. */
   fail(error: PulsarError.PulsarError): void {
     if (this.ended !== undefined) return
     this.refused = this.ended = error
@@ -408,7 +420,7 @@ export class SendPath {
     this.failAll(error)
   }
 
-  /** Fails everything that is in hand. What is sent later is not concerned. */
+  /** Fails all waiting and pending sends. Later sends are not affected. */
   failAll(error: PulsarError.PulsarError): void {
     this.state.failEntries(
       this.state.pending.clear(),
@@ -416,14 +428,14 @@ export class SendPath {
       this.state.current === undefined ? [] : [this.state.current]
     )
     this.batch.fail(error)
-    this.state.failLine(this.state.queue.clear(), error)
+    this.state.failWaiting(this.state.queue.clear(), error)
   }
 
-  /** Fails what is in hand of one transaction. Nothing of it is written afterwards. */
+  /** Fails the waiting and pending sends of one transaction. None of its entries is written afterwards. */
   withdraw(transaction: OpenTransaction, error: PulsarError.PulsarError): void {
     const isOwn = (it: Entry | SendGroup) => it.transaction === transaction
     const { current } = this.state
-    this.state.failLine(this.state.queue.remove(isOwn), error)
+    this.state.failWaiting(this.state.queue.remove(isOwn), error)
     this.state.failEntries(
       this.state.pending.remove(isOwn),
       error,
@@ -434,7 +446,7 @@ export class SendPath {
     this.run()
   }
 
-  /** Waits until everything that was sent before is settled; fails when one of those sends failed. */
+  /** Waits until all earlier sends have completed. Fails if one of them fails during the wait. */
   readonly flush: Effect.Effect<void, PulsarError.PulsarError> = Effect.callback((resume) => {
     if (this.ended !== undefined) return resume(Effect.fail(this.ended))
     const flush = this.state.sends.flush(resume)

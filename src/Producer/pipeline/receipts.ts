@@ -1,5 +1,5 @@
 /**
- * Turns the broker's answers to entries into the outcomes of their messages.
+ * Applies the broker's receipts and send errors to the pending entries and their messages.
  */
 import * as ServerError from "../../Client/serverError.ts"
 import * as MessageId from "../../MessageId.ts"
@@ -10,11 +10,11 @@ import type * as PulsarError from "../../PulsarError.ts"
 import { giveReceipts } from "../batch.ts"
 import type { Entry } from "../entryWriter.ts"
 import { isOverTopicLimit, overTopicLimit } from "../failures.ts"
-import type { OwnEntryMessage } from "../unbatchedMessage.ts"
+import type { UnbatchedMessage } from "../unbatchedMessage.ts"
 import type { Deps, SendState } from "./state.ts"
 
 export class Receipts {
-  /** False on a broker whose deduplication never lets a whole chunked message through. */
+  /** False for an old broker whose deduplication drops chunks, so that no chunked message arrives complete. */
   deduplicatesChunks = true
   private readonly deps: Deps
   private readonly state: SendState
@@ -26,9 +26,9 @@ export class Receipts {
     this.run = run
   }
 
-  /** A receipt. False when it skips a message that was sent before: something was lost on the way. */
+  /** Handles a receipt. Returns false if it skips an earlier entry, which means that something was lost. */
   onReceipt(sequenceId: number, id: MessageIdData | undefined): boolean {
-    // On a topic that isn't persistent a broker with too much to do drops messages, and says so whenever it gets to it.
+    // On a non-persistent topic an overloaded broker drops messages, and may report that out of order.
     const isOutOfTurn = id === undefined || this.deps.settings.topic.startsWith("non-persistent:")
     this.state.transactional.onAnswer(sequenceId, isOutOfTurn)
     const outcome = this.state.pending.receipt(sequenceId, isOutOfTurn)
@@ -40,14 +40,17 @@ export class Receipts {
     return true
   }
 
-  /** The broker refused a message. False when that can pass: everything is sent again on a new connection. */
+  /**
+   * Handles a SEND_ERROR. Returns false if the error is temporary, and the producer must reconnect and resend
+   * everything.
+   */
   onRefusal(sequenceId: number, code: number, error: PulsarError.PulsarError): boolean {
     this.state.transactional.onAnswer(sequenceId, true)
     const named = this.state.pending.named(sequenceId)
-    // For a message that was given up before, or never sent.
+    // Ignore an error for a message that has already failed, or was never sent.
     if (named.length === 0) return true
-    // A frame whose bytes changed here, in memory, would be refused again.
-    const refused = ServerError.ofMessage(error) === "fails"
+    // Don't resend a frame that was corrupted in this process's memory: it would fail its checksum again.
+    const refused = ServerError.sendErrorOutcome(error) === "fails"
       ? named[0]
       : code === pulsar.proto.ServerError.ChecksumError
       ? named.find((entry) => !Frame.verifyEntryFrame(entry.frame))
@@ -55,7 +58,7 @@ export class Receipts {
     if (refused === undefined) {
       if (code === pulsar.proto.ServerError.ChecksumError) {
         named[0].damaged = true
-        if (named[0].outgoing !== undefined) named[0].outgoing.damaged = true
+        if (named[0].unbatched !== undefined) named[0].unbatched.damaged = true
       }
       return false
     }
@@ -68,24 +71,24 @@ export class Receipts {
     return true
   }
 
-  /** An entry has its receipt; without an id the broker had the message already. */
+  /** Completes an entry that has its receipt. Without an id, the broker deduplicated the entry. */
   private complete(entry: Entry, id: MessageIdData | undefined): void {
     this.state.transactional.onReceipt(entry, id !== undefined)
     this.state.limits.release(entry)
     const now = this.deps.now()
-    const { outgoing } = entry
-    if (outgoing !== undefined) {
-      // The broker has it: it is not sent again.
-      if (entry.sealed === undefined) outgoing.feed?.recycle(entry.frame.payload)
-      outgoing.group.movedAt = now
-      outgoing.settledChunks++
-      if (id === undefined) outgoing.isDuplicate = true
-      else outgoing.entries.push(MessageId.entryFromProto(id))
-      if (outgoing.settledChunks === outgoing.numChunks) this.completeOutgoing(outgoing, now)
+    const { unbatched } = entry
+    if (unbatched !== undefined) {
+      // The chunk is confirmed and won't be resent, so its buffer can be reused.
+      if (entry.sealed === undefined) unbatched.source?.recycle(entry.frame.payload)
+      unbatched.group.progressedAt = now
+      unbatched.settledChunks++
+      if (id === undefined) unbatched.isDuplicate = true
+      else unbatched.entries.push(MessageId.entryFromProto(id))
+      if (unbatched.settledChunks === unbatched.numChunks) this.completeUnbatched(unbatched, now)
       return
     }
     this.state.sequenceIds.confirm(entry.highestSequenceId)
-    // A frame that was sent again may still wait in a socket when the receipt of its first copy comes.
+    // Reuse the buffer only if the entry was never resent: a second copy may still be queued in a socket.
     if (entry.sequenceId >= this.state.sequenceIds.neverResentFrom) recycleBatchBuffer(entry.batchBody!)
     this.state.limits.leave(entry.count)
     if (id === undefined && entry.damaged === true) {
@@ -95,24 +98,24 @@ export class Receipts {
     this.state.stats.settled(entry.count, id === undefined, now - entry.ranges[0].group.since)
     giveReceipts(entry.ranges, id, this.deps.settings.partition)
     for (const range of entry.ranges) {
-      range.group.movedAt = now
+      range.group.progressedAt = now
       this.state.settle(range)
     }
   }
 
-  /** Every chunk of a message has its receipt. */
-  private completeOutgoing(outgoing: OwnEntryMessage, now: number): void {
-    const { group, index, isDuplicate, sequenceId } = outgoing
+  /** Completes an unbatched message once all its chunks are confirmed. */
+  private completeUnbatched(unbatched: UnbatchedMessage, now: number): void {
+    const { group, index, isDuplicate, sequenceId } = unbatched
     const message = { group, start: index, count: 1 }
     this.state.sequenceIds.confirm(sequenceId)
     this.state.limits.leave(1)
-    if (outgoing.damaged && isDuplicate) return this.state.failMessages(message, this.deps.entries.damaged())
-    if (isDuplicate && outgoing.isChunked && (outgoing.isFirstTry || !this.deduplicatesChunks)) {
+    if (unbatched.damaged && isDuplicate) return this.state.failMessages(message, this.deps.entries.damaged())
+    if (isDuplicate && unbatched.isChunked && (unbatched.isFirstTry || !this.deduplicatesChunks)) {
       return this.state.failMessages(message, this.deps.entries.chunksDropped())
     }
-    this.deps.events.completed(outgoing, now)
+    this.deps.events.completed(unbatched, now)
     this.state.stats.settled(1, isDuplicate, now - group.since)
-    group.receipts[index] = outgoing.receipt(this.deps.settings.partition)
+    group.receipts[index] = unbatched.receipt(this.deps.settings.partition)
     this.state.settle(message)
   }
 }

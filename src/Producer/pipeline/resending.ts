@@ -1,10 +1,10 @@
 /**
- * Brings the entries without a receipt to a new connection. They are cut anew for a broker with a smaller limit, and a
- * chunked message starts again on another cluster.
+ * Resends the pending entries on a new connection. Entries are split again for a broker with a smaller size limit, and
+ * a partly confirmed chunked message restarts on another cluster.
  */
 import type * as PulsarError from "../../PulsarError.ts"
 import { type Entry, entrySize, plainOf, refitPending } from "../entryWriter.ts"
-import type { OwnEntryMessage } from "../unbatchedMessage.ts"
+import type { UnbatchedMessage } from "../unbatchedMessage.ts"
 import type { OpenBatch } from "./openBatch.ts"
 import type { Deps, SendState } from "./state.ts"
 
@@ -19,36 +19,36 @@ export class Resending {
     this.batch = batch
   }
 
-  /** The limit of a new connection. What is pending has to be within it before it is written again. */
+  /** Applies a new connection's message size limit. Pending entries must fit it before they are resent. */
   limitTo(maxMessageSize: number): void {
     const smaller = maxMessageSize < this.deps.entries.maxMessageSize
     this.deps.entries.maxMessageSize = maxMessageSize
     if (smaller) this.resplit()
   }
 
-  /** There is a new connection: everything that waits for a receipt is written to it, oldest first. */
+  /** Resends all pending entries on a new connection, oldest first. */
   writeAll(): void {
     for (const entry of this.state.pending) this.deps.entries.renewSchemaVersion(entry)
     this.state.transactional.onSessionEnded()
-    for (const { outgoing } of this.state.pending) if (outgoing !== undefined) outgoing.isFirstTry = false
+    for (const { unbatched } of this.state.pending) if (unbatched !== undefined) unbatched.isFirstTry = false
     this.state.sequenceIds.neverResentFrom = this.state.sequenceIds.next
     this.state.stats.resent += this.state.pending.rewrite()
   }
 
-  /** The connection takes entries again. */
+  /** Continues writing pending entries when the connection has capacity again. */
   writable(): void {
     this.state.stats.resent += this.state.pending.write()
   }
 
   /**
-   * The next connection leads to another cluster, which lacks the chunks that have their receipts. So the oldest message
-   * starts again. A stream can't, and fails with `error`.
+   * Prepares for a cluster switch. The new cluster lacks the chunks that are already confirmed, so a partly confirmed
+   * message restarts. A streamed message can't restart, and fails with `error`.
    */
   leaveCluster(error: PulsarError.PulsarError): void {
-    const oldest = this.state.pending.length > 0 ? this.state.pending.peek()!.outgoing : this.state.current
+    const oldest = this.state.pending.length > 0 ? this.state.pending.peek()!.unbatched : this.state.current
     if (oldest === undefined || oldest.settledChunks === 0) return
-    if (oldest.feed !== undefined) return this.state.failEntries([], error, [oldest])
-    for (const entry of this.state.pending.remove(({ outgoing }) => outgoing === oldest)) {
+    if (oldest.source !== undefined) return this.state.failEntries([], error, [oldest])
+    for (const entry of this.state.pending.remove(({ unbatched }) => unbatched === oldest)) {
       this.state.limits.release(entry)
     }
     const behind = this.state.pending.clear()
@@ -57,14 +57,14 @@ export class Resending {
     for (const entry of behind) this.state.pending.push(entry)
   }
 
-  /** The new broker takes only smaller entries: what is pending is cut anew, where that can still be done. */
+  /** Splits the pending entries again for a broker with a smaller size limit, and fails those that can't be split. */
   private resplit(): void {
     const limit = this.deps.entries.maxMessageSize
     this.batch.flush()
-    // There is no connection yet: what is put back here is written with `writeAll`.
+    // The session isn't open yet, so entries that are queued again here are written later, by `writeAll`.
     const all = this.state.pending.clear()
     const failed: Array<Entry> = []
-    const done = new Set<OwnEntryMessage>()
+    const done = new Set<UnbatchedMessage>()
     for (const fate of refitPending(all, limit)) {
       if (fate._tag === "Keep") {
         this.state.pending.push(fate.entry)
@@ -78,18 +78,18 @@ export class Resending {
         }
       }
     }
-    // A message that waits with its next chunk, all others having arrived or none written yet.
+    // The message being chunked may have no pending entry, and yet its next chunk may exceed the new limit.
     const { current } = this.state
     const cut = current !== undefined && !done.has(current) && !this.state.isPending(current) &&
         !this.deps.entries.nextFits(current)
       ? current
       : undefined
-    if (cut !== undefined && cut.settledChunks === 0) this.recut(cut)
+    if (cut !== undefined && cut.settledChunks === 0) this.splitAgain(cut)
     const also = cut !== undefined && cut.settledChunks > 0 ? [cut] : []
     if (failed.length === 0 && also.length === 0) return
     const size = Math.max(
       ...failed.map((entry) => entrySize(entry.frame)),
-      ...also.map((outgoing) => outgoing.chunkSize)
+      ...also.map((unbatched) => unbatched.chunkSize)
     )
     this.state.failEntries(
       failed,
@@ -102,36 +102,42 @@ export class Resending {
     )
   }
 
-  /** Cuts a message anew and queues its entries. The message that is being written goes on by itself. */
-  private startAgain(outgoing: OwnEntryMessage): void {
-    const isUnfinished = this.state.current === outgoing
-    if (!this.recut(outgoing) || isUnfinished) return
-    while (!outgoing.isWritten) {
-      this.deps.budget.force(outgoing.nextSize)
-      const entry = this.deps.entries.nextEntry(outgoing)
+  /**
+   * Splits a message again, and queues its entries. If it is the message being written, the pipeline continues it
+   * instead.
+   */
+  private startAgain(unbatched: UnbatchedMessage): void {
+    const isUnfinished = this.state.current === unbatched
+    if (!this.splitAgain(unbatched) || isUnfinished) return
+    while (!unbatched.isWritten) {
+      this.deps.budget.force(unbatched.nextSize)
+      const entry = this.deps.entries.nextEntry(unbatched)
       this.state.limits.hold(entry)
       this.state.pending.push(entry)
     }
   }
 
-  /** Cuts a message that has its place anew. False when it can't be sent: it has failed. */
-  private recut(outgoing: OwnEntryMessage): boolean {
-    const error = this.deps.entries.cut(outgoing)
+  /** Recomputes the chunks of an admitted message. If it can't be sent any more, fails it and returns false. */
+  private splitAgain(unbatched: UnbatchedMessage): boolean {
+    const error = this.deps.entries.cut(unbatched)
     if (error === undefined) {
-      this.deps.events.started(outgoing)
+      this.deps.events.started(unbatched)
       return true
     }
-    this.state.failOutgoing(outgoing, error)
+    this.state.failUnbatched(unbatched, error)
     return false
   }
 
-  /** A message that starts again from its first byte, or the messages of batches, one by one. */
-  private piecesOf(entries: ReadonlyArray<Entry>): Array<OwnEntryMessage> {
-    const { outgoing } = entries[0]
-    if (outgoing === undefined) {
+  /**
+   * The messages to resend for these entries: one unbatched message from its first byte, or each message of the
+   * batches.
+   */
+  private piecesOf(entries: ReadonlyArray<Entry>): Array<UnbatchedMessage> {
+    const { unbatched } = entries[0]
+    if (unbatched === undefined) {
       return entries.flatMap((entry) => this.deps.entries.unbatch(entry)).sort((a, b) => a.sequenceId - b.sequenceId)
     }
-    outgoing.feed?.putBack(entries.map(plainOf))
-    return [outgoing]
+    unbatched.source?.putBack(entries.map(plainOf))
+    return [unbatched]
   }
 }

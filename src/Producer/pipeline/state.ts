@@ -1,6 +1,6 @@
 /**
- * The sends that one send path has under way, shared by its parts, and the steps that settle or fail them. Callers hear of
- * the outcome later, in `SendPath.run`.
+ * The state that the parts of one pipeline share, and the steps that complete or fail its sends. Callers are resumed
+ * later, in `SendPipeline.run`.
  */
 import type { MemoryBudget } from "../../Client/memoryBudget.ts"
 import type * as Frame from "../../Protocol/frame.ts"
@@ -12,29 +12,29 @@ import type { Settings } from "../options.ts"
 import { SequenceIds } from "../sequenceIds.ts"
 import { SendStats } from "../stats.ts"
 import type { TransactionalEntries } from "../transactionalEntries.ts"
-import type { OwnEntryMessage } from "../unbatchedMessage.ts"
+import type { UnbatchedMessage } from "../unbatchedMessage.ts"
 import { UnconfirmedEntries } from "../unconfirmedEntries.ts"
 import { SendLimits } from "./limits.ts"
 import type { Messages, SendGroup } from "./pendingSend.ts"
-import { SendQueue, UnsettledSends } from "./waitQueue.ts"
+import { UnsettledSends, WaitQueue } from "./waitQueue.ts"
 
-/** The parts that the send path works with. */
+/** The dependencies of a pipeline. */
 export interface Deps {
   readonly settings: Settings
   readonly budget: MemoryBudget
-  /** Messages on the wire: sizes, cuts, frames. */
+  /** Builds the entries and frames of the producer's messages. */
   readonly entries: EntryWriter
-  /** Holds messages up while the data key that they are to be encrypted with is renewed. */
+  /** The producer's encryption, which delays messages while their data key is renewed. */
   readonly encryption?: PayloadEncryption | undefined
   readonly events: ChunkEvents
-  /** Milliseconds that only grow. */
+  /** The monotonic time, in milliseconds. */
   readonly now: () => number
   /**
-   * Writes a frame, when there is a connection that takes it. When it doesn't, `writable` is to be called once it does again,
-   * or `writeAll` for the next one.
+   * Writes a frame, and returns false if no connection accepts it. The session must then call `writable` when the
+   * connection has capacity, or `writeAll` on the next connection.
    */
   readonly write: (frame: Frame.EntryFrame) => boolean
-  /** The likely reason that a send has had no receipt since this time. */
+  /** Explains why a send has probably had no receipt since the given time. */
   readonly whyNoReceipt: (since: number) => string
   /** Calls back once, when the batch delay is over. */
   readonly afterBatchDelay: (f: () => void) => void
@@ -43,16 +43,16 @@ export interface Deps {
 export class SendState {
   readonly stats = new SendStats()
   readonly sequenceIds = new SequenceIds()
-  /** Every group that isn't settled, and those who wait for them. */
+  /** All unfinished send groups, and the flushes that wait for them. */
   readonly sends = new UnsettledSends()
-  readonly queue = new SendQueue()
+  readonly queue = new WaitQueue()
   readonly pending: UnconfirmedEntries<Entry>
   readonly transactional: TransactionalEntries
-  /** The places and bytes that messages take until they have their receipts. */
+  /** The queue slots and memory that messages hold until their receipts. */
   readonly limits: SendLimits
-  /** The message whose chunks are being written: nothing else is written before its last one. */
-  current: OwnEntryMessage | undefined
-  /** The calls to other code that are due. */
+  /** The message whose chunks are being written. Nothing else is written before its last chunk. */
+  current: UnbatchedMessage | undefined
+  /** The callbacks into outside code that `run` must call next. */
   answers: Array<() => void> = []
   private readonly topic: string
 
@@ -67,7 +67,7 @@ export class SendState {
     return PulsarError.make("send", reason, this.topic)
   }
 
-  /** So many messages of the group are not under way any more. */
+  /** Marks `count` messages of a group as finished, and removes the group when none is left. */
   done(group: SendGroup, count: number): void {
     if (!group.done(count)) return
     this.sends.end(group)
@@ -80,12 +80,15 @@ export class SendState {
     if (answer !== undefined) this.answers.push(answer)
   }
 
-  /** Fails the messages of a group that have no place yet. */
+  /** Fails the messages of a group that have no queue slot yet. */
   failGroup(group: SendGroup, error: PulsarError.PulsarError): void {
     this.failMessages({ group, start: group.next, count: 0 }, error)
   }
 
-  /** These messages are not sent, and neither are those of their group that have no place yet. The others go on. */
+  /**
+   * Fails these messages, and withdraws the messages of their group that have no queue slot yet. Its other messages
+   * continue.
+   */
   failMessages(messages: Messages, error: PulsarError.PulsarError): void {
     const { count, group } = messages
     const withdrawn = this.queue.withdraw(group)
@@ -95,8 +98,8 @@ export class SendState {
     this.settle(messages, error)
   }
 
-  /** Fails groups that have left the line. */
-  failLine(groups: ReadonlyArray<SendGroup>, error: PulsarError.PulsarError): void {
+  /** Fails groups that were already removed from the wait queue. */
+  failWaiting(groups: ReadonlyArray<SendGroup>, error: PulsarError.PulsarError): void {
     for (const group of groups) {
       const { next, waiting } = group
       group.next = group.size
@@ -104,30 +107,35 @@ export class SendState {
     }
   }
 
-  /** Nothing of this message is written any more. Its chunks that are pending have to leave the queue, too. */
-  drop(outgoing: OwnEntryMessage): void {
-    outgoing.dropped = true
+  /**
+   * Abandons an unbatched message, so that no more of it is written. The caller must also remove its pending chunks.
+   */
+  drop(unbatched: UnbatchedMessage): void {
+    unbatched.dropped = true
     this.limits.leave(1)
-    if (this.current === outgoing) this.current = undefined
+    if (this.current === unbatched) this.current = undefined
   }
 
-  failOutgoing(outgoing: OwnEntryMessage, error: PulsarError.PulsarError): void {
-    if (outgoing.dropped) return
-    this.drop(outgoing)
-    this.failMessages({ group: outgoing.group, start: outgoing.index, count: 1 }, error)
+  failUnbatched(unbatched: UnbatchedMessage, error: PulsarError.PulsarError): void {
+    if (unbatched.dropped) return
+    this.drop(unbatched)
+    this.failMessages({ group: unbatched.group, start: unbatched.index, count: 1 }, error)
   }
 
-  /** Fails the messages of entries that have left the queue, and `also` those that had none in it. */
+  /**
+   * Fails the messages of entries that were removed from the pending queue, and the messages in `also`, which had no
+   * entry there.
+   */
   failEntries(
     entries: ReadonlyArray<Entry>,
     error: PulsarError.PulsarError,
-    also: ReadonlyArray<OwnEntryMessage> = []
+    also: ReadonlyArray<UnbatchedMessage> = []
   ): void {
-    for (const outgoing of also) this.failOutgoing(outgoing, error)
+    for (const unbatched of also) this.failUnbatched(unbatched, error)
     for (const entry of entries) {
       this.limits.release(entry)
-      if (entry.outgoing !== undefined) {
-        this.failOutgoing(entry.outgoing, error)
+      if (entry.unbatched !== undefined) {
+        this.failUnbatched(entry.unbatched, error)
       } else {
         this.limits.leave(entry.count)
         for (const range of entry.ranges) this.failMessages(range, error)
@@ -136,13 +144,13 @@ export class SendState {
     this.releaseDropped()
   }
 
-  /** The other chunks of a message that failed: they are pending, too, and would be sent again. */
+  /** Removes the remaining pending chunks of failed messages, so that they aren't resent. */
   releaseDropped(): void {
-    for (const entry of this.pending.remove(({ outgoing }) => outgoing?.dropped === true)) this.limits.release(entry)
+    for (const entry of this.pending.remove(({ unbatched }) => unbatched?.dropped === true)) this.limits.release(entry)
   }
 
-  isPending(outgoing: OwnEntryMessage): boolean {
-    for (const entry of this.pending) if (entry.outgoing === outgoing) return true
+  isPending(unbatched: UnbatchedMessage): boolean {
+    for (const entry of this.pending) if (entry.unbatched === unbatched) return true
     return false
   }
 }

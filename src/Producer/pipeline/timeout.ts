@@ -1,12 +1,12 @@
 /**
- * The send timeout: which sends are late, and the reason that each caller is given.
+ * The send timeout: finds the sends that have timed out, and gives each the error that explains why.
  */
 import * as Duration from "effect/Duration"
 import * as PulsarError from "../../PulsarError.ts"
 import type { OpenBatch } from "./openBatch.ts"
 import type { Deps, SendState } from "./state.ts"
 
-/** Fails the sends that have not moved within the timeout. False when there are none. */
+/** Fails the sends that have made no progress within the timeout. Returns false if there are none. */
 export const failLateSends = (
   { budget, now, settings, whyNoReceipt }: Deps,
   state: SendState,
@@ -17,17 +17,17 @@ export const failLateSends = (
   const deadline = now() - timeout
   const { current } = state
   const isBehindEncoding = state.queue.isEncoding
-  const waitsForMemory = state.limits.isShort && state.pending.length === 0
+  const waitsForMemory = state.limits.lacksMemory && state.pending.length === 0
   const expired = state.pending.expire(deadline)
   const waiting = state.queue.expire(deadline)
-  const batched = batch.container.count > 0 && batch.container.movedAt <= deadline
-  // A chunked message that can't even get room for its next chunk has nothing pending that could expire.
-  const stuck = current !== undefined && current.group.movedAt <= deadline && !state.isPending(current)
+  const batched = batch.container.count > 0 && batch.container.progressedAt <= deadline
+  // A chunked message that is waiting to write its next chunk may have no pending entry, so check it separately.
+  const stuck = current !== undefined && current.group.progressedAt <= deadline && !state.isPending(current)
     ? [current]
     : []
   if (expired.length === 0 && waiting.length === 0 && !batched && stuck.length === 0) return false
   const late = (message: string) => state.error(new PulsarError.TimeoutError({ message, afterMillis: timeout }))
-  // One error for all of a kind: a thousand sends may be late at once.
+  // Share one error per cause, because a thousand sends may time out at once.
   if (stuck.length > 0 && stuck[0].isIncomplete) {
     state.failEntries([], late(`the stream gave nothing for ${timeout} ms`), stuck)
   }
@@ -40,16 +40,16 @@ export const failLateSends = (
     : noReceipt
   state.failEntries(expired, noReceipt)
   state.failEntries([], noRoom, stuck)
-  const behind = current?.feed !== undefined
+  const behind = current?.source !== undefined
     ? late(`waited ${timeout} ms behind a message that comes from a stream; give streams a producer of their own`)
     : isBehindEncoding
     ? late(`waited ${timeout} ms behind a value that is being encoded`)
     : noRoom
-  state.failLine(
+  state.failWaiting(
     waiting.filter(({ items }) => items === undefined),
     late(`encoding the value took more than ${timeout} ms`)
   )
-  state.failLine(waiting.filter(({ items }) => items !== undefined), behind)
+  state.failWaiting(waiting.filter(({ items }) => items !== undefined), behind)
   if (batched) batch.fail(noReceipt)
   return true
 }

@@ -1,8 +1,7 @@
 /**
- * The sends of a session in the order of their calls: those that wait for a place, those that are not settled, and the flushes
- * that wait for them.
+ * The order of a session's sends: the wait queue, the list of unfinished sends, and the flushes that wait for them.
  *
- * Pure state: it says whose turn it is and which flushes are done. The send path tells their callers.
+ * These classes only track which send is next and which flushes are done. The pipeline resumes the callers.
  */
 import type * as Effect from "effect/Effect"
 import { Fifo } from "../../internal/fifo.ts"
@@ -10,12 +9,15 @@ import type { PulsarError } from "../../PulsarError.ts"
 import type { SendGroup } from "./pendingSend.ts"
 
 /**
- * The sends that have no place in the queue yet, in the order of their calls. One whose values are still being encoded holds
- * up those behind it. Pure state.
+ * The wait queue: the sends that have no queue slot yet, in call order. A send whose values are still being encoded
+ * blocks those after it.
  */
-export class SendQueue {
+export class WaitQueue {
   private readonly groups = new Fifo<SendGroup>()
-  /** Withdrawn groups leave in bulk: one by one, interrupting thousands of sends would take quadratic time. */
+  /**
+   * Counts withdrawn groups, which are removed in bulk. Otherwise interrupting thousands of sends would take quadratic
+   * time.
+   */
   private withdrawn = 0
 
   get isEmpty(): boolean {
@@ -27,14 +29,14 @@ export class SendQueue {
     return this.groups.peek()
   }
 
-  /** The messages in it. */
+  /** The number of messages in the wait queue. */
   get messages(): number {
     let count = 0
     for (const group of this.groups) count += group.waiting
     return count
   }
 
-  /** Whether the first of all is still being encoded. */
+  /** Whether the send at the head of the wait queue is still being encoded. */
   get isEncoding(): boolean {
     const { first } = this
     return first !== undefined && first.items === undefined
@@ -44,13 +46,13 @@ export class SendQueue {
     this.groups.push(group)
   }
 
-  /** The send whose turn it is; none while the first is being encoded. Who has all his places is out. */
+  /** The send to admit next, or undefined while the head is being encoded. Fully admitted sends are skipped. */
   next(): SendGroup | undefined {
     const { first } = this
     return first?.items === undefined ? undefined : first
   }
 
-  /** Takes out what has no place yet of a group. Returns how many messages that are. */
+  /** Withdraws a group's messages that have no queue slot yet, and returns their number. */
   withdraw(group: SendGroup): number {
     const { waiting } = group
     group.next = group.size
@@ -58,9 +60,9 @@ export class SendQueue {
     return waiting
   }
 
-  /** Takes out all that did not get on after `deadline`. */
+  /** Removes and returns the groups that have made no progress since `deadline`. */
   expire(deadline: number): Array<SendGroup> {
-    return this.remove((group) => group.movedAt <= deadline)
+    return this.remove((group) => group.progressedAt <= deadline)
   }
 
   remove(drop: (group: SendGroup) => boolean): Array<SendGroup> {
@@ -73,11 +75,11 @@ export class SendQueue {
   }
 }
 
-/** A caller that waits for everything that was sent before it. */
+/** A `flush` call, which waits for all earlier sends. */
 export interface Flush {
-  /** Groups with a smaller number came before it. */
+  /** The flush waits for the groups with a smaller serial number than this. */
   readonly serial: number
-  /** The first failure among them since. */
+  /** The first failure among those groups since the flush began. */
   error: PulsarError | undefined
   readonly resume: (effect: Effect.Effect<void, PulsarError>) => void
 }
@@ -87,10 +89,10 @@ export class UnsettledSends {
   private oldest: SendGroup | undefined
   private newest: SendGroup | undefined
   private readonly flushes: Array<Flush> = []
-  /** The number of groups. */
+  /** The number of unfinished send groups. */
   size = 0
 
-  /** Whether a flush waits for the group of this number. Later groups may take their time. */
+  /** Whether a flush is waiting for the group with this serial number. */
   isFlushing(serial: number): boolean {
     return this.flushes.length > 0 && serial < this.flushes[this.flushes.length - 1].serial
   }
@@ -105,7 +107,7 @@ export class UnsettledSends {
     return group
   }
 
-  /** Nothing of the group is under way any more. */
+  /** Removes a group from the list once none of its messages is pending. */
   end(group: SendGroup): void {
     const { newer, older } = group
     if (older === undefined && this.oldest !== group) return
@@ -117,7 +119,7 @@ export class UnsettledSends {
     this.size--
   }
 
-  /** A message of the group has failed: those who flush hear of it, also when the group's caller is gone. */
+  /** Reports a group's failure to the flushes that wait for it, even if the group's caller was interrupted. */
   fail(group: SendGroup, error: PulsarError): void {
     for (const flush of this.flushes) if (group.serial < flush.serial) flush.error ??= error
   }
@@ -128,13 +130,13 @@ export class UnsettledSends {
     return flush
   }
 
-  /** Nobody waits for this flush any more. */
+  /** Removes a flush whose caller was interrupted. */
   cancel(flush: Flush): void {
     const index = this.flushes.indexOf(flush)
     if (index >= 0) this.flushes.splice(index, 1)
   }
 
-  /** Takes out the next flush that has nothing left to wait for. */
+  /** Removes and returns the oldest flush, if all the sends that it waits for have finished. */
   nextFlushed(): Flush | undefined {
     if (this.flushes.length === 0) return undefined
     return (this.oldest?.serial ?? Infinity) >= this.flushes[0].serial ? this.flushes.shift() : undefined
