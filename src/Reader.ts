@@ -222,7 +222,7 @@ const open = Effect.fnUntraced(function*<A>(
 
   /** One callback per stream that waits for the topic's end. Each checks whether the end has been reached. */
   const endChecks = new Set<() => void>()
-  const { consumer, deadline, receiveQueue, queue, sessions } = yield* openConsumer<A>({
+  const { consumer, deadline, messageDelivery, queue, sessions } = yield* openConsumer<A>({
     topic: given.topic,
     subscription,
     type: "exclusive",
@@ -349,7 +349,7 @@ const open = Effect.fnUntraced(function*<A>(
         const lacksCapacity = reason === "queue_full" || (reason === "memory_limit" && size <= maxChunkedMessageSize)
         if (lacksCapacity ? onIncomplete !== "ack" : onIncomplete === "redeliver") {
           void runFork(Effect.logWarning(`${topic}: message ${messageId} will be redelivered: ${why}`))
-          receiveQueue.nack(delivery)
+          messageDelivery.nack(delivery)
         } else {
           warn(delivery, why)
           settle(delivery)
@@ -367,14 +367,14 @@ const open = Effect.fnUntraced(function*<A>(
   const next = Effect.suspend(() => {
     let taken: Message<A> | undefined
     const take: Effect.Effect<Message<A>, PulsarError.PulsarError | Cause.Done> = Effect.flatMap(
-      receiveQueue.take(1, ([delivery]) => delivery),
+      messageDelivery.take(1, ([delivery]) => delivery),
       (delivery) => {
         const admitted = admitDecoded(delivery)
         if (admitted === undefined) return take
         return PulsarError.isPulsarError(admitted) ? Effect.fail(admitted) : Effect.succeed(taken = admitted)
       }
     )
-    return undoOnFailure(take, () => taken && receiveQueue.putBackSettled(taken))
+    return undoOnFailure(take, () => taken && messageDelivery.putBackSettled(taken))
   })
 
   const stream = <B>(
@@ -402,7 +402,7 @@ const open = Effect.fnUntraced(function*<A>(
       })
 
       // Store the messages in the same step that takes them, so that none is lost if `take` loses a race.
-      const take = Effect.map(receiveQueue.take(receiveQueue.most, (deliveries) => deliveries), (deliveries) => {
+      const take = Effect.map(messageDelivery.take(messageDelivery.most, (deliveries) => deliveries), (deliveries) => {
         taken = deliveries
         at = 0
       })
@@ -438,7 +438,7 @@ const open = Effect.fnUntraced(function*<A>(
           return Effect.flatMap(more, () => pull)
         }
       )
-      yield* Effect.addFinalizer(() => Effect.sync(() => receiveQueue.putBack(taken.slice(at))))
+      yield* Effect.addFinalizer(() => Effect.sync(() => messageDelivery.putBack(taken.slice(at))))
       return Stream.fromPull(Effect.succeed(pull))
     }))
 

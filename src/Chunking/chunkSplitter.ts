@@ -42,7 +42,7 @@ export class ChunkSplitError extends Data.TaggedError("ChunkSplitError")<{
   readonly kind: "MetadataTooLarge" | "MessageTooLarge"
   /** A description of the failure. */
   readonly message: string
-  /** The size that is too large, in bytes: of the metadata, or of the message. */
+  /** The size of the metadata or of the message that is too large, in bytes. */
   readonly size: number
   /** The largest allowed size, in bytes. */
   readonly limit: number

@@ -10,9 +10,9 @@
  * @category models
  */
 export interface TopicSource {
-  /** The full name, with `-partition-n` on a partitioned topic. */
+  /** The full topic name, with `-partition-n` on a partitioned topic. */
   readonly topic: string
-  /** The name without `-partition-n`. */
+  /** The topic name without `-partition-n`. */
   readonly baseTopic: string
   /** The partition's index; absent on a topic without partitions. */
   readonly partition?: number | undefined
@@ -24,7 +24,9 @@ export interface TopicSource {
  * @category models
  */
 export interface ConsumerSource extends TopicSource {
+  /** The name of the consumer's subscription. */
   readonly subscriptionName: string
+  /** The consumer's id in the protocol. */
   readonly consumerId: number
 }
 
@@ -34,7 +36,9 @@ export interface ConsumerSource extends TopicSource {
  * @category models
  */
 export interface ProducerSource extends TopicSource {
+  /** The producer's id in the protocol. */
   readonly producerId: number
+  /** The producer's name. */
   readonly producerName: string
 }
 
@@ -44,9 +48,13 @@ export interface ProducerSource extends TopicSource {
  * @category models
  */
 export interface ChunkAttributes {
+  /** The id that all chunks of the message share. */
   readonly uuid: string
+  /** The full topic name, with `-partition-n` on a partitioned topic. */
   readonly topic: string
+  /** The topic name without `-partition-n`. */
   readonly base_topic: string
+  /** The partition index. Absent on a topic without partitions. */
   readonly partition?: number
 }
 
@@ -56,7 +64,9 @@ export interface ChunkAttributes {
  * @category models
  */
 export interface ConsumerChunkAttributes extends ChunkAttributes {
+  /** The name of the consumer's subscription. */
   readonly subscription_name: string
+  /** The consumer's id in the protocol. */
   readonly consumer_id: number
 }
 
@@ -66,7 +76,9 @@ export interface ConsumerChunkAttributes extends ChunkAttributes {
  * @category models
  */
 export interface ProducerChunkAttributes extends ChunkAttributes {
+  /** The producer's id in the protocol. */
   readonly producer_id: number
+  /** The producer's name. */
   readonly producer_name: string
 }
 
@@ -99,7 +111,9 @@ export type DiscardReason =
  */
 export interface ConsumerChunkReceived {
   readonly _tag: "ConsumerChunkReceived"
+  /** The numeric values of the event. */
   readonly measurements: { readonly chunk_id: number; readonly num_chunks: number }
+  /** The labels that identify the message and its topic. */
   readonly attributes: ConsumerChunkAttributes
 }
 
@@ -111,7 +125,9 @@ export interface ConsumerChunkReceived {
  */
 export interface ConsumerChunkComplete {
   readonly _tag: "ConsumerChunkComplete"
+  /** The numeric values of the event. */
   readonly measurements: { readonly num_chunks: number; readonly total_size: number; readonly age_ms: number }
+  /** The labels that identify the message and its topic. */
   readonly attributes: ConsumerChunkAttributes
 }
 
@@ -122,7 +138,9 @@ export interface ConsumerChunkComplete {
  */
 export interface ConsumerChunkDiscarded {
   readonly _tag: "ConsumerChunkDiscarded"
+  /** The numeric values of the event. */
   readonly measurements: { readonly received_chunks: number; readonly num_chunks: number }
+  /** The labels that identify the message and its topic. */
   readonly attributes: ConsumerChunkAttributes & { readonly reason: DiscardReason }
 }
 
@@ -133,7 +151,9 @@ export interface ConsumerChunkDiscarded {
  */
 export interface ConsumerChunkExpired {
   readonly _tag: "ConsumerChunkExpired"
+  /** The numeric values of the event. */
   readonly measurements: { readonly age_ms: number; readonly received_chunks: number; readonly num_chunks: number }
+  /** The labels that identify the message and its topic. */
   readonly attributes: ConsumerChunkAttributes & { readonly reason: "expired" }
 }
 
@@ -144,7 +164,9 @@ export interface ConsumerChunkExpired {
  */
 export interface ProducerChunkStart {
   readonly _tag: "ProducerChunkStart"
+  /** The numeric values of the event. */
   readonly measurements: { readonly total_size: number; readonly num_chunks: number; readonly chunk_size: number }
+  /** The labels that identify the message and its topic. */
   readonly attributes: ProducerChunkAttributes
 }
 
@@ -155,7 +177,9 @@ export interface ProducerChunkStart {
  */
 export interface ProducerChunkSent {
   readonly _tag: "ProducerChunkSent"
+  /** The numeric values of the event. */
   readonly measurements: { readonly chunk_id: number; readonly chunk_size: number }
+  /** The labels that identify the message and its topic. */
   readonly attributes: ProducerChunkAttributes
 }
 
@@ -166,7 +190,9 @@ export interface ProducerChunkSent {
  */
 export interface ProducerChunkComplete {
   readonly _tag: "ProducerChunkComplete"
+  /** The numeric values of the event. */
   readonly measurements: { readonly total_size: number; readonly num_chunks: number; readonly duration_ms: number }
+  /** The labels that identify the message and its topic. */
   readonly attributes: ProducerChunkAttributes
 }
 

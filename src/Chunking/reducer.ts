@@ -23,7 +23,7 @@
  * **Late chunks.** Copies of a completed message are acknowledged together, at their last chunk or when they expire.
  * Late chunks of a given-up message get the same policy as the message, until a chunk 0 restarts it. `"redeliver"` and
  * `"ack"` apply at once. For the other policies the late chunks are collected until they expire, so the caller gets
- * them in one piece.
+ * them in one piece. At most `maxPendingChunkedMessages` such groups are kept.
  */
 import * as HashMap from "effect/HashMap"
 import { type EntryId, further, lastOf } from "../MessageId.ts"
@@ -87,7 +87,7 @@ export const defaultConfig: Config = {
  */
 export const isChunk = (header: MessageMetadata): boolean => header.numChunksFromMsg > 1
 
-/** What encryption adds to each chunk: the tag of AES-GCM, the one cipher that Pulsar clients use. */
+/** The bytes that encryption adds to each chunk: the tag of AES-GCM, the only cipher that Pulsar clients use. */
 const encryptionTagBytes = 16
 
 const isPlain = (header: MessageMetadata): boolean => header.compression === 0 && header.encryptionKeys.length === 0

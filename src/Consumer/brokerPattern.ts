@@ -1,9 +1,10 @@
 /**
- * Translates a topic pattern into a filter for the broker. The filter lets through at least the topics that match, and the
- * client sorts out the rest. Pure.
+ * Translates a topic pattern into a filter for the broker. The filter lets through at least the topics that match, and
+ * the client sorts out the rest. Pure.
  *
- * Brokers read Java's or RE2's syntax, and don't answer a filter that they can't read. They ignore a filter of more than 50
- * characters. So the filter is the longest beginning of the pattern that is short and means the same everywhere.
+ * Brokers read Java's or RE2's syntax, and don't answer a filter that they can't read. They ignore a filter of more
+ * than 50 characters. So the filter is the longest beginning of the pattern that is short and means the same
+ * everywhere.
  */
 const maxLength = 50
 

@@ -24,7 +24,7 @@ export const asByteStream = ({ payload }: Message<never>): Exit.Exit<any> =>
 
 const fetched = new WeakMap<Message<unknown>, number>()
 
-/** The bytes that the codec has fetched for a message, beside its payload. */
+/** The bytes that the codec has fetched for a message in addition to its payload, as for a claim check. */
 export const fetchedBytesOf = (message: Message<unknown>): number => fetched.get(message) ?? 0
 
 /** The codec's context. It reads the message's key and schema version only on demand. */

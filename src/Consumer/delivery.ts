@@ -1,9 +1,9 @@
 /**
  * The way from the consumer's receiver queue to the application, and back.
  *
- * A message is *taken* from the queue, which returns its permit and decodes it, and is then *delivered*. Between the two a
- * loop may hold it. This file raises those events and applies the options for undecodable and incomplete messages. It knows
- * nothing of connections.
+ * A message is *taken* from the queue, which returns its permit and decodes it, and is then *delivered*. Between the
+ * two a loop may hold it. This file raises those events and applies the options for undecodable and incomplete
+ * messages. It knows nothing of connections.
  */
 import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
@@ -12,7 +12,7 @@ import { isEffect } from "../internal/immediateExit.ts"
 import { undoOnFailure } from "../internal/undoOnFailure.ts"
 import type { Delivery, Envelope, Message } from "../Message.ts"
 import type * as PulsarError from "../PulsarError.ts"
-import type { Letters } from "./deadLetter/writer.ts"
+import type { LetterWriter } from "./deadLetter/writer.ts"
 import { type MessageHolder, MessageIndex } from "./messageIndex.ts"
 import type { Options } from "./options.ts"
 import { type Decode, prepare, type Prepared } from "./prepareDelivery.ts"
@@ -23,7 +23,7 @@ import type { ConsumerSession } from "./session/session.ts"
 import type { Checked } from "./settings.ts"
 import type { Overflow, UnsettledMessages } from "./unsettledMessages.ts"
 
-/** Fails with `Done` at the end of the topic. */
+/** An effect that takes from the receiver queue. It fails with `Done` at the end of the topic. */
 export type Taking<A> = Effect.Effect<A, PulsarError.PulsarError | Cause.Done>
 
 interface Settings extends Pick<Checked, "receiverQueueSize" | "maxUncompressedSize"> {
@@ -41,18 +41,18 @@ interface TakeOptions {
 interface Deps<out A> {
   readonly queue: MessageQueue
   readonly sessions: () => ReadonlyArray<ConsumerSession>
-  readonly letters: Letters | undefined
+  readonly letters: LetterWriter | undefined
   readonly decode: Decode<A>
   readonly runFork: (effect: Effect.Effect<void>) => unknown
 }
 
 /** The receiver queue's methods that are needed to settle a message. */
-export type Returns = Pick<ReceiveQueue<unknown>, "find" | "nack" | "putBack">
+export type Returns = Pick<MessageDelivery<unknown>, "find" | "nack" | "putBack">
 
 /** The most decompressed bytes to take from the queue at once. A single message may be larger. */
 const maxTakenBytes = 8 * 1024 * 1024
 
-export class ReceiveQueue<A> implements MessageHolder {
+export class MessageDelivery<A> implements MessageHolder {
   /** The most messages to take at once: half the window, so that the broker can refill it while they are handled. */
   readonly most: number
   /** Takes the next message. */
@@ -86,7 +86,7 @@ export class ReceiveQueue<A> implements MessageHolder {
     this.receive = this.take(1, (deliveries) => this.deliverWhole(deliveries)[0])
   }
 
-  // ---- taking --------------------------------------------------------------------------------------------------
+  // ---- taking from the receiver queue ------------------------------------------------------------------------------
 
   /** Takes the next message if that needs no waiting. Leaves it queued if `accepts` returns false. */
   poll(accepts?: (message: Envelope) => boolean): Message<A> | undefined {
@@ -260,7 +260,9 @@ export class ReceiveQueue<A> implements MessageHolder {
     return isSpent
   }
 
-  /** Puts the unsettled ones of these messages at the front of the queue, in the order in which they were first taken. */
+  /**
+   * Puts the unsettled ones of these messages at the front of the queue, in the order in which they were first taken.
+   */
   putBack(messages: ReadonlyArray<Delivery<unknown>>): void {
     this.requeue(
       messages

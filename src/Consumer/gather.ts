@@ -14,7 +14,7 @@ import { monotonicMillis } from "../internal/monotonicMillis.ts"
 import { undoOnFailure } from "../internal/undoOnFailure.ts"
 import type { Envelope, Message } from "../Message.ts"
 import { fetchedBytesOf } from "./decoding.ts"
-import type { ReceiveQueue, Taking } from "./delivery.ts"
+import type { MessageDelivery, Taking } from "./delivery.ts"
 import type { MessageQueue } from "./session/messageQueue.ts"
 
 export interface Limits {
@@ -24,13 +24,18 @@ export interface Limits {
 }
 
 export interface Rules extends Limits {
-  /** Whether the time counts from the first message, so that the group is never empty. Otherwise it counts from the call. */
+  /**
+   * Whether the time counts from the first message, so that the group is never empty. Otherwise it counts from the
+   * call.
+   */
   readonly waitsForFirst: boolean
   /** Whether the messages of a batch stay together, also beyond the limits. */
   readonly keepsBatches?: boolean | undefined
   /** The lock to hold while a group is collected. */
   readonly lock?: Semaphore.Semaphore | undefined
-  /** Whether two messages must not share a group. With `next` undefined: whether any further message must not. */
+  /**
+   * Whether two messages must not share a group. With `next` undefined: whether the group must take no further message.
+   */
   readonly isApart?: ((first: Envelope, next: Envelope | undefined) => boolean) | undefined
 }
 
@@ -78,7 +83,7 @@ class Group<A> {
  * is reported.
  */
 export const gather = <A, B>(
-  from: ReceiveQueue<A>,
+  from: MessageDelivery<A>,
   queue: MessageQueue,
   rules: Rules,
   finish: (messages: Array<Message<A>>) => B
@@ -98,7 +103,7 @@ export const gather = <A, B>(
     const takeOne = (isOver?: () => boolean) =>
       Effect.map(from.take(1, from.wholeOnly, { isOver }), ([message]) =>
         message && add(message, fetchedBytesOf(message)))
-    // A slow codec is not interrupted for the first message, or no group would ever get one.
+    // Decode the first message without a time limit. Otherwise a slow codec would leave every group empty.
     const takeQueued = Effect.catchIf(
       takeOne(() =>
         true

@@ -26,7 +26,7 @@ export interface KeySharedOptions {
   readonly allowOutOfOrder?: boolean | undefined
 }
 
-/** The Key_Shared part of SUBSCRIBE, or what is wrong with the option. */
+/** Builds the Key_Shared metadata of the SUBSCRIBE command. The failure is an error text. */
 export const resolve = (options: KeySharedOptions): Result.Result<KeySharedMetaInput, string> => {
   const { allowOutOfOrder = false, ranges } = options
   const order = allowOutOfOrder ? { allowOutOfOrderDelivery: true } : undefined

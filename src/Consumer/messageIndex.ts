@@ -7,7 +7,7 @@
 import type { Envelope } from "../Message.ts"
 import { keyOf, type MessageId } from "../MessageId.ts"
 
-/** The key of an id. A chunked message goes by its first chunk, which is known while the others still arrive. */
+/** The lookup key of a message id. A chunked message uses its first chunk, which is known before the others arrive. */
 export const idKeyOf = (topic: string, id: MessageId): string =>
   `${topic} ${keyOf(id.firstChunk ?? id)}:${Math.max(0, id.batchIndex)}`
 
@@ -35,7 +35,7 @@ export class MessageIndex implements MessageHolder {
     this.newest = message
   }
 
-  /** False when the message was not in the index. */
+  /** Removes a message. Returns false if it was not in the index. */
   delete(message: Envelope): boolean {
     if (message === this.newest) {
       this.newest = undefined

@@ -11,8 +11,8 @@ import * as Effect from "effect/Effect"
 import * as Stream from "effect/Stream"
 import type { Delivery, Envelope } from "../Message.ts"
 import type { PulsarError } from "../PulsarError.ts"
-import type { Letters } from "./deadLetter/writer.ts"
-import type { ReceiveQueue, Taking } from "./delivery.ts"
+import type { LetterWriter } from "./deadLetter/writer.ts"
+import type { MessageDelivery, Taking } from "./delivery.ts"
 import { stateOf } from "./session/deliveredEntry.ts"
 import type { MessageQueue } from "./session/messageQueue.ts"
 import { State } from "./session/messageState.ts"
@@ -21,7 +21,7 @@ import type { Checked } from "./settings.ts"
 import { UnsettledMessages } from "./unsettledMessages.ts"
 
 interface Deps {
-  readonly letters: Letters | undefined
+  readonly letters: LetterWriter | undefined
   readonly queue: MessageQueue
   readonly sessions: Sessions
   readonly settings: Pick<Checked, "ackTimeoutOf">
@@ -34,7 +34,7 @@ const longestPauseMillis = 60_000
 const lookAtSuspectMillis = 10
 
 export const messageStreams =
-  <A>(receiveQueue: ReceiveQueue<A>, deps: Deps) =>
+  <A>(messageDelivery: MessageDelivery<A>, deps: Deps) =>
   <B extends Delivery<A>>(deliver: (deliveries: Array<Delivery<A>>) => Array<B>): Stream.Stream<B, PulsarError> => {
     const { letters, queue, sessions, settings } = deps
     // A message on its last delivery is emitted alone, so that a message the application never saw can't become a dead
@@ -42,7 +42,7 @@ export const messageStreams =
     const isApart = letters === undefined ? undefined : (message: Envelope) => letters.isLast(message)
     // With an ack timeout, emit messages singly. Otherwise a message's timeout would run while earlier ones are
     // handled.
-    const most = settings.ackTimeoutOf === undefined ? receiveQueue.most : 1
+    const most = settings.ackTimeoutOf === undefined ? messageDelivery.most : 1
     const keep = (deliveries: Array<Delivery<A>>) => {
       const delivered = deliver(deliveries)
       return Arr.isArrayNonEmpty(delivered) ? delivered : undefined
@@ -55,8 +55,8 @@ export const messageStreams =
         queue.wakeTakers()
       })
       const unsettled = new UnsettledMessages()
-      yield* Effect.addFinalizer(() => Effect.sync(() => receiveQueue.onStreamEnded(unsettled)))
-      receiveQueue.streams.add(unsettled)
+      yield* Effect.addFinalizer(() => Effect.sync(() => messageDelivery.onStreamEnded(unsettled)))
+      messageDelivery.streams.add(unsettled)
       if (sessions.canEnd) yield* Effect.forkScoped(Effect.andThen(untilBacklogIsEmitted(unsettled, deps), end))
       const options = { isApart, isOver: () => isOver }
       let emitted = 0
@@ -66,23 +66,23 @@ export const messageStreams =
           if (stateOf(suspect) === State.delivered) return Effect.delay(pull, lookAtSuspectMillis)
           // Stop emitting singly after a timeout. If the application acknowledges in groups, every single message would
           // time out.
-          if (stateOf(suspect) === State.redelivering) receiveQueue.suspects = 0
+          if (stateOf(suspect) === State.redelivering) messageDelivery.suspects = 0
           suspect = undefined
         }
         unsettled.shrink()
         // The pulls double in size, so a Stream that ends early has decoded at most twice what it used.
-        return Effect.flatMap(receiveQueue.take(Math.min(most, emitted + 1), keep, options), (delivered) => {
-          if (receiveQueue.streams.has(unsettled)) {
+        return Effect.flatMap(messageDelivery.take(Math.min(most, emitted + 1), keep, options), (delivered) => {
+          if (messageDelivery.streams.has(unsettled)) {
             unsettled.add(delivered)
             emitted += delivered.length
-            if (receiveQueue.suspects > 0) {
-              receiveQueue.suspects--
+            if (messageDelivery.suspects > 0) {
+              messageDelivery.suspects--
               suspect = delivered[0]
             }
             return Effect.succeed(delivered)
           }
           // An operator's fiber has pulled after the Stream ended.
-          receiveQueue.putBack(delivered)
+          messageDelivery.putBack(delivered)
           return Effect.interrupt
         })
       })

@@ -1,5 +1,6 @@
 /**
- * A consumer's metrics, and its view for the inspector. A message costs an addition, and a handler an entry in a histogram.
+ * A consumer's metrics, and its view for the inspector. Each message costs one addition, and each handler call one
+ * histogram update.
  */
 import * as Effect from "effect/Effect"
 import * as Metric from "effect/Metric"

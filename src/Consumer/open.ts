@@ -21,9 +21,9 @@ import * as PulsarError from "../PulsarError.ts"
 import { emitter } from "../Telemetry.ts"
 import { Activity } from "./activeState.ts"
 import type { Consumer } from "./consumer.ts"
-import { Letters, openLetters } from "./deadLetter/writer.ts"
+import { LetterWriter, openLetterWriter } from "./deadLetter/writer.ts"
 import { asByteStream, decoderOf } from "./decoding.ts"
-import { ReceiveQueue, type Taking } from "./delivery.ts"
+import { MessageDelivery, type Taking } from "./delivery.ts"
 import { closedError, terminatedError } from "./errors.ts"
 import { gather, limitsOf } from "./gather.ts"
 import { messageStreams } from "./messageStream.ts"
@@ -45,7 +45,7 @@ export interface Opened<A> {
   readonly consumer: Consumer<A>
   readonly sessions: ReadonlyArray<ConsumerSession>
   readonly queue: MessageQueue
-  readonly receiveQueue: ReceiveQueue<A>
+  readonly messageDelivery: MessageDelivery<A>
   /** The deadline for creating the consumer or reader. */
   readonly deadline: Supervisor.Deadline
 }
@@ -99,8 +99,8 @@ export const open = Effect.fnUntraced(function*<A>(
 
   const letters = policy === undefined
     ? undefined
-    : yield* openLetters(policy, selection, options, emit)
-  const receiveQueue: ReceiveQueue<A> = new ReceiveQueue<A>({
+    : yield* openLetterWriter(policy, selection, options, emit)
+  const messageDelivery: MessageDelivery<A> = new MessageDelivery<A>({
     ...settings,
     onUndecodable: options.onUndecodable,
     onIncomplete: options.chunks?.onIncomplete
@@ -112,7 +112,7 @@ export const open = Effect.fnUntraced(function*<A>(
     runFork
   })
 
-  const runs = new Runs(options, topic, { clock, receiveQueue, internals, letters, queue })
+  const runs = new Runs(options, topic, { clock, messageDelivery, internals, letters, queue })
   const activity = new Activity()
   const openSession = yield* sessionOpener(options, reading, {
     activity,
@@ -155,10 +155,10 @@ export const open = Effect.fnUntraced(function*<A>(
     sessions,
     letters,
     client: internals,
-    receiveQueue,
+    messageDelivery,
     running: runs.running
   })
-  const streamOf = messageStreams(receiveQueue, { letters, queue, sessions, settings })
+  const streamOf = messageStreams(messageDelivery, { letters, queue, sessions, settings })
   const failAtEnd = <B>(operation: string, taking: Taking<B>) =>
     Effect.catchIf(taking, Cause.isDone, () => Effect.fail(terminatedError(operation, topic)))
   const consumer = withInspection<Consumer<A>>({
@@ -167,15 +167,15 @@ export const open = Effect.fnUntraced(function*<A>(
     connection: board,
     active: activity.changes,
     activeState: Effect.sync(() => activity.state),
-    messages: streamOf(receiveQueue.deliverWhole),
-    deliveries: streamOf(receiveQueue.deliverEverything),
-    receive: failAtEnd("receive", receiveQueue.receive),
+    messages: streamOf(messageDelivery.deliverWhole),
+    deliveries: streamOf(messageDelivery.deliverEverything),
+    receive: failAtEnd("receive", messageDelivery.receive),
     receiveBatch: (batchOptions) =>
       Effect.flatMap(
         O.check(receiveBatchRules, batchOptions, { operation: "receiveBatch", topic, warned: internals.warned }),
         (checked) => {
           const rules = { ...limitsOf(checked), waitsForFirst: false }
-          return failAtEnd("receiveBatch", gather(receiveQueue, queue, rules, receiveQueue.deliverWhole))
+          return failAtEnd("receiveBatch", gather(messageDelivery, queue, rules, messageDelivery.deliverWhole))
         }
       ),
     run: runs.run,
@@ -190,7 +190,7 @@ export const open = Effect.fnUntraced(function*<A>(
     ...(yield* seekCallsOf(sessions, selection)),
     ...sessionCallsOf(sessions, letters, shut, topic)
   }, () => ({ _id: "Consumer", topic, subscription: options.subscription, connection: board }))
-  return { consumer, sessions: sessions.all, queue, receiveQueue, deadline }
+  return { consumer, sessions: sessions.all, queue, messageDelivery, deadline }
 })
 
 /** The error text for an option that can't be used with several partitions, if there is one. */
@@ -210,7 +210,7 @@ const unfitForParts = (
 /** The calls that go to every session of a consumer. */
 const sessionCallsOf = (
   sessions: Sessions,
-  letters: Letters | undefined,
+  letters: LetterWriter | undefined,
   shut: Effect.Effect<void>,
   topic: string
 ) => ({

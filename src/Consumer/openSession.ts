@@ -18,7 +18,7 @@ import { PulsarClient } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
 import type { Emit } from "../Telemetry.ts"
 import type { Activity } from "./activeState.ts"
-import { Letters } from "./deadLetter/writer.ts"
+import { LetterWriter } from "./deadLetter/writer.ts"
 import * as Metrics from "./metrics.ts"
 import type { CheckedOptions } from "./optionRules.ts"
 import * as TopicPosition from "./position.ts"
@@ -44,7 +44,7 @@ export interface Reading {
   readonly startOfNew: (
     partition: { readonly topic: string; readonly partition: number }
   ) => TopicPosition.TopicPosition
-  /** Called after each socket read that had entries, even if none became a message. */
+  /** Called when arrived entries have been processed, even if none became a message. */
   readonly onRead: () => void
 }
 
@@ -61,7 +61,7 @@ interface Shared {
   readonly board: ConnectionState.Board
   readonly emit: Emit | undefined
   readonly queue: MessageQueue
-  readonly letters: Letters | undefined
+  readonly letters: LetterWriter | undefined
   readonly runs: Pick<Runs<unknown>, "countHandlers">
 }
 
@@ -114,7 +114,7 @@ export const sessionOpener = Effect.fnUntraced(
           schema: isNeeded && (schema === undefined || isOfRetry(part)) ? autoConsume : schema,
           subscribe: {
             ...own.subscribe,
-            // Brokers refuse the flag on a non-persistent topic, and a table view always sets it.
+            // Brokers refuse `readCompacted` on a non-persistent topic, and a table view always sets it.
             ...(isPersistent ? undefined : { readCompacted: false }),
             // Read a partition or topic that was added later from its first message.
             ...(isLate ? { initialPosition: earliest } : undefined),

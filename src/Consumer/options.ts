@@ -1,6 +1,6 @@
 /**
- * The options of a consumer and of its calls, as users write them. Types only: `optionRules.ts` checks them and fills in the
- * defaults.
+ * The options of a consumer and of its calls, as users write them. Types only: `optionRules.ts` checks them and fills
+ * in the defaults.
  */
 import type * as Duration from "effect/Duration"
 import type * as Stream from "effect/Stream"
@@ -64,7 +64,7 @@ export interface StreamOptions extends
 {
   /**
    * Delivers a chunked message when its first chunk arrives, so you can read it while the other chunks are in flight.
-   * Memory use stays within `maxReceiveBytes` (here 8 MiB by default), whatever the message size. An `ack` takes effect
+   * Memory use stays near `maxReceiveBytes` (here 8 MiB by default), whatever the message size. An `ack` takes effect
    * when the last chunk has arrived. A `nack` redelivers all chunks.
    *
    * An unchunked or compressed message, or one that stays encrypted, can't be read in parts. It is assembled first,
@@ -156,8 +156,9 @@ export interface Options<A> {
    */
   readonly maxReceiveBytes?: number | undefined
   /**
-   * The largest size that a message or a batch is decompressed to, in bytes. A few kilobytes on the wire can stand for gigabytes.
-   * A larger message is undecodable, and no memory is allocated for it. Default 2 GiB, the most that the protocol allows.
+   * The largest size that a message or a batch is decompressed to, in bytes. A few kilobytes on the wire can stand for
+   * gigabytes. A larger message is undecodable, and no memory is allocated for it. Default 2 GiB, the most that the
+   * protocol allows.
    */
   readonly maxUncompressedSize?: number | undefined
   /** Whether the consumer starts as if `pause` had been called. Default false. */
@@ -232,8 +233,8 @@ export interface Options<A> {
    */
   readonly partitionUpdateInterval?: Duration.Input | undefined
   /**
-   * Gives the consumer its own connection to each of its brokers, so a rate-limited producer can't hold up its permits and
-   * acknowledgements. Its producers of dead letters and retries get their own too. Default false.
+   * Gives the consumer its own connection to each of its brokers, so a rate-limited producer can't hold up its permits
+   * and acknowledgements. Its producers of dead letters and retries get their own too. Default false.
    */
   readonly dedicatedConnection?: boolean | undefined
   /**

@@ -57,7 +57,7 @@ export type Destination =
 
 export interface TopicPosition {
   readonly _tag: "Place"
-  /** The first entry that the broker is to send; or one of the topic's ends. */
+  /** The first entry for the broker to send, or `earliest` or `latest`. */
   readonly from: MessageId.EntryId
   /** Messages up to and including this id are dropped. With `earliest` or `latest` none are. */
   readonly after: MessageId.MessageId
@@ -139,7 +139,7 @@ export const resolve = (
     )
 }
 
-/** The end of a topic that a position names, in any spelling. */
+/** Returns `"earliest"` or `"latest"` if the position names one of them, in any accepted spelling. */
 export const endOf = (position: unknown) => choiceOf(["earliest", "latest"], position)
 
 const millisOf = (position: unknown, now: number): number => {

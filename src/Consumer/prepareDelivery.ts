@@ -11,7 +11,10 @@ import * as Compression from "../Protocol/compression.ts"
 import { DecodeError } from "../PulsarError.ts"
 import type { Undecoded } from "./session/messageQueue.ts"
 
-/** Undefined when nothing is left to deliver. An effect when the value has to be waited for. */
+/**
+ * A prepared message. It is an effect if decoding is asynchronous, and undefined if the message was discarded or
+ * nacked.
+ */
 export type Prepared<A> = Delivery<A> | undefined | Effect.Effect<Delivery<A> | undefined>
 
 export type Decode<A> = (message: Message<never>) => Effect.Effect<A, DecodeError>

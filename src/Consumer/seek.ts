@@ -159,7 +159,7 @@ const mayHaveLostSeek = (
 ): boolean => {
   if (mark === undefined || now === undefined) return false
   const isAt = (entry: MessageId.EntryId) => MessageId.comparePositions(now, entry) === 0
-  // An unload begins a new ledger, and a subscription without a backlog moves to its start.
+  // A topic unload starts a new ledger, and a subscription without a backlog moves to that ledger's start.
   const isAtEnd = MessageId.comparePositions(now, last) >= 0
   if (!isAt(mark) && !(isAtEnd && MessageId.comparePositions(mark, last) >= 0)) return false
   if (to._tag === "Time") return true

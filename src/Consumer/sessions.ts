@@ -134,7 +134,7 @@ const openedAtOnce = 500
 export class Sessions {
   /** The current sessions. The array is updated in place. */
   readonly all: Array<ConsumerSession> = []
-  /** The consumer takes no calls any more. */
+  /** Whether the consumer is closed. */
   isClosed = false
   private readonly options: Options
   private readonly scopes = new Map<ConsumerSession, Scope.Closeable>()

@@ -14,7 +14,7 @@ import * as MessageId from "../MessageId.ts"
 import * as PulsarError from "../PulsarError.ts"
 import * as TopicName from "../TopicName.ts"
 import { CurrentTransaction, type OpenTransaction, useOutside } from "../Transaction/openTransaction.ts"
-import { type Letters, missingTopicFor, wholeMillis } from "./deadLetter/writer.ts"
+import { type LetterWriter, missingTopicFor, wholeMillis } from "./deadLetter/writer.ts"
 import type { Returns } from "./delivery.ts"
 import { closedError } from "./errors.ts"
 import { idKeyOf, type MessageHolder } from "./messageIndex.ts"
@@ -30,7 +30,7 @@ import * as Topics from "./topics.ts"
 import { TransactionAcks } from "./transactionAcks.ts"
 
 interface Settings extends Pick<Checked, "singleActive" | "streaming"> {
-  /** The topic that errors name. */
+  /** The topic name for error messages. */
   readonly topic: string
   readonly type: SubscriptionType | undefined
   /** Whether the consumer has several topics, so that an id needs its topic. */
@@ -40,9 +40,9 @@ interface Settings extends Pick<Checked, "singleActive" | "streaming"> {
 
 interface Deps {
   readonly sessions: Sessions
-  readonly letters: Letters | undefined
+  readonly letters: LetterWriter | undefined
   readonly client: object
-  readonly receiveQueue: Returns
+  readonly messageDelivery: Returns
   /** The messages whose handlers are running. */
   readonly running: MessageHolder
 }
@@ -108,7 +108,7 @@ export class Settlement {
     this.settle(
       "nack",
       [message],
-      this.deps.receiveQueue.nack,
+      this.deps.messageDelivery.nack,
       (session, id) => session.negativeAcknowledgeId(id),
       (session, id) => session.unfitForNack(id)
     )
@@ -133,7 +133,7 @@ export class Settlement {
     const sessions = this.sessionsIn(transaction, "ack", all)
     if (Effect.isEffect(sessions)) return sessions
     all.forEach((named, i) => {
-      const acks = TransactionAcks.of(transaction, sessions[i], this.deps.receiveQueue)
+      const acks = TransactionAcks.of(transaction, sessions[i], this.deps.messageDelivery)
       const message = isMessage(named) ? named : this.messagesOf(sessions[i], idOf(named)).at(-1)
       if (message === undefined) acks.noteId(idOf(named))
       else acks.noteMessage(message)
@@ -176,7 +176,7 @@ export class Settlement {
   private writeLetter(
     operation: "deadLetter" | "reconsumeLater",
     message: Envelope,
-    write: (letters: Letters) => Settled
+    write: (letters: LetterWriter) => Settled
   ): Settled {
     return Effect.withFiber((fiber) => {
       if (this.deps.sessions.isClosed) return Effect.fail(closedError(operation, this.settings.topic))
@@ -237,11 +237,11 @@ export class Settlement {
 
   /** The deliveries with this id that the client holds. None on a non-persistent topic, where all ids are equal. */
   private messagesOf(session: ConsumerSession, id: MessageId.MessageId): ReadonlyArray<Envelope> {
-    const { letters, receiveQueue, running } = this.deps
+    const { letters, messageDelivery, running } = this.deps
     const { isPersistent, topic } = session.settings
     if (!isPersistent || session.history.isForeignId(id)) return []
     const key = idKeyOf(topic, id)
-    const held = [...running.find(key), ...receiveQueue.find(key)]
+    const held = [...running.find(key), ...messageDelivery.find(key)]
     const kept = held.length === 0 ? letters?.find(topic, id) : undefined
     return (kept === undefined ? held : [kept])
       .filter((message) => message.received.session === session && stateOf(message) !== State.void)
@@ -256,7 +256,7 @@ export class Settlement {
     const isAlone = MessageId.isMessageId(named)
     const id = isAlone ? named : named?.messageId
     if (!MessageId.isMessageId(id)) return "neither a message nor a message id"
-    // An id means the main topic, unless it names a retry message that a handler or a Stream has.
+    // A bare id refers to the main topic, unless a handler or a Stream holds a retry message with that id.
     const { all, ofTopics } = this.deps.sessions
     const retry = isAlone && all.length > ofTopics.length
       ? all.find((session) => this.settings.isOfRetry(session.settings) && this.messagesOf(session, id).length > 0)

@@ -42,12 +42,12 @@ export class TransactionAcks implements AckParticipant {
   private readonly session: ConsumerSession
   private readonly notes = new Map<string, Note>()
   private lastNote: Note | undefined
-  private readonly receiveQueue: Returns
-  /** Set when the acknowledgements are written: waits for all answers, or for the loss of the session. */
+  private readonly messageDelivery: Returns
+  /** Set once the acknowledgements are sent. It waits for all answers, or for the loss of the session. */
   private answers: Effect.Effect<void> | undefined
 
-  private constructor(transaction: OpenTransaction, session: ConsumerSession, receiveQueue: Returns) {
-    this.receiveQueue = receiveQueue
+  private constructor(transaction: OpenTransaction, session: ConsumerSession, messageDelivery: Returns) {
+    this.messageDelivery = messageDelivery
     this.transaction = transaction
     this.session = session
     this.topic = session.settings.topic
@@ -58,10 +58,10 @@ export class TransactionAcks implements AckParticipant {
   static of(
     transaction: OpenTransaction,
     session: ConsumerSession,
-    receiveQueue: Returns
+    messageDelivery: Returns
   ): TransactionAcks {
     return transaction.acks.get(session) as TransactionAcks | undefined ??
-      new TransactionAcks(transaction, session, receiveQueue)
+      new TransactionAcks(transaction, session, messageDelivery)
   }
 
   noteMessage(message: Envelope): void {
@@ -71,7 +71,7 @@ export class TransactionAcks implements AckParticipant {
     const note = this.lastNote?.received === received ? this.lastNote : this.noteOf(message.messageId)
     const known = note.messages.get(batchIndex)
     if (known !== undefined && !MessageId.isMessageId(known) && known.received !== received) {
-      // The broker would see one acknowledgement, and commit the work of both copies.
+      // Abort: the broker would see only one acknowledgement, and commit the work done for both deliveries.
       return this.doomForConflict(`message ${message.messageId} was received twice, and both copies are acknowledged`)
     }
     if (raise(message, Event.ackInTransaction) === "conflict") {
@@ -166,7 +166,10 @@ export class TransactionAcks implements AckParticipant {
     return Effect.raceFirst(Deferred.await(answered), lost)
   }
 
-  /** With `batchIndexAck` a whole batch has an ack set, too: without one it doesn't conflict with its committed parts. */
+  /**
+   * With `batchIndexAck`, even a fully acknowledged batch needs an ack set. Without one the broker detects no conflict
+   * with its committed messages.
+   */
   private hasAckSet({ id }: Note): boolean {
     return this.session.settings.batchIndexAck && id.batchSize > 1
   }
@@ -203,11 +206,11 @@ export class TransactionAcks implements AckParticipant {
       for (const named of messages.values()) {
         if (MessageId.isMessageId(named)) continue
         const action = raise(named, Event.abort)
-        if (action === "nack") this.receiveQueue.nack(named)
+        if (action === "nack") this.messageDelivery.nack(named)
         else if (action === "putBack") ofEndedStreams.push(named)
       }
     }
-    this.receiveQueue.putBack(ofEndedStreams as Array<Delivery<unknown>>)
+    this.messageDelivery.putBack(ofEndedStreams as Array<Delivery<unknown>>)
   }
 
   private acknowledge(): void {

@@ -2,8 +2,8 @@
  * The messages that one run of a Stream has emitted and that nobody has settled. Mutable, without an Effect runtime.
  *
  * Operators pull ahead and drop what they hold when the Stream ends, so a pull says nothing about earlier messages. An
- * application that never settles must not fill the memory. Beyond the limits the oldest messages are only counted, and the
- * broker has to redeliver them.
+ * application that never settles must not fill the memory. Beyond the limits the oldest messages are only counted, and
+ * the broker has to redeliver them.
  */
 import type { Delivery, Envelope } from "../Message.ts"
 import { type MessageHolder, MessageIndex } from "./messageIndex.ts"
@@ -82,7 +82,8 @@ export class UnsettledMessages implements MessageHolder {
   }
 
   private sweep(): void {
-    // A small message may keep its whole batch in memory. Copying it out is worth the time only at the limit.
+    // A small message may keep its whole batch in memory. Copying its payload out is worth the time only at the byte
+    // limit.
     const open = this.bytes <= maxBytes
       ? this.all
       : this.all.map((message) => message._tag === "Incomplete" ? message : message.compacted())
@@ -122,7 +123,7 @@ export class UnsettledMessages implements MessageHolder {
   }
 }
 
-/** The memory that a message keeps beyond what its neighbour keeps. */
+/** The buffer bytes that a message keeps alive, or 0 if it shares its buffer with the neighbouring message. */
 const addedBytes = (messages: ReadonlyArray<Envelope>, at: number, neighbour: number): number => {
   const { buffer } = messages[at]
   return buffer === undefined || buffer === messages[neighbour]?.buffer ? 0 : buffer.byteLength

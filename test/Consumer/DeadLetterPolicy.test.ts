@@ -2,7 +2,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Clock, Deferred, Effect, Scope } from "effect"
 import * as DeadLetter from "../../src/Consumer/deadLetter/policy.ts"
-import { Letters, maxLetterBytes, maxLetters } from "../../src/Consumer/deadLetter/writer.ts"
+import { LetterWriter, maxLetterBytes, maxLetters } from "../../src/Consumer/deadLetter/writer.ts"
 import { DeliveredEntry } from "../../src/Consumer/session/deliveredEntry.ts"
 import { IncompleteMessage, Message } from "../../src/Message.ts"
 import { pulsar } from "../../src/Protocol/PulsarApiGenerated.js"
@@ -197,7 +197,7 @@ describe("dead letters in flight", () => {
   const lettersWith = Effect.fnUntraced(function*(send: Effect.Effect<void>) {
     const scope = yield* Scope.make()
     const events: Array<TelemetryEvent> = []
-    const letters = new Letters({
+    const letters = new LetterWriter({
       policy: policyOf({ maxRedeliverCount: 1 }),
       clock: yield* Clock.Clock,
       backoff: { initialMillis: 100, maxMillis: 1000 },

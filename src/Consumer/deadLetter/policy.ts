@@ -50,9 +50,10 @@ export interface DeadLetterOptions {
    */
   readonly encryption?: Encryption.ProducerOptions | undefined
   /**
-   * The text that a dead letter keeps of the last error, at most 500 characters. By default it is the error's `message` without
-   * quoted text, parts of the payload and credentials of the usual forms; an encrypted letter gets no text. `false` keeps
-   * only the error's tag.
+   * Chooses the error text that a dead letter stores, at most 500 characters. `false` stores only the error's tag.
+   *
+   * Default: the error's `message`, without quoted text, parts of the payload and common forms of credentials. An
+   * encrypted dead letter gets no text by default.
    */
   readonly errorMessage?: false | ((error: unknown) => string) | undefined
 }
@@ -71,7 +72,7 @@ export interface Policy {
   readonly subscription: string
 }
 
-/** The subscription that a policy is for. */
+/** The consumer's topics and subscription, which a dead letter policy is resolved for. */
 export interface Source {
   /** The source topics, without `-partition-n`. Empty for a pattern. */
   readonly topics: ReadonlyArray<string>
@@ -96,12 +97,12 @@ export interface Letter {
   readonly properties: Readonly<Record<string, string>>
 }
 
-/** The names that the Java client gives to properties. */
+/** The property names that the Java client uses on dead letters and retry messages. */
 export const property = {
   realTopic: "REAL_TOPIC",
   realSubscription: "REAL_SUBSCRIPTION",
   originMessageId: "ORIGIN_MESSAGE_ID",
-  /** The same id under the name that older Java clients look for. */
+  /** The original message id, under the name that older Java clients read. */
   oldOriginMessageId: "ORIGIN_MESSAGE_IDY_TIME",
   reconsumeTimes: "RECONSUMETIMES",
   delayTime: "DELAY_TIME"
@@ -146,7 +147,7 @@ export interface LetterInfo {
   readonly messageId: string | undefined
   /** Why the message became a dead letter: a value of `Telemetry.LetterReason`. */
   readonly reason: string | undefined
-  /** The failure of the last attempt. */
+  /** The error of the message's last attempt, if it is known. */
   readonly error: { readonly tag: string; readonly message: string | undefined } | undefined
   /** How often the message was retried with `reconsumeLater`. */
   readonly retries: number
@@ -236,7 +237,7 @@ export const resolve = (options: DeadLetterOptions, source: Source): Result.Resu
     const parsed = TopicName.parse(given ?? defaultName(first, subscription, suffix))
     if (parsed._tag === "Failure") return Result.fail(`deadLetter.${option}: ${parsed.failure}`)
     if (!parsed.success.persistent) {
-      return Result.fail(`deadLetter.${option} must be a persistent topic, or letters could be lost; name one`)
+      return Result.fail(`deadLetter.${option} must be a persistent topic, or messages could be lost; name one`)
     }
     const name = TopicName.format(parsed.success)
     return source.isConsumed(name)

@@ -35,7 +35,7 @@ export const schemaOfLetter = (
 ): LetterSchema => {
   const source = message.received.session.schemas.sourceOf(message.received)
   const hasVersion = source instanceof SchemaVersion
-  // The codec's schema may stand in only where no reader relies on it for the meaning of the bytes.
+  // Use the codec's own schema only where no reader needs the writer's schema to decode the bytes.
   if (!needsSchema && (isShared || !hasVersion)) return { key: "", info: Effect.sync(() => schemaFor(letterTopic)) }
   if (!hasVersion) return { key: "", info: Effect.succeed(undefined) }
   const reference = `${source.version} ${source.topic}`
@@ -55,7 +55,10 @@ export const schemaOfLetter = (
 type Payload = Uint8Array | null
 
 const raw = Codec.nullable(Codec.bytes)
-/** The producer has the topic's schema, which a namespace may demand, and its messages have no version. */
+/**
+ * A codec for namespaces that demand a schema: the producer uses the topic's schema, and its messages carry no schema
+ * version.
+ */
 const unversioned: Codec.Codec<Payload> = { ...raw, autoProduce: { from: "message", schemaOf: () => undefined } }
 
 export const produceWithSchema = <R>(

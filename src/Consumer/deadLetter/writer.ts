@@ -80,7 +80,7 @@ const maxProducers = 8
 /** The longest backoff after a producer has failed. */
 const maxPauseMillis = 5_000
 
-/** Faults of a single message, which say nothing about the producer. */
+/** The send errors that concern only one message, so the producer stays in use. */
 const ofTheMessage: ReadonlySet<Reason["_tag"]> = new Set(["MessageTooLargeError", "InvalidConfigError", "EncodeError"])
 
 /**
@@ -107,7 +107,7 @@ export class LetterTopic {
     return Math.max(0, this.pausedUntil - monotonicMillis(this.deps.clock))
   }
 
-  /** Succeeds with the broker's receipt for the letter. */
+  /** Sends a dead letter or retry message, and waits for the broker's send receipt. */
   send(
     payload: Uint8Array | null,
     letter: OutgoingLetter,
@@ -233,7 +233,7 @@ interface InFlight {
   readonly ended: Deferred.Deferred<void>
 }
 
-export class Letters {
+export class LetterWriter {
   private readonly deps: Deps
   /** The dead letter topics, by name. */
   private readonly dead = new Map<string, LetterTopic>()
@@ -438,7 +438,7 @@ export class Letters {
 
   private whyFull(size: number): string | undefined {
     return this.inFlight.size >= maxLetters || (this.inFlight.size > 0 && this.bytes + size > maxLetterBytes)
-      ? `${this.inFlight.size} letters with ${this.bytes} bytes wait to be written already`
+      ? `${this.inFlight.size} dead letters or retry messages with ${this.bytes} bytes are already in flight`
       : undefined
   }
 
@@ -568,7 +568,9 @@ export class Letters {
     error: PulsarError.PulsarError
   ): Effect.Effect<void> {
     return Effect.suspend(() => {
-      message.received.session.stats.onIncident?.(`a letter was not written: ${error.reason._tag}`)
+      message.received.session.stats.onIncident?.(
+        `a dead letter or retry message was not written: ${error.reason._tag}`
+      )
       this.deps.emit?.({
         _tag: "ConsumerLetterFailed",
         measurements: { size: sizeOf(message), redelivery_count: message.redeliveryCount },
@@ -614,7 +616,7 @@ export class Letters {
 
 const delayed = (effect: Effect.Effect<void>, millis: number) => millis > 0 ? Effect.delay(effect, millis) : effect
 
-/** The messages that `onDelivered` has left with their entry. */
+/** The messages of an entry that are on their last delivery, as kept by `onDelivered`. */
 const keptOf = (received: DeliveredEntry | undefined) =>
   received?.keptMessages as ReadonlyMap<number, Envelope> | undefined
 
@@ -630,7 +632,7 @@ const refused = (operation: string, message: string, { topic }: Envelope) =>
   Effect.fail(PulsarError.make(operation, new PulsarError.NotAllowedError({ message }), topic))
 
 /** Creates a consumer's writer of dead letters and retry messages. */
-export const openLetters = Effect.fnUntraced(function*(
+export const openLetterWriter = Effect.fnUntraced(function*(
   policy: DeadLetter.Policy,
   { codecs, hasSeveral }: Topics.Selection<unknown>,
   options: Pick<CheckedOptions, "consumerName" | "dedicatedConnection" | "name">,
@@ -655,13 +657,13 @@ export const openLetters = Effect.fnUntraced(function*(
       encryption: policy.encryption,
       dedicatedConnection: options.dedicatedConnection
     })
-  return new Letters({
+  return new LetterWriter({
     policy,
     isShared: hasSeveral && policy.topic !== undefined,
     clock: yield* Clock.Clock,
     backoff: client.internals.backoff,
     emit,
-    // The consumer may be made inside a transaction, and outlive it.
+    // Run background writes outside any transaction: the consumer may be created inside one, and outlive it.
     runFork: Effect.runForkWith(yield* Transaction.outside(Effect.context<never>())),
     scope,
     needsSchema: Topics.needsSchema({ codecs }),

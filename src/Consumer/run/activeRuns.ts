@@ -1,6 +1,6 @@
 /**
- * The calls of `run`, `runBatches` and `runTransactions` on one consumer: checks their options, starts their worker pools, and stops
- * them all when the consumer closes.
+ * The calls of `run`, `runBatches` and `runTransactions` on one consumer: checks their options, starts their worker
+ * pools, and stops them all when the consumer closes.
  */
 import type * as Clock from "effect/Clock"
 import * as Duration from "effect/Duration"
@@ -13,8 +13,8 @@ import type { Internals } from "../../PulsarClient.ts"
 import * as PulsarError from "../../PulsarError.ts"
 import { CurrentTransaction, notAllowed, useOutside } from "../../Transaction/openTransaction.ts"
 import type { Consumer } from "../consumer.ts"
-import type { Letters } from "../deadLetter/writer.ts"
-import type { ReceiveQueue } from "../delivery.ts"
+import type { LetterWriter } from "../deadLetter/writer.ts"
+import type { MessageDelivery } from "../delivery.ts"
 import { closedError } from "../errors.ts"
 import { type Limits, limitsOf } from "../gather.ts"
 import { type CheckedOptions, runBatchesRules, runRules, runTransactionsRules } from "../optionRules.ts"
@@ -34,10 +34,10 @@ const graceMillis = 1000
 
 interface Deps<A> {
   readonly clock: Clock.Clock
-  readonly receiveQueue: ReceiveQueue<A>
+  readonly messageDelivery: MessageDelivery<A>
   readonly queue: MessageQueue
   readonly internals: Internals
-  readonly letters: Letters | undefined
+  readonly letters: LetterWriter | undefined
 }
 
 type Shutdown = Pick<PoolSettings, "concurrency" | "drainMillis" | "graceMillis">
@@ -93,7 +93,7 @@ export class Runs<A> {
       const timeoutMillis = Duration.toMillis(options.timeout)
       return this.start(
         "runTransactions",
-        // A shutdown aborts at once, and waits for a commit that has begun.
+        // A shutdown aborts open transactions at once, but waits for a commit that has begun.
         { concurrency: options.concurrency, drainMillis: 0, graceMillis: Infinity },
         (deps) =>
           transactionJobs({ ...deps, batchIndexAck, internals, settlement, timeoutMillis, topic }, handler, limits)
@@ -113,7 +113,7 @@ export class Runs<A> {
   }
 
   private start<J, R>(operation: string, shutdown: Shutdown, jobsOf: (deps: GroupDeps<A>) => Jobs<J, R>): Work<R> {
-    const { deps, deps: { clock, internals, receiveQueue }, options, running, topic } = this
+    const { deps, deps: { clock, internals, messageDelivery }, options, running, topic } = this
     return Effect.withFiber((fiber) => {
       if (fiber.getRef(CurrentTransaction) !== undefined) {
         return Effect.fail(
@@ -131,7 +131,12 @@ export class Runs<A> {
         gathering: this.gathering,
         turn
       })
-      const loop = new WorkerPool(jobs, { ...shutdown, maxWaiting: receiveQueue.most, ending: internals.ending, turn })
+      const loop = new WorkerPool(jobs, {
+        ...shutdown,
+        maxWaiting: messageDelivery.most,
+        ending: internals.ending,
+        turn
+      })
       this.loops.add(loop)
       return loop.effect.pipe(
         Effect.flatMap((): Work<never> =>

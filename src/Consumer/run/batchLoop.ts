@@ -1,8 +1,8 @@
 /**
  * The jobs of `consumer.runBatches`: a group of messages for each call of the handler.
  *
- * A group that fails is halved until the bad messages fail alone. A failure that says nothing about the messages, such as an
- * outage, fails the whole group instead. No message is given up before it has failed alone.
+ * A group that fails is halved until the bad messages fail alone. A failure that says nothing about the messages, such
+ * as an outage, fails the whole group instead. No message is given up before it has failed alone.
  */
 import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
@@ -23,13 +23,13 @@ export const batchJobs = <A, E, R>(
   limits: Limits,
   onFailure: RunOptions<A, E>["onFailure"]
 ): Jobs<GroupJob<A>, R> => {
-  const { letters, receiveQueue } = deps
+  const { letters, messageDelivery } = deps
   const calls = new HandlerCalls(deps, onFailure)
 
   /** Calls the handler once. Returns the messages that have failed together, and are to be halved. */
   const attempt = Effect.fnUntraced(function*(held: Group<A>): Effect.fn.Return<Group<A>, never, R> {
     yield* calls.pause
-    const messages = hold(deps, held).filter(receiveQueue.deliver)
+    const messages = hold(deps, held).filter(messageDelivery.deliver)
     if (messages.length === 0) return []
     const exit = yield* Effect.exit(calls.traced(messages, calls.call(handler, messages)))
     if (Exit.isSuccess(exit)) {

@@ -1,5 +1,6 @@
 /**
- * What `runBatches` and `runTransactions` have in common: their jobs are groups of messages, and they find a bad message by halving.
+ * What `runBatches` and `runTransactions` have in common: their jobs are groups of messages, and they find a bad
+ * message by halving.
  */
 import * as Effect from "effect/Effect"
 import type * as Semaphore from "effect/Semaphore"
@@ -25,16 +26,16 @@ export interface GroupJob<A> {
   started: Group<A> | undefined
 }
 
-/** `handle` gets held messages, and settles all of them unless it fails or is interrupted. */
+/** Builds the jobs of a group loop. `handle` must settle all its messages, unless it fails or is interrupted. */
 export const groupJobs = <A, R>(
   deps: GroupDeps<A>,
   rules: Omit<Rules, "waitsForFirst">,
   handle: (messages: Group<A>) => Work<R>
 ): Jobs<GroupJob<A>, R> => {
-  const { queue, receiveQueue, running } = deps
+  const { queue, messageDelivery, running } = deps
   return {
     next: gather(
-      receiveQueue,
+      messageDelivery,
       queue,
       { ...rules, waitsForFirst: true, lock: rules.keepsBatches === true ? deps.gathering : undefined },
       (gathered) => ({ gathered, started: undefined })
@@ -48,27 +49,32 @@ export const groupJobs = <A, R>(
       job.started = hold(deps, job.gathered).filter((message) => running.start(message))
       return Effect.flatMap(handle(job.started), goOn)
     },
-    end: ({ started = [] }) => receiveQueue.putBack(started.flatMap((message) => running.end(message) ?? [])),
+    end: ({ started = [] }) => messageDelivery.putBack(started.flatMap((message) => running.end(message) ?? [])),
     onInterrupted: ({ started = [] }) => {
       for (const message of started) if (stateOf(message) === State.delivered) raise(message, Event.nack)
-      receiveQueue.putBack(started)
+      messageDelivery.putBack(started)
     },
     onCrashed: ({ gathered, started = [] }, cause) => {
-      for (const message of started) receiveQueue.nack(message)
+      for (const message of started) messageDelivery.nack(message)
       return new HandlerCalls(deps).reportBug(gathered, cause)
     },
-    putBack: (jobs) => receiveQueue.putBack(jobs.flatMap(({ gathered, started }) => started ?? gathered))
+    putBack: (jobs) => messageDelivery.putBack(jobs.flatMap(({ gathered, started }) => started ?? gathered))
   }
 }
 
-/** Takes messages back from the application between two calls. Returns those that the loop still has to settle. */
-export const hold = <A>({ receiveQueue }: LoopDeps<A>, messages: Group<A>): Group<A> =>
+/**
+ * Marks messages as held between two handler calls, which suspends their ack timeout. Returns those still to be
+ * settled.
+ */
+export const hold = <A>({ messageDelivery }: LoopDeps<A>, messages: Group<A>): Group<A> =>
   messages.filter((message) => {
     raise(message, Event.hold)
-    return stateOf(message) === State.held && !receiveQueue.redeliverIfSpent(message)
+    return stateOf(message) === State.held && !messageDelivery.redeliverIfSpent(message)
   })
 
-/** Tries both halves of messages that have failed together, in order. `attempt` returns the messages to halve further. */
+/**
+ * Tries both halves of messages that have failed together, in order. `attempt` returns the messages to halve further.
+ */
 export const halve = <A, E, R>(
   messages: Group<A>,
   attempt: (half: Group<A>) => Effect.Effect<Group<A>, E, R>

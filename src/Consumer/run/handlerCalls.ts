@@ -10,8 +10,8 @@ import * as Result from "effect/Result"
 import { isEffect } from "../../internal/immediateExit.ts"
 import type { Envelope, Message } from "../../Message.ts"
 import { tagOf } from "../deadLetter/failureText.ts"
-import { type Letters, missingTopicFor } from "../deadLetter/writer.ts"
-import type { ReceiveQueue } from "../delivery.ts"
+import { type LetterWriter, missingTopicFor } from "../deadLetter/writer.ts"
+import type { MessageDelivery } from "../delivery.ts"
 import type { FailureAction, RunOptions } from "../options.ts"
 import { stateOf } from "../session/deliveredEntry.ts"
 import { Event, State } from "../session/messageState.ts"
@@ -21,10 +21,10 @@ import type { Turn } from "./turn.ts"
 
 /** The parts of a consumer that a loop uses. */
 export interface LoopDeps<A> {
-  readonly receiveQueue: ReceiveQueue<A>
+  readonly messageDelivery: MessageDelivery<A>
   readonly running: RunningMessages<A>
-  readonly letters: Letters | undefined
-  /** Undefined without tracing. */
+  readonly letters: LetterWriter | undefined
+  /** The attributes for handler spans. Undefined without tracing. */
   readonly tracing: TraceContext | undefined
   /** The monotonic time in milliseconds. */
   readonly now: () => number
@@ -52,7 +52,7 @@ export class HandlerCalls<A, E> {
     this.onFailure = onFailure
   }
 
-  /** A handler starts. Returns the time for `end`. */
+  /** Records the start of a handler call, and returns the start time for `end`. */
   start(): number {
     const now = this.deps.now()
     this.deps.turn.note(now)
@@ -72,7 +72,7 @@ export class HandlerCalls<A, E> {
   ): Effect.Effect<unknown, F, R> {
     return Effect.suspend(() => {
       const since = this.start()
-      // A copy, because the handler may sort or empty its array.
+      // Pass a copy, because the handler may sort or empty its array.
       return Effect.ensuring(
         Effect.suspend(() => effectOf(handler([...messages]))),
         Effect.sync(() => this.end(messages[0], since))
@@ -145,12 +145,12 @@ export class HandlerCalls<A, E> {
 
   /** Applies an action to a message. For an invalid action it nacks the message, and returns an error text. */
   private settle(message: Envelope, action: FailureAction): string | undefined {
-    const { letters, receiveQueue } = this.deps
+    const { letters, messageDelivery } = this.deps
     const { batchIndex, received } = message
     if (received.session.history.isForeign(received.epoch)) return undefined
     if (action === "ack") return void received.ack(batchIndex, Event.handled)
     const wrong = action === "nack" ? undefined : this.unfit(action)
-    if (action === "nack" || wrong !== undefined) receiveQueue.nack(message)
+    if (action === "nack" || wrong !== undefined) messageDelivery.nack(message)
     else if (!letters!.applyAction(message, action)) received.raise(batchIndex, Event.nack)
     return wrong
   }
@@ -178,7 +178,7 @@ export class HandlerCalls<A, E> {
       for (const { received } of messages) received.session.stats.handlerFailures[kind]++
       return line
     }).pipe(
-      // An error may be one that can't be printed, and a logger the application's own.
+      // Printing the application's error may throw, and so may its logger.
       Effect.catchDefect(() => Effect.logError(`${failedOn(messages)}, with an error that can't be printed`)),
       Effect.ignoreCause
     )
@@ -189,7 +189,7 @@ export const failedOn = ([{ messageId, topic }, ...others]: ReadonlyArray<Envelo
   `${topic}: the handler failed on message ${messageId}${others.length === 0 ? "" : ` and ${others.length} more`}`
 
 /** Describes, for the log, what has happened to a failed message. */
-const describeOutcome = (message: Envelope, action: FailureAction, letters: Letters | undefined): string => {
+const describeOutcome = (message: Envelope, action: FailureAction, letters: LetterWriter | undefined): string => {
   switch (stateOf(message)) {
     case State.void:
       return message.received.session.history.isForeign(message.received.epoch)

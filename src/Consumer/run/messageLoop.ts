@@ -14,7 +14,7 @@ import type { Jobs } from "./workerPool.ts"
 
 export type Ordering = NonNullable<RunOptions<never, never>["ordering"]>
 
-/** The lane whose messages are handled one at a time. A message without one waits for no other. */
+/** For each `ordering`, the key of the messages that are handled one at a time. A message without a key never waits. */
 export const laneOf: Record<Ordering, (message: Envelope) => string | undefined> = {
   none: () => undefined,
   partition: (message) => message.topic,
@@ -30,14 +30,14 @@ export const messageJobs = <A, E, R>(
   ordering: Ordering,
   onFailure: RunOptions<A, E>["onFailure"]
 ): Jobs<Message<A>, R> => {
-  const { receiveQueue, running, tracing } = deps
+  const { messageDelivery, running, tracing } = deps
   const calls = new HandlerCalls(deps, onFailure)
   return {
-    next: receiveQueue.next,
-    poll: () => receiveQueue.poll(),
+    next: messageDelivery.next,
+    poll: () => messageDelivery.poll(),
     laneOf: laneOf[ordering],
     firstOf: (message) => message,
-    // A worker makes its effects once, not for each message.
+    // Each worker builds these effects once, not per message.
     handler: (goOn) => {
       let current: Message<A> | undefined
       let since = 0
@@ -60,7 +60,7 @@ export const messageJobs = <A, E, R>(
       }
       const handle = Effect.matchCauseEffect(call, outcomes)
       return (message) => {
-        if (!running.start(message) || !receiveQueue.deliver(message)) return Effect.suspend(goOn)
+        if (!running.start(message) || !messageDelivery.deliver(message)) return Effect.suspend(goOn)
         current = message
         since = calls.start()
         return tracing ? Effect.matchCauseEffect(traceHandler(message, tracing, call), outcomes) : handle
@@ -68,14 +68,14 @@ export const messageJobs = <A, E, R>(
     },
     end: (message) => {
       const copy = running.end(message)
-      if (copy !== undefined) receiveQueue.putBack([copy])
+      if (copy !== undefined) messageDelivery.putBack([copy])
     },
-    // A shutdown says nothing about the message, so it makes no dead letter.
+    // Nack directly: a shutdown is not the message's fault, so it must not become a dead letter.
     onInterrupted: (message) => void raise(message, Event.nack),
     onCrashed: (message, cause) => {
-      receiveQueue.nack(message)
+      messageDelivery.nack(message)
       return calls.reportBug([message], cause)
     },
-    putBack: (messages) => receiveQueue.putBack(messages)
+    putBack: (messages) => messageDelivery.putBack(messages)
   }
 }

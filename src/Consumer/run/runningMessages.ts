@@ -11,10 +11,10 @@ import { Event, State } from "../session/messageState.ts"
 
 export class RunningMessages<A> implements MessageHolder {
   private readonly index = new MessageIndex()
-  /** The last copy that arrived of a running message. */
+  /** For each running message, its latest redelivered copy. */
   private readonly parked = new Map<Envelope, Message<A>>()
 
-  /** Registers a held message. False when it is a copy that has to wait instead. */
+  /** Registers a message as running. Returns false for a redelivered copy that must wait for the running handler. */
   start(message: Message<A>): boolean {
     const { received } = message
     const twin = received.session.mayRepeat(received) ? this.twinOf(message) : undefined
@@ -29,7 +29,7 @@ export class RunningMessages<A> implements MessageHolder {
     return false
   }
 
-  /** Returns the copy that has waited for the message. */
+  /** Unregisters a message, and returns the redelivered copy that waited for it, if any. */
   end(message: Message<A>): Message<A> | undefined {
     this.index.delete(message)
     if (this.parked.size === 0) return undefined

@@ -1,8 +1,8 @@
 /**
  * The jobs of `consumer.runTransactions`: a group of messages is handled and acknowledged in one transaction.
  *
- * The messages stay held, so no ack timeout runs, and the transaction's own timeout limits the handler. A broker acknowledges a
- * batch as a whole, so a group is cut between entries only, unless the consumer has `batchIndexAck`.
+ * The messages stay held, so no ack timeout runs, and the transaction's own timeout limits the handler. A broker
+ * acknowledges a batch as a whole, so a group is cut between entries only, unless the consumer has `batchIndexAck`.
  */
 import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
@@ -91,12 +91,12 @@ class TransactionLoop<A, R> {
     const again = yield* this.commit(messages, bad)
     if (again === undefined) return
     // The other messages passed their trial runs, so they are redelivered and not dead-lettered.
-    for (const message of bad) this.deps.receiveQueue.nack(message)
+    for (const message of bad) this.deps.messageDelivery.nack(message)
     const others = hold(this.deps, messages)
     if (others.length > 0) yield* this.redeliver(others, again)
   })
 
-  /** The messages that fail alone. `attempt` gives the cause when the handler is to blame. */
+  /** Finds the messages that fail alone, by halving. `attempt` returns a cause if the handler has failed. */
   private findFailing(
     messages: Group<A>,
     attempt: (half: Group<A>) => Effect.Effect<Cause.Cause<unknown> | undefined, PulsarError, R>
@@ -154,7 +154,9 @@ class TransactionLoop<A, R> {
     return undefined
   })
 
-  /** Runs the handler in a transaction that always aborts. Gives the cause when the handler is to blame for a failure. */
+  /**
+   * Runs the handler in a transaction that always aborts. Gives the cause when the handler is to blame for a failure.
+   */
   private trial(half: Group<A>): Effect.Effect<Cause.Cause<unknown> | undefined, never, R> {
     const messages = hold(this.deps, half)
     if (messages.length === 0) return Effect.undefined
@@ -166,7 +168,10 @@ class TransactionLoop<A, R> {
     )
   }
 
-  /** Runs the handler, writes the dead letters and runs `finish`, all in one transaction. Undefined when it has committed. */
+  /**
+   * Runs the handler, writes the dead letters and runs `finish`, all in one transaction. Undefined when it has
+   * committed.
+   */
   private attempt(
     good: Group<A>,
     bad: Group<A>,
@@ -185,7 +190,7 @@ class TransactionLoop<A, R> {
     })
     const all = [...good, ...bad]
     return calls.traced(all, transact(work, internals, timeoutMillis)).pipe(
-      // An abort gives the messages that were acknowledged in the transaction back to the application, which is this loop.
+      // After an abort, mark the messages as held again, so that no ack timeout runs for them.
       Effect.onError(() => Effect.sync(() => hold(this.deps, all))),
       Effect.matchCause({
         onSuccess: () => undefined,
@@ -198,7 +203,10 @@ class TransactionLoop<A, R> {
     )
   }
 
-  /** The held messages that a transaction can acknowledge. The rest of a batch that can't be completed is redelivered with it. */
+  /**
+   * The held messages that a transaction can acknowledge. The rest of a batch that can't be completed is redelivered
+   * with it.
+   */
   private readonly committable = Effect.fnUntraced({ self: this }, function*(
     this: TransactionLoop<A, R>,
     group: Group<A>
@@ -277,7 +285,10 @@ const blameClusterFirst = (cause: Cause.Cause<unknown>): Effect.Effect<never, un
     (transaction) => isBrokenOff(transaction?.doomed) ? Effect.fail(transaction!.doomed) : Effect.failCause(cause)
   )
 
-/** Whether the handler's work has failed. That may show only at the commit, after a nested transaction or a refused send. */
+/**
+ * Whether the handler's work has failed. That may show only at the commit, after a nested transaction or a refused
+ * send.
+ */
 const isHandlersFault = ({ cause, step }: Setback): boolean => {
   const error = Cause.squash(cause)
   if (step === "handler") return !isBrokenOff(error)

@@ -1,9 +1,9 @@
 /**
- * The one loop under `run`, `runBatches` and `runTransactions`: workers that take a job, handle it, and take the next. A job is a
- * message or a group of messages. There are as many workers as handlers may run, and no fiber per job.
+ * The one loop under `run`, `runBatches` and `runTransactions`: workers that take a job, handle it, and take the next.
+ * A job is a message or a group of messages. There are as many workers as handlers may run, and no fiber per job.
  *
- * One worker at a time takes, so jobs are taken in the consumer's order, and `HandlerOrder` says which may start. At shutdown
- * nothing more is taken, running handlers get time to finish, and the other jobs go back to the queue.
+ * One worker at a time takes, so jobs are taken in the consumer's order, and `HandlerOrder` says which may start. At
+ * shutdown nothing more is taken, running handlers get time to finish, and the other jobs go back to the queue.
  *
  * A handler is the application's code, and may do what its type forbids. A worker that it takes down is replaced.
  */
@@ -26,7 +26,7 @@ export type Work<R> = Effect.Effect<void, PulsarError, R>
 /** The operations in which `run`, `runBatches` and `runTransactions` differ. */
 export interface Jobs<J, R> {
   readonly next: Taking<J>
-  /** The next job, if it needs no waiting. */
+  /** Returns the next job if one is available without waiting. */
   readonly poll: () => J | undefined
   readonly laneOf: (job: J) => string | undefined
   /** The job's first message, for the metrics. */
@@ -48,14 +48,14 @@ export interface PoolSettings {
   readonly maxWaiting: number
   /** How long handlers may go on at shutdown. */
   readonly drainMillis: number
-  /** How long a closing consumer then waits for the interrupted handlers. */
+  /** How long a closing consumer waits for the handlers after it has interrupted them. */
   readonly graceMillis: number
-  /** Wraps the wait for the handlers at shutdown. */
+  /** Wraps the wait for the handlers at shutdown, so that a test layer can advance its clock meanwhile. */
   readonly ending: <B>(wait: Effect.Effect<B>) => Effect.Effect<B>
   readonly turn: Turn
 }
 
-/** A loop that is running. */
+/** A running call of `run`, `runBatches` or `runTransactions`. */
 export interface Loop {
   /** One message for each running handler. */
   readonly running: ReadonlyArray<Envelope>
@@ -262,7 +262,8 @@ export class WorkerPool<J, R> implements Loop {
             for (const fiber of workers) fiber.interruptUnsafe()
           }),
           Effect.sleep(graceMillis),
-          // A handler that can't be interrupted may itself wait for the consumer to close.
+          // Stop waiting after the grace period: an uninterruptible handler may itself be waiting for the consumer to
+          // close.
           Deferred.succeed(this.finished, undefined)
         ])),
         { startImmediately: true }

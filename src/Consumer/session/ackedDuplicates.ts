@@ -18,13 +18,13 @@ export interface Acked {
   /** One byte per message of the batch: 1 if it is acknowledged. */
   readonly done: Uint8Array
   /**
-   * The messages that count as done only because the last delivery left them out. The broker also leaves out messages that
-   * an open transaction holds, and those come back when it aborts.
+   * The messages that count as acknowledged only because the last delivery left them out. The broker also leaves out
+   * messages in an open transaction, and redelivers those after an abort.
    */
   skipped?: Array<number>
 }
 
-/** All entries up to a position, and single entries after it. */
+/** A set of acknowledged entries: all up to `upTo`, and the later ones in `done`. */
 export interface Marks {
   readonly upTo: EntryId | undefined
   readonly done: EntrySet.EntrySet

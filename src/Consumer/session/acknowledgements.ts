@@ -46,7 +46,7 @@ export class Acknowledgements {
   private readonly deps: Deps
   private readonly unconfirmed: UnconfirmedAcks<Receipt>
   private isStopped = false
-  /** The acknowledgements that are being added are those of a committed transaction. */
+  /** Whether the acknowledgements being added belong to a committed transaction, and so need no ACK command. */
   private isCommitted = false
   /** Whether missing confirmations were logged since the last confirmation. */
   private hasWarned = false
@@ -85,7 +85,7 @@ export class Acknowledgements {
     this.forgetAnswers()
   }
 
-  /** See `UnconfirmedAcks.onReset`. */
+  /** Drops the pending acknowledgements that would undo a subscription reset. */
   onReset(isCertain: boolean): void {
     this.unconfirmed.onReset(isCertain)
   }
@@ -167,7 +167,10 @@ export class Acknowledgements {
     this.isCommitted = false
   }
 
-  /** Acknowledges a message, all its entries together. `hasSkipped`: see `Acked.skipped`. */
+  /**
+   * Acknowledges all entries of a message together. `hasSkipped` means that the broker left out some of its batch, see
+   * `Acked.skipped`.
+   */
   addEntries(entries: ReadonlyArray<MessageId.EntryId>, hasSkipped = false): Receipt | undefined {
     if (this.isCommitted) {
       this.ackGuard.settled(entries)

@@ -14,7 +14,7 @@ export const ofAnotherCluster =
 const maxLedgers = 1000
 
 export class ClusterHistory {
-  /** The first epoch after each switch. */
+  /** The first session epoch after each cluster switch. */
   private readonly firstEpochs: Array<number> = []
   /** The ledgers that the application got messages from: on this cluster, and on the others by their key. */
   private ledgers = new Set<bigint>()
@@ -27,7 +27,7 @@ export class ClusterHistory {
     return this.firstEpochs.length
   }
 
-  /** The number of switches before an epoch. */
+  /** The number of cluster switches before a session epoch. */
   switchesBefore(epoch: number): number {
     let count = this.firstEpochs.length
     while (count > 0 && epoch < this.firstEpochs[count - 1]) count--

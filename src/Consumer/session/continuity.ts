@@ -32,13 +32,13 @@ export type Verdict =
   /** The topic lacks entries that it had, so ids mean other messages now. */
   | "otherTopic"
 
-/** A subscribe that has succeeded. */
+/** What is known after a successful subscribe. */
 export interface Subscribed {
   /** The last message id and the mark-delete position. Undefined when the broker could not answer. */
   readonly answer: Last | undefined
   /** The entry that a non-durable session asked to begin with. */
   readonly from: EntryId | undefined
-  /** Whether the broker names the last message of the compacted topic. */
+  /** Whether the broker reports the compacted topic's last message, which may be earlier than the real one. */
   readonly isLastCompacted: boolean
   /** The address of the broker. */
   readonly broker: string
@@ -119,7 +119,7 @@ export class Continuity {
     return known !== undefined && from !== undefined && isBefore(later(known, before(from)), mark) ? "trimmed" : "same"
   }
 
-  /** Whether the same topic can seem to end before an entry that it had. */
+  /** Whether compaction or a reset can explain why the topic seems to end before an entry that it had. */
   private mayHideEnd(last: EntryId, mark: EntryId, { from, isLastCompacted }: Subscribed): boolean {
     // Compaction may remove the last messages. Then it is the same topic if the mark-delete position has not moved
     // back.

@@ -53,7 +53,9 @@ export class CumulativeAckGuard {
     EntrySet.removeInPlace(this.deliveredAfterHeld, entries)
   }
 
-  /** A taken message is not delivered, or not yet: it is undecodable, incomplete, or waits for its value. */
+  /**
+   * Protects a message that left the queue undelivered, because it is undecodable, incomplete or still being decoded.
+   */
   spare(received: Delivered, batchIndex: number): void {
     this.spared.set(received, (this.spared.get(received) ?? new Set()).add(batchIndex))
     this.hold([...received.entries, ...received.stale])

@@ -1,9 +1,10 @@
 /**
- * One delivery of an entry, or of all entries of a chunked message: what its messages have in common, and the state of each.
+ * One delivery of an entry, or of all entries of a chunked message: what its messages have in common, and the state of
+ * each.
  *
- * Events for a message are raised here. `messageState.ts` decides, and this class takes the actions that concern the session.
- * The session keeps no list of its messages. So an entry finds out about a reconnect, a seek or a cumulative acknowledgement
- * when its state is read.
+ * Events for a message are raised here. `messageState.ts` decides, and this class takes the actions that concern the
+ * session. The session keeps no list of its messages. So an entry finds out about a reconnect, a seek or a cumulative
+ * acknowledgement when its state is read.
  */
 import type * as Deferred from "effect/Deferred"
 import type { ChunkInfo } from "../../Chunking/chunkInfo.ts"
@@ -19,7 +20,7 @@ import type { ReceiveStats } from "./stats.ts"
 import type { StreamedMessage } from "./streamedMessage.ts"
 import type { SchemaSource, WriterSchemas } from "./writerSchemas.ts"
 
-/** Done when the broker has confirmed an acknowledgement, for a consumer that asks for that. */
+/** An ack receipt: it completes when the broker has confirmed an acknowledgement. */
 export type Receipt = Deferred.Deferred<void, PulsarError>
 
 /** A 64-bit word of an ack set, in its wire format. */
@@ -29,7 +30,7 @@ export interface Word {
   readonly unsigned: true
 }
 
-/** A message as its entry and its session know it. `Envelope` is the one implementation. */
+/** The fields of a message that its entry and session use. `Envelope` is the only implementation. */
 export interface EntryMessage {
   readonly received: DeliveredEntry
   readonly batchIndex: number
@@ -50,11 +51,11 @@ export interface Session {
   readonly stats: ReceiveStats
   readonly history: ClusterHistory
   readonly schemas: WriterSchemas
-  /** Every message of the entry is acknowledged. */
+  /** Acknowledges an entry whose messages are all acknowledged. */
   acknowledge(received: DeliveredEntry): Receipt | undefined
-  /** Some messages of the batch are acknowledged. */
+  /** Sends the ack set of a partly acknowledged batch, with `batchIndexAck`. */
   acknowledgePart(received: DeliveredEntry): Receipt | undefined
-  /** The entry was acknowledged before, and a caller may want a receipt. */
+  /** Repeats an earlier acknowledgement, if the caller waits for an ack receipt. */
   acknowledgeAgain(received: DeliveredEntry): Receipt | undefined
   /** Acknowledges everything up to `entry`, and `received` too if it is done. */
   acknowledgeUpTo(entry: EntryId, received: DeliveredEntry): Receipt | undefined
@@ -74,15 +75,18 @@ export interface Session {
   isVoid(received: DeliveredEntry): boolean
   /** Whether somebody else may have moved the subscription back since the entry was received. */
   isBeforeReset(received: DeliveredEntry): boolean
-  /** A message has left the receiver queue. */
+  /** Called when a message has left the receiver queue. */
   onTaken(message: EntryMessage): void
-  /** A message is back in the receiver queue. */
+  /** Called when a message is put back into the receiver queue. */
   onPutBack(message: EntryMessage): void
-  /** The message was the oldest unsettled one of a Stream that has ended. True when it is overdue, and yet didn't time out. */
+  /**
+   * Called with the oldest unsettled message of an ended Stream. Returns true if its ack timeout has passed, but other
+   * unsettled messages may be the cause.
+   */
   onStreamEnded(message: EntryMessage, wasAlone: boolean): boolean
-  /** A chunked message is assembled and decompressed. */
+  /** Called when a chunked message is assembled and decompressed. */
   onWhole(received: DeliveredEntry, size: number): void
-  /** The entry's bytes can't be decompressed. */
+  /** Called when the entry's payload can't be decompressed. */
   onUnread(received: DeliveredEntry, error: CompressionError): void
 }
 
@@ -125,15 +129,17 @@ export class DeliveredEntry {
    * acknowledgement.
    */
   readonly ackGuard: CumulativeAckGuard | undefined
-  /** Frees a pooled buffer at the acknowledgement. Unset as soon as somebody besides the first taker may read the bytes. */
+  /**
+   * Frees a pooled buffer at the acknowledgement. Unset as soon as somebody besides the first taker may read the bytes.
+   */
   reuseBuffer: (() => void) | undefined
   /** The order, from 1, in which this entry left the receiver queue. 0 while it is queued. */
   takenAs = 0
   /** Called when the entry's last message is settled. */
   onSettled: (() => void) | undefined
   /**
-   * The state of each message of a batch. A single message has `state`, which saves the array. The array is empty until the first
-   * event, because the broker's count of messages may be a lie.
+   * The state of each message of a batch. An unbatched message uses `state` instead. The array is allocated only at the
+   * first event, because the declared batch size may be invalid.
    */
   private states: Uint8Array | undefined
   private state: State = State.queued
@@ -141,9 +147,11 @@ export class DeliveredEntry {
   private unsettled = 0
   /** The acknowledged messages of a batch, for its ack set. All deliveries of the batch share this record. */
   private acked: Acked | undefined
-  /** One request brings the whole entry back. A second one would only raise its redelivery count. */
+  /** Whether the entry's redelivery is requested. A second request would only raise its redelivery count. */
   private isRedeliveryRequested = false
-  /** The session's revision at which the entry had missed no event. */
+  /**
+   * The session's `revision` when the message states were last checked against seeks, reconnects and cumulative acks.
+   */
   private upToDateAt = -1
   private kept: Map<number, EntryMessage> | undefined
 
@@ -225,7 +233,7 @@ export class DeliveredEntry {
     return action
   }
 
-  /** Raises an event that may acknowledge. */
+  /** Raises an `ack` or `handled` event, and acknowledges the message if its state allows that. */
   ack(batchIndex: number, event: AckEvent = Event.ack): Receipt | undefined {
     const action = this.transition(batchIndex, event)
     if (action === undefined) return undefined
@@ -253,19 +261,19 @@ export class DeliveredEntry {
     this.session.acknowledgePart(this)
   }
 
-  /** A message is not to be delivered: the broker says that it is acknowledged, or it was compacted away. */
+  /** Marks a message that must not be delivered, because it is already acknowledged or was compacted away. */
   skip(batchIndex: number): void {
     if (this.cover(batchIndex) && this.acked !== undefined) (this.acked.skipped ??= []).push(batchIndex)
   }
 
-  /** The ack timeout is over. True when the entry has to be redelivered for it. */
+  /** Applies an expired ack timeout. Returns true if the entry must be redelivered. */
   timeOut(): boolean {
     const isLate = this.indexes.map((index) => this.transition(index, Event.timeout)).includes("redeliverNow")
     if (isLate) this.onRedelivered()
     return isLate
   }
 
-  /** The broker redelivers the whole entry, although the application has not nacked it. */
+  /** Records that the broker redelivers the whole entry, although the application has not nacked it. */
   onRedelivered(): void {
     this.isRedeliveryRequested = true
     for (const index of this.indexes) this.transition(index, Event.entryRedelivered)
@@ -307,7 +315,8 @@ export class DeliveredEntry {
     if (this.states === noStates) this.states = new Uint8Array(this.batchSize)
     if (this.states === undefined) this.state = next
     else this.states[batchIndex] = next
-    // A dead letter, a transaction's next try, a late handler or the next taker may still read the bytes.
+    // Never reuse the buffer now: a dead letter write, a retried transaction, a late handler or the next receiver may
+    // still read it.
     if (this.reuseBuffer !== undefined && (isClaimed(next) || (state === State.delivered && !isFinal(next)))) {
       this.reuseBuffer = undefined
     }
@@ -323,7 +332,7 @@ export class DeliveredEntry {
     this.session.negativeAcknowledge(this)
   }
 
-  /** Counts messages that were queued, or settled. A skipped message was never counted. */
+  /** Adjusts the count of unsettled messages. It never goes below zero, because skipped messages were never counted. */
   countUnsettled(change: number): void {
     if (this.unsettled + change < 0) return
     this.unsettled += change
@@ -360,12 +369,12 @@ export class DeliveredEntry {
     return ackSetOf(this.batchSize, (index) => !this.isAcked(index))
   }
 
-  /** Notes an acknowledged message for the broker. False when another copy has done so. */
+  /** Marks a message as acknowledged in its batch's ack set. Returns false if another delivery already has. */
   private mark(batchIndex: number): boolean {
     return this.states === undefined || mark(this.acked ??= this.session.ackedOf(this), batchIndex)
   }
 
-  /** Marks a message for which no acknowledgement of its own is sent. */
+  /** Marks a message as acknowledged, without sending an acknowledgement for it. */
   private cover(batchIndex: number): boolean {
     this.transition(batchIndex, Event.covered)
     return this.mark(batchIndex)
@@ -380,13 +389,16 @@ export class DeliveredEntry {
 
   // ---- last deliveries -------------------------------------------------------------------------------------------
 
-  /** Keeps a message with its bytes while the application has it, for a dead letter after an ack timeout or a nack by id. */
+  /**
+   * Keeps a message with its bytes while the application has it, for a dead letter after an ack timeout or a nack by
+   * id.
+   */
   keep(message: EntryMessage): void {
     this.kept ??= new Map()
     this.kept.set(message.batchIndex, message)
   }
 
-  /** The kept messages, by batch index. */
+  /** The messages on their last delivery, by batch index. */
   get keptMessages(): ReadonlyMap<number, EntryMessage> | undefined {
     return this.kept
   }
@@ -394,14 +406,12 @@ export class DeliveredEntry {
 
 type AckEvent = typeof Event.ack | typeof Event.handled
 
-/** The state of a message. */
 export const stateOf = ({ batchIndex, received }: EntryMessage): State => received.stateOf(batchIndex)
 
-/** Raises an event for a message. */
 export const raise = ({ batchIndex, received }: EntryMessage, event: Exclude<Event, AckEvent>): Action | undefined =>
   received.raise(batchIndex, event)
 
-/** All entries that are settled with a message. */
+/** All entries of a message, duplicate chunks included. */
 export const allOf = ({ entries, stale }: Pick<DeliveredEntry, "entries" | "stale">): ReadonlyArray<EntryId> =>
   stale.length > 0 ? [...entries, ...stale] : entries
 

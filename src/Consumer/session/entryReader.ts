@@ -26,7 +26,7 @@ import * as Frame from "../../Protocol/frame.ts"
 import { type CommandMessage, type MessageMetadata, pulsar } from "../../Protocol/PulsarApiGenerated.js"
 import * as SingleMessage from "../../Protocol/singleMessage.ts"
 import * as PulsarError from "../../PulsarError.ts"
-import type { Letters } from "../deadLetter/writer.ts"
+import type { LetterWriter } from "../deadLetter/writer.ts"
 import type { PublishTime, TopicPosition } from "../position.ts"
 import type { Settings } from "../settings.ts"
 import type { Acknowledgements } from "./acknowledgements.ts"
@@ -52,7 +52,7 @@ export const costOfUnread = (command: CommandMessage, body: Uint8Array | undefin
   return costOf(command, unverified._tag === "Success" ? unverified.success.metadata : undefined)
 }
 
-/** The permits spent for an entry: the messages of a batch that aren't acknowledged, 1 otherwise. */
+/** The permits that an entry uses: one per unacknowledged message of a batch, or else 1. */
 export const costOf = (command: CommandMessage, metadata: MessageMetadata | undefined): number => {
   const size = metadata === undefined ? 1 : Math.max(1, metadata.numMessagesInBatch)
   if (command.ackSet.length === 0) return size
@@ -115,12 +115,12 @@ interface Deps {
   readonly runFork: RunFork
   /** Receives the telemetry events of chunk assembly and decryption. Undefined without a listener. */
   readonly emit: ((event: ConsumerChunkEvent | ConsumerDecryptionFailed) => void) | undefined
-  readonly letters: Letters | undefined
+  readonly letters: LetterWriter | undefined
 }
 
 /**
- * Node reads megabytes before the application gets a turn, so the next message would always need a second buffer. A pooled
- * message of this size ends the turn. Smaller turns would slow the connection down in a busy process.
+ * After a pooled message of this size, the connection yields to the application. Node otherwise reads megabytes first,
+ * and the next message would need a second buffer. Yielding more often would slow the connection in a busy process.
  */
 const yieldAfterBytes = 4 * 1024 * 1024
 const notDecompressed = "could not be decompressed, and will be redelivered"
@@ -200,7 +200,7 @@ export class EntryReader {
     this.deps.silence.onEntry(entry, command.redeliveryCount === 0 && !Object.hasOwn(metadata, "deliverAtTime"))
     const cost = costOf(command, metadata)
     const weight = weightOf(body!.length, metadata.properties.length)
-    // A batch waits in the queue decompressed.
+    // A batch is queued decompressed, so count that size.
     buffer.permits.spend(cost, this.isUnpacked(metadata) ? Math.max(weight, metadata.uncompressedSize) : weight)
     const { length } = metadata.properties
     if (length > SingleMessage.maxProperties) {

@@ -82,14 +82,14 @@ export class FlowControl {
     this.returnedBytes -= bytes
   }
 
-  /** Returns the permits and bytes of something that was taken or dropped. */
+  /** Returns the permits and bytes of messages that were taken or dropped. */
   giveBack(permits: number, bytes = 0): void {
     this.returned += permits
     this.returnedBytes += bytes
     if (this.returned >= this.returnsUntilGrant) this.refill()
   }
 
-  /** Books what was returned, and grants what is due. */
+  /** Applies the returned permits to the account, and sends a FLOW if one is due. */
   refill(): void {
     const { returned: permits, returnedBytes: bytes } = this
     this.returned = this.returnedBytes = 0

@@ -10,12 +10,17 @@ import { compareEntries, type EntryId, isEntry } from "../../MessageId.ts"
 import type { MessageMetadata } from "../../Protocol/PulsarApiGenerated.js"
 import { isEnd, type PublishTime, type TopicPosition } from "../position.ts"
 
-/** Each attempt goes eight times as far as the last one, but stops at the start of a ledger. */
+/**
+ * The most resubscribes per message. Each goes eight times as far back as the last, but stops at the start of a ledger.
+ */
 const maxAttempts = 8
 /** The most messages to remember whose first chunk has arrived. */
 const maxBegun = 1000
 
-/** What to do with a chunk. `lost`: its first chunk was not found. An entry: subscribe again from there. */
+/**
+ * What to do with a chunk. `"lost"` means that its first chunk was not found. An entry id means: resubscribe from
+ * there.
+ */
 export type Step = "read" | "drop" | "lost" | EntryId
 
 export class LookBack {
@@ -39,13 +44,15 @@ export class LookBack {
     if (attempts === 0 && compareEntries(entry, this.start.from) < 0) return "drop"
     if (chunkId === 0 || this.begun.has(key)) return this.begin(key, "read")
     if (attempts === 0 && compareEntries(entry, this.start.after) <= 0) return "drop"
-    // The reader may have gone further back for another message, and has dropped this one's chunks there.
+    // Start the first attempt from the reader's start. A search for another message may have dropped this message's
+    // earlier chunks.
     const from = attempts === 0 ? this.start.from : mark
     if (from === undefined || isEnd(from) || attempts === maxAttempts) return this.begin(key, "lost")
     this.attempts.set(key, attempts + 1)
     const distance = BigInt((2 * Math.max(0, chunkId) + 8) * 8 ** attempts)
     const back = (id: bigint) => id > distance ? id - distance : 0n
-    // At a ledger's start, old brokers don't name the ledger before it. They take a missing ledger for the next one.
+    // At a ledger's start, old brokers don't report the previous ledger, so guess its id. Brokers map a missing ledger
+    // to the next one.
     return isEntry(from)
       ? { ledgerId: from.ledgerId, entryId: back(from.entryId) }
       : { ledgerId: back(from.ledgerId), entryId: 0n }

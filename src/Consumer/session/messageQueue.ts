@@ -1,8 +1,8 @@
 /**
- * The one queue that all sessions of a consumer put their messages into, still without values.
+ * The receiver queue, into which all sessions of a consumer put their undecoded messages.
  *
- * The queue gives no permit back and decodes nothing; `delivery.ts` does both on the way out. Unlike Effect's
- * `Queue` it takes messages back at its front, also after its end.
+ * It returns no permits and decodes nothing; `delivery.ts` does both. Unlike Effect's `Queue` it can take messages back
+ * at its front, even after its end.
  */
 import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
@@ -14,7 +14,7 @@ import type * as PulsarError from "../../PulsarError.ts"
 import type { Session } from "./deliveredEntry.ts"
 import type { QueuedBatch } from "./queuedBatch.ts"
 
-/** A message without its value yet. */
+/** A message that is not decoded yet. */
 export type Undecoded = Message<never> | IncompleteMessage
 
 export type Queued = Undecoded | QueuedBatch
@@ -110,7 +110,7 @@ export class MessageQueue {
     for (const wake of takers) callUserCode(wake)
   }
 
-  /** Everything on the topic has been received. */
+  /** Ends the queue, because all messages of the terminated topic have arrived. */
   end(): void {
     this.ending ??= Cause.done()
     this.wakeTakers()
@@ -122,7 +122,7 @@ export class MessageQueue {
     this.wakeTakers()
   }
 
-  /** The consumer is closed. Queued messages stay with the broker. */
+  /** Drops the queued messages and fails the queue, because the consumer is closed. The broker redelivers them. */
   shut(error: PulsarError.PulsarError): void {
     this.isShut = true
     this.messages.clear()

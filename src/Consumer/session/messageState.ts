@@ -1,15 +1,18 @@
 /**
  * The state machine of a received message. Pure.
  *
- * Each delivery of a message has one state. Every way of consuming and of settling raises an event, and {@link step} gives the
- * next state and the action to take. Nothing else decides whether a message is acknowledged, redelivered or put back.
- * `deliveredEntry.ts` keeps the states, one byte per message. docs/architecture.md shows the table.
+ * Each delivery of a message has one state. Every way of consuming and of settling raises an event, and {@link step}
+ * gives the next state and the action to take. Nothing else decides whether a message is acknowledged, redelivered or
+ * put back. `deliveredEntry.ts` keeps the states, one byte per message. docs/architecture.md shows the table.
  */
 
 export const State = {
   /** In the receiver queue. */
   queued: 0,
-  /** Taken from the queue, and waiting for its value, its key or its group. No ack timeout runs. */
+  /**
+   * Taken from the queue, and waiting for decoding, for earlier messages of its key, or for its group. No ack timeout
+   * runs.
+   */
   held: 1,
   /** Delivered to the application, and not yet settled. */
   delivered: 2,
@@ -26,7 +29,9 @@ export const State = {
   deadLettering: 6,
   /** Its dead letter or retry message is written in the background. After a failed write the message is redelivered. */
   deadLetteringDetached: 7,
-  /** Negatively acknowledged. Only an explicit acknowledgement still counts. */
+  /**
+   * Being redelivered after an ack timeout or an aborted transaction. A handler's late success still acknowledges it.
+   */
   nacked: 8,
   /** The broker redelivers it, after an ack timeout or an abort. A handler's late success still counts. */
   redelivering: 9,
@@ -101,7 +106,7 @@ export interface Transition {
 }
 
 type StateName = keyof typeof State
-/** An event that a row doesn't name changes nothing. */
+/** The transitions of one state. An event that the row doesn't list changes nothing. */
 type Row = { readonly [E in keyof typeof Event]?: readonly [next: StateName, action?: Action] }
 
 /** The transitions that all non-final states share. */

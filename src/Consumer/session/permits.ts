@@ -19,7 +19,7 @@
 export interface Limits {
   /** The most messages that the broker may send ahead. With 0 it sends one per waiting receiver. */
   readonly queueSize: number
-  /** The bytes that may be queued. */
+  /** The most bytes that may be queued. */
   readonly maxBytes: number
   /**
    * The bytes that may be queued beyond `maxBytes` while a streamed message waits for its next

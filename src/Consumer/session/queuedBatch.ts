@@ -66,7 +66,7 @@ export class QueuedBatch {
     const { received, view } = this
     const index = this.indexes[this.taken]
     const payload = view.isNullAt(index) ? null : view.payloadAt(index)
-    // The buffer of a single message may be transferred, so its metadata can't be read later.
+    // Read the metadata of a single message now: the application may transfer its buffer.
     const source = received.batchSize === 1 ? view.metadataAt(index) : view
     const message = new Message<never>(received, index, payload, source, view.sequenceIdAt(index), 1)
     message.heldBytes = this.weightAt(this.taken)

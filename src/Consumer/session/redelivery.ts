@@ -6,7 +6,7 @@
  */
 import * as Effect from "effect/Effect"
 import { compareEntries, type EntryId, firstOf, lastOf } from "../../MessageId.ts"
-import type { Letters } from "../deadLetter/writer.ts"
+import type { LetterWriter } from "../deadLetter/writer.ts"
 import type { DelayOf, Settings } from "../settings.ts"
 import { DelayQueue } from "./delayQueue.ts"
 import { allOf, type DeliveredEntry, type EntryMessage } from "./deliveredEntry.ts"
@@ -147,7 +147,7 @@ interface Deps {
   /** How long chunks wait here for the rest of their message, in milliseconds. */
   readonly holdMillis: number
   readonly stats: ReceiveStats
-  readonly letters: Letters | undefined
+  readonly letters: LetterWriter | undefined
 }
 
 export class Redelivery {
@@ -155,7 +155,7 @@ export class Redelivery {
   private readonly nacks: NackedEntries
   private readonly incompleteBackoff: IncompleteBackoff
   private readonly ackTimeoutOf: DelayOf | undefined
-  /** The entries whose ack timeout runs. The time of a batch begins with the message that was delivered last. */
+  /** The entries whose ack timeout runs. Each delivered message of a batch restarts the batch's timeout. */
   private readonly unacked = new DelayQueue<DeliveredEntry>(timeoutRoundingMillis)
   /** For each entry: the message on which Streams have ended unsettled, since when, and how often. */
   private readonly returned = new WeakMap<DeliveredEntry, { batchIndex: number; since: number; times: number }>()
@@ -221,8 +221,9 @@ export class Redelivery {
   }
 
   /**
-   * A Stream has ended, and this was its oldest unsettled message. Each new delivery restarts the ack timeout, so a poison message
-   * would block a retried Stream for ever. True when Streams have ended with it for longer than the ack timeout.
+   * A Stream has ended, and this was its oldest unsettled message. Each new delivery restarts the ack timeout, so a
+   * poison message would block a retried Stream for ever. True when Streams have ended with it for longer than the ack
+   * timeout.
    */
   onStreamEnded({ batchIndex, messageId, received }: EntryMessage): boolean {
     const { runFork, timers: { now }, topic } = this.deps

@@ -42,7 +42,7 @@ export class SchemaVersion {
     return this.answer?.error !== undefined && monotonicMillis(this.clock) - this.answeredAt >= askAgainMillis
   }
 
-  /** Notes that a message didn't fit the schema. True when the broker may be asked again. */
+  /** Records that a message failed to decode with this schema. Returns true if the schema may be requested again. */
   doubt(): boolean {
     if (this.question !== undefined) return true
     const now = monotonicMillis(this.clock)
@@ -64,7 +64,7 @@ export class SchemaVersion {
         ),
         Effect.map((answer) => {
           this.answeredAt = monotonicMillis(this.clock)
-          // A schema that was deleted since still describes its messages.
+          // Keep the cached schema if it was deleted since: it still describes its messages.
           return this.answer = answer.error !== undefined && this.answer !== undefined ? this.answer : answer
         }),
         Effect.onExit((exit) => {
@@ -72,7 +72,8 @@ export class SchemaVersion {
           return Deferred.done(question, exit)
         })
       )
-      // The first caller may leave while others wait. The request's timeout ends the fiber.
+      // Request in a detached fiber, because the first caller may be interrupted while others wait. The request's
+      // timeout ends it.
       return Effect.andThen(
         Effect.forkDetach(Effect.ignore(asked), { startImmediately: true }),
         restore(Deferred.await(question))

@@ -26,7 +26,7 @@ import type { CompressionError } from "../../Protocol/compression.ts"
 import { type MessageMetadata, pulsar } from "../../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../../PulsarError.ts"
 import type { Emit } from "../../Telemetry.ts"
-import type { Letters } from "../deadLetter/writer.ts"
+import type { LetterWriter } from "../deadLetter/writer.ts"
 import * as TopicPosition from "../position.ts"
 import type { Settings } from "../settings.ts"
 import { type Acked, covers, type Marks, newBatch } from "./ackedDuplicates.ts"
@@ -56,7 +56,7 @@ interface Deps {
   readonly runFork: RunFork
   readonly queue: MessageQueue
   readonly schemas: SchemaSettings
-  readonly letters: Letters | undefined
+  readonly letters: LetterWriter | undefined
   readonly emit: Emit | undefined
   readonly nextConsumerId: () => number
   readonly onSilence: (cause: SilenceCause) => void
@@ -64,7 +64,7 @@ interface Deps {
   readonly onActive?: ((isActive: boolean) => void) | undefined
   /** Called when the session has reached the end of its terminated topic. */
   readonly onEnded: () => void
-  /** Called after each socket read that had entries, even if none became a message. */
+  /** Called when arrived entries have been processed, even if none became a message. */
   readonly onRead?: (() => void) | undefined
 }
 
@@ -225,7 +225,7 @@ export class ConsumerSession implements Receiver, ReadingSession {
       this.cursor.onTaken(message.messageId)
       this.resumeTime.onTaken(received)
     }
-    // The permits of an earlier epoch are void.
+    // Messages of an earlier epoch return no permits, because that epoch has already returned them.
     if (received.epoch !== this.epoch) return
     this.history.onTaken(received.entries[0].ledgerId)
     received.ackGuard?.onDelivered(allOf(received))
@@ -245,7 +245,7 @@ export class ConsumerSession implements Receiver, ReadingSession {
   }
 
   startAckTimeout(received: DeliveredEntry): void {
-    // A non-persistent topic redelivers nothing. The time of a streamed message begins with its last chunk.
+    // A non-persistent topic redelivers nothing. A streamed message's ack timeout starts at its last chunk.
     if (!this.settings.isPersistent || this.willBeRedelivered(received) || received.streamed?.isComplete === false) {
       return
     }
@@ -322,7 +322,7 @@ export class ConsumerSession implements Receiver, ReadingSession {
     this.acks.applyCommitted(acknowledge)
   }
 
-  /** A transaction has written acknowledgements for these messages, and has not committed. */
+  /** Called when a transaction has sent acknowledgements for these messages, and has then not committed. */
   onAborted(messages: ReadonlyArray<ReadonlyArray<MessageId.EntryId>>): void {
     // On Exclusive and Failover the broker has rewound. Start a new epoch, or the queue would fill with duplicates.
     if (this.settings.singleActive) return this.redeliverUnacknowledged()
@@ -437,7 +437,7 @@ export class ConsumerSession implements Receiver, ReadingSession {
   /**
    * Redelivers everything by closing the consumer and subscribing again, as Exclusive and Failover need. With
    * REDELIVER_UNACKNOWLEDGED_MESSAGES the broker continues a read in flight, and so reorders or skips messages (seen on
-   * 4.0.8; docs/redelivery.md). It discards a read for a closed consumer.
+   * 4.0.8; docs/broker-issues.md). It discards a read for a closed consumer.
    */
   private redeliverByResubscribing(mark: MessageId.EntryId | undefined, earlier?: MessageId.EntryId): void {
     const { connection } = this
@@ -556,8 +556,8 @@ export class ConsumerSession implements Receiver, ReadingSession {
     if (this.resumeAt !== undefined) return this.resume(connection, this.resumeAt)
     if (this.cursor.settled.length > 0) this.acks.addEntries(this.cursor.settled)
     this.flushAcks()
-    // A non-persistent topic drops the messages that find no permit, so its window can't begin small.
     this.schemas.forgetVersions()
+    // A non-persistent topic drops the messages that find no permit, so its window can't begin small.
     this.buffer.open(this.settings.isPersistent ? maxMessageSize : 1)
     this.silence.onSubscribed()
     this.afterSubscribe?.()
@@ -643,7 +643,7 @@ export class ConsumerSession implements Receiver, ReadingSession {
     }
   }
 
-  /** The same address has led to another topic of this name. */
+  /** Handles a broker address that now leads to a different topic of the same name, like a cluster switch. */
   private onOtherTopic(): void {
     const { durable, topic } = this.settings
     const { switches } = this.history

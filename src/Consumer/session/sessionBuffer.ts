@@ -29,7 +29,7 @@ interface Deps {
   readonly timers: Timers
   readonly runFork: RunFork
   readonly emit: Emit | undefined
-  /** Called after each socket read that had entries, even if none became a message. */
+  /** Called when arrived entries have been processed, even if none became a message. */
   readonly onRead?: (() => void) | undefined
 }
 

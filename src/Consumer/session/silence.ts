@@ -104,7 +104,7 @@ export class SilenceWatch {
   check(): void {
     const { buffer, subscription, timers } = this.deps
     const { connection } = subscription
-    // The next subscribe begins the watch again.
+    // Stop checking. The next subscribe restarts the silence watch.
     if (connection === undefined) return
     const { idle } = this
     if (idle === undefined) {
@@ -194,7 +194,8 @@ export class SilenceWatch {
     const { buffer, subscription, timers } = this.deps
     const { durable, singleActive } = this.settings
     const isGranted = buffer.permits.raise({ _tag: "Nudged" }) > 0
-    // The broker drops a non-durable subscription with its consumer, and only the broker knows its delayed messages.
+    // Never resubscribe a non-durable Shared subscription: the broker would delete it, and its delayed messages would
+    // be missed.
     const isLastResort = ++idle.nudges === nudgesToResubscribe &&
       (singleActive || (durable && idle.nudge === undefined))
     if (isLastResort && holdsNothing) subscription.resubscribe(connection)

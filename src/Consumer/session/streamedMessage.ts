@@ -16,7 +16,7 @@ import { Fifo } from "../../internal/fifo.ts"
 import * as PulsarError from "../../PulsarError.ts"
 import type * as Permits from "./permits.ts"
 
-/** The permits and bytes that a chunk that is taken, or dropped, gives back. */
+/** The permits and bytes that a read or dropped chunk frees. */
 export interface Freed {
   readonly permits: number
   readonly bytes: number
@@ -34,7 +34,7 @@ interface Item {
 /** The largest array that the Stream emits, in bytes. */
 const pieceBytes = 256 * 1024
 
-/** The session's side of a streamed message. */
+/** The callbacks by which a streamed message reports to its session. */
 export interface StreamEvents {
   /** The session's buffer: it counts the bytes that wait, and the readers that wait for a chunk. */
   readonly buffer: {

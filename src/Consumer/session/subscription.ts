@@ -124,7 +124,7 @@ export class Subscription implements ConsumerHandler {
   private isMoved = false
   private readonly settings: Settings
   private readonly deps: Deps
-  /** The topic is in use without a schema: a subscription that brings one is refused. */
+  /** Whether the topic is in use without a schema, so that the broker refuses a subscribe with one. */
   private isSchemaless = false
   private hasSwitched = false
   /**
@@ -264,7 +264,8 @@ export class Subscription implements ConsumerHandler {
         requestId,
         consumerEpoch: this.epoch,
         ...(subscribe.readCompacted === true ? { readCompacted: this.readsCompacted } : undefined),
-        // Producers may have reached the new cluster first. A subscription that is made there must not skip their messages.
+        // Producers may have reached the new cluster first. A subscription that is made there must not skip their
+        // messages.
         ...(this.hasSwitched ? { initialPosition: earliestPosition } : undefined),
         // With a start id, always ask for Latest. A start past the topic's end then means the end, whatever the option
         // says.
@@ -305,7 +306,7 @@ export class Subscription implements ConsumerHandler {
           this.markAtStart = answer?.mark
           // Without an answer, the first delivered message sets the position.
           if (needsPin && answer?.mark !== undefined) cursor.pin(answer.mark)
-          // Pulsar 2.10.5 names the last compacted message to every consumer.
+          // Old brokers such as 2.10.5 report the last compacted message to every consumer.
           const isLastCompacted = readsCompacted || BrokerVersion.isBefore(connection.serverVersion, "3.2")
           const verdict = continuity.onSubscribed({ answer, from, isLastCompacted, broker: brokerOf(connection) })
           if (receiver.onLocated(verdict, from)) return

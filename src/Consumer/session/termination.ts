@@ -1,6 +1,6 @@
 /**
- * Finds out whether a topic is terminated, and whether that is a regular end. A migration to a scalable topic terminates the
- * old topic too, while new messages go on elsewhere.
+ * Finds out whether a topic is terminated, and whether that is a regular end. A migration to a scalable topic
+ * terminates the old topic too, while new messages go on elsewhere.
  */
 import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"

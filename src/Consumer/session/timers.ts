@@ -13,7 +13,7 @@ import { monotonicMillis } from "../../internal/monotonicMillis.ts"
 export type Timer =
   /** Sends the grouped acknowledgements, `ackGrouping.maxDelay` after the first of them. */
   | "ackGroup"
-  /** Ends the wait for a confirmation, and sends the acknowledgements again: `operationTimeout` after their group was due. */
+  /** Times out unconfirmed acknowledgements and resends them, `operationTimeout` after their group was due. */
   | "ackReceipt"
   /** Requests redelivery of nacked messages, after `nackDelay` or `nackBackoff`. */
   | "nack"

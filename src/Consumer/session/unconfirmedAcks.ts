@@ -164,7 +164,7 @@ export class UnconfirmedAcks<Receipt> {
     return Array.from(this.unanswered, ({ receipts }) => receipts.map(({ receipt }) => receipt)).flat()
   }
 
-  /** Since when the oldest receipt waits. */
+  /** The start time of the oldest pending ack receipt. */
   get waitingSince(): number | undefined {
     let oldest = Math.min(this.current?.since ?? Infinity, sinceOf(this.again))
     for (const { receipts } of this.unanswered) oldest = Math.min(oldest, sinceOf(receipts))

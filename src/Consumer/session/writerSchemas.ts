@@ -101,14 +101,14 @@ export class WriterSchemas {
       _tag !== "Incomplete" && this.sourceOf(received).answer === undefined
     )
     if (count < 0) return messages.length
-    // The yield keeps `onAnswer` out of this call.
+    // Yield first, so that `onAnswer` is never called inside this call.
     this.waiting ??= this.runFork(Effect.yieldNow.pipe(
       Effect.andThen(this.awaitAnswer(messages[count].received)),
       Effect.map(() => {
         this.waiting = undefined
         onAnswer()
       }),
-      // The session has ended, and reports that itself.
+      // The wait fails only when the session has ended, which the session reports itself.
       Effect.catch(() => Effect.void)
     ))
     return count

@@ -8,7 +8,7 @@
  *
  * Messages are batched, and one in fifty is chunked. On Shared the chunked ones are sent first, a few at a time, before
  * any kill. A broker (seen on 4.0.8) withholds messages until the topic is unloaded if a consumer dies, or all run out
- * of permits, in the middle of a chunked message (docs/chunking.md).
+ * of permits, in the middle of a chunked message (docs/broker-issues.md).
  */
 import { Effect, Fiber, Layer } from "effect"
 import { type ChildProcess, fork } from "node:child_process"
