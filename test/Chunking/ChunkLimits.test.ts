@@ -92,7 +92,7 @@ describe("limits", () => {
     assert.strictEqual(consumer.pending, 500)
   })
 
-  it("the byte budget evicts the oldest by progress until the rest fits", () => {
+  it("the byte budget evicts the messages longest without progress until the rest fits", () => {
     const consumer = new Consumer({ maxPendingChunkBytes: 33 })
     consumer.chunk("a", 0, 3).chunk("b", 0, 3).chunk("c", 0, 3).chunk("a", 1, 3)
     assert.deepStrictEqual(consumer.reasons, ["memory_limit"])

@@ -11,7 +11,7 @@ describe("the broker's filter for a topic pattern", () => {
     ["a(b|\\s)?c", "a"],
     ["a[b&&c]", "a"],
     [`${"a".repeat(60)}1|${"a".repeat(60)}2`, "a".repeat(41)]
-  ])("keeps the beginning of %s that brokers read as JavaScript does", (pattern, beginning) => {
+  ])("the broker filter keeps the portable prefix of %s", (pattern, beginning) => {
     assert.strictEqual(brokerPattern(pattern), `.*/(?:${beginning}).*`)
   })
 

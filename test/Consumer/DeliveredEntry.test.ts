@@ -134,7 +134,7 @@ describe("DeliveredEntry", () => {
     }
   })
 
-  it("frees a pooled buffer at the acknowledgement, unless somebody else may still read it", () => {
+  it("frees a pooled buffer at the acknowledgement, unless a dead letter, a transaction or another receiver may read it", () => {
     const isFreedAfter = (event: Parameters<DeliveredEntry["raise"]>[1]) => {
       const one = recording().delivered([5])
       let isFreed = false

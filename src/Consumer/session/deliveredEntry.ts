@@ -73,7 +73,7 @@ export interface Session {
   willBeRedelivered(received: DeliveredEntry): boolean
   /** Whether a seek has moved the subscription since the entry was received. */
   isVoid(received: DeliveredEntry): boolean
-  /** Whether somebody else may have moved the subscription back since the entry was received. */
+  /** Whether the subscription may have been reset from outside since the entry was received. */
   isBeforeReset(received: DeliveredEntry): boolean
   /** Called when a message has left the receiver queue. */
   onTaken(message: EntryMessage): void
@@ -130,7 +130,7 @@ export class DeliveredEntry {
    */
   readonly ackGuard: CumulativeAckGuard | undefined
   /**
-   * Frees a pooled buffer at the acknowledgement. Unset as soon as somebody besides the first taker may read the bytes.
+   * Frees a pooled buffer at the acknowledgement. Unset once any code but the first receiver may read the bytes.
    */
   reuseBuffer: (() => void) | undefined
   /** The order, from 1, in which this entry left the receiver queue. 0 while it is queued. */

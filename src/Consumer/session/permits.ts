@@ -1,19 +1,21 @@
 /**
- * The permit account of one consumer session: how much the broker may still send. Pure. `flowControl.ts` keeps it in a Ref.
+ * The permit account of one consumer session: how many messages the broker may still send. Pure. `flowControl.ts` keeps
+ * it in a Ref.
  *
- * The broker spends a permit for every message of a batch, and for each chunk. Whoever takes or drops the message returns the
- * permit here, once. Permits are granted again when half the window is free, because a FLOW costs more than a message.
+ * The broker uses a permit for every message of a batch, and for each chunk. Taking or dropping a message returns its
+ * permit, once. Permits are granted again when half the window is free, because a FLOW costs more than a message.
  *
  * Three things make the window smaller than the receiver queue:
- * - Bytes. A grant can't be taken back, so it must fit into the byte limit at the recent average size. Before the first entry
- *   that size is the broker's largest, so a backlog of large messages can't flood a new consumer.
+ * - Bytes. A grant can't be taken back, so it must fit into the byte limit at the recent average size. Before the first
+ *   entry that size is the broker's largest, so a backlog of large messages can't flood a new consumer.
  * - A pause grants nothing.
- * - A queue of zero grants one permit for each waiting receiver.
+ * - A queue size of zero grants one permit for each waiting receiver.
  *
- * A reader that waits for a chunk enlarges the window. It is in the middle of a streamed message, whose rest may lie behind messages that
- * nobody takes meanwhile. It gets one entry after the other, up to a second byte limit.
+ * A reader that waits for the next chunk of a streamed message enlarges the window, because that chunk may follow
+ * messages that are not being read. It gets one entry at a time, up to a second byte limit.
  *
- * Chunks under assembly have their own budget. Their permits return on arrival, so a message may have more chunks than the window.
+ * Chunks under assembly have their own budget. Their permits return on arrival, so a message may have more chunks than
+ * the window.
  */
 
 export interface Limits {

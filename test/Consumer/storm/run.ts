@@ -114,7 +114,7 @@ export const run = async (options: Options): Promise<Report> => {
           if (before === worker) violations.push(`message ${n}, ${message.id}, was handled twice by one consumer`)
           else if (after >= underWayMillis) {
             violations.push(
-              `message ${n}, ${message.id}, was handed over ${after} ms after its acknowledgement was confirmed to another`
+              `message ${n}, ${message.id}, was delivered ${after} ms after its acknowledgement was confirmed to another`
             )
           } else if (before.killed && !confirmed.has(n)) again++
           else if (asked.has(message.entry)) neighbours++
