@@ -51,11 +51,11 @@ describe("imports", () => {
     assert.deepStrictEqual(upwards, [])
   })
 
-  it("make no circle inside the consumer, the producer or the client", () => {
+  it("form no circle, also through type imports", () => {
     const inCircle = [...imports.keys()].filter((file) => {
       const reached = new Set(imports.get(file))
       for (const next of reached) for (const target of imports.get(next) ?? []) reached.add(target)
-      return reached.has(file) && ["Consumer", "Producer", "Client"].includes(moduleOf(file))
+      return reached.has(file)
     })
     assert.deepStrictEqual(inCircle, [])
   })

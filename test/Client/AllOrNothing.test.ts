@@ -1,5 +1,5 @@
 /**
- * A partitioned producer or consumer is there with all of its partitions, or not at all.
+ * Creating a partitioned producer or consumer opens all of its partitions, or none.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
@@ -10,9 +10,9 @@ import * as PulsarClient from "../../src/PulsarClient.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { start, topic, topicName } from "../support/memoryClient.ts"
 
-describe("a partitioned topic of which one partition refuses", () => {
+describe("creating on a partitioned topic when one partition is rejected", () => {
   for (const kind of ["PRODUCER", "SUBSCRIBE"] as const) {
-    it.effect(`leaves nothing of ${kind} behind while the caller's scope lives on`, () =>
+    it.effect(`one rejected ${kind} closes the other partitions at once, although the caller's scope stays open`, () =>
       Effect.gen(function*() {
         const { broker, client } = yield* start()
         broker.createPartitionedTopic(topicName, 4)
@@ -24,7 +24,7 @@ describe("a partitioned topic of which one partition refuses", () => {
         > = kind === "PRODUCER" ? Producer.make({ topic }) : Consumer.make({ topic, subscription: "s" })
         const error = yield* Effect.flip(Effect.provideService(make, PulsarClient.PulsarClient, client))
         assert.strictEqual(error.reason._tag, "AuthorizationError")
-        // A session that was still being made tells the broker, and waits for no answer.
+        // A partition that was still opening sends its close command without waiting for the response.
         yield* TestClock.adjust(1)
         for (const connection of broker.connections) {
           assert.deepStrictEqual([connection.producers, connection.consumers], [[], []])

@@ -1,6 +1,6 @@
 /**
- * Credentials: when they are asked for, what becomes of a supplier that fails or hangs, and that a secret is written to
- * the wire and nowhere else.
+ * Authentication: when credentials are loaded, what happens if their supplier fails or hangs, and that a secret is only
+ * ever written to the socket.
  */
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { assert, describe, it } from "@effect/vitest"
@@ -48,14 +48,14 @@ const reasonOf = (exit: Exit.Exit<unknown, PulsarError.PulsarError>): PulsarErro
   return (error as Extract<typeof error, { _tag: "Some" }>).value.reason
 }
 
-/** A supplier that counts, and gives what `tokens` says next. */
+/** A token supplier that counts its calls, and returns the result of `next` for each. */
 const supplier = (next: (call: number) => Effect.Effect<Redacted.Redacted, VaultDown>) => {
   const calls = { count: 0 }
   return { calls, auth: Auth.token(Effect.suspend(() => next(++calls.count))) }
 }
 
 describe("Auth: token", () => {
-  it.effect("a right token is let in, with its method and bytes in CONNECT", () =>
+  it.effect("Auth.token sends the method name and the token in CONNECT", () =>
     Effect.gen(function*() {
       const { broker, client } = yield* start({ token: secret }, { auth: Auth.token(Redacted.make(secret)) })
       yield* connectionTo(client, broker)
@@ -64,7 +64,7 @@ describe("Auth: token", () => {
       assert.strictEqual(new TextDecoder().decode(connect.authData), secret)
     }))
 
-  it.effect("a wrong token fails a create at once, typed and in the broker's words; one connection is made", () =>
+  it.effect("a wrong token fails Producer.make at once with the broker's AuthenticationError, after one connection", () =>
     Effect.gen(function*() {
       const { broker, client } = yield* start({}, { auth: Auth.token(Redacted.make("wrong")) })
       broker.on(
@@ -83,7 +83,7 @@ describe("Auth: token", () => {
       assert.strictEqual(broker.connectionCount, 1)
     }))
 
-  it.effect("a client without credentials is told which option has them", () =>
+  it.effect("the AuthenticationError of a client without credentials names the option auth", () =>
     Effect.gen(function*() {
       const { client } = yield* start({ token: secret })
       const reason = reasonOf(yield* Effect.exit(producer(client)))
@@ -91,7 +91,7 @@ describe("Auth: token", () => {
       assert.match(reason.message, /option auth/)
     }))
 
-  it.effect("a broker that is starting is asked again, with growing delays", () =>
+  it.effect("CONNECT is retried with growing delays while the broker answers ServiceNotReady", () =>
     Effect.gen(function*() {
       const { broker, client } = yield* start()
       broker.on("CONNECT", 1, TestBroker.replyError("ServiceNotReady", "loading"))
@@ -105,7 +105,7 @@ describe("Auth: token", () => {
       assert.isTrue(at[2] - at[1] > at[1] - at[0], "the second wait is longer")
     }))
 
-  it.effect("the supplier is asked once for every connection", () =>
+  it.effect("the token supplier runs once per connection", () =>
     Effect.gen(function*() {
       const { auth, calls } = supplier((call) => Effect.succeed(Redacted.make(`token-${call}`)))
       const { broker, client } = yield* start({}, { auth })
@@ -122,8 +122,8 @@ describe("Auth: token", () => {
     }))
 })
 
-describe("Auth: suppliers that don't supply", () => {
-  it.effect("a failing supplier is an AuthenticationError with the failure inside, and nothing is sent", () =>
+describe("Auth: token suppliers that fail or hang", () => {
+  it.effect("a failing token supplier gives an AuthenticationError with that cause, and no command is sent", () =>
     Effect.gen(function*() {
       const { auth } = supplier(() => Effect.fail(new VaultDown({ where: "eu" })))
       const { broker, client } = yield* start({ token: secret }, { auth })
@@ -134,7 +134,7 @@ describe("Auth: suppliers that don't supply", () => {
       assert.strictEqual(broker.connections.length, 0)
     }))
 
-  it.effect("a supplier that dies is an AuthenticationError, too", () =>
+  it.effect("a token supplier that dies gives an AuthenticationError", () =>
     Effect.gen(function*() {
       for (
         const auth of [
@@ -149,7 +149,7 @@ describe("Auth: suppliers that don't supply", () => {
       }
     }))
 
-  it.effect("a supplier that fails while reconnecting is asked again, with backoff", () =>
+  it.effect("a token supplier that fails during a reconnect is retried with backoff", () =>
     Effect.gen(function*() {
       const { auth, calls } = supplier((call) =>
         call === 2 || call === 3
@@ -165,7 +165,7 @@ describe("Auth: suppliers that don't supply", () => {
       assert.strictEqual(calls.count, 4)
     }))
 
-  it.effect("a supplier that hangs ends at the connect timeout, and the error says what was waited for", () =>
+  it.effect("a hanging token supplier fails at connectTimeout, with an error that names the credentials", () =>
     Effect.gen(function*() {
       const { broker, client } = yield* start({}, { auth: Auth.token(Effect.never), connectTimeout: "2 seconds" })
       const fiber = yield* Effect.forkChild(Effect.exit(producer(client)), { startImmediately: true })
@@ -177,7 +177,7 @@ describe("Auth: suppliers that don't supply", () => {
       assert.strictEqual(broker.connections.length, 0)
     }))
 
-  it.effect("while a supplier hangs at a challenge, pings are answered and messages go on", () =>
+  it.effect("pings and sends continue while the token supplier hangs on an auth challenge", () =>
     Effect.gen(function*() {
       const { auth, calls } = supplier((call) => call === 1 ? Effect.succeed(Redacted.make(secret)) : Effect.never)
       const { broker, client } = yield* start({ token: secret }, { auth })
@@ -191,7 +191,7 @@ describe("Auth: suppliers that don't supply", () => {
       assert.deepStrictEqual(broker.violations, [])
     }))
 
-  it.effect("a supplier that can't be interrupted ends at the connect timeout, too, and is asked again", () =>
+  it.effect("an uninterruptible token supplier is abandoned at connectTimeout, and runs again for the next connection", () =>
     Effect.gen(function*() {
       const { auth, calls } = supplier((call) =>
         call === 2 ? Effect.uninterruptible(Effect.never) : Effect.succeed(Redacted.make(secret))
@@ -205,7 +205,7 @@ describe("Auth: suppliers that don't supply", () => {
       assert.strictEqual(calls.count, 3)
     }))
 
-  it.effect("nor does it keep a client from being closed; the same goes for TLS settings", () =>
+  it.effect("an uninterruptible token supplier or tls Effect doesn't block closing the client", () =>
     Effect.gen(function*() {
       const stuck = Effect.uninterruptible(Effect.never)
       for (
@@ -225,7 +225,7 @@ describe("Auth: suppliers that don't supply", () => {
       }
     }))
 
-  it.effect("a supplier that still hangs is interrupted with its connection", () =>
+  it.effect("a hanging token supplier is interrupted when its connection is lost", () =>
     Effect.gen(function*() {
       let interrupted = 0
       const { auth } = supplier((call) =>
@@ -249,7 +249,7 @@ describe("Auth: suppliers that don't supply", () => {
 })
 
 describe("Auth: challenges on a live connection", () => {
-  it.effect("a refresh is answered with fresh credentials, and the connection stays", () =>
+  it.effect("an auth challenge is answered with a fresh token, without a reconnect", () =>
     Effect.gen(function*() {
       const { auth, calls } = supplier((call) => Effect.succeed(Redacted.make(`${secret}-${call}`)))
       const { broker, client } = yield* start({ token: `${secret}-1` }, { auth })
@@ -266,7 +266,7 @@ describe("Auth: challenges on a live connection", () => {
       assert.strictEqual(calls.count, 2)
     }))
 
-  it.effect("many challenges at once are one question to the supplier, and one answer", () =>
+  it.effect("concurrent auth challenges cause one call of the token supplier and one response", () =>
     Effect.gen(function*() {
       const { auth, calls } = supplier((call) =>
         Effect.as(call === 1 ? Effect.void : Effect.sleep("1 second"), Redacted.make(secret))
@@ -278,14 +278,14 @@ describe("Auth: challenges on a live connection", () => {
       yield* TestClock.adjust("1 second")
       yield* broker.received("AUTH_RESPONSE")
       assert.strictEqual(calls.count, 2)
-      // The next one is a question of its own.
+      // A later challenge calls the supplier again.
       broker.authChallenge()
       yield* TestClock.adjust("1 second")
       yield* broker.received("AUTH_RESPONSE", { count: 2 })
       assert.strictEqual(calls.count, 3)
     }))
 
-  it.effect("a challenge within the handshake is answered, then the session begins", () =>
+  it.effect("an auth challenge during the handshake is answered, and the connection then opens", () =>
     Effect.gen(function*() {
       const { auth } = supplier((call) => Effect.succeed(Redacted.make(`step-${call}`)))
       const { broker, client } = yield* start({ token: "step-2" }, { auth })
@@ -301,7 +301,7 @@ describe("Auth: challenges on a live connection", () => {
       assert.deepStrictEqual(broker.commands.map((command) => command.type), ["CONNECT", "AUTH_RESPONSE"])
     }))
 
-  it.effect("a supplier that fails at a challenge ends the connection; the next one asks again", () =>
+  it.effect("a token supplier that fails on a challenge closes the connection, and runs again on the reconnect", () =>
     Effect.gen(function*() {
       const { auth, calls } = supplier((call) =>
         call === 2 ? Effect.fail(new VaultDown({ where: "eu" })) : Effect.succeed(Redacted.make(secret))
@@ -317,7 +317,7 @@ describe("Auth: challenges on a live connection", () => {
 })
 
 describe("Auth: secrets", () => {
-  it.effect("no error, log line or object that a program can print holds the token", () =>
+  it.effect("the token appears in no error, log line or printed object", () =>
     Effect.gen(function*() {
       const lines: Array<string> = []
       const capture = Logger.make((options) => {
@@ -340,7 +340,7 @@ describe("Auth: secrets", () => {
         Effect.provide(Layer.mergeAll(Logger.layer([capture]), Layer.succeed(References.MinimumLogLevel, "All")))
       )
       assert.isTrue(lines.length > 5, "logs were seen")
-      // Bytes are printed as numbers or hexadecimal.
+      // Also search for the token's bytes, printed as decimal or hexadecimal numbers.
       const hex = Buffer.from(secret).toString("hex")
       const numbers = [...Buffer.from(secret)].slice(0, 8).join(", ")
       const spaced = hex.slice(0, 16).replace(/(..)(?=.)/g, "$1 ")
@@ -350,12 +350,12 @@ describe("Auth: secrets", () => {
     }))
 })
 
-describe("Auth: where secrets come from", () => {
+describe("Auth: sources of credentials", () => {
   const sentTokens = (broker: TestBroker.TestBroker) =>
     broker.commands.filter((command) => command.type === "CONNECT")
       .map(({ command }) => new TextDecoder().decode(command.connect!.authData))
 
-  it.effect("from the environment, by Config; a variable that is missing is an AuthenticationError", () =>
+  it.effect("Auth.token reads a Config, and a missing variable is an AuthenticationError", () =>
     Effect.gen(function*() {
       const auth = Auth.token(Config.Redacted("TOKEN"))
       const { broker, client } = yield* start({ token: secret }, { auth })
@@ -372,7 +372,7 @@ describe("Auth: where secrets come from", () => {
       assert.strictEqual(reason._tag, "AuthenticationError")
     }).pipe(Effect.provideService(ConfigProvider.ConfigProvider, ConfigProvider.fromUnknown({ TOKEN: secret }))))
 
-  it.effect("from a file that is read for each connection; one that is missing or empty is an AuthenticationError", () =>
+  it.effect("Auth.tokenFile reads the file each time, and a missing or empty file is an AuthenticationError", () =>
     Effect.gen(function*() {
       const dir = yield* Effect.promise(() => mkdtemp(join(tmpdir(), "effect-pulsar-token-")))
       const path = join(dir, "token")
@@ -393,7 +393,7 @@ describe("Auth: where secrets come from", () => {
       assert.include(missing.message, path)
     }))
 
-  it.effect("basic and tls say so in CONNECT", () =>
+  it.effect("Auth.basic and Auth.tls send their method name and data in CONNECT", () =>
     Effect.gen(function*() {
       const cases = [[Auth.basic("u", Redacted.make("p:w")), "basic", "u:p:w"], [Auth.tls, "tls", ""]] as const
       for (const [auth, method, data] of cases) {
@@ -404,7 +404,7 @@ describe("Auth: where secrets come from", () => {
       }
     }))
 
-  it.effect("with tls, too, a challenge is answered and the connection stays", () =>
+  it.effect("Auth.tls answers auth challenges without a reconnect", () =>
     Effect.gen(function*() {
       const { broker, client } = yield* start({}, { auth: Auth.tls })
       yield* producer(client)
@@ -417,7 +417,7 @@ describe("Auth: where secrets come from", () => {
       assert.strictEqual(broker.connectionCount, 1)
     }))
 
-  it.effect("a refresh among a hundred sends: answered, no reconnect, all sends have their receipts", () =>
+  it.effect("an auth challenge amid 100 sends is answered without a reconnect, and every send gets its receipt", () =>
     Effect.gen(function*() {
       const { auth } = supplier((call) => Effect.succeed(Redacted.make(`token-${call}`)))
       const { broker, client } = yield* start({}, { auth })
@@ -441,7 +441,7 @@ describe("Auth: where secrets come from", () => {
 })
 
 describe("Auth: OAuth 2", () => {
-  /** An issuer on HTTP, its answers by path. */
+  /** Starts an HTTP issuer whose response depends on the request's path. */
   const issuer = (answer: (path: string, body: string) => { readonly status: number; readonly body: string }) =>
     Effect.acquireRelease(
       Effect.callback<{ readonly url: string; readonly asked: Array<string>; readonly stop: () => void }>((resume) => {
@@ -485,12 +485,12 @@ describe("Auth: OAuth 2", () => {
       scope: "a b"
     }).pipe(Effect.provide(FetchHttpClient.layer))
 
-  it.live("a token of the issuer is in CONNECT, kept while it is good, and fetched anew before it ends", () =>
+  it.live("Auth.oauth2 caches the issuer's token, renews it before it expires, and sends it in CONNECT", () =>
     Effect.gen(function*() {
       let url = ""
       const server = yield* issuer(wellKnown(() => url, (call) => ({
         status: 200,
-        // The first is good for an hour; the second ends so soon that it is never used twice.
+        // The first token lasts an hour. The second expires so soon that it is never reused.
         body: JSON.stringify({ access_token: `t${call}`, expires_in: call === 1 ? 3600 : 5 })
       })))
       url = server.url
@@ -529,7 +529,7 @@ describe("Auth: OAuth 2", () => {
       yield* connectionTo(client, broker)
     }))
 
-  /** An issuer in the process, whose tokens are t1, t2, ... and good for a day. */
+  /** An in-process issuer whose tokens are t1, t2, ... and last a day. */
   const issued = Effect.gen(function*() {
     const issued = { count: 0 }
     const http = HttpClient.make((request) =>
@@ -544,7 +544,7 @@ describe("Auth: OAuth 2", () => {
     return { issued, auth: yield* Effect.provideService(Auth.oauth2(options), HttpClient.HttpClient, http) }
   })
 
-  /** Lets what is not of the clock's time (a Response is read) happen, too. */
+  /** Advances the TestClock until `isDone`, and lets real asynchronous work run too, such as reading a Response. */
   const until = Effect.fnUntraced(function*(isDone: () => boolean) {
     while (!isDone()) {
       yield* Effect.promise(() => new Promise((resolve) => setImmediate(resolve)))
@@ -552,7 +552,7 @@ describe("Auth: OAuth 2", () => {
     }
   })
 
-  it.effect("a token that the broker refuses, though it isn't over, is replaced: on a reconnect and on a create", () =>
+  it.effect("an unexpired OAuth 2 token that the broker rejects is replaced, on a reconnect and on Producer.make", () =>
     Effect.gen(function*() {
       const { auth, issued: tokens } = yield* issued
       const { broker, client } = yield* start({ token: "t1" }, { auth })
@@ -565,7 +565,7 @@ describe("Auth: OAuth 2", () => {
       yield* until(() => sending.pollUnsafe() !== undefined)
       yield* Fiber.join(sending)
       assert.strictEqual(tokens.count, 2)
-      // A second broker takes the third only.
+      // The second broker accepts only the third token.
       const other = yield* TestBroker.make({ transport: "memory", token: "t3" })
       const second = yield* clientOf([other], { auth })
       const again = yield* Effect.forkChild(producer(second), { startImmediately: true })
@@ -574,7 +574,7 @@ describe("Auth: OAuth 2", () => {
       assert.strictEqual(tokens.count, 3)
     }))
 
-  it.effect("a fresh token that the broker refuses is the end of a create", () =>
+  it.effect("Producer.make fails if the broker rejects a freshly fetched OAuth 2 token", () =>
     Effect.gen(function*() {
       const { auth, issued: tokens } = yield* issued
       const { client } = yield* start({ token: "another" }, { auth })
@@ -584,7 +584,7 @@ describe("Auth: OAuth 2", () => {
       assert.strictEqual(tokens.count, 1)
     }))
 
-  it.effect("a broker that asks for fresh credentials gets a fresh token", () =>
+  it.effect("an auth challenge fetches a new OAuth 2 token", () =>
     Effect.gen(function*() {
       const { auth, issued: tokens } = yield* issued
       const { broker, client } = yield* start({ token: "t1" }, { auth })
@@ -597,7 +597,7 @@ describe("Auth: OAuth 2", () => {
       assert.deepStrictEqual([tokens.count, broker.connectionCount], [2, 1])
     }))
 
-  it.live("what goes wrong is an AuthenticationError with the status, and without the secret", () =>
+  it.live("an issuer's failure is an AuthenticationError that has the HTTP status and not the client secret", () =>
     Effect.gen(function*() {
       const cases: ReadonlyArray<readonly [status: number, body: string, says: string]> = [
         [401, JSON.stringify({ error: "invalid_client", echo: secret }), "401"],

@@ -1,23 +1,23 @@
 /**
- * The wait between two attempts: doubling, bounded, spread.
+ * The delay between retries: exponential, bounded, and with jitter.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Schema } from "effect"
 import * as Backoff from "../../src/Client/backoff.ts"
 
 describe("Backoff", () => {
-  it("doubles from 100 ms to ten seconds", () => {
+  it("the default backoff doubles from 100 ms up to 10 seconds", () => {
     const steps = Array.from({ length: 12 }, (_, attempt) => Backoff.delayMillis(Backoff.defaults, attempt, 0.5))
     assert.deepStrictEqual(steps, [100, 200, 400, 800, 1600, 3200, 6400, 10000, 10000, 10000, 10000, 10000])
   })
 
-  it("the bounds are the user's", () => {
+  it("the backoff keeps to custom initial and maximum delays", () => {
     const backoff = { initialMillis: 10, maxMillis: 25 }
     assert.deepStrictEqual([0, 1, 2, 3].map((attempt) => Backoff.delayMillis(backoff, attempt, 0.5)), [10, 20, 25, 25])
   })
 
   it.prop(
-    "stays within a fifth of its step, for ever",
+    "jitter keeps every backoff delay within 20 % of its step",
     [
       Schema.Int.check(Schema.isBetween({ minimum: 0, maximum: 1_000_000 })),
       Schema.Finite.check(Schema.isBetween({ minimum: 0, maximum: 0.999_999 }))

@@ -1,5 +1,5 @@
 /**
- * The client's side of old brokers, with scripted answers. test/conformance/versions.broker.test.ts meets the real ones.
+ * How the client treats old brokers, with scripted responses. test/conformance/versions.broker.test.ts runs real ones.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Stream } from "effect"
@@ -13,7 +13,7 @@ import { topic } from "../support/memoryClient.ts"
 const old = { serverVersion: "Pulsar Server2.10.5" }
 
 describe("old brokers", () => {
-  it("are told from new ones by their version", () => {
+  it("the handshake's version string decides whether a broker is too old, or deduplicates chunks", () => {
     const versions = ["", "2.9.5", "2.10.5", "3.0.1", "3.0.2", "3.0.10.1", "3.1.3", "3.2.0-SNAPSHOT", "10.0.0"]
     const where = (holds: (text: string) => boolean) => versions.filter((version) => holds(`Pulsar Server${version}`))
     assert.deepStrictEqual(where((text) => BrokerVersion.isBefore(text, "2.10")), ["", "2.9.5"])
@@ -21,18 +21,21 @@ describe("old brokers", () => {
     assert.isFalse(BrokerVersion.isBefore("another server 1.0", "2.10"))
   })
 
-  it.live.each([["2.9.5", 1], ["2.10.0", 0]] as const)("get one warning below 2.10: %s", ([version, count]) => {
-    const { lines, within } = logs()
-    return Effect.gen(function*() {
-      const broker = yield* TestBroker.TestBroker
-      const producer = yield* Producer.make({ topic })
-      broker.dropConnections()
-      yield* producer.send("a")
-      assert.lengthOf(lines.filter((line) => line.includes("oldest supported Pulsar, 2.10")), count)
-    }).pipe(Effect.scoped, Effect.provide(TestBroker.layer({ serverVersion: `Pulsar Server${version}` })), within)
-  })
+  it.live.each([["2.9.5", 1], ["2.10.0", 0]] as const)(
+    "one warning is logged for a broker below Pulsar 2.10, and none otherwise: %s",
+    ([version, count]) => {
+      const { lines, within } = logs()
+      return Effect.gen(function*() {
+        const broker = yield* TestBroker.TestBroker
+        const producer = yield* Producer.make({ topic })
+        broker.dropConnections()
+        yield* producer.send("a")
+        assert.lengthOf(lines.filter((line) => line.includes("oldest supported Pulsar, 2.10")), count)
+      }).pipe(Effect.scoped, Effect.provide(TestBroker.layer({ serverVersion: `Pulsar Server${version}` })), within)
+    }
+  )
 
-  it.effect("an exclusive producer without an epoch is closed and refused, whatever the version", () =>
+  it.effect("an exclusive producer whose PRODUCER_SUCCESS has no topic epoch is closed, and fails with NotAllowedError", () =>
     Effect.gen(function*() {
       const broker = yield* TestBroker.TestBroker
       broker.on(
@@ -48,7 +51,7 @@ describe("old brokers", () => {
       yield* broker.received("CLOSE_PRODUCER")
     }).pipe(Effect.provide(TestBroker.layer())))
 
-  it.effect("a new chunked message that is called a duplicate fails, whatever the version", () =>
+  it.effect("a first send of a chunked message fails if the broker deduplicates one of its chunks", () =>
     Effect.gen(function*() {
       const broker = yield* TestBroker.TestBroker
       broker.on(
@@ -63,7 +66,7 @@ describe("old brokers", () => {
       assert.include((yield* Effect.flip(producer.send("x".repeat(1500)))).message, "deduplication dropped chunks")
     }).pipe(Effect.provide(TestBroker.layer())))
 
-  it.live("a reader ends when the mark has reached a last entry that never comes", () =>
+  it.live("a reader on Pulsar 2.10 reaches the end when the topic's last entry is a marker that is never delivered", () =>
     Effect.gen(function*() {
       const broker = yield* TestBroker.TestBroker
       const message = broker.publishRaw(topic.name, {}, "a")
@@ -85,7 +88,7 @@ describe("old brokers", () => {
       assert.isFalse(yield* reader.hasNext)
     }).pipe(Effect.provide(TestBroker.layer(old))))
 
-  it.effect("chunks on a Shared subscription get one warning", () => {
+  it.effect("chunks on a Shared subscription of Pulsar 2.10 log one warning", () => {
     const { lines, within } = logs()
     return Effect.gen(function*() {
       const consumer = yield* Consumer.make({ topic, subscription: "s", type: "shared" })
@@ -95,7 +98,7 @@ describe("old brokers", () => {
     }).pipe(Effect.scoped, Effect.provide(TestBroker.layer(old)), within)
   })
 
-  it.effect("a list of topics may be larger than a message, and system topics in it are ignored", () =>
+  it.effect("a pattern consumer accepts a topic list above the message size limit, and ignores system topics in it", () =>
     Effect.gen(function*() {
       const broker = yield* TestBroker.TestBroker
       for (let i = 0; i < 200; i++) broker.createTopic(`${"x".repeat(100)}${i}`)
@@ -111,7 +114,7 @@ describe("old brokers", () => {
     }).pipe(Effect.provide(TestBroker.layer({ maxMessageSize: 1000 }))))
 })
 
-it.effect("a TestBroker can require encryption", () =>
+it.effect("a broker that requires encryption fails Producer.make with a hint at the option encryption", () =>
   Effect.gen(function*() {
     assert.include((yield* Effect.flip(Producer.make({ topic }))).message, "set the producer's option encryption")
   }).pipe(Effect.provide(TestBroker.layer({ encryptionRequired: true }))))

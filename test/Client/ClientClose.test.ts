@@ -1,5 +1,6 @@
 /**
- * Closing what works: a client under its producers and consumers, a producer under its sends, a program by an interrupt.
+ * Closing resources that are in use: a client with open producers and consumers, a producer with pending sends, and an
+ * interrupted program.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Cause, Effect, Exit, Fiber, Scope } from "effect"
@@ -8,7 +9,7 @@ import type { PulsarError } from "../../src/PulsarError.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { clientOf, consumer, producer, start } from "../support/memoryClient.ts"
 
-/** A client whose scope the test closes. */
+/** Creates a client whose scope the test closes. */
 const closable = (broker: TestBroker.TestBroker) =>
   Effect.gen(function*() {
     const scope = yield* Scope.make()
@@ -25,7 +26,7 @@ const tagOf = <A>(exit: Exit.Exit<A, PulsarError>): string => {
 const fork = <A, E, R>(effect: Effect.Effect<A, E, R>) => Effect.forkChild(effect, { startImmediately: true })
 
 describe("closing the client", () => {
-  it.effect("under a producer and a consumer that live on: sends fail, a waiting receive ends", () =>
+  it.effect("closing the client fails later sends and a waiting receive with AlreadyClosedError", () =>
     Effect.gen(function*() {
       const broker = yield* TestBroker.make({ transport: "memory" })
       const { client, close } = yield* closable(broker)
@@ -38,7 +39,7 @@ describe("closing the client", () => {
       assert.strictEqual(tagOf(yield* Fiber.join(receiving)), "AlreadyClosedError")
     }))
 
-  it.effect("twice at the same time is closing it once", () =>
+  it.effect("closing the client twice concurrently is safe, and leaves no connection", () =>
     Effect.gen(function*() {
       const broker = yield* TestBroker.make({ transport: "memory" })
       const { client, close } = yield* closable(broker)
@@ -51,13 +52,13 @@ describe("closing the client", () => {
 
 describe("closing a producer or consumer", () => {
   it.effect.each(["PRODUCER", "SUBSCRIBE"] as const)(
-    "while its re-create (%s) waits for the answer",
+    "closing during a reconnect whose %s is unanswered ends at once, and leaves nothing on the broker",
     (step) =>
       Effect.gen(function*() {
         const { broker, client } = yield* start()
         const scope = yield* Scope.make()
         yield* Scope.provide(Effect.all([producer(client), consumer(client)]), scope)
-        // Done, and not answered: the broker has it, and must be told that nobody wants it.
+        // The broker creates the session but sends no response, so the client must close it explicitly.
         broker.on(step, "always", TestBroker.mute)
         broker.dropConnections()
         yield* TestClock.adjust("1 second")
@@ -71,7 +72,7 @@ describe("closing a producer or consumer", () => {
       })
   )
 
-  it.effect("an interrupted program closes both, each with its own request, and nobody else on the connection", () =>
+  it.effect("interrupting a program closes its producer and consumer, and keeps others on the shared connection", () =>
     Effect.gen(function*() {
       const { broker, client } = yield* start()
       const other = yield* producer(client)
@@ -93,7 +94,7 @@ describe("closing a producer or consumer", () => {
       assert.strictEqual(broker.connectionCount, 1)
     }))
 
-  it.effect("no SEND follows CLOSE_PRODUCER, however many sends are being made; later ones fail at once", () =>
+  it.effect("closing a producer writes all earlier sends before CLOSE_PRODUCER, and rejects later sends", () =>
     Effect.gen(function*() {
       const { broker, client } = yield* start()
       const scope = yield* Scope.make()

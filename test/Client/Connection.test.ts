@@ -1,6 +1,5 @@
 /**
- * One connection against a broker that does what a test says: handshake, requests, keep-alive, and how it ends. In
- * memory and under TestClock.
+ * One connection against a scripted broker: handshake, requests, keep-alive and closing. In memory and under TestClock.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Clock, Deferred, Duration, Effect, Exit, Fiber, Scope } from "effect"
@@ -20,7 +19,7 @@ const unsubscribe = (requestId: number): Request => ({
   unsubscribe: { consumerId: 7, requestId }
 })
 
-/** A handler that writes down what it is told. */
+/** Creates producer and consumer handlers that record their callbacks. */
 const recorder = () => {
   const told: Array<string> = []
   const note = (what: string) => () => void told.push(what)
@@ -48,7 +47,7 @@ const recorder = () => {
 const tagOf = (error: PulsarError.PulsarError): string => error.reason._tag
 
 describe("handshake", () => {
-  it.effect("nothing but one CONNECT is written before CONNECTED", () =>
+  it.effect("a connection sends only one CONNECT until it receives CONNECTED", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       broker.on("CONNECT", 1, TestBroker.delay("300 millis"))
@@ -66,7 +65,7 @@ describe("handshake", () => {
       assert.strictEqual(connection.state, "Ready")
     }))
 
-  it.effect("a ping before CONNECTED does not make a PONG go before CONNECT", () =>
+  it.effect("a ping that arrives during the handshake causes no PONG before CONNECT", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       const credentials = yield* Deferred.make<undefined>()
@@ -80,7 +79,7 @@ describe("handshake", () => {
       assert.deepStrictEqual(broker.violations, [])
     }))
 
-  it.effect("a peer that accepts and never answers is given up after the connect timeout", () =>
+  it.effect("a peer that never answers CONNECT fails the connection at connectTimeout", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       broker.on("CONNECT", "always", TestBroker.drop)
@@ -90,7 +89,7 @@ describe("handshake", () => {
       assert.strictEqual(broker.connections.length, 0)
     }))
 
-  it.effect("refused credentials carry the broker's words", () =>
+  it.effect("the AuthenticationError of a rejected CONNECT has the broker's text", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       broker.on(
@@ -109,7 +108,7 @@ describe("handshake", () => {
       assert.strictEqual(broker.connections.length, 0)
     }))
 
-  it.effect("a connection that the broker closes in the handshake fails as one, at once", () =>
+  it.effect("a socket that the broker closes during the handshake fails at once with a ConnectionError", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       broker.on("CONNECT", 1, TestBroker.closeSocket)
@@ -118,7 +117,7 @@ describe("handshake", () => {
       assert.match(error.message, /closed in the handshake/)
     }))
 
-  it.effect("the frame limit follows CONNECTED: 10 MiB said, 8 MiB taken", () =>
+  it.effect("the frame size limit follows CONNECTED: with a limit of 10 MiB an 8 MiB message is accepted", () =>
     Effect.gen(function*() {
       const broker = yield* memory({ maxMessageSize: 10 * 1024 * 1024 })
       const connection = yield* connect(broker)
@@ -126,7 +125,7 @@ describe("handshake", () => {
       assert.strictEqual(yield* deliver(broker, connection, 8 * 1024 * 1024), "Ready")
     }))
 
-  it.effect("without max_message_size it is 5 MiB and a little: 5 MiB + 9000 taken, 6 MiB closes", () =>
+  it.effect("without max_message_size in CONNECTED, the frame limit is 5 MiB plus overhead, and a 6 MiB frame closes the connection", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       broker.on(
@@ -144,7 +143,7 @@ describe("handshake", () => {
     }))
 })
 
-/** Sends an entry of this size to a consumer; what the connection is like then. */
+/** Sends an entry of this size to a consumer, and returns the connection's state afterwards. */
 const deliver = Effect.fnUntraced(function*(
   broker: TestBroker.TestBroker,
   connection: Connection.Connection,
@@ -163,7 +162,7 @@ const deliver = Effect.fnUntraced(function*(
 })
 
 describe("requests", () => {
-  it.effect("requests in flight fail at once when the socket dies, each once, and none is left", () =>
+  it.effect("all requests in flight fail at once when the connection is lost", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       broker.on("UNSUBSCRIBE", "always", TestBroker.drop)
@@ -182,7 +181,7 @@ describe("requests", () => {
         assert.strictEqual(tagOf(error), "ConnectionError")
       }
       assert.strictEqual(connection.pendingRequests, 0)
-      // One on a connection that is closed fails at once as well, and nothing is written.
+      // A request on a lost connection also fails at once.
       assert.strictEqual(
         yield* failureWithin(connection.request("unsubscribe", topic, unsubscribe), 0),
         connection.lost
@@ -190,7 +189,7 @@ describe("requests", () => {
       assert.strictEqual(connection.pendingRequests, 0)
     }))
 
-  it.effect("a timed-out request leaves no trace, and its late answer is ignored", () =>
+  it.effect("a timed-out request is forgotten, and its late response is ignored", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       broker.on("LOOKUP", 1, TestBroker.delay("1200 millis"))
@@ -205,7 +204,7 @@ describe("requests", () => {
       assert.strictEqual(answer.lookupTopicResponse?.brokerServiceUrl, broker.serviceUrl)
     }))
 
-  it.effect("an interrupted request leaves no trace", () =>
+  it.effect("an interrupted request is removed from the pending requests", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       broker.on("LOOKUP", "always", TestBroker.drop)
@@ -217,7 +216,7 @@ describe("requests", () => {
       assert.strictEqual(connection.pendingRequests, 0)
     }))
 
-  it.effect("an answer that comes twice is taken once", () =>
+  it.effect("duplicate responses to a request are ignored", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       const connection = yield* connect(broker)
@@ -238,7 +237,7 @@ describe("requests", () => {
       assert.strictEqual(connection.state, "Ready")
     }))
 
-  it.effect("an answer of the wrong type ends the connection with a reason, and is no defect", () =>
+  it.effect("a response of the wrong command type closes the connection with a ProtocolError", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       broker.on(
@@ -256,7 +255,7 @@ describe("requests", () => {
       assert.strictEqual(connection.state, "Lost")
     }))
 
-  it.effect("an ERROR without a text has the number's name for one", () =>
+  it.effect("an ERROR without a message uses the error code's name as its text", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       broker.on("UNSUBSCRIBE", 1, TestBroker.replyError("AuthorizationError"))
@@ -266,7 +265,7 @@ describe("requests", () => {
       assert.strictEqual(error.message, `unsubscribe ${topic}: AuthorizationError`)
     }))
 
-  it.effect("a producer that the broker queued has no deadline any more", () =>
+  it.effect("a PRODUCER request that the broker has queued for exclusive access doesn't time out", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       broker.on(
@@ -302,7 +301,7 @@ describe("keep-alive", () => {
       }
     })
 
-  it.effect("a peer that answers pings is kept", () =>
+  it.effect("keep-alive keeps a connection whose peer answers pings", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       const connection = yield* connect(broker, { keepAliveInterval: Duration.seconds(1) })
@@ -311,7 +310,7 @@ describe("keep-alive", () => {
       assert.strictEqual(namesOf(broker).filter((name) => name === "PING").length, 5)
     }))
 
-  it.effect("any command is a sign of life", () =>
+  it.effect("keep-alive counts any received command as a sign of life", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       broker.on("PING", "always", TestBroker.drop)
@@ -323,7 +322,7 @@ describe("keep-alive", () => {
     }))
 
   for (const silentFrom of [10, 500, 990]) {
-    it.effect(`a peer that falls silent ${silentFrom} ms into an interval is found within 1 to 2.2 s`, () =>
+    it.effect(`keep-alive detects a peer that falls silent ${silentFrom} ms into a 1 s interval within 1 to 2.2 s`, () =>
       Effect.gen(function*() {
         const broker = yield* memory()
         const { producer, told } = recorder()
@@ -352,7 +351,7 @@ describe("keep-alive", () => {
       }))
   }
 
-  it.effect("an answer just behind the tick is still in time", () =>
+  it.effect("keep-alive accepts a PONG that arrives 50 ms after the next ping is due", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       broker.on("PING", "always", TestBroker.delay("1050 millis"))
@@ -361,7 +360,7 @@ describe("keep-alive", () => {
       assert.strictEqual(connection.state, "Ready")
     }))
 
-  it.effect("the broker's ping is answered at once, in the middle of anything", () =>
+  it.effect("the broker's PING is answered with a PONG", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       yield* connect(broker)
@@ -370,8 +369,8 @@ describe("keep-alive", () => {
     }))
 })
 
-describe("the end", () => {
-  it.effect("everybody is told once, the pool first; the first reason stands", () =>
+describe("closing and losing a connection", () => {
+  it.effect("a lost connection notifies the pool first and then each handler once, and keeps its first error", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       const { consumer, producer, told } = recorder()
@@ -387,7 +386,7 @@ describe("the end", () => {
       assert.strictEqual(broker.connections.length, 0)
     }))
 
-  it.effect("die() called by those who are told, and requests they make, do no harm", () =>
+  it.effect("handlers may call die() or send requests while they are notified of a lost connection", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       broker.on("UNSUBSCRIBE", "always", TestBroker.drop)
@@ -403,7 +402,7 @@ describe("the end", () => {
           connection.send({ type: type.PING, ping: {} })
         }
       })
-      // Each request's caller asks once more as soon as it hears of the loss.
+      // Each request's caller sends another request as soon as the first one fails.
       const fibers = yield* Effect.forEach([1, 2, 3], () =>
         start(Effect.flip(
           connection.request("unsubscribe", topic, unsubscribe).pipe(
@@ -419,7 +418,7 @@ describe("the end", () => {
       assert.strictEqual(connection.pendingRequests, 0)
     }))
 
-  it.effect("closing the scope writes what is queued, tells everybody, then closes the socket", () =>
+  it.effect("closing a connection flushes queued frames, notifies its handlers, and closes the socket", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       const { producer, told } = recorder()
@@ -437,7 +436,7 @@ describe("the end", () => {
       )
     }))
 
-  it.effect("a peer that reads nothing can't hold up the close for longer than a second", () =>
+  it.effect("closing a connection waits at most a second for a peer that doesn't read", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       const scope = yield* Scope.make()
@@ -455,7 +454,7 @@ describe("the end", () => {
       assert.strictEqual(broker.connections.length, 0)
     }))
 
-  it.effect("frames that arrive while the scope closes reach nobody", () =>
+  it.effect("frames that arrive while a connection closes are not dispatched", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       const scope = yield* Scope.make()
@@ -473,7 +472,7 @@ describe("the end", () => {
       assert.deepStrictEqual(told, ["lost AlreadyClosedError"])
     }))
 
-  it.effect("half a frame of a connection that ended is not glued to the next connection's stream", () =>
+  it.effect("a partial frame from a lost connection doesn't corrupt the next connection", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       const old = yield* connect(broker)
@@ -487,12 +486,12 @@ describe("the end", () => {
       yield* connect(broker)
       broker.connections[0].send({ type: type.PING, ping: {} })
       yield* broker.received("PONG")
-      // What still comes out of the old socket's buffer is nobody's.
+      // Bytes that the old socket still delivers are ignored.
       old.onRead([new Uint8Array([0, 0, 0, 8, 0, 0, 0, 4, 8, 18, 146, 1])])
       assert.deepStrictEqual(told, ["lost ConnectionError"])
     }))
 
-  it.effect("a handler that throws ends the session with a reason instead of leaving it deaf", () =>
+  it.effect("a handler that throws closes the connection with an error instead of stalling it", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       const connection = yield* connect(broker)
@@ -510,7 +509,7 @@ describe("the end", () => {
 })
 
 describe("damaged entries", () => {
-  it.effect("one between two good ones costs itself only: the connection stays, the broker is told, permits go back", () =>
+  it.effect("a corrupt entry is acked with a validation error and returns its permit, and other messages are delivered", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       const client = yield* clientOf([broker])
@@ -531,7 +530,7 @@ describe("damaged entries", () => {
         told.map((ack) => [ack.validationError, ack.messageId.map((id) => BigInt(id.entryId.low))]),
         [[2, [bad.entryId]]]
       )
-      // Everything is taken: what the broker may send and what is owed make up the window again.
+      // All messages were received, so the broker's remaining permits must not exceed the receiver queue size.
       const granted = broker.commands.filter((it) => it.type === "FLOW").reduce(
         (sum, { command }) => sum + command.flow!.messagePermits,
         0

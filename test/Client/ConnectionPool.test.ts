@@ -1,5 +1,5 @@
 /**
- * The pool: one connection a broker, shared while it is used, gone when it is idle, lost or closed. In memory and under
+ * The connection pool: one shared connection per broker, removed when it is idle, lost or closed. In memory and under
  * TestClock.
  */
 import { assert, describe, it } from "@effect/vitest"
@@ -11,8 +11,8 @@ import { clientOf, failureWithin, memory, namesOf, poolTo, settle, start, target
 
 const death = PulsarError.make("test", new PulsarError.ConnectionError({ message: "a test ended it" }))
 
-describe("sharing", () => {
-  it.effect("all who want a broker at the same time share one connection, dialled once", () =>
+describe("ConnectionPool: sharing", () => {
+  it.effect("concurrent requests for one broker share a single connection", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       broker.on("CONNECT", 1, TestBroker.delay("300 millis"))
@@ -25,7 +25,7 @@ describe("sharing", () => {
       assert.strictEqual(broker.connectionCount, 1)
     }))
 
-  it.effect("a producer and a consumer made at once share one connection, and look up after CONNECTED", () =>
+  it.effect("a producer and a consumer that are created concurrently share one connection, and look up after CONNECTED", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       broker.on("CONNECT", 1, TestBroker.delay("300 millis"))
@@ -51,7 +51,7 @@ describe("sharing", () => {
       assert.strictEqual(broker.connectionCount, 1)
     }))
 
-  it.effect("the same address for different brokers behind it is different connections", () =>
+  it.effect("each broker behind one proxy address gets its own connection", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       const pool = yield* poolTo([broker])
@@ -67,7 +67,7 @@ describe("sharing", () => {
       ])
     }))
 
-  it.effect("one user that goes away does not take the connection from the others", () =>
+  it.effect("releasing a shared connection keeps it open for its other users", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       const pool = yield* poolTo([broker], { connectionMaxIdle: Duration.seconds(1) })
@@ -79,7 +79,7 @@ describe("sharing", () => {
       assert.strictEqual(connection.state, "Ready")
     }))
 
-  it.effect("a user that gives up while it is dialled leaves the dialling to the others", () =>
+  it.effect("interrupting one caller while the pool connects doesn't affect the other callers", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       broker.on("CONNECT", 1, TestBroker.delay("300 millis"))
@@ -94,8 +94,8 @@ describe("sharing", () => {
     }))
 })
 
-describe("leaving", () => {
-  it.effect("a failed dial is not kept: the next one dials anew", () =>
+describe("ConnectionPool: removing connections", () => {
+  it.effect("the pool doesn't cache a failed connect, and connects again for the next caller", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       const pool = yield* poolTo([broker])
@@ -107,14 +107,14 @@ describe("leaving", () => {
       assert.strictEqual((yield* pool.get(targetOf(broker))).state, "Ready")
     }))
 
-  it.effect("a connection that is lost leaves in the same moment, and nobody gets it any more", () =>
+  it.effect("a lost connection leaves the pool before its handlers are notified", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       const pool = yield* poolTo([broker])
       const old = yield* pool.get(targetOf(broker))
       let next: Fiber.Fiber<unknown, PulsarError.PulsarError> | undefined
       const context = yield* Effect.context<Scope.Scope>()
-      // Asks for another one from inside the news of the loss.
+      // Request a new connection from within the callback that reports the loss.
       old.handlers.addProducer(1, {
         onReceipt: () => {},
         onSendError: () => {},
@@ -132,7 +132,7 @@ describe("leaving", () => {
       assert.strictEqual(broker.connections.length, 1)
     }))
 
-  it.effect("an idle connection is closed after connectionMaxIdle, one that is used is not", () =>
+  it.effect("an idle connection is closed after connectionMaxIdle, and a connection in use is kept", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       const other = yield* memory()
@@ -141,7 +141,7 @@ describe("leaving", () => {
       const idle = yield* Effect.scoped(pool.get(targetOf(broker)))
       yield* TestClock.adjust("59 seconds")
       assert.strictEqual(idle.state, "Ready")
-      // Used for a moment: the minute begins again.
+      // A brief use restarts the idle minute.
       assert.strictEqual(yield* Effect.scoped(pool.get(targetOf(broker))), idle)
       yield* TestClock.adjust("59 seconds")
       assert.strictEqual(idle.state, "Ready")
@@ -152,7 +152,7 @@ describe("leaving", () => {
       assert.strictEqual(other.connections.length, 1)
     }))
 
-  it.effect("a consumer that receives nothing keeps its connection, a client without any loses it", () =>
+  it.effect("an open consumer without messages keeps its connection, and a client without consumers closes it when idle", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       const client = yield* clientOf([broker])
@@ -165,7 +165,7 @@ describe("leaving", () => {
       assert.strictEqual(broker.connectionCount, 2)
     }))
 
-  it.effect("an infinite connectionMaxIdle keeps them all", () =>
+  it.effect("an infinite connectionMaxIdle keeps idle connections open", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       const client = yield* clientOf([broker], { connectionMaxIdle: Duration.infinity })
@@ -175,7 +175,7 @@ describe("leaving", () => {
       assert.strictEqual(broker.connections.length, 1)
     }))
 
-  it.effect("the slow end of an idle connection does not touch the one that took its place", () =>
+  it.effect("an idle connection that closes slowly doesn't affect its replacement in the pool", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       const pool = yield* poolTo([broker], {
@@ -183,7 +183,7 @@ describe("leaving", () => {
         keepAliveInterval: Duration.hours(1)
       })
       const idle = yield* Effect.scoped(pool.get(targetOf(broker)))
-      // It has something to write that nobody reads, so that closing it takes a second.
+      // Queue bytes that the broker doesn't read, so that closing the connection takes a second.
       broker.stopReading()
       idle.outbox.write(new Uint8Array(1024 * 1024))
       yield* settle
@@ -200,8 +200,8 @@ describe("leaving", () => {
     }))
 })
 
-describe("closing", () => {
-  it.effect("after its scope closed it says so at once", () =>
+describe("ConnectionPool: closing", () => {
+  it.effect("a closed pool fails get at once with AlreadyClosedError", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       const scope = yield* Scope.make()
@@ -215,7 +215,7 @@ describe("closing", () => {
       assert.strictEqual(broker.connections.length, 0)
     }))
 
-  it.effect("who waits for a dial when it closes hears that it closed, and is not interrupted", () =>
+  it.effect("closing the pool while it connects fails the waiting caller with AlreadyClosedError, not an interruption", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       broker.on("CONNECT", "always", TestBroker.drop)

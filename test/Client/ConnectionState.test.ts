@@ -1,5 +1,5 @@
 /**
- * Whether a handle is connected, as a value, a stream and telemetry; and an event loop that was blocked.
+ * The connection state as a value, a stream and telemetry events, and the detection of a blocked event loop.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Exit, Fiber, Schema, Scope, Stream } from "effect"
@@ -17,7 +17,7 @@ import { consumer, producer, start, topic } from "../support/memoryClient.ts"
 const tags = (states: ReadonlyArray<ConnectionState.ConnectionState>) => states.map(({ _tag }) => _tag)
 
 describe("connection state", () => {
-  it.effect("connected, reconnecting since when and why, connected again, closed", () =>
+  it.effect("connection.changes emits Connected, Reconnecting with its time and error, Connected again, and Closed", () =>
     Effect.gen(function*() {
       const { broker, client } = yield* start()
       const scope = yield* Scope.make()
@@ -48,7 +48,7 @@ describe("connection state", () => {
       assert.deepStrictEqual(yield* client.connection.state, { _tag: "Idle" })
     }))
 
-  it.effect("a topic that was terminated: failed, with the error", () =>
+  it.effect("the connection state of a producer on a terminated topic is Failed, with the error", () =>
     Effect.gen(function*() {
       const { broker, client } = yield* start()
       const sender = yield* producer(client)
@@ -60,7 +60,7 @@ describe("connection state", () => {
       assert.strictEqual((yield* client.connection.state)._tag, "Failed")
     }))
 
-  it.effect("of four partitions one is away: reconnecting, by its name, since it was lost", () =>
+  it.effect("one disconnected partition of four makes the state Reconnecting, with that partition's name and time", () =>
     Effect.gen(function*() {
       const { broker, client } = yield* start()
       broker.createPartitionedTopic("t", 4)
@@ -74,7 +74,7 @@ describe("connection state", () => {
       assert.deepInclude(state, { _tag: "Reconnecting", since: 3000, topics: [away] })
     }))
 
-  it.effect("all partitions lost with their connection are one change", () =>
+  it.effect("losing the connection of four partitions emits one Reconnecting", () =>
     Effect.gen(function*() {
       const { broker, client } = yield* start()
       broker.createPartitionedTopic("t", 4)
@@ -90,7 +90,7 @@ describe("connection state", () => {
       assert.deepStrictEqual(away, [4])
     }))
 
-  it.effect("is telemetry too, with how long it lasted", () =>
+  it.effect("each state change emits ConnectionStateChanged, with the previous state's duration", () =>
     Effect.gen(function*() {
       const events: Array<TelemetryEvent> = []
       const { broker, client } = yield* start()
@@ -106,7 +106,7 @@ describe("connection state", () => {
     }))
 
   it.prop(
-    "of any entries is the worst one, since its first; of one that is lost, since it was lost",
+    "the combined state of any sessions is the worst one, since the earliest time that a session entered it",
     {
       sessions: Schema.NonEmptyArray(
         Schema.Array(Schema.Literals(["Connected", "Reconnecting", "Retrying", "Failed"]))
@@ -154,7 +154,7 @@ describe("connection state", () => {
 })
 
 describe("a blocked event loop", () => {
-  it.live("of a second or more is told, each with its length", () =>
+  it.live("each event loop block of a second or more emits EventLoopBlocked with its duration", () =>
     Effect.gen(function*() {
       const told: Array<number> = []
       const broker = yield* TestBroker.make()
@@ -173,7 +173,7 @@ describe("a blocked event loop", () => {
         const since = performance.now()
         while (performance.now() - since < millis);
         while (told.length === before) yield* Effect.sleep("20 millis")
-        // The machine may have held it up for longer still.
+        // A loaded machine may have blocked the event loop for longer.
         assert.isAtLeast(told[before], millis - 1)
         assert.isAtMost(told[before], performance.now() - since + 200)
       }

@@ -1,6 +1,6 @@
 /**
- * Making producers and consumers when it doesn't go well: refusals, silence, callers that go away, clients that are
- * closed meanwhile. In memory and under TestClock.
+ * Creating producers and consumers under faults: rejections, silence, interrupted callers and closing clients. In
+ * memory and under TestClock.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Exit, Fiber, Scope } from "effect"
@@ -27,12 +27,12 @@ const make = (client: Client, kind: "producer" | "consumer", name = "t"): Effect
   Scope.Scope
 > => client[kind](name)
 
-/** Nothing is left of a create on the broker. */
+/** Asserts that the broker has no producer and no consumer. */
 const assertNobody = (broker: TestBroker.TestBroker): void => {
   for (const { consumers, producers } of broker.connections) assert.deepStrictEqual([producers, consumers], [[], []])
 }
 
-describe("refusals", () => {
+describe("creating a producer or consumer: rejections", () => {
   const final = [
     ["AuthorizationError", "AuthorizationError"],
     ["ConsumerBusy", "BusyError"],
@@ -47,7 +47,7 @@ describe("refusals", () => {
     ["ProducerFenced", "ProducerFencedError"]
   ] as const
   for (const [error, tag] of final) {
-    it.effect(`${error} fails a create at once with ${tag}, after one try`, () =>
+    it.effect(`${error} fails Producer.make and Consumer.make at once with ${tag}, without a retry`, () =>
       Effect.gen(function*() {
         const broker = yield* memory()
         const client = yield* clientOf([broker])
@@ -64,7 +64,7 @@ describe("refusals", () => {
   }
 
   for (const [kind, command] of kinds) {
-    it.effect(`one refused partition of four fails the ${kind}, and its scope takes the others along`, () =>
+    it.effect(`one rejected partition of four fails creating the ${kind}, and closes the other three`, () =>
       Effect.gen(function*() {
         const broker = yield* memory()
         broker.createPartitionedTopic("p", 4)
@@ -77,7 +77,7 @@ describe("refusals", () => {
         yield* Effect.scoped(make(client, kind, "p"))
       }))
 
-    it.effect(`a ${kind} that fails alone does not hurt another, which still reconnects`, () =>
+    it.effect(`a failure to create one ${kind} doesn't keep another from reconnecting`, () =>
       Effect.gen(function*() {
         const broker = yield* memory()
         broker.createPartitionedTopic("p", 4)
@@ -95,7 +95,7 @@ describe("refusals", () => {
         assert.strictEqual(broker.connectionCount, 1)
       }))
 
-    it.effect(`a ${kind} that is retried within the create comes out clean`, () =>
+    it.effect(`creating a ${kind} retries temporary and unknown errors, and then succeeds`, () =>
       Effect.gen(function*() {
         const broker = yield* memory()
         const client = yield* clientOf([broker])
@@ -111,8 +111,8 @@ describe("refusals", () => {
   }
 })
 
-describe("silence", () => {
-  it.effect("a broker that accepts and never answers fails a create after the connect timeout, at one try", () =>
+describe("creating a producer or consumer: no response", () => {
+  it.effect("a broker that never answers CONNECT fails Producer.make at connectTimeout, without a retry", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       broker.on("CONNECT", "always", TestBroker.drop)
@@ -124,7 +124,7 @@ describe("silence", () => {
       assert.strictEqual(broker.connectionCount, 1)
     }))
 
-  it.effect("ServiceNotReady in the handshake is tried again with growing pauses", () =>
+  it.effect("ServiceNotReady in the handshake is retried with growing delays", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       const refuse = TestBroker.run(({ connection }) => {
@@ -144,7 +144,7 @@ describe("silence", () => {
     }))
 
   for (const [kind, command, close] of kinds) {
-    it.effect(`a ${kind} without an answer fails, and is closed on the same connection`, () =>
+    it.effect(`creating a ${kind} times out without a response, and sends a close command on the same connection`, () =>
       Effect.gen(function*() {
         const broker = yield* memory()
         const client = yield* clientOf([broker], { operationTimeout: "1 second" })
@@ -156,7 +156,7 @@ describe("silence", () => {
         yield* make(client, kind)
       }))
 
-    it.effect(`a ${kind} whose maker goes away is closed on the broker, also when its scope lives on`, () =>
+    it.effect(`interrupting the creation of a ${kind} closes it on the broker, although its scope stays open`, () =>
       Effect.gen(function*() {
         const broker = yield* memory()
         const client = yield* clientOf([broker])
@@ -171,7 +171,7 @@ describe("silence", () => {
         assert.strictEqual(count(broker, command), 1)
       }))
 
-    it.effect(`a ${kind} that the broker refuses leaves nothing that a late frame could reach`, () =>
+    it.effect(`late commands for a ${kind} that the broker rejected are ignored`, () =>
       Effect.gen(function*() {
         const broker = yield* memory()
         const client = yield* clientOf([broker])
@@ -189,9 +189,9 @@ describe("silence", () => {
   }
 })
 
-describe("the time that making takes", () => {
+describe("creating a producer or consumer: operationTimeout", () => {
   for (const [kind, command] of kinds) {
-    it.effect(`slow at every step, a ${kind} still takes the operation timeout, and not one for each step`, () =>
+    it.effect(`one operationTimeout covers all steps of creating a ${kind}`, () =>
       Effect.gen(function*() {
         const broker = yield* memory()
         const client = yield* clientOf([broker])
@@ -209,7 +209,7 @@ describe("the time that making takes", () => {
       }))
   }
 
-  it.effect("nor does a reader that has to be moved to its time", () =>
+  it.effect("one operationTimeout covers a reader's subscribe and its seek to the start time", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       const client = yield* clientOf([broker])
@@ -222,7 +222,7 @@ describe("the time that making takes", () => {
       assert.deepInclude((yield* Fiber.join(making)).reason, { _tag: "TimeoutError", afterMillis: 30_000 })
     }))
 
-  it.effect("a producer in the queue for exclusive access has no deadline, also when it has to queue again", () =>
+  it.effect("a waitForExclusive producer waits beyond operationTimeout, also after it has lost its connection", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       const scope = yield* Scope.make()
@@ -237,7 +237,7 @@ describe("the time that making takes", () => {
       yield* Fiber.join(waiting)
     }))
 
-  it.effect("a topic that is unloaded forgets the queue for exclusive access, and says nothing: who waits asks again", () =>
+  it.effect("a waitForExclusive producer queues again after an unload has silently dropped the broker's queue", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       const scope = yield* Scope.make()
@@ -253,8 +253,8 @@ describe("the time that making takes", () => {
     }))
 })
 
-describe("frames around the answer", () => {
-  it.effect("a message in the same read as SUCCESS is delivered", () =>
+describe("commands that arrive together with the broker's response", () => {
+  it.effect("a message in the same socket read as the SUBSCRIBE response is delivered", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       const client = yield* clientOf([broker])
@@ -277,7 +277,7 @@ describe("frames around the answer", () => {
       assert.strictEqual((yield* consumer.receive).value, "early")
     }))
 
-  it.effect("a CLOSE_CONSUMER directly behind SUCCESS, and before it, leads to a new subscribe", () =>
+  it.effect("a CLOSE_CONSUMER just before or after the SUBSCRIBE response causes a resubscribe", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       const client = yield* clientOf([broker])
@@ -306,7 +306,7 @@ describe("frames around the answer", () => {
       }
     }))
 
-  it.effect("a producer that is closed in the same read as its PRODUCER_SUCCESS comes back", () =>
+  it.effect("a producer that is closed in the same socket read as its PRODUCER_SUCCESS reconnects", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       const client = yield* clientOf([broker])
@@ -328,7 +328,7 @@ describe("frames around the answer", () => {
       assert.deepStrictEqual(broker.violations, [])
     }))
 
-  it.effect("frames cut into single bytes make the same session", () =>
+  it.effect("producing and consuming work when the broker writes its frames one byte at a time", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       broker.split(1)
@@ -340,11 +340,11 @@ describe("frames around the answer", () => {
     }))
 })
 
-describe("clients that are closed", () => {
+describe("closing during creation or reconnection", () => {
   for (
     const waiting of ["CONNECT", "PARTITIONED_METADATA", "LOOKUP", "PRODUCER", "SUBSCRIBE"] as const
   ) {
-    it.effect(`a create that waits for ${waiting} when the client is closed fails with AlreadyClosedError`, () =>
+    it.effect(`closing the client while a creation waits for the response to ${waiting} fails it with AlreadyClosedError`, () =>
       Effect.gen(function*() {
         const broker = yield* memory()
         const client = yield* clientOf([broker])
@@ -361,7 +361,7 @@ describe("clients that are closed", () => {
       }))
   }
 
-  it.effect("a create that waits for the next try when the client is closed fails with AlreadyClosedError", () =>
+  it.effect("closing the client during a creation's backoff fails it with AlreadyClosedError", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       const client = yield* clientOf([broker], { backoff: { initial: "1 second", max: "1 second" } })
@@ -373,7 +373,7 @@ describe("clients that are closed", () => {
       assert.strictEqual((yield* Effect.flip(yield* Fiber.join(fiber))).reason._tag, "AlreadyClosedError")
     }))
 
-  it.effect("nothing can be made with a closed client, and closing it twice at once is fine", () =>
+  it.effect("a closed client fails new producers and consumers, and closing it twice concurrently is safe", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       const client = yield* clientOf([broker])
@@ -385,14 +385,14 @@ describe("clients that are closed", () => {
       for (const [kind] of kinds) {
         assert.strictEqual((yield* failureWithin(make(client, kind), 0)).reason._tag, "AlreadyClosedError")
       }
-      // A producer that outlives its client is at its end: no reconnecting to nowhere.
+      // A producer that outlives its client fails, and doesn't reconnect.
       yield* TestClock.adjust("1 second")
       assert.strictEqual((yield* failureWithin(producer.send("x"), 0)).reason._tag, "AlreadyClosedError")
       assert.strictEqual(broker.connectionCount, 1)
     }))
 
   for (const [kind] of kinds) {
-    it.effect(`a ${kind} that is trying to reconnect is closed at once`, () =>
+    it.effect(`a reconnecting ${kind} closes at once, and stops connecting`, () =>
       Effect.gen(function*() {
         const broker = yield* memory()
         const client = yield* clientOf([broker])
@@ -408,7 +408,7 @@ describe("clients that are closed", () => {
         assert.strictEqual(client.dialled.length, dialled)
       }))
 
-    it.effect(`closing a ${kind} whose CLOSE is never answered ends with the operation timeout`, () =>
+    it.effect(`closing a ${kind} ends at operationTimeout if the broker never answers the close command`, () =>
       Effect.gen(function*() {
         const broker = yield* memory()
         const client = yield* clientOf([broker], { operationTimeout: "5 seconds" })
@@ -424,12 +424,12 @@ describe("clients that are closed", () => {
   }
 
   for (const [kind, command, close] of kinds) {
-    it.effect(`a ${kind} that is closed while its broker is stuck is not made again, there or elsewhere`, () =>
+    it.effect(`a ${kind} that is closed while its broker hangs isn't reopened on any broker`, () =>
       Effect.gen(function*() {
         const stuck = yield* memory()
         const next = yield* memory()
         const client = yield* clientOf([stuck, next])
-        // Another one keeps the connection to the next broker.
+        // Another producer keeps the connection to the next broker open.
         next.createTopic("other")
         stuck.redirect("other", next)
         yield* client.producer("other")
@@ -444,7 +444,7 @@ describe("clients that are closed", () => {
         assert.deepStrictEqual([count(stuck, command), count(next, command)], [1, 0])
       }))
 
-    it.effect(`a ${kind} that is closed while it comes back is kept by no broker`, () =>
+    it.effect(`closing a ${kind} during its reconnect leaves nothing on the broker`, () =>
       Effect.gen(function*() {
         const broker = yield* memory()
         const client = yield* clientOf([broker])
@@ -471,7 +471,7 @@ describe("clients that are closed", () => {
       assertNobody(broker)
     }))
 
-  it.effect("clients that are closed at any moment of a create: each ends once, and no connection is left", () =>
+  it.effect("closing a client at a random step of a creation ends the creation, and leaves no connection", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       let seed = 7

@@ -1,5 +1,5 @@
 /**
- * Credentials as people get them: tokens and keys from any editor, key files of OAuth 2, and an issuer in trouble.
+ * Credentials as users really have them: tokens and keys saved by any editor, OAuth 2 key files, and a failing issuer.
  */
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { assert, describe, it } from "@effect/vitest"
@@ -21,7 +21,7 @@ import { pemForms, savedForms } from "../support/savedForms.ts"
 
 const secret = "S3CRET +/é"
 
-/** A test with a temporary file. */
+/** Declares a test that gets the path of a temporary file. */
 const test = (
   title: string,
   body: (
@@ -48,7 +48,7 @@ const failureOf = (auth: Auth.Auth, tag = "AuthenticationError") =>
   })
 
 describe("tokens and keys", () => {
-  test("a token is found in every form that it is saved in", function*(path) {
+  test("a token is read from any file encoding, with quotes, prefixes or line breaks", function*(path) {
     const jwt = "eyJhbGciOiJIUzI1NiJ9.eyJzdWIiOiJtZSJ9.c2ln-_"
     const wrapped = `${jwt.slice(0, 9)}\n${jwt.slice(9)}`
     const forms = [`"${jwt}"`, `'Bearer ${jwt}'`, `Authorization: bearer ${jwt}`, `token: "${jwt}"`, wrapped]
@@ -60,18 +60,18 @@ describe("tokens and keys", () => {
     assert.strictEqual(yield* tokenOf(Auth.token(Redacted.make("Bearers \"own\" kind"))), "Bearers \"own\" kind")
   })
 
-  test("a token in place of its file is not printed", function*() {
+  test("Auth.tokenFile doesn't print a token that was passed in place of a path", function*() {
     assert.include(yield* failureOf(yield* Auth.tokenFile("eyJS3CRET.a.b")), "looks like a secret")
   })
 
-  test("a refusal says that the token is empty, or the name of a file", function*() {
+  test("the error for a rejected token hints if the token is empty or looks like a file name", function*() {
     for (const [token, says] of [["\n", "is empty"], ["file:///run/token", "Auth.tokenFile"]]) {
       const { client } = yield* start({ token: "right" }, { auth: Auth.token(Redacted.make(token)) })
       assert.include((yield* Effect.flip(producer(client))).message, says)
     }
   })
 
-  test("keys for encryption are read in every form that they are saved in", function*(path) {
+  test("Encryption.fromFiles reads PEM keys in any file encoding", function*(path) {
     const { privateKey, publicKey } = generateKeyPairSync("ec", { namedCurve: "P-256" })
     const keys = yield* Encryption.fromFiles({ privateKeys: { k: path } })
     for (const bytes of pemForms(String(privateKey.export({ type: "sec1", format: "pem" })))) {
@@ -85,7 +85,7 @@ describe("tokens and keys", () => {
   })
 })
 
-/** An issuer on loopback. Its tokens are t1, t2, ... and live for an hour. */
+/** Starts an issuer on loopback. Its tokens are t1, t2, ... and last an hour. */
 const startIssuer = Effect.gen(function*() {
   const paths: Array<string> = []
   const forms: Array<Record<string, string>> = []
@@ -114,7 +114,7 @@ const keyFile = (fields: object) =>
   JSON.stringify({ type: "sn_service_account", client_id: "me", client_secret: secret, ...fields }, undefined, 2)
 
 describe("OAuth 2", () => {
-  test("connections that need a token at the same time share one request", function*() {
+  test("connections that need an OAuth 2 token concurrently share one request", function*() {
     const { options, paths } = yield* startIssuer
     const auth = yield* Auth.oauth2(options)
     const twenty = Effect.replicateEffect(tokenOf(auth), 20, { concurrency: "unbounded" })
@@ -125,7 +125,7 @@ describe("OAuth 2", () => {
     assert.deepStrictEqual(paths, ["/.well-known/openid-configuration", "/token", "/token"])
   })
 
-  test("a connection that gives up doesn't end the request for the others", function*() {
+  test("interrupting one connection doesn't cancel the token request for the others", function*() {
     const auth = yield* Auth.oauth2((yield* startIssuer).options)
     const [first, second] = yield* Effect.replicateEffect(
       Effect.forkChild(tokenOf(auth), { startImmediately: true }),
@@ -135,7 +135,7 @@ describe("OAuth 2", () => {
     assert.strictEqual(yield* Fiber.join(second), "t1")
   })
 
-  test("a silent issuer ends at connectTimeout, and the next connection asks anew", function*() {
+  test("a silent issuer fails the connection at connectTimeout, and the next connection sends a new request", function*() {
     const { ignored, options, state } = yield* startIssuer
     const { client } = yield* start({ token: "t2" }, { auth: yield* Auth.oauth2(options), connectTimeout: "3 seconds" })
     state.answers = "nothing"
@@ -147,7 +147,7 @@ describe("OAuth 2", () => {
     yield* producer(client)
   })
 
-  test("a token that still lives is used while the issuer refuses or is silent", function*() {
+  test("an unexpired token is still used while the issuer rejects the renewal or is silent", function*() {
     const { ignored, options, state } = yield* startIssuer
     const auth = yield* Auth.oauth2(options)
     yield* auth.data
@@ -165,7 +165,7 @@ describe("OAuth 2", () => {
     assert.include(yield* failureOf(auth), "403")
   })
 
-  test("a refusal has the issuer's address and words", function*() {
+  test("the error for a rejected token request has the issuer's address and error text", function*() {
     const { options, state, url } = yield* startIssuer
     state.answers = "refusal"
     const plain = yield* HttpClient.HttpClient
@@ -177,13 +177,13 @@ describe("OAuth 2", () => {
     }
   })
 
-  test("an issuer that can't be reached is named with the cause", function*() {
+  test("the error for an unreachable issuer has its URL and the cause", function*() {
     const { options, stop, url } = yield* startIssuer
     yield* stop
     assert.match(yield* failureOf(yield* Auth.oauth2(options)), new RegExp(`${url}.*ECONNREFUSED`))
   })
 
-  test("the well-known path stands behind the issuer's path, and in front of it for RFC 8414", function*() {
+  test("the well-known path follows the issuer's path, and precedes it for RFC 8414", function*() {
     const { options, paths, url } = yield* startIssuer
     for (const wellKnownPath of [undefined, "/.well-known/oauth-authorization-server"]) {
       yield* (yield* Auth.oauth2({ ...options, issuerUrl: `${url}/realms/a/`, wellKnownPath })).data
@@ -194,26 +194,29 @@ describe("OAuth 2", () => {
     ])
   })
 
-  test("every form of a key file makes the same request, without empty parameters", function*(path) {
-    const { forms, url } = yield* startIssuer
-    const json = keyFile({ issuer_url: `${url}/` })
-    const ask = (file: string | Redacted.Redacted, issuerUrl?: string) =>
-      Effect.flatMap(Auth.oauth2KeyFile(file, { audience: "", scope: " ", issuerUrl }), tokenOf)
-    for (const bytes of savedForms(json)) {
-      writeFileSync(path, bytes)
-      yield* ask(path)
-      yield* ask(Redacted.make(`data:application/json;base64,${bytes.toString("base64")}`))
+  test(
+    "Auth.oauth2KeyFile sends the same request for every form of key file, without empty parameters",
+    function*(path) {
+      const { forms, url } = yield* startIssuer
+      const json = keyFile({ issuer_url: `${url}/` })
+      const ask = (file: string | Redacted.Redacted, issuerUrl?: string) =>
+        Effect.flatMap(Auth.oauth2KeyFile(file, { audience: "", scope: " ", issuerUrl }), tokenOf)
+      for (const bytes of savedForms(json)) {
+        writeFileSync(path, bytes)
+        yield* ask(path)
+        yield* ask(Redacted.make(`data:application/json;base64,${bytes.toString("base64")}`))
+      }
+      yield* ask(pathToFileURL(path).href)
+      yield* ask(`data:application/json,${encodeURIComponent(json)}`)
+      yield* ask(keyFile({ issuer_url: "the option wins" }), url)
+      assert.deepStrictEqual(
+        forms,
+        Array.from({ length: 13 }, () => ({ grant_type: "client_credentials", client_id: "me", client_secret: secret }))
+      )
     }
-    yield* ask(pathToFileURL(path).href)
-    yield* ask(`data:application/json,${encodeURIComponent(json)}`)
-    yield* ask(keyFile({ issuer_url: "the option wins" }), url)
-    assert.deepStrictEqual(
-      forms,
-      Array.from({ length: 13 }, () => ({ grant_type: "client_credentials", client_id: "me", client_secret: secret }))
-    )
-  })
+  )
 
-  test("a rotated secret is in the next request", function*(path) {
+  test("Auth.oauth2KeyFile uses a rotated client secret in the next token request", function*(path) {
     const { forms, url } = yield* startIssuer
     const auth = yield* Auth.oauth2KeyFile(path, { issuerUrl: url })
     for (const client_secret of ["old", "new"]) {
@@ -224,27 +227,30 @@ describe("OAuth 2", () => {
     assert.deepStrictEqual(forms.map((form) => form["client_secret"]), ["old", "new"])
   })
 
-  test("a broken key file is named with its field, and repairing it is enough", function*(path) {
-    const auth = yield* Auth.oauth2KeyFile(path)
-    const broken = [
-      ["", "is empty"],
-      ["[]", "has no text in the field client_id"],
-      [`<html>${secret}`, "is not JSON"],
-      [keyFile({ client_secret: undefined }), "has no text in the field client_secret"],
-      [keyFile({}), "has no text in the field issuer_url"]
-    ]
-    for (const [contents, says] of broken) {
-      writeFileSync(path, contents)
-      assert.include(yield* failureOf(auth), `${path} ${says}`)
+  test(
+    "the error for a broken key file names the file and field, and a repaired file works without a restart",
+    function*(path) {
+      const auth = yield* Auth.oauth2KeyFile(path)
+      const broken = [
+        ["", "is empty"],
+        ["[]", "has no text in the field client_id"],
+        [`<html>${secret}`, "is not JSON"],
+        [keyFile({ client_secret: undefined }), "has no text in the field client_secret"],
+        [keyFile({}), "has no text in the field issuer_url"]
+      ]
+      for (const [contents, says] of broken) {
+        writeFileSync(path, contents)
+        assert.include(yield* failureOf(auth), `${path} ${says}`)
+      }
+      rmSync(path)
+      assert.include(yield* failureOf(auth), `${path} can't be read: there is no such file`)
+      assert.include(yield* failureOf(yield* Auth.oauth2KeyFile(`data:text/plain,${secret}`)), "application/json")
+      writeFileSync(path, keyFile({ issuer_url: (yield* startIssuer).url }))
+      assert.strictEqual(yield* tokenOf(auth), "t1")
     }
-    rmSync(path)
-    assert.include(yield* failureOf(auth), `${path} can't be read: there is no such file`)
-    assert.include(yield* failureOf(yield* Auth.oauth2KeyFile(`data:text/plain,${secret}`)), "application/json")
-    writeFileSync(path, keyFile({ issuer_url: (yield* startIssuer).url }))
-    assert.strictEqual(yield* tokenOf(auth), "t1")
-  })
+  )
 
-  test("an issuer without TLS on another machine is refused for a key file, and a warning otherwise", function*() {
+  test("a remote issuer without TLS fails Auth.oauth2KeyFile, and makes Auth.oauth2 warn once", function*() {
     const methods: Array<string> = []
     const answer = { token_endpoint: "http://issuer.invalid/token", access_token: "t" }
     const inProcess = Effect.provideService(

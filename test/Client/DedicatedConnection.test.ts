@@ -19,7 +19,7 @@ const makers: Record<string, Effect.Effect<unknown, unknown, PulsarClient.Pulsar
   "table view": TableView.make(own)
 }
 
-/** The topics that were opened on each connection since the last call, sorted. */
+/** The topics opened on each connection since the last call, sorted. */
 const takeOpened = (broker: TestBroker.TestBroker): ReadonlyArray<string> => {
   const topics = new Map<number, ReadonlyArray<string>>()
   for (const { command, connection } of broker.commands) {
@@ -32,7 +32,7 @@ const takeOpened = (broker: TestBroker.TestBroker): ReadonlyArray<string> => {
 
 describe("a dedicated connection", () => {
   it.effect.each(Object.keys(makers))(
-    "serves all partitions of one %s, over a reconnect and a switch, and closes with it",
+    "dedicatedConnection gives a %s one connection for all its partitions, across a reconnect and a cluster switch, until it closes",
     (kind) =>
       Effect.gen(function*() {
         const { a, b, client, use } = yield* startPair()
@@ -57,7 +57,7 @@ describe("a dedicated connection", () => {
       })
   )
 
-  it.effect("is not shared by two owners, and stays over an unload and a seek", () =>
+  it.effect("dedicatedConnection gives each owner its own connection, which survives an unload and a seek", () =>
     Effect.gen(function*() {
       const { a, use } = yield* startPair()
       const producer = yield* use(Producer.make({ ...own, batching: false }))
@@ -69,15 +69,18 @@ describe("a dedicated connection", () => {
       assert.deepStrictEqual([(yield* reader.readNext).value, takeOpened(a), a.connectionCount], ["1", ["t", "t"], 3])
     }))
 
-  it.effect.each(Object.keys(makers))("is closed when making the %s fails", (kind) =>
-    Effect.gen(function*() {
-      const { a, use } = yield* startPair()
-      a.on(kind === "producer" ? "PRODUCER" : "SUBSCRIBE", 1, TestBroker.replyError("AuthorizationError"))
-      yield* Effect.flip(use(makers[kind]))
-      assert.deepStrictEqual([a.connectionCount, a.connections.length], [2, 1])
-    }))
+  it.effect.each(Object.keys(makers))(
+    "a dedicated connection is closed when creating the %s fails",
+    (kind) =>
+      Effect.gen(function*() {
+        const { a, use } = yield* startPair()
+        a.on(kind === "producer" ? "PRODUCER" : "SUBSCRIBE", 1, TestBroker.replyError("AuthorizationError"))
+        yield* Effect.flip(use(makers[kind]))
+        assert.deepStrictEqual([a.connectionCount, a.connections.length], [2, 1])
+      })
+  )
 
-  it.effect("keeps a consumer's dead letters off the shared connection", () =>
+  it.effect("dedicatedConnection keeps a consumer's dead letters off the shared connection", () =>
     Effect.gen(function*() {
       const { a, use } = yield* startPair()
       yield* use(Producer.make({ topic: other }))

@@ -1,6 +1,6 @@
 /**
- * Ten thousand mutated frames into the dispatch of live connections: none is a defect, each connection that ends does so
- * with a typed reason, and another one can be made. MutatedFrames.test.ts does the same with a whole client.
+ * Feeds 10,000 mutated frames to live connections. None may cause a defect, and a connection that closes must have a
+ * typed error. MutatedFrames.test.ts does the same with a whole client.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Exit, Fiber, Scope } from "effect"
@@ -11,14 +11,14 @@ import * as PulsarError from "../../src/PulsarError.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { connect, memory, settle, start, type } from "../support/sessions.ts"
 
-/** Numbers below 1 from a seed. */
+/** A seeded generator of random numbers in [0, 1). */
 const random = (seed: number) => () => {
   seed = (Math.imul(seed, 1664525) + 1013904223) >>> 0
   return seed / 4294967296
 }
 
 const ids = { ledgerId: 3, entryId: 4 }
-/** Everything that a broker says, with ids that are known to the connection, where it has any. */
+/** One sample of each command that a broker sends, with ids that the connection knows. */
 const commands: ReadonlyArray<BaseCommandInput> = [
   { type: type.PING, ping: {} },
   { type: type.PONG, pong: {} },
@@ -45,7 +45,7 @@ const commands: ReadonlyArray<BaseCommandInput> = [
 ]
 const templates = commands.map((command) => Frame.encodeCommand(command))
 
-/** A frame with some of its bytes changed, cut off, or repeated, whose size field is right. */
+/** Returns a frame with some bytes changed, cut off or repeated, and a correct size field. */
 const mutated = (next: () => number): Uint8Array => {
   const below = (n: number) => Math.floor(next() * n)
   let frame = new Uint8Array(templates[below(templates.length)])
@@ -85,7 +85,7 @@ const silent = (): ProducerHandler & ConsumerHandler => ({
 
 describe("dispatch", () => {
   it.effect(
-    "10,000 mutated frames: no defect, no hang, every end has a typed reason",
+    "10,000 mutated frames cause no defect or hang, and each closed connection has a typed error",
     () =>
       Effect.gen(function*() {
         const next = random(20261130)
@@ -104,7 +104,7 @@ describe("dispatch", () => {
               type: type.UNSUBSCRIBE,
               unsubscribe: { consumerId: 1, requestId }
             })))))
-          // Not for ever on one connection, so that its requests and handlers are new ones now and then.
+          // Replace the connection after 40 frames, so that fresh requests and handlers are exercised too.
           for (let n = 0; n < 40 && connection.state === "Ready"; n++, sent++) {
             link.sendBytes(mutated(next))
             if (n % 5 === 4) {
@@ -120,7 +120,7 @@ describe("dispatch", () => {
             ends.set(lost.reason._tag, (ends.get(lost.reason._tag) ?? 0) + 1)
           }
           yield* Scope.close(scope, Exit.void)
-          // Answered by a frame that hit, or failed with the connection: never left.
+          // Each request must have ended: answered by a mutated frame, or failed with the connection.
           for (const request of requests) {
             const exit = yield* Fiber.join(request)
             if (Exit.isFailure(exit)) {

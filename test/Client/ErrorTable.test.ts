@@ -1,5 +1,5 @@
 /**
- * The table of docs/errors.md is what the code does.
+ * Checks that the table of errors in docs/errors.md matches the code.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { readFileSync } from "node:fs"
@@ -12,7 +12,7 @@ const rows = [...page.matchAll(/^\| (\d+) \| (\w+) \| `(\w+)` \| (\w+) \| (\w+) 
 const others = [...page.matchAll(/^\| (\D[^|]+) \| `(\w+)` \| (again|fails) \| (again|ends) \|$/gm)]
 
 describe("docs/errors.md", () => {
-  it("has a row for every error number of the protocol", () => {
+  it("the error table has a row for every error code of the protocol", () => {
     assert.deepStrictEqual(
       rows.map(([, code, name]) => [name, Number(code)]),
       Object.entries(pulsar.proto.ServerError)
@@ -20,7 +20,7 @@ describe("docs/errors.md", () => {
   })
 
   it.each(rows.map(([, code, name, tag, create, later]) => ({ code: Number(code), name, tag, create, later })))(
-    "says of $code $name what happens",
+    "the error table's row for code $code $name has the reason and retry policy that the code uses",
     ({ code, create, later, tag }) => {
       const error = PulsarError.make("createProducer", ServerError.toReason(code, ""))
       assert.strictEqual(error.reason._tag, tag)
@@ -28,7 +28,7 @@ describe("docs/errors.md", () => {
     }
   )
 
-  it("says of each failure without a number what happens", () => {
+  it("the error table has the retry policy of each failure without an error code", () => {
     const message = ""
     const reasons: ReadonlyArray<PulsarError.Reason> = [
       new PulsarError.ConnectionError({ message }),

@@ -1,5 +1,5 @@
 /**
- * A process that was frozen: its clocks have jumped, and its connections may be gone without a reset.
+ * A process that was frozen: its clocks have jumped, and its connections may have died without a TCP reset.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Clock, Effect } from "effect"
@@ -25,7 +25,7 @@ const startFreezable = Effect.gen(function*() {
   const broker = yield* TestBroker.make({ transport: "memory" })
   const sender = yield* onClock(Effect.flatMap(clientOf([broker]), producer))
   yield* Effect.andThen(sender.send("before"), TestClock.adjust("1 second"))
-  // After a failure the producer's close waits for its send.
+  // If the test fails, let the send time out, because the producer's close waits for it.
   yield* Effect.addFinalizer(() => TestClock.adjust("31 seconds"))
   const silence = () => {
     for (const command of ["PING", "SEND"] as const) {
@@ -40,17 +40,20 @@ describe("after a pause of the process", () => {
     { wall: 70_000, monotonic: 70_000 },
     { wall: 70_000, monotonic: 0 },
     { wall: 31_000, monotonic: 31_000 }
-  ])("a send on a dead connection is done within two seconds: %j", (pause) =>
-    Effect.gen(function*() {
-      const { broker, sender, silence, skipped } = yield* startFreezable
-      silence()
-      Object.assign(skipped, pause)
-      const sending = yield* fork(sender.send("after"))
-      yield* TestClock.adjust("2 seconds")
-      assert.deepStrictEqual([sending.pollUnsafe()?._tag, broker.entries("t").length], ["Success", 2])
-    }))
+  ])(
+    "after a process freeze, a send on a dead connection succeeds within two seconds: %j",
+    (pause) =>
+      Effect.gen(function*() {
+        const { broker, sender, silence, skipped } = yield* startFreezable
+        silence()
+        Object.assign(skipped, pause)
+        const sending = yield* fork(sender.send("after"))
+        yield* TestClock.adjust("2 seconds")
+        assert.deepStrictEqual([sending.pollUnsafe()?._tag, broker.entries("t").length], ["Success", 2])
+      })
+  )
 
-  it.effect("old bytes in the socket don't prove that the connection works", () =>
+  it.effect("after a process freeze, bytes left in the socket don't count as proof that the connection works", () =>
     Effect.gen(function*() {
       const { broker, sender, silence, skipped } = yield* startFreezable
       silence()
@@ -62,7 +65,7 @@ describe("after a pause of the process", () => {
       assert.strictEqual(sending.pollUnsafe()?._tag, "Success")
     }))
 
-  it.effect("a connection that answers is kept", () =>
+  it.effect("after a process freeze, a connection that answers a ping is kept", () =>
     Effect.gen(function*() {
       const { broker, skipped } = yield* startFreezable
       Object.assign(skipped, { wall: 70_000, monotonic: 70_000 })
@@ -73,7 +76,7 @@ describe("after a pause of the process", () => {
       ])
     }))
 
-  it.effect("of a few seconds, a slow connection is kept", () =>
+  it.effect("a process freeze of a few seconds doesn't close a slow connection", () =>
     Effect.gen(function*() {
       const { broker, silence, skipped } = yield* startFreezable
       silence()
@@ -82,7 +85,7 @@ describe("after a pause of the process", () => {
       assert.strictEqual(broker.connectionCount, 1)
     }))
 
-  it.effect("a probe that was in flight causes no failover", () =>
+  it.effect("a cluster probe that was in flight during a process freeze causes no failover", () =>
     Effect.gen(function*() {
       const { onClock, skipped } = yield* freezable
       const [a, b] = yield* startClusters({}, {})

@@ -1,5 +1,5 @@
 /**
- * What keep-alive does for a whole client. When exactly a connection is given up is tested in Connection.test.ts.
+ * Keep-alive for a whole client. Connection.test.ts tests the exact time at which a connection is closed.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Fiber } from "effect"
@@ -11,7 +11,7 @@ import { connectionTo, consumer, producer, start } from "../support/memoryClient
 const everySecond = { keepAliveInterval: "1 second" } as const
 
 describe("keep-alive", () => {
-  it.effect("a broker that ignores pings and says something else is kept", () =>
+  it.effect("keep-alive keeps a broker that ignores pings but sends other commands", () =>
     Effect.gen(function*() {
       const { broker, client } = yield* start({}, everySecond)
       yield* consumer(client)
@@ -27,14 +27,14 @@ describe("keep-alive", () => {
     }))
 
   it.effect.each([0, 500])(
-    "a broker that falls silent %i ms after a ping: what was in flight goes to another connection or fails",
+    "when a broker falls silent %i ms after a ping, a pending send moves to a new connection and a lookup fails",
     (offset) =>
       Effect.gen(function*() {
         const { broker, client } = yield* start({}, everySecond)
         const sender = yield* producer(client)
         const connection = yield* connectionTo(client, broker)
         yield* TestClock.adjust(3000 + offset)
-        // Its last word now, then silence.
+        // The broker sends one last command, and then falls silent.
         broker.connections[0].send({ type: type.PONG, pong: {} })
         broker.on("PING", "always", TestBroker.drop, { where: (received) => received.connection === 1 })
         broker.on("SEND", 1, TestBroker.drop)
@@ -51,7 +51,7 @@ describe("keep-alive", () => {
         }
         assert.isAtLeast(silent, 1000)
         assert.strictEqual((yield* Fiber.join(asking)).reason._tag, "ConnectionError")
-        // The producer is on another connection, and what was in flight went there.
+        // The producer has reconnected, and has resent the pending message.
         yield* TestClock.adjust("1 second")
         yield* Fiber.join(sending)
         assert.strictEqual(broker.connectionCount, 2)

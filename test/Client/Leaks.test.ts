@@ -1,5 +1,5 @@
 /**
- * Hundreds of reconnects, and of handles that come and go: afterwards there is as much as before.
+ * Checks that hundreds of reconnects, and of producers and consumers that are opened and closed, leak nothing.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Fiber, Scope } from "effect"
@@ -11,10 +11,10 @@ import { countingFibers, liveFibers } from "../support/fibers.ts"
 import { heldMemory } from "../support/memory.ts"
 import { clientOf, connectionTo, consumer, producer } from "../support/memoryClient.ts"
 
-/** Node's own timers; the test runner has some. */
+/** Counts Node's active timers, some of which belong to the test runner. */
 const timers = () => process.getActiveResourcesInfo().filter((kind) => kind === "Timeout").length
 
-/** How much a connection, its client's scope and its broker hold. */
+/** Counts the resources that a connection, its client's scope and its broker hold. */
 const held = (scope: Scope.Scope, connection: Connection.Connection, broker: TestBroker.TestBroker) => {
   const inside = connection.handlers as unknown as { producers: Map<number, unknown>; consumers: Map<number, unknown> }
   const { state } = scope as unknown as { state: { finalizers?: Map<unknown, unknown> } }
@@ -31,7 +31,7 @@ const held = (scope: Scope.Scope, connection: Connection.Connection, broker: Tes
 }
 
 const look = (client: PulsarClient.PulsarClient, scope: Scope.Scope, broker: TestBroker.TestBroker) =>
-  // What waits for a broker's word ends first, within the operation timeout.
+  // First let unanswered requests reach the operation timeout.
   Effect.andThen(
     TestClock.adjust("40 seconds"),
     Effect.scoped(Effect.map(connectionTo(client, broker), (connection) => held(scope, connection, broker)))
@@ -53,14 +53,14 @@ const nothing = {
   brokerConsumers: 0
 }
 
-/** `npm run test:frames` runs 10,000, and watches the heap. */
+/** The number of reconnects. `npm run test:frames` runs 10,000, and also measures the heap. */
 const cycles = Number(process.env["RECONNECTS"] ?? 300)
-/** Caches are full and functions compiled after so many. */
+/** The number of reconnects after which caches are full and functions are compiled. */
 const warm = 2000
 
 describe("leaks", () => {
   it.effect(
-    `${cycles} lost connections leave one connection, two handlers, and no more fibers, timers or requests than one`,
+    `${cycles} reconnects leak no connections, handlers, fibers, timers or requests`,
     () =>
       Effect.gen(function*() {
         const { broker, client, scope } = yield* setUp
@@ -71,30 +71,30 @@ describe("leaks", () => {
         const lost = new Set<Connection.Connection>()
         for (let cycle = 0; cycle < cycles; cycle++) {
           const connection = yield* Effect.scoped(connectionTo(client, broker))
-          // Some are kept here, to be looked at; all of them would be a leak of this test's.
+          // Keep only 300 lost connections for inspection. Keeping all would be a leak of the test itself.
           if (lost.size < 300) lost.add(connection)
-          // Something is always under way.
+          // Have a request in flight at each disconnect.
           const asking = yield* Effect.forkChild(Effect.exit(client.internals.lookup.broker("t")), {
             startImmediately: true
           })
           broker.dropConnections()
           yield* TestClock.adjust("2 seconds")
           yield* Fiber.join(asking)
-          // The broker keeps every message: where the heap is watched there are few.
+          // Send few messages in the long run that measures the heap, because the broker keeps every message.
           if (cycles <= warm || cycle % 100 === 0) {
             yield* sender.send(`${cycle}`)
             const message = yield* receiver.receive
             assert.strictEqual(message.value, `${cycle}`)
             yield* receiver.ack(message)
             yield* receiver.flushAcks
-            // Acknowledged on the broker, too, before the next loss: otherwise it comes again, as it should.
+            // Let the ack reach the broker before the next disconnect, or the message would be redelivered.
             yield* TestClock.adjust("1 millis")
             assert.strictEqual(broker.backlog("t", "s"), 0)
           }
           if (cycle === 10) before = yield* look(client, scope, broker)
           if (cycle === warm) heap = heldMemory().heap
         }
-        // Each cycle that kept a fiber, a timer or a request would keep kilobytes.
+        // A leaked fiber, timer or request would cost kilobytes per cycle.
         if (heap !== undefined) assert.isBelow((heldMemory().heap - heap) / (cycles - warm), 300, "bytes a cycle")
         assert.strictEqual(lost.size, Math.min(cycles, 300))
         for (const connection of lost) {
@@ -112,7 +112,7 @@ describe("leaks", () => {
   )
 
   it.effect(
-    "500 producers and consumers made and closed leave nothing in the client or the broker",
+    "opening and closing 500 producers and consumers leaves nothing in the client or on the broker",
     () =>
       Effect.gen(function*() {
         const { broker, client, scope } = yield* setUp
@@ -130,14 +130,14 @@ describe("leaks", () => {
   )
 
   it.effect(
-    "200 creates that are interrupted on their way leave nothing on the broker",
+    "200 interrupted creations of producers and consumers leave nothing on the broker",
     () =>
       Effect.gen(function*() {
         const { broker, client, scope } = yield* setUp
         const steps = ["PARTITIONED_METADATA", "LOOKUP", "PRODUCER", "SUBSCRIBE"] as const
         for (let cycle = 0; cycle < 200; cycle++) {
           const step = steps[cycle % 4]
-          // The broker does it and is slow to say so.
+          // The broker processes the command, but doesn't respond.
           const undo = broker.on(step, 1, TestBroker.mute)
           const create = step === "SUBSCRIBE" ? Effect.asVoid(consumer(client)) : Effect.asVoid(producer(client))
           broker.clearLog()

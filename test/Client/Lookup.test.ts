@@ -1,5 +1,5 @@
 /**
- * Finding a topic's broker: redirects, proxies, several hosts, brokers that turn lookups down. In memory and under
+ * Topic lookup: redirects, proxies, several service hosts, and brokers that reject lookups. In memory and under
  * TestClock.
  */
 import { assert, describe, it } from "@effect/vitest"
@@ -13,7 +13,7 @@ import { clientOf, failureWithin, memory, poolTo, settle, start, targetOf, type 
 
 const topic = "persistent://public/default/t"
 
-/** Lookups that start at these brokers, in this order, or at a URL. */
+/** Creates a lookup service whose service URL lists these brokers in order, or is the given URL. */
 const lookupOf = Effect.fnUntraced(function*(
   brokers: ReadonlyArray<TestBroker.TestBroker>,
   options: Partial<Lookup.Options> & { readonly url?: string; readonly reachable?: typeof brokers } = {}
@@ -54,7 +54,7 @@ const lookups = (broker: TestBroker.TestBroker) =>
   broker.commands.filter(({ command }) => command.lookupTopic != null).map(({ command }) => command.lookupTopic!)
 
 describe("redirects", () => {
-  it.effect("a redirect is followed with its authority, and the producer goes to the broker it leads to", () =>
+  it.effect("a lookup follows an authoritative redirect with that flag, and the producer connects to the target broker", () =>
     Effect.gen(function*() {
       const a = yield* memory()
       const b = yield* memory({ cluster: a })
@@ -67,7 +67,7 @@ describe("redirects", () => {
       assert.strictEqual(a.connections[0].producers.length, 0)
     }))
 
-  it.effect("a redirect without authority is followed without", () =>
+  it.effect("a lookup follows a non-authoritative redirect without the authoritative flag", () =>
     Effect.gen(function*() {
       const a = yield* memory()
       const b = yield* memory({ cluster: a })
@@ -77,7 +77,7 @@ describe("redirects", () => {
       assert.deepStrictEqual(lookups(b).map((it) => it.authoritative), [false])
     }))
 
-  it.effect("brokers that send each other the question end in an error after the limit", () =>
+  it.effect("a redirect loop between two brokers fails the lookup after the redirect limit", () =>
     Effect.gen(function*() {
       const a = yield* memory()
       const b = yield* memory({ cluster: a })
@@ -90,7 +90,7 @@ describe("redirects", () => {
       assert.strictEqual(lookups(a).length + lookups(b).length, 6)
     }))
 
-  it.effect("a long chain below the limit arrives, and a limit of 0 follows none", () =>
+  it.effect("a lookup follows 2000 redirects within its limit, and none with a limit of 0", () =>
     Effect.gen(function*() {
       const a = yield* memory()
       const b = yield* memory({ cluster: a })
@@ -118,7 +118,7 @@ describe("redirects", () => {
 })
 
 describe("proxies", () => {
-  it.effect("a broker behind the service URL is reached through it, and never dialled", () =>
+  it.effect("with proxyThroughServiceUrl, the client connects only to the proxy and names the broker in CONNECT", () =>
     Effect.gen(function*() {
       const proxy = yield* memory()
       proxy.on("LOOKUP", "always", answer({ url: "pulsar://10.255.255.1:6650", proxy: true }))
@@ -129,7 +129,7 @@ describe("proxies", () => {
       assert.deepStrictEqual(proxy.connections.map((it) => it.producers.length), [0, 1])
     }))
 
-  it.effect("a broker that is its own proxy (standalone) is one connection", () =>
+  it.effect("a standalone broker that is its own proxy needs only one connection", () =>
     Effect.gen(function*() {
       const broker = yield* memory({ proxyThroughServiceUrl: true })
       const client = yield* clientOf([broker])
@@ -138,7 +138,7 @@ describe("proxies", () => {
       assert.strictEqual(broker.connections[0].proxyToBrokerUrl, "")
     }))
 
-  it.effect("behind a proxy, a broker that is assigned and one that a redirect names are reached through it too", () =>
+  it.effect("behind a proxy, redirect targets and assigned brokers are reached through the proxy too", () =>
     Effect.gen(function*() {
       const proxy = yield* memory()
       proxy.on("LOOKUP", 1, answer({ url: "pulsar://10.255.255.1:6650", proxy: true, redirect: true }))
@@ -153,7 +153,7 @@ describe("proxies", () => {
       assert.deepStrictEqual(lookup.assigned("pulsar://10.255.255.3:6650"), targetOf(proxy, "10.255.255.3:6650"))
     }))
 
-  it.effect("a proxy may name its brokers with or without TLS, whatever the client uses", () =>
+  it.effect("a proxy may name its brokers with or without TLS, regardless of the client's scheme", () =>
     Effect.gen(function*() {
       const proxy = yield* memory()
       proxy.on(
@@ -173,7 +173,7 @@ describe("an address that the client can't reach", () => {
   const hint = /a lookup gave the address pulsar-0:6650.*advertisedAddress.*listenerName/
 
   it.effect.each([false, true])(
-    "is explained when a lookup gave it; in a redirect: %s",
+    "the error for an unreachable address from a lookup mentions advertisedAddress and listenerName; redirect: %s",
     (redirect) =>
       Effect.gen(function*() {
         const broker = yield* memory()
@@ -187,7 +187,7 @@ describe("an address that the client can't reach", () => {
   )
 
   it.effect.each([5, 30])(
-    "is explained when it stays silent; operationTimeout %i seconds",
+    "the timeout for a silent address from a lookup mentions advertisedAddress; operationTimeout %i seconds",
     (seconds) =>
       Effect.gen(function*() {
         const [broker, silent] = [yield* memory(), yield* memory({ host: "pulsar-0", port: 6650 })]
@@ -200,15 +200,15 @@ describe("an address that the client can't reach", () => {
       })
   )
 
-  it.effect("needs no explanation when it is in the service URL", () =>
+  it.effect("the error for an unreachable address from the service URL has no hint about advertised addresses", () =>
     Effect.gen(function*() {
       const client = yield* clientOf([yield* memory()], { serviceUrl: "pulsar://pulsar-0:6650" })
       assert.match((yield* failureWithin(client.producer("t"), "31 seconds")).message, /connection refused$/)
     }))
 })
 
-describe("addresses", () => {
-  it.effect("without TLS the plain address is taken, with TLS the other one; the wrong kind is never dialled", () =>
+describe("lookup responses", () => {
+  it.effect("a lookup picks the plain or TLS address to match the client, and rejects an address of the other kind", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       const both = { url: "pulsar://one:6650", tlsUrl: "pulsar+ssl://one:6651" }
@@ -239,7 +239,7 @@ describe("addresses", () => {
       assert.isUndefined(plain.assigned("nonsense"))
     }))
 
-  it.effect("the listener's name goes with the question", () =>
+  it.effect("LOOKUP carries the option listenerName", () =>
     Effect.gen(function*() {
       const broker = yield* TestBroker.make({ transport: "memory", listeners: ["outside"] })
       const lookup = yield* lookupOf([broker], { listenerName: "outside" })
@@ -247,7 +247,7 @@ describe("addresses", () => {
       assert.strictEqual(lookups(broker)[0].advertisedListenerName, "outside")
     }))
 
-  it.effect("a number of partitions that can't be is an error, not that many sessions", () =>
+  it.effect("an absurd partition count from the broker is a ProtocolError", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       broker.on(
@@ -270,9 +270,9 @@ describe("addresses", () => {
     }))
 })
 
-describe("brokers that turn lookups down", () => {
+describe("brokers that reject lookups", () => {
   for (const command of ["PARTITIONED_METADATA", "LOOKUP"] as const) {
-    it.effect(`${command} turned down twice is asked three times, and the producer is made`, () =>
+    it.effect(`${command} is retried after two TooManyRequests errors, and the producer is created`, () =>
       Effect.gen(function*() {
         const broker = yield* memory()
         broker.on(command, 1, TestBroker.replyError("TooManyRequests"))
@@ -285,7 +285,7 @@ describe("brokers that turn lookups down", () => {
         assert.strictEqual(broker.connectionCount, 1)
       }))
 
-    it.effect(`${command} turned down again and again fails when the operation timeout is over, not before`, () =>
+    it.effect(`${command} that is always rejected is retried with backoff until operationTimeout`, () =>
       Effect.gen(function*() {
         const broker = yield* memory()
         broker.on(command, "always", TestBroker.replyError("TooManyRequests", "later"))
@@ -299,12 +299,12 @@ describe("brokers that turn lookups down", () => {
         assert.strictEqual(error.reason._tag, "ServiceNotReadyError")
         assert.include(error.message, "later")
         const times = broker.commands.filter((it) => it.type === command).map(({ at }) => at - since)
-        // Doubling from 100 ms: some seven attempts fit, and no two of them come close together.
+        // With backoff doubling from 100 ms, about seven attempts fit, and none follows another closely.
         assert.isAtMost(times.length, 10)
         times.slice(1, -1).forEach((at, i) => assert.isAtLeast(at - times[i], 80))
       }))
 
-    it.effect(`a connection that turns down one ${command} too many is left for another`, () =>
+    it.effect(`a connection is replaced when rejected ${command} requests reach maxRejectedLookups`, () =>
       Effect.gen(function*() {
         const broker = yield* memory()
         broker.on(command, 1, TestBroker.replyError("TooManyRequests"))
@@ -316,7 +316,7 @@ describe("brokers that turn lookups down", () => {
         assert.strictEqual(broker.connections.length, 1)
       }))
 
-    it.effect(`a connection that ends on the first ${command} is dialled again, and the producer is made`, () =>
+    it.effect(`a connection that closes on the first ${command} is reopened, and the producer is created`, () =>
       Effect.gen(function*() {
         const broker = yield* memory()
         broker.on(command, 1, TestBroker.closeSocket)
@@ -328,7 +328,7 @@ describe("brokers that turn lookups down", () => {
       }))
   }
 
-  it.effect("silence counts as turned down", () =>
+  it.effect("a lookup that times out counts towards maxRejectedLookups", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       broker.on("LOOKUP", 1, TestBroker.drop)
@@ -346,7 +346,7 @@ describe("brokers that turn lookups down", () => {
       assert.match(connection.lost?.message ?? "", /too many lookups were turned down$/)
     }))
 
-  it.effect("lookups that are turned down count together for a minute", () =>
+  it.effect("maxRejectedLookups counts rejections within one minute", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       broker.on("LOOKUP", "always", TestBroker.replyError("TooManyRequests"))
@@ -368,7 +368,7 @@ describe("brokers that turn lookups down", () => {
       assert.strictEqual(connection.state, "Lost")
     }))
 
-  it.effect("sixty topics whose partitions nobody tells: looking for them in the background ends no connection", () =>
+  it.effect("unanswered background partition checks of 60 topics don't close the connection", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       const client = yield* clientOf([broker])
@@ -384,7 +384,7 @@ describe("brokers that turn lookups down", () => {
       assert.strictEqual(broker.connectionCount, 1)
     }))
 
-  it.effect("an unload of a hundred topics, seconds long, disturbs nobody else on the connection", () =>
+  it.effect("lookups that are rejected while 100 topics unload don't disturb other sessions on the connection", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       const client = yield* clientOf([broker])
@@ -403,21 +403,21 @@ describe("brokers that turn lookups down", () => {
     }))
 })
 
-describe("several hosts", () => {
+describe("several hosts in the service URL", () => {
   for (const order of ["dead first", "live first"] as const) {
-    it.effect(`of two hosts the live one is found (${order})`, () =>
+    it.effect(`the client finds the live one of two service hosts (${order})`, () =>
       Effect.gen(function*() {
         const broker = yield* memory()
         const hosts = order === "dead first" ? `dead:1,${hostOf(broker)}` : `${hostOf(broker)},dead:1`
         const client = yield* clientOf([broker], { serviceUrl: `pulsar://${hosts}` })
-        // No time passes: the other host is not a matter of backoff.
+        // No time passes: trying the other host needs no backoff.
         yield* client.producer("t")
         yield* client.consumer("t")
         assert.strictEqual(client.dialled.filter((it) => it === "dead:1").length, order === "dead first" ? 1 : 0)
       }))
   }
 
-  it.effect("two dead hosts of three, twenty partitions: made at the first attempt, every time", () =>
+  it.effect("a producer on 20 partitions is created without backoff when two of three service hosts are dead", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       broker.createPartitionedTopic("p", 20)
@@ -428,7 +428,7 @@ describe("several hosts", () => {
       }
     }))
 
-  it.effect("all hosts dead: each is tried once an attempt, and the failure says what", () =>
+  it.effect("with all service hosts dead, each attempt tries each host once, and the error is a ConnectionError", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       const client = yield* clientOf([broker], {
@@ -438,12 +438,12 @@ describe("several hosts", () => {
       })
       const error = yield* failureWithin(client.producer("t"), 50)
       assert.strictEqual(error.reason._tag, "ConnectionError")
-      // At once, and at the end of the operation timeout.
+      // There are two attempts: one at once, and one at the end of the operation timeout.
       assert.deepStrictEqual(client.dialled.slice(0, 3), ["dead:1", "dead:2", "dead:3"])
       assert.strictEqual(client.dialled.length, 6)
     }))
 
-  it.effect("a host that stays silent is left for the next one after the connect timeout", () =>
+  it.effect("a silent service host is skipped after connectTimeout", () =>
     Effect.gen(function*() {
       const silent = yield* memory()
       silent.on("CONNECT", "always", TestBroker.drop)
@@ -457,7 +457,7 @@ describe("several hosts", () => {
       yield* Fiber.join(fiber)
     }))
 
-  it.effect("credentials that one host refused are not shown to the next", () =>
+  it.effect("credentials that one service host rejected are not sent to the next host", () =>
     Effect.gen(function*() {
       const a = yield* memory({ token: "x" })
       const b = yield* memory({ token: "x" })
@@ -467,7 +467,7 @@ describe("several hosts", () => {
       assert.deepStrictEqual([a.connectionCount, b.connectionCount], [1, 0])
     }))
 
-  it.effect("when a broker dies its producer is back on the next host within a backoff step", () =>
+  it.effect("when a broker dies, its producer reconnects through the next service host within one backoff step", () =>
     Effect.gen(function*() {
       const a = yield* memory()
       const b = yield* memory({ cluster: a })
@@ -485,8 +485,8 @@ describe("several hosts", () => {
 
 const hostOf = ({ host, port }: TestBroker.TestBroker): string => `${host}:${port}`
 
-describe("many lookups at once", () => {
-  it.effect("only so many are under way; a slot comes back from an answer, a timeout and an interruption", () =>
+describe("concurrent lookups", () => {
+  it.effect("maxConcurrentLookups limits lookups in flight, and a response, timeout or interruption frees a slot", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       const lookup = yield* lookupOf([broker], { maxConcurrent: 5 })

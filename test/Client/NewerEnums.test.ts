@@ -1,5 +1,5 @@
 /**
- * Enum values of a newer broker are never taken for known ones.
+ * Enum values from a newer broker are never mistaken for known ones.
  */
 import { assert, it } from "@effect/vitest"
 import { Effect } from "effect"
@@ -7,7 +7,7 @@ import { CommandType } from "../../src/Protocol/frame.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { consumer, start, topicName } from "../support/memoryClient.ts"
 
-it.effect("an unknown outcome of a lookup is a failure, and no topic without partitions", () =>
+it.effect("an unknown result code in a lookup or partition response is a ServerError", () =>
   Effect.gen(function*() {
     const { broker, client: { internals: { lookup } } } = yield* start()
     broker.on(
@@ -34,7 +34,7 @@ it.effect("an unknown outcome of a lookup is a failure, and no topic without par
     assert.strictEqual((yield* Effect.flip(lookup.broker(topicName))).reason._tag, "ServerError")
   }))
 
-it.effect("the migration of an unknown kind of resource moves no consumer", () =>
+it.effect("TOPIC_MIGRATED for an unknown resource type doesn't affect a consumer with the same id", () =>
   Effect.gen(function*() {
     const { broker, client } = yield* start()
     const { receive } = yield* consumer(client)

@@ -1,5 +1,5 @@
 /**
- * What the log says while brokers are away.
+ * The log lines that a client writes during an outage.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Exit, Schema, Scope } from "effect"
@@ -16,7 +16,7 @@ import { start } from "../support/sessions.ts"
 
 const named = (name: string) => ({ topic: Topic.make(name, topic) })
 
-/** A client whose lines are gathered, and its broker. */
+/** Creates a broker, and a client whose log lines are captured. */
 const watched = Effect.fnUntraced(function*(options: Partial<PulsarClient.Options> = {}) {
   const log = logs()
   const broker = yield* TestBroker.make({ transport: "memory" })
@@ -25,7 +25,7 @@ const watched = Effect.fnUntraced(function*(options: Partial<PulsarClient.Option
 })
 
 describe("the log of an outage", () => {
-  it.effect("a hundred producers lose their broker: one warning with the reason, one line when all are back", () =>
+  it.effect("100 producers that lose their broker log one warning with the reason, and one line when all have reconnected", () =>
     Effect.gen(function*() {
       const { broker, client, lines } = yield* watched()
       const names = Array.from({ length: 100 }, (_, i) => `t${i}`)
@@ -45,7 +45,7 @@ describe("the log of an outage", () => {
       assert.match(lines[1], /^Info: persistent:\/\/public\/default\/t\d+ and 99 more: connected after 1\d\.\d s$/)
     }))
 
-  it.effect("nothing answers where the broker should be: said at once, while the producer is still being made", () =>
+  it.effect("an unreachable broker is logged at once, while Producer.make is still retrying", () =>
     Effect.gen(function*() {
       const { broker, client, lines } = yield* watched()
       broker.on("CONNECT", "always", TestBroker.closeSocket)
@@ -56,12 +56,12 @@ describe("the log of an outage", () => {
       assert.include(lines[0], `Warn: ${topic.name}: not connected, trying again`)
       yield* TestClock.adjust("31 seconds")
       assert.isDefined(making.pollUnsafe())
-      // What becomes of it then, its maker knows.
+      // The final failure isn't logged, because the caller of Producer.make receives it.
       yield* TestClock.adjust("1 hour")
       assert.strictEqual(lines.length, 1)
     }))
 
-  it.effect("a topic that moves is no outage", () =>
+  it.effect("a brief topic unload logs no outage", () =>
     Effect.gen(function*() {
       const { broker, client, lines } = yield* watched()
       yield* producer(client)
@@ -73,7 +73,7 @@ describe("the log of an outage", () => {
       assert.deepStrictEqual(lines, [])
     }))
 
-  it.effect("one that stays away while others are back: reminders that get rare, and what is lost meanwhile is told", () =>
+  it.effect("a consumer that stays disconnected gets reminders at growing intervals, and a new outage is still logged", () =>
     Effect.gen(function*() {
       const { broker, client, lines } = yield* watched()
       const stuck = `${topic.name}-stuck`
@@ -94,7 +94,7 @@ describe("the log of an outage", () => {
       assert.strictEqual(lines.length, 7)
     }))
 
-  it.effect("one that is closed as soon as it is open isn't back", () =>
+  it.effect("a connection that keeps dropping right after it opens is logged as one outage", () =>
     Effect.gen(function*() {
       const { broker, client, lines } = yield* watched()
       yield* producer(client)
@@ -110,7 +110,7 @@ describe("the log of an outage", () => {
       assert.strictEqual(lines.length, 2)
     }))
 
-  it.effect("what is looked for every minute: the same failure once, and none beside an outage", () =>
+  it.effect("a periodic partition check logs a repeated failure once, and nothing during an outage", () =>
     Effect.gen(function*() {
       const { broker, client } = yield* watched()
       const { lines, within } = logs()
@@ -134,7 +134,7 @@ describe("the log of an outage", () => {
       assert.strictEqual(lines.length, 2)
     }))
 
-  it.effect("what can't be had any more is said once", () =>
+  it.effect("a producer that fails permanently logs one error", () =>
     Effect.gen(function*() {
       const { broker, client, lines } = yield* watched()
       const scope = yield* Scope.make()
@@ -149,13 +149,13 @@ describe("the log of an outage", () => {
     }))
 })
 
-describe("who is away in which outage", () => {
+describe("OutageLog", () => {
   const client = { who: Schema.Literals([0, 1, 2]), millis: Schema.Literals([0, 400, 3000, 12_000, 90_000]) }
   const unreachable = PulsarError.make("connect", new PulsarError.ConnectionError({ message: "" }))
   const busy = PulsarError.make("subscribe", new PulsarError.BusyError({ message: "", holder: "consumer" }))
 
   it.prop(
-    "whoever is away for more than a minute was told of, whatever else is; and an end comes when nobody is",
+    "a session that is disconnected for over a minute has had a warning, and an outage ends only when no session is left in it",
     {
       events: Schema.Array(Schema.Struct({ ...client, what: Schema.Literals(["unreachable", "busy", "back", "gone"]) }))
     },
@@ -171,7 +171,7 @@ describe("who is away in which outage", () => {
         if (outage.isDue(error, now)) toldAt = now
       }
       for (const { millis, what, who } of events) {
-        // All that is away is tried again every five seconds.
+        // Every disconnected session retries every five seconds.
         for (const end = now + millis; now < end;) {
           now = Math.min(end, now + 5000)
           for (const [owner, since] of away) {

@@ -10,14 +10,14 @@ const baseTopic = "persistent://public/default/t"
 const topic = `${baseTopic}-partition-0`
 const missing = PulsarError.make("partitions", new PulsarError.TopicNotFoundError({ message: "missing" }))
 
-// The conformance suite has the deletion on real brokers, where its timing is left to chance.
-describe("the check before a partition is opened again", () => {
+// The conformance suite tests topic deletion on real brokers, where its timing can't be controlled.
+describe("the deleted-topic check before a partition reconnects", () => {
   for (
     const [name, isOld, partitionGoneAt, topicGoneAt, expected] of [
-      ["takes no time on a new broker", false, Infinity, Infinity, "opens at 0"],
-      ["looks twice on an old broker", true, Infinity, Infinity, "opens at 500"],
-      ["sees a deletion that an old broker had only begun", true, 200, 700, "TopicNotFoundError at 1000"],
-      ["lets a partition be made again whose topic stays", true, 0, Infinity, "opens at 10000"]
+      ["a partition reconnects without delay on a new broker", false, Infinity, Infinity, "opens at 0"],
+      ["a partition is checked twice before it reconnects on an old broker", true, Infinity, Infinity, "opens at 500"],
+      ["a topic deletion that an old broker has only begun is detected", true, 200, 700, "TopicNotFoundError at 1000"],
+      ["a missing partition is recreated after 10 seconds if its topic stays", true, 0, Infinity, "opens at 10000"]
     ] as const
   ) {
     it.effect(name, () =>

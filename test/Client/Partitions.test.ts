@@ -1,5 +1,5 @@
 /**
- * A topic gets more partitions while its producers and consumers run.
+ * Adding partitions to a topic while its producers and consumers run.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Duration, Effect, Exit, Fiber, Scope } from "effect"
@@ -23,7 +23,7 @@ const set = Effect.fnUntraced(function*(interval?: Duration.Input) {
   const options = { topic, ...(interval === undefined ? undefined : { partitionUpdateInterval: interval }) }
   const producer = yield* use(Producer.make({ ...options, batching: false as const }))
   const consumer = yield* use(Consumer.make({ ...options, subscription: "s" }))
-  /** Sends so many in turn, and gives the partitions that they came from. */
+  /** Sends `count` messages round-robin, and returns the partitions from which they were received. */
   const round = (count: number) =>
     Effect.gen(function*() {
       for (let i = 0; i < count; i++) yield* producer.send(`${i}`)
@@ -39,7 +39,7 @@ const set = Effect.fnUntraced(function*(interval?: Duration.Input) {
 })
 
 describe("partitions that are added", () => {
-  it.effect("are sent to and read from within the interval, from their beginning; old ones go on", () =>
+  it.effect("producers and consumers pick up new partitions within partitionUpdateInterval, and read them from the start", () =>
     Effect.gen(function*() {
       const { broker, consumer, round } = yield* set("2 seconds")
       assert.deepStrictEqual(yield* round(8), ["0", "1"])
@@ -56,7 +56,7 @@ describe("partitions that are added", () => {
       assert.strictEqual((yield* consumer.connection.state)._tag, "Connected")
     }))
 
-  it.effect("a reader reads them from their beginning, or from where its function says; what is paused stays so", () =>
+  it.effect("a reader reads new partitions from the start or from its start function's position, and a paused consumer stays paused", () =>
     Effect.gen(function*() {
       const { broker, client } = yield* set(Duration.infinity)
       const use = Effect.provideService(PulsarClient.PulsarClient, client)
@@ -97,7 +97,7 @@ describe("partitions that are added", () => {
       assert.deepStrictEqual(yield* Fiber.join(waiting), ["2", "3"])
     }))
 
-  it.effect("one that can't be opened is tried again the next time, and disturbs nobody", () =>
+  it.effect("a new partition that can't be opened is retried at the next check, while the others keep working", () =>
     Effect.gen(function*() {
       const { broker, round } = yield* set("2 seconds")
       const undo = [
@@ -112,7 +112,7 @@ describe("partitions that are added", () => {
       assert.deepStrictEqual(yield* round(9), ["0", "1", "2"])
     }))
 
-  it.effect("fewer are ignored; a question without an answer, too", () =>
+  it.effect("an unanswered partition check leaves the producer, the consumer and their connection working", () =>
     Effect.gen(function*() {
       const { broker, round } = yield* set("2 seconds")
       broker.on("PARTITIONED_METADATA", 1, TestBroker.drop)
@@ -121,7 +121,7 @@ describe("partitions that are added", () => {
       assert.deepStrictEqual(yield* round(6), ["0", "1"])
     }))
 
-  it.effect("the default is a minute; infinity is never; nonsense is refused", () =>
+  it.effect("partitionUpdateInterval defaults to a minute, infinity turns it off, and 0 is rejected", () =>
     Effect.gen(function*() {
       const asks = (broker: TestBroker.TestBroker) =>
         broker.commands.filter(({ type }) => type === "PARTITIONED_METADATA").length
@@ -145,7 +145,7 @@ describe("partitions that are added", () => {
       assert.strictEqual(error.reason._tag, "InvalidConfigError")
     }))
 
-  it.effect("closing while a new partition is opened ends, and leaves nothing on the broker", () =>
+  it.effect("closing a consumer while it opens a new partition completes, and leaves nothing on the broker", () =>
     Effect.gen(function*() {
       const { broker, client } = yield* start()
       broker.createPartitionedTopic(name, 1)

@@ -1,6 +1,6 @@
 /**
- * What producers and consumers do when their session is lost: the broker closes them, hands them over, goes away, or
- * turns them down for a while. In memory and under TestClock.
+ * How producers and consumers reconnect when the broker closes them, assigns another broker, goes down, or rejects them
+ * for a while. In memory and under TestClock.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Clock, Effect, Fiber } from "effect"
@@ -18,7 +18,7 @@ const valueOf = (message: Message<string>): string => message.value
 const of = (broker: TestBroker.TestBroker, name: TestBroker.CommandName, connection?: number) =>
   broker.commands.filter((it) => it.type === name && (connection === undefined || it.connection === connection))
 
-/** Sends in the background, and waits until the broker has heard of it. */
+/** Forks a send, and waits until the broker has received it. */
 const pending = Effect.fnUntraced(function*<A, E>(broker: TestBroker.TestBroker, send: Effect.Effect<A, E>) {
   const count = of(broker, "SEND").length
   const fiber = yield* start(send)
@@ -26,8 +26,8 @@ const pending = Effect.fnUntraced(function*<A, E>(broker: TestBroker.TestBroker,
   return fiber
 })
 
-describe("what is said anew", () => {
-  it.effect("a producer comes back under its id and name with a higher epoch, and sends the same bytes", () =>
+describe("the commands after a reconnect", () => {
+  it.effect("a producer reconnects with the same id and name and a higher epoch, and resends identical bytes", () =>
     Effect.gen(function*() {
       const broker = yield* memory({ recordBodies: true })
       const client = yield* clientOf([broker])
@@ -37,7 +37,7 @@ describe("what is said anew", () => {
       broker.releaseReceipts(1)
       yield* Fiber.join(fibers[0])
       broker.on("PRODUCER", 1, TestBroker.delay("1 second"))
-      // The receipts that are held go with the connection; later ones are not held.
+      // The withheld receipts are lost with the connection. Later receipts are not withheld.
       broker.dropConnections()
       broker.releaseReceipts()
       yield* TestClock.adjust("500 millis")
@@ -59,7 +59,7 @@ describe("what is said anew", () => {
       yield* Effect.forEach(fibers, (fiber) => Fiber.join(fiber))
     }))
 
-  it.effect("a name that the user gave stays the user's", () =>
+  it.effect("a reconnecting producer keeps its user-provided name and flag", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       const client = yield* clientOf([broker])
@@ -76,7 +76,7 @@ describe("what is said anew", () => {
       )
     }))
 
-  it.effect("a consumer comes back under its id and name, and its FLOW goes to the new connection only", () =>
+  it.effect("a consumer resubscribes with the same id and name, and sends FLOW on the new connection", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       const client = yield* clientOf([broker])
@@ -103,7 +103,7 @@ describe("what is said anew", () => {
       assert.deepStrictEqual(broker.violations, [])
     }))
 
-  it.effect("sequence ids go on after a reconnect, whatever the broker says it has", () =>
+  it.effect("sequence ids continue after a reconnect, regardless of the broker's last sequence id", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       const client = yield* clientOf([broker])
@@ -117,7 +117,7 @@ describe("what is said anew", () => {
       assert.deepStrictEqual(of(broker, "SEND").map(({ command }) => toNumber(command.send!.sequenceId)), [0, 0, 1])
     }))
 
-  it.effect("sends that a closed producer swallowed are sent again, and so are those made in between", () =>
+  it.effect("after CLOSE_PRODUCER, unconfirmed sends are resent in order before the sends made meanwhile", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       const client = yield* clientOf([broker])
@@ -142,8 +142,8 @@ describe("what is said anew", () => {
     }))
 })
 
-describe("a broker that doesn't answer", () => {
-  it.effect("a re-create without an answer is closed on the broker before the next one; the producer never fails", () =>
+describe("reconnecting to a broker that doesn't respond", () => {
+  it.effect("an unanswered PRODUCER on a reconnect is followed by CLOSE_PRODUCER and a retry, and the send succeeds", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       const client = yield* clientOf([broker], { operationTimeout: "1 second" })
@@ -168,7 +168,7 @@ describe("a broker that doesn't answer", () => {
       assert.strictEqual(broker.connectionCount, 1)
     }))
 
-  it.effect("the same for a consumer, and a late success of the first try is nobody's", () =>
+  it.effect("an unanswered SUBSCRIBE on a reconnect is followed by CLOSE_CONSUMER and a retry, and its late response is ignored", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       const client = yield* clientOf([broker], { operationTimeout: "1 second" })
@@ -194,7 +194,7 @@ describe("a broker that doesn't answer", () => {
       assert.strictEqual(broker.connections[0].consumers.length, 1)
     }))
 
-  it.effect("and for one partition of four", () =>
+  it.effect("one partition of four whose reconnect is unanswered is retried, for a producer and a consumer", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       broker.createPartitionedTopic("p", 4)
@@ -212,8 +212,8 @@ describe("a broker that doesn't answer", () => {
     }))
 })
 
-describe("a broker that says no", () => {
-  it.effect("a consumer's place that is still taken after a reconnect is asked for until it is free", () =>
+describe("reconnecting to a broker that rejects the session", () => {
+  it.effect("a consumer retries ConsumerBusy on a reconnect until the subscription is free", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       const client = yield* clientOf([broker])
@@ -229,7 +229,7 @@ describe("a broker that says no", () => {
       assert.strictEqual(of(broker, "SUBSCRIBE").length, 5)
     }))
 
-  it.effect("a producer's name that is still taken is asked for until it is free; sends go out in order", () =>
+  it.effect("a producer retries ProducerBusy on a reconnect until its name is free, and then sends in order", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       const client = yield* clientOf([broker])
@@ -246,7 +246,7 @@ describe("a broker that says no", () => {
     }))
 
   for (const error of ["AuthorizationError", "ServiceNotReady", "PersistenceError", "NotAllowedError"] as const) {
-    it.effect(`${error} on a reconnect is not the end`, () =>
+    it.effect(`a producer retries ${error} on a reconnect`, () =>
       Effect.gen(function*() {
         const broker = yield* memory()
         const client = yield* clientOf([broker])
@@ -261,7 +261,7 @@ describe("a broker that says no", () => {
       }))
   }
 
-  it.effect("an exclusive producer isn't fenced by its own lost connection, which the broker still has", () =>
+  it.effect("an exclusive producer retries when its own lost connection fences it, and fails when another producer does", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       const client = yield* clientOf([broker])
@@ -287,7 +287,7 @@ describe("a broker that says no", () => {
       ["ProducerFenced", "ProducerFencedError"]
     ] as const
   ) {
-    it.effect(`${error} on a reconnect ends the producer: pending and later sends fail with it, nothing is asked again`, () =>
+    it.effect(`${error} on a reconnect fails the producer's pending and later sends, without further retries`, () =>
       Effect.gen(function*() {
         const broker = yield* memory()
         const client = yield* clientOf([broker])
@@ -305,7 +305,7 @@ describe("a broker that says no", () => {
       }))
   }
 
-  it.effect("a topic that is terminated under a working producer fails its sends at once", () =>
+  it.effect("terminating a topic fails its producer's sends with TopicTerminatedError", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       const client = yield* clientOf([broker])
@@ -319,7 +319,7 @@ describe("a broker that says no", () => {
     }))
 
   for (const error of ["TopicTerminatedError", "ProducerFenced"] as const) {
-    it.effect(`${error} as the answer to a message is the end: said by the state, and nothing is left on the broker`, () =>
+    it.effect(`${error} in a SEND_ERROR puts the producer in the Failed state, and closes it on the broker`, () =>
       Effect.gen(function*() {
         const broker = yield* memory()
         const client = yield* clientOf([broker])
@@ -334,7 +334,7 @@ describe("a broker that says no", () => {
       }))
   }
 
-  it.effect("an error that comes back with every try is met with growing pauses, not a hot loop", () =>
+  it.effect("a SEND_ERROR that recurs after each reconnect is retried with growing backoff", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       const client = yield* clientOf([broker])
@@ -352,14 +352,14 @@ describe("a broker that says no", () => {
     }))
 })
 
-describe("a broker that hands over", () => {
+describe("topic handover and migration", () => {
   const two = Effect.gen(function*() {
     const a = yield* memory()
     const b = yield* memory({ cluster: a })
     return { a, b, client: yield* clientOf([a, b]) }
   })
 
-  it.effect("an assigned broker gets the producer at once, without a lookup, with what is pending", () =>
+  it.effect("a producer moves to an assigned broker at once, without a lookup, and resends its pending message", () =>
     Effect.gen(function*() {
       const { a, b, client } = yield* two
       const producer = yield* client.producer("t")
@@ -373,7 +373,7 @@ describe("a broker that hands over", () => {
       assert.deepStrictEqual(namesOf(b), ["CONNECT", "PRODUCER", "SEND"])
     }))
 
-  it.effect("and the consumer", () =>
+  it.effect("a consumer moves to an assigned broker at once, without a lookup", () =>
     Effect.gen(function*() {
       const { a, b, client } = yield* two
       const consumer = yield* client.consumer("t", { receiverQueueSize: 10 })
@@ -387,7 +387,7 @@ describe("a broker that hands over", () => {
       assert.strictEqual(valueOf(yield* consumer.receive), "x")
     }))
 
-  it.effect("an assigned broker that refuses the connection leads back to a lookup", () =>
+  it.effect("a producer falls back to a lookup if the assigned broker refuses the connection", () =>
     Effect.gen(function*() {
       const { a, b, client } = yield* two
       const producer = yield* client.producer("t")
@@ -402,7 +402,7 @@ describe("a broker that hands over", () => {
       assert.deepStrictEqual(client.dialled.length, 2)
     }))
 
-  it.effect("an assigned URL that can't be read leads to a lookup", () =>
+  it.effect("a producer falls back to a lookup if the assigned broker URL is invalid", () =>
     Effect.gen(function*() {
       const { a, client } = yield* two
       yield* client.producer("t")
@@ -412,7 +412,7 @@ describe("a broker that hands over", () => {
       assert.deepStrictEqual(namesOf(a), ["LOOKUP", "PARTITIONED_METADATA", "PRODUCER"])
     }))
 
-  it.effect("brokers that hand a producer to and fro do so with growing pauses", () =>
+  it.effect("a producer that two brokers keep assigning to each other reconnects with growing backoff", () =>
     Effect.gen(function*() {
       const { a, b, client } = yield* two
       yield* client.producer("t")
@@ -431,7 +431,7 @@ describe("a broker that hands over", () => {
       assert.isAtMost(of(a, "PRODUCER").length + of(b, "PRODUCER").length, 12)
     }))
 
-  it.effect("an unload in the middle of many sends loses none and keeps their order", () =>
+  it.effect("unloading a topic during 1000 sends loses no message and keeps their order", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       const client = yield* clientOf([broker])
@@ -466,7 +466,7 @@ describe("a broker that hands over", () => {
       assert.deepStrictEqual(broker.violations, [])
     }))
 
-  it.effect("a topic that moved to another cluster is produced to and consumed from there", () =>
+  it.effect("producers and consumers follow a topic that migrates to another cluster", () =>
     Effect.gen(function*() {
       const a = yield* memory()
       const b = yield* memory()
@@ -481,7 +481,7 @@ describe("a broker that hands over", () => {
       assert.strictEqual(valueOf(yield* consumer.receive), "x")
       assert.deepStrictEqual(b.stats("t").publishers.map(({ producerName }) => producerName), [producer.name])
       assert.deepStrictEqual(namesOf(b).filter((name) => name === "LOOKUP").length, 2)
-      // The old cluster is done with: a later reconnect doesn't ask it either.
+      // A later reconnect doesn't ask the old cluster either.
       a.clearLog()
       yield* TestClock.adjust("2 seconds")
       b.dropConnections()
@@ -492,7 +492,7 @@ describe("a broker that hands over", () => {
     }))
 
   for (const kind of ["producer", "consumer"] as const) {
-    it.effect(`a ${kind} that was away when its topic moved finds it, by any host of the new cluster`, () =>
+    it.effect(`a ${kind} that was disconnected when its topic migrated finds it through any host of the new cluster`, () =>
       Effect.gen(function*() {
         const a = yield* memory()
         const b = yield* memory()
@@ -507,7 +507,7 @@ describe("a broker that hands over", () => {
         assert.deepStrictEqual(a.violations, [])
       }))
 
-    it.effect(`a ${kind} that is made after its topic moved is made where it is`, () =>
+    it.effect(`a ${kind} that is created after its topic migrated connects to the new cluster`, () =>
       Effect.gen(function*() {
         const a = yield* memory()
         const b = yield* memory()
@@ -520,7 +520,7 @@ describe("a broker that hands over", () => {
       }))
   }
 
-  it.effect("a cluster that can't be dialled is named in the error", () =>
+  it.effect("a migration to a cluster without a usable address fails with an error that names its URL", () =>
     Effect.gen(function*() {
       const a = yield* memory()
       a.createTopic("t")
@@ -531,8 +531,8 @@ describe("a broker that hands over", () => {
     }))
 })
 
-describe("who is not concerned", () => {
-  it.effect("a consumer that is closed leaves the others on its connection alone, and so does a CLOSE nobody answers", () =>
+describe("isolation between sessions", () => {
+  it.effect("closing a consumer, or an unanswered CLOSE_PRODUCER, doesn't affect other sessions on the connection", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       const client = yield* clientOf([broker], { operationTimeout: "5 seconds" })
@@ -552,7 +552,7 @@ describe("who is not concerned", () => {
       assert.strictEqual(broker.connectionCount, 1)
     }))
 
-  it.effect("a socket that is dead already holds up nobody who closes", () =>
+  it.effect("closing a producer and a consumer doesn't wait when their connection is already lost", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       const client = yield* clientOf([broker])
@@ -565,7 +565,7 @@ describe("who is not concerned", () => {
       assert.isDefined(fiber.pollUnsafe())
     }))
 
-  it.effect("a partition whose broker can't be found does not hold up the others", () =>
+  it.effect("a partition whose lookup hangs doesn't block the consumer's other partitions", () =>
     Effect.gen(function*() {
       const broker = yield* memory()
       broker.createPartitionedTopic("p", 4)

@@ -1,5 +1,5 @@
 /**
- * The question for a scalable topic, on a broker that is scripted to answer as Pulsar 5 does, or not at all.
+ * The scalable topic lookup, against a broker that is scripted to respond as Pulsar 5 does, or not at all.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Fiber, Stream } from "effect"
@@ -23,7 +23,7 @@ const answer = (layout: (typeof layouts)[keyof typeof layouts]) =>
     scalableTopicUpdate: { sessionId: command.scalableTopicLookup!.sessionId, ...layout }
   }))
 
-/** A topic with the message "a". */
+/** Starts a broker that poses as Pulsar 5, with a topic that holds the message "a". */
 const onPulsar5 = Effect.fnUntraced(function*(layout: keyof typeof layouts) {
   const broker = yield* TestBroker.make({ transport: "memory" })
   const featureFlags = { supportsScalableTopics: true }
@@ -50,7 +50,7 @@ const inTime = Effect.fnUntraced(function*<A, E, R>(effect: Effect.Effect<A, E, 
 })
 
 describe("the end of a topic on Pulsar 5", () => {
-  it.effect("is a success for a classic topic; the client asks by the classic name, and ends each watch", () =>
+  it.effect("reading a classic topic to its end succeeds, and each scalable topic lookup uses the classic name and is closed", () =>
     Effect.gen(function*() {
       const { broker, read, run } = yield* onPulsar5("classic")
       assert.strictEqual(yield* inTime(read), 1)
@@ -63,7 +63,7 @@ describe("the end of a topic on Pulsar 5", () => {
       assert.lengthOf(commandsOf(broker, "SCALABLE_TOPIC_CLOSE"), asked.length)
     }))
 
-  it.effect("is a failure with the new name for a migrated topic", () =>
+  it.effect("reaching the end of a migrated topic fails with the scalable topic's name", () =>
     Effect.gen(function*() {
       const { broker, read, run } = yield* onPulsar5("migrated")
       broker.terminate(topicName)
@@ -72,7 +72,7 @@ describe("the end of a topic on Pulsar 5", () => {
       }
     }))
 
-  it.effect("is a failure when the broker won't say, but only on a terminated topic", () =>
+  it.effect("a rejected scalable topic lookup fails a consumer or reader only if the topic is terminated", () =>
     Effect.gen(function*() {
       const { broker, read, run } = yield* onPulsar5("refused")
       assert.strictEqual(yield* inTime(read), 1)
@@ -83,7 +83,7 @@ describe("the end of a topic on Pulsar 5", () => {
     }))
 
   for (const [title, fault] of [["lost", TestBroker.closeSocket], ["unanswered", TestBroker.drop]] as const) {
-    it.effect(`is asked about again when the question is ${title}`, () =>
+    it.effect(`the scalable topic lookup at a topic's end is retried when it is ${title}`, () =>
       Effect.gen(function*() {
         const { broker, forgetAnswer, run } = yield* onPulsar5("migrated")
         forgetAnswer()

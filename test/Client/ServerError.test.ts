@@ -1,5 +1,5 @@
 /**
- * The broker's error numbers: one reason each, whatever comes with them. What is tried again is in `ErrorTable.test.ts`.
+ * The mapping from the broker's error codes to reasons. `ErrorTable.test.ts` tests which errors are retried.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Cause } from "effect"
@@ -12,14 +12,14 @@ const errorOf = (code: number, text = "because") =>
   PulsarError.make("createProducer", ServerError.toReason(code, text), "t")
 
 describe("ServerError", () => {
-  it("an error without text has its name for one", () => {
+  it("a broker error without a message uses its code's name as the text", () => {
     assert.strictEqual(errorOf(4, "").reason.message, "AuthorizationError")
     assert.strictEqual(errorOf(15, "").reason.message, "TopicTerminatedError")
     for (let code = -1; code < 40; code++) assert.isTrue(errorOf(code, "").reason.message.length > 0)
   })
 
-  it("a broker's text is printed once and in one line, also where it repeats itself", () => {
-    // As Pulsar 4.0.8 says it of a schema, which is longer.
+  it("a broker's multi-line, repeated error text is printed once and on one line", () => {
+    // A shortened form of Pulsar 4.0.8's error for an incompatible schema.
     const text =
       "a.b.IncompatibleSchemaException: Unable to read schema: \n{\n  \"type\" : \"record\"\n}\nusing schema:\n{ }"
     const error = errorOf(18, `${text} caused by ${text}`)
@@ -33,14 +33,14 @@ describe("ServerError", () => {
     assert.strictEqual(two.reason.message, "a.B: not served here caused by c.D: it is moving")
   })
 
-  it("what an error goes back to is printed, too", () => {
+  it("a PulsarError prints its underlying cause", () => {
     const cause = new Error("ECONNREFUSED")
     const error = PulsarError.make("lookup", new PulsarError.ConnectionError({ message: "no connection", cause }))
     assert.strictEqual(error.cause, cause)
     assert.include(Cause.pretty(Cause.fail(error)), "ECONNREFUSED")
   })
 
-  it("a number of a newer broker is kept, and worth another try", () => {
+  it("an unknown error code is kept in a ServerError, and is retried", () => {
     for (const code of [26, 99, -1, 2147483647]) {
       const error = errorOf(code, "")
       assert.deepInclude(error.reason, { _tag: "ServerError", code, message: `unknown error ${code}` })
@@ -51,18 +51,18 @@ describe("ServerError", () => {
   it.each([
     "the broker do not have nowhere listener",
     "The broker 'localhost:8080' does not have 'nowhere' listener configured."
-  ])("a missing listener fails at once, and names the option: %s", (text) => {
+  ])("the broker's error for an unknown listener isn't retried, and names the option listenerName: %s", (text) => {
     const error = errorOf(6, text)
     assert.deepStrictEqual([error.reason._tag, ServerError.retryPolicyOf(error).create], ["NotAllowedError", "fails"])
     assert.include(error.message, "option listenerName")
   })
 
-  it("busy keeps who holds it apart", () => {
+  it("BusyError tells whether a producer or a consumer is in the way", () => {
     assert.deepInclude(errorOf(5).reason, { holder: "consumer" })
     assert.deepInclude(errorOf(16).reason, { holder: "producer" })
   })
 
-  it("A message's refusal ends the producer, fails that message, or is no matter of the message", () => {
+  it("a SEND_ERROR's code decides whether the producer fails, the message fails, or the message is resent", () => {
     const ways = Object.entries(pulsar.proto.ServerError).map(([name, code]) => [
       name,
       ServerError.sendErrorOutcome(PulsarError.make("send", ServerError.toMessageReason(code, "")))

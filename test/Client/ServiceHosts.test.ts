@@ -1,5 +1,6 @@
 /**
- * Several service hosts: which is asked when, and what becomes of one that can't be reached, or can and is of no use.
+ * Several service hosts: the order in which they are tried, and what happens if one is unreachable or rejects every
+ * request.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Fiber } from "effect"
@@ -12,10 +13,10 @@ import { clientOf, connectionTo, producer, start, targetOf, urlOf } from "../sup
 
 const fork = <A, E, R>(effect: Effect.Effect<A, E, R>) => Effect.forkChild(effect, { startImmediately: true })
 
-describe("Hosts", () => {
+describe("ServiceHosts", () => {
   const three = ServiceHosts.make([1, 2, 3].map((port) => ({ host: "h", port })))
 
-  it("what failed is asked last for a minute, and what answered last is asked first", () => {
+  it("a failed service host is tried last for a minute, and the host that answered last is tried first", () => {
     assert.deepStrictEqual(ServiceHosts.inOrder(three, 0), [0, 1, 2])
     let hosts = ServiceHosts.after(three, 0, "failed", 1000)
     assert.deepStrictEqual(ServiceHosts.inOrder(hosts, 1000), [1, 2, 0])
@@ -33,7 +34,7 @@ describe("Hosts", () => {
     assert.deepStrictEqual(ServiceHosts.inOrder(hosts, 61_000), [0, 1, 2])
   })
 
-  it("a host that is not ready for one question is not left; one that is for none is", () => {
+  it("a service host is demoted only after it has rejected every request for two seconds", () => {
     let hosts = three
     for (const now of [0, 500, 1000]) hosts = ServiceHosts.after(hosts, 0, "refused", now)
     assert.deepStrictEqual(ServiceHosts.inOrder(hosts, 1000), [0, 1, 2])
@@ -43,7 +44,7 @@ describe("Hosts", () => {
   })
 
   it.prop(
-    "every host is asked once, whatever happened, and a good one before those that failed lately",
+    "the host order always has each host once, with healthy hosts before recently failed ones",
     [Schema.Array(Schema.Struct({
       host: Schema.Int.check(Schema.isBetween({ minimum: 0, maximum: 2 })),
       outcome: Schema.Literals(["answered", "refused", "failed"]),
@@ -66,7 +67,7 @@ describe("Hosts", () => {
 })
 
 describe("service hosts", () => {
-  it.effect("a silent host costs the connect timeout once, not at every hiccup of the good one", () =>
+  it.effect("a silent service host costs connectTimeout only once, despite later brief failures of the good host", () =>
     Effect.gen(function*() {
       const good = yield* TestBroker.make({ transport: "memory" })
       const silent = yield* TestBroker.make({ transport: "memory" })
@@ -91,11 +92,11 @@ describe("service hosts", () => {
   for (const command of ["PARTITIONED_METADATA", "LOOKUP"] as const) {
     for (
       const [what, action] of [
-        ["hangs up at", TestBroker.closeSocket],
-        ["turns down", TestBroker.replyError("ServiceNotReady", "starting")]
+        ["closes the socket on", TestBroker.closeSocket],
+        ["rejects", TestBroker.replyError("ServiceNotReady", "starting")]
       ] as const
     ) {
-      it.effect(`a host that ${what} every ${command} is left for the next one`, () =>
+      it.effect(`a service host that ${what} every ${command} is skipped for the next host`, () =>
         Effect.gen(function*() {
           const useless = yield* TestBroker.make({ transport: "memory" })
           const good = yield* TestBroker.make({ transport: "memory" })
@@ -113,7 +114,7 @@ describe("service hosts", () => {
   }
 
   it.effect.each(["PARTITIONED_METADATA", "LOOKUP"] as const)(
-    "three hosts that leave every %s unanswered take the operation timeout, not three of them",
+    "three service hosts that never answer %s use one operationTimeout in total",
     (command) =>
       Effect.gen(function*() {
         const hosts = yield* Effect.all([1, 2, 3].map(() => TestBroker.make({ transport: "memory" })))
@@ -132,7 +133,7 @@ describe("service hosts", () => {
       })
   )
 
-  it.effect("the words with which a broker ends a connection are the reason that is heard", () =>
+  it.effect("an ERROR that the broker sends before closing a connection becomes the connection's error", () =>
     Effect.gen(function*() {
       const { broker, client } = yield* start()
       const connection = yield* connectionTo(client, broker)

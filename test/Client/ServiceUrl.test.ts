@@ -1,5 +1,5 @@
 /**
- * Service URLs: what is taken, what is turned down and how. Nothing is dialled to find out.
+ * Service URLs: which are accepted, and how others are rejected without any connection attempt.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Schema } from "effect"
@@ -53,7 +53,7 @@ const wrong: ReadonlyArray<unknown> = [
 ]
 
 describe("ServiceUrl", () => {
-  it("reads hosts, ports and TLS", () => {
+  it("parses a service URL's hosts, ports and TLS scheme", () => {
     assert.deepStrictEqual(parsed("pulsar://broker"), { tls: false, hosts: [{ host: "broker", port: 6650 }] })
     assert.deepStrictEqual(parsed("pulsar+ssl://broker"), { tls: true, hosts: [{ host: "broker", port: 6651 }] })
     assert.deepStrictEqual(parsed("  pulsar://broker:1/ "), { tls: false, hosts: [{ host: "broker", port: 1 }] })
@@ -63,7 +63,7 @@ describe("ServiceUrl", () => {
     })
   })
 
-  it("a comma list is several hosts, each with its own or the default port", () => {
+  it("parses a comma-separated service URL as several hosts, each with its own or the default port", () => {
     assert.deepStrictEqual(parsed("pulsar+ssl://a:1,b,127.0.0.1:3").hosts, [
       { host: "a", port: 1 },
       { host: "b", port: 6651 },
@@ -78,21 +78,24 @@ describe("ServiceUrl", () => {
     "\"pulsar://a:1\", \"pulsar://b:2\"",
     "PULSAR://a:1/,pulsar://b:2/",
     "pulsar://a:1;b:2"
-  ])("reads %j", (url) => {
+  ])("parses the sloppy service URL %j", (url) => {
     assert.deepStrictEqual(parsed(url), { tls: false, hosts: [{ host: "a", port: 1 }, { host: "b", port: 2 }] })
   })
 
-  it.each(wrong.map((url) => [String(url), url]))("turns down %s with a sentence", (_, url) => {
-    const result = ServiceUrl.parse(url as string)
-    assert.strictEqual(result._tag, "Failure")
-    if (result._tag === "Success") return
-    assert.match(result.failure, /service URL/)
-    assert.notInclude(result.failure, "\n")
-    assert.notInclude(result.failure, "s3cret")
-  })
+  it.each(wrong.map((url) => [String(url), url]))(
+    "rejects the service URL %s with a one-line message that has no secret",
+    (_, url) => {
+      const result = ServiceUrl.parse(url as string)
+      assert.strictEqual(result._tag, "Failure")
+      if (result._tag === "Success") return
+      assert.match(result.failure, /service URL/)
+      assert.notInclude(result.failure, "\n")
+      assert.notInclude(result.failure, "s3cret")
+    }
+  )
 
   it.effect.each(wrong)(
-    "a client with such a URL fails typed, and nothing is dialled",
+    "PulsarClient.make fails with InvalidConfigError for an invalid service URL, without connecting",
     (url) =>
       Effect.gen(function*() {
         let dialled = 0
@@ -111,7 +114,7 @@ describe("ServiceUrl", () => {
       })
   )
 
-  it.prop("no text makes it throw", [Schema.String], ([text]) => {
+  it.prop("parsing a service URL never throws", [Schema.String], ([text]) => {
     for (const url of [text, `pulsar://${text}`, `pulsar+ssl://h:${text}`]) {
       const result = ServiceUrl.parse(url)
       if (result._tag === "Success") {
@@ -120,7 +123,7 @@ describe("ServiceUrl", () => {
     }
   })
 
-  it("a formatted address is read back as it was", () => {
+  it("a formatted address parses back to the same host and port", () => {
     for (const address of [{ host: "broker-1.example", port: 6650 }, { host: "::1", port: 7 }]) {
       assert.deepStrictEqual(parsed(`pulsar://${ServiceUrl.format(address)}`).hosts, [address])
     }

@@ -1,6 +1,6 @@
 /**
- * The life of a session, as a pure function: whatever happens in whatever order, no broker keeps a session that nobody
- * here has, and after its end it is never opened.
+ * The session state machine as a pure function. For any order of events, no broker keeps a session that the client has
+ * dropped, and a closed session never reopens.
  */
 import { assert, describe, it } from "@effect/vitest"
 import * as Schema from "effect/Schema"
@@ -13,18 +13,18 @@ const anyEvent = Schema.Union([
 
 describe("SessionState", () => {
   it.prop(
-    "no broker keeps what nobody has, and what has ended is never opened",
+    "for any events, no broker keeps a session that the client dropped, and a closed session never reopens",
     [Schema.Array(anyEvent)],
     ([events]) => {
       let state: State<number> = { _tag: "Connecting" }
-      // The connections whose brokers may have the session.
+      // The connections whose brokers may still have the session.
       const kept = new Set<number>()
       let isOver = false
       for (const event of events) {
         const before: State<number> = state
         const [after, close]: ReturnType<typeof next<number>> = next(before, event)
         if (before._tag === "Connecting" && event._tag === "Ask") kept.add(event.on)
-        // What the broker itself has said, or what its end of a connection means.
+        // The broker drops the session itself when it rejects it, or when an open session is lost.
         if (before._tag === "Opening" && event._tag === "Refused") kept.delete(before.on)
         if (before._tag === "Ready" && event._tag === "Lost") kept.delete(before.on)
         if (close !== undefined) {
@@ -39,7 +39,7 @@ describe("SessionState", () => {
     }
   )
 
-  it("the usual life", () => {
+  it("a session passes through the expected states when it is refused, lost, reopened and closed", () => {
     const events: ReadonlyArray<Event<string>> = [
       { _tag: "Ask", on: "a" },
       { _tag: "Refused" },

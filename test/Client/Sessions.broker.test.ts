@@ -1,6 +1,5 @@
 /**
- * Sessions with a real Pulsar: topics that aren't there, that end, or that have moved to another cluster, and a client whose
- * URL lists dead hosts.
+ * Sessions against a real Pulsar: missing, terminated and migrated topics, and a service URL with dead hosts.
  */
 import { assert, it } from "@effect/vitest"
 import { Duration, Effect, Exit, Scope, Stream } from "effect"
@@ -27,7 +26,7 @@ describe.skipIf("missing" in given)("sessions with a real Pulsar", () => {
   const client = (url = serviceUrl) => PulsarClient.make({ serviceUrl: url }).pipe(Effect.provide(NodeTransport.layer))
   const fresh = (what: string) => `persistent://public/default/${what}-${process.hrtime.bigint()}`
 
-  it.live("a tenant, a namespace or a topic that isn't there: typed, at once, and not tried again", () =>
+  it.live("a missing tenant, namespace or topic fails creation at once with a non-retryable error", () =>
     Effect.gen(function*() {
       const namespace = `public/sessions-${process.hrtime.bigint()}`
       yield* Effect.promise(() => ask.createNamespace(namespace))
@@ -45,13 +44,13 @@ describe.skipIf("missing" in given)("sessions with a real Pulsar", () => {
           assert.isBelow(Duration.toMillis(took), 5000)
         }
       }
-      // Nothing of it is left: the client is as good as new.
+      // The failures leave the client usable.
       const sender = yield* producer(mine, { topic: topicOf(fresh("s057")) })
       yield* sender.send("fine")
       yield* Effect.promise(() => ask.deleteNamespace(namespace, true))
     }))
 
-  it.live("a rate-limited producer with a dedicated connection stops no other topic", () =>
+  it.live("a rate-limited producer with dedicatedConnection doesn't stall other topics", () =>
     Effect.gen(function*() {
       const namespace = `public/limited-${process.hrtime.bigint()}`
       yield* Effect.promise(() => ask.createNamespace(namespace))
@@ -63,17 +62,17 @@ describe.skipIf("missing" in given)("sessions with a real Pulsar", () => {
       const orders = yield* use(Producer.make({ topic: free }))
       const billing = yield* use(Consumer.make({ topic: free, subscription: "s" }))
       const logs = yield* use(Producer.make({ topic: limited, dedicatedConnection: true, sendTimeout: "2 seconds" }))
-      // One batch is many times the limit. The broker stores it, and then stops reading the connection.
+      // One batch far exceeds the rate limit. The broker stores it, and then stops reading the connection.
       const flood = logs.sendAll(Array.from({ length: 1000 }, String))
       const stopped = yield* Effect.flip(Effect.forever(flood))
       assert.strictEqual(stopped.reason._tag, "TimeoutError")
       yield* Effect.timeout(orders.send("order"), "10 seconds")
       assert.strictEqual((yield* billing.receive).value, "order")
-      // The client goes first, because the limited producer would wait for the broker to confirm its close.
+      // Close the client first, because the limited producer would wait for the broker to confirm its close.
       yield* Scope.close(clientScope, Exit.void)
     }))
 
-  it.live("a topic that is terminated under a producer: pending and later sends fail within two seconds", () =>
+  it.live("terminating a topic fails its producer's next send within two seconds, and fails new producers", () =>
     Effect.gen(function*() {
       const name = fresh("b13")
       const mine = yield* client()
@@ -91,7 +90,7 @@ describe.skipIf("missing" in given)("sessions with a real Pulsar", () => {
       assert.strictEqual(again.reason._tag, "TopicTerminatedError")
     }))
 
-  it.live("a topic that has moved to another cluster is made there, by any host of its URL", () =>
+  it.live("producers and consumers of a migrated topic connect to the new cluster, through any host of its URL", () =>
     Effect.gen(function*() {
       const namespace = `public/s056-${process.hrtime.bigint()}`
       const green = yield* TestBroker.make({ namespaces: [namespace] })
@@ -111,7 +110,7 @@ describe.skipIf("missing" in given)("sessions with a real Pulsar", () => {
       yield* Effect.promise(() => ask.deleteNamespace(namespace, true))
     }))
 
-  it.live("dead hosts in the service URL are passed over, for a topic of many partitions too", () =>
+  it.live("dead hosts in the service URL are skipped when creating a producer on 8 partitions", () =>
     Effect.gen(function*() {
       const name = fresh("b15")
       yield* Effect.promise(() => ask.createPartitionedTopic(name, 8))
@@ -125,7 +124,7 @@ describe.skipIf("missing" in given)("sessions with a real Pulsar", () => {
       yield* Effect.promise(() => ask.deleteTopic(name, true))
     }))
 
-  it.live("fifty creates that are interrupted at any moment leave no producer on the broker", () =>
+  it.live("50 Producer.make calls that are interrupted at various times leave no producer on the broker", () =>
     Effect.gen(function*() {
       const name = fresh("b11")
       const mine = yield* client()
@@ -143,7 +142,7 @@ describe.skipIf("missing" in given)("sessions with a real Pulsar", () => {
       assert.deepStrictEqual(stats.publishers.map(({ producerName }) => producerName), [keeper.name])
     }))
 
-  it.live("partitions that are added to a topic in use: written to and read, from their beginning", () =>
+  it.live("partitions added to a topic in use are written to, and read from their beginning", () =>
     Effect.gen(function*() {
       const name = fresh("b21")
       yield* Effect.promise(() => ask.createPartitionedTopic(name, 2))

@@ -1,6 +1,6 @@
 /**
- * The supervisor alone, with sessions that a test makes up: what it does when they can't be opened, are lost, handed
- * over, or not wanted any more.
+ * The supervisor alone, with fake sessions: what it does when a session can't be opened, is lost, is reassigned, or is
+ * closed.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Clock, Deferred, Duration, Effect, Exit, Fiber, Scope } from "effect"
@@ -20,7 +20,9 @@ const target = (host: string): Target => ({ address: { host, port: 6650 }, proxy
 const error = (reason: PulsarError.Reason): PulsarError.PulsarError => PulsarError.make("test", reason)
 const notReady = error(new PulsarError.ServiceNotReadyError({ message: "not ready" }))
 
-/** A session whose openings and endings the test decides; `log` says what happened when. */
+/**
+ * Runs a supervisor on a fake session whose opens and losses the test controls. `log` records each step with its time.
+ */
 const rig = Effect.fnUntraced(function*(
   open: (attempt: number) => Effect.Effect<void, PulsarError.PulsarError> = () => Effect.void,
   options: { readonly createTimeout?: Duration.Input } = {}
@@ -64,7 +66,7 @@ const rig = Effect.fnUntraced(function*(
             return {} as Connection
           })
       },
-      // Not random, nearly: 80 to 120 ms, 160 to 240, ...
+      // With jitter the delays are 80 to 120 ms, 160 to 240 ms, and so on.
       backoff: { initialMillis: 100, maxMillis: 10_000 },
       deadline: yield* Supervisor.deadlineIn(Duration.fromInputUnsafe(options.createTimeout ?? "30 seconds")),
       operationTimeout: Duration.seconds(30),
@@ -87,7 +89,7 @@ const rig = Effect.fnUntraced(function*(
     states,
     end: (error?: PulsarError.PulsarError) =>
       Effect.andThen(Effect.sync(() => Deferred.doneUnsafe(ended, Effect.succeed(error))), settle),
-    /** The log without its times. */
+    /** The log entries without their timestamps. */
     events: () => log.map((line) => line.replace(/^\d+ /, "")),
     run,
     scope,
@@ -101,7 +103,7 @@ const rig = Effect.fnUntraced(function*(
 })
 
 describe("Supervisor", () => {
-  it.effect("opens, waits, and opens again after a pause with a lookup", () =>
+  it.effect("the supervisor reopens a lost session after a backoff and a lookup", () =>
     Effect.gen(function*() {
       const it = yield* rig()
       yield* it.run
@@ -114,7 +116,7 @@ describe("Supervisor", () => {
       assert.deepStrictEqual(it.events().slice(2), ["lookup service", "get owner"])
     }))
 
-  it.effect("goes to an assigned broker at once and without a lookup", () =>
+  it.effect("the supervisor connects to an assigned broker at once, without a lookup", () =>
     Effect.gen(function*() {
       const it = yield* rig()
       yield* it.run
@@ -122,7 +124,7 @@ describe("Supervisor", () => {
       assert.deepStrictEqual(it.events().slice(2), ["get b"])
     }))
 
-  it.effect("when that fails, the next try is a lookup", () =>
+  it.effect("the supervisor does a lookup after opening on an assigned broker has failed", () =>
     Effect.gen(function*() {
       const it = yield* rig((attempt) => attempt === 1 ? Effect.fail(notReady) : Effect.void)
       yield* it.run
@@ -131,7 +133,7 @@ describe("Supervisor", () => {
       assert.deepStrictEqual(it.events().slice(2), ["get b", "lookup service", "get owner"])
     }))
 
-  it.effect("pauses when it is handed to and fro, and not after a session that lasted", () =>
+  it.effect("the supervisor backs off on repeated reassignments, but not after a session that stayed open", () =>
     Effect.gen(function*() {
       const it = yield* rig()
       yield* it.run
@@ -143,7 +145,7 @@ describe("Supervisor", () => {
       assert.strictEqual(it.attempts(), 4)
     }))
 
-  it.effect("a topic that moved is looked up where it moved to, from then on", () =>
+  it.effect("after a migration the supervisor sends all lookups to the new cluster", () =>
     Effect.gen(function*() {
       const it = yield* rig()
       yield* it.run
@@ -155,7 +157,7 @@ describe("Supervisor", () => {
       assert.deepStrictEqual(it.events().slice(4), ["lookup green", "get owner"])
     }))
 
-  it.effect("sessions that end as soon as they are open are opened with growing pauses", () =>
+  it.effect("the supervisor backs off further when each session is lost right after opening", () =>
     Effect.gen(function*() {
       const it = yield* rig()
       yield* it.run
@@ -163,11 +165,11 @@ describe("Supervisor", () => {
         yield* it.lose()
         yield* TestClock.adjust(10)
       }
-      // 100, 200, ... ms within ten seconds.
+      // Delays of 100, 200, 400 ms and so on allow at most nine attempts in ten seconds.
       assert.isAtMost(it.attempts(), 9)
     }))
 
-  it.effect("a create is tried until its timeout, the last time at its end", () =>
+  it.effect("the supervisor retries a first open until the deadline, with a last attempt at the deadline", () =>
     Effect.gen(function*() {
       const it = yield* rig(() => Effect.fail(notReady), { createTimeout: "1 second" })
       const fiber = yield* start(Effect.flip(it.run))
@@ -181,7 +183,7 @@ describe("Supervisor", () => {
       assert.strictEqual(it.attempts(), before + 1)
     }))
 
-  it.effect("what can't pass ends it, once", () =>
+  it.effect("a permanent error on a reconnect fails the session once, without further attempts", () =>
     Effect.gen(function*() {
       const terminated = error(new PulsarError.TopicTerminatedError({ message: "over" }))
       const it = yield* rig((attempt) => attempt === 0 ? Effect.void : Effect.fail(terminated))
@@ -194,7 +196,7 @@ describe("Supervisor", () => {
   for (
     const [how, end] of [["dies", Effect.die(new Error("a bug"))], ["interrupts itself", Effect.interrupt]] as const
   ) {
-    it.effect(`an opening that ${how} is tried again, and in the end is a typed failure`, () =>
+    it.effect(`a session open that ${how} is retried, and finally fails with a ConnectionError`, () =>
       Effect.gen(function*() {
         const ending = yield* rig(() => end, { createTimeout: "1 second" })
         const fiber = yield* start(Effect.exit(ending.run))
@@ -210,7 +212,7 @@ describe("Supervisor", () => {
       }))
   }
 
-  it.effect("a maker that goes away stops it, though the scope lives on", () =>
+  it.effect("interrupting the caller stops the supervisor's first open, although the scope stays open", () =>
     Effect.gen(function*() {
       let undone = 0
       const it = yield* rig(() => Effect.onInterrupt(Effect.never, () => Effect.sync(() => undone++)))
@@ -222,7 +224,7 @@ describe("Supervisor", () => {
       assert.strictEqual(it.attempts(), 1)
     }))
 
-  it.effect("closing the scope stops it in any state", () =>
+  it.effect("closing the scope stops the supervisor while the session is open, backing off or opening", () =>
     Effect.gen(function*() {
       for (const state of ["open", "pause", "opening"]) {
         const it = yield* rig((attempt) => state === "opening" && attempt === 1 ? Effect.never : Effect.void)

@@ -1,6 +1,6 @@
 /**
- * TLS on a loopback socket: the broker's certificate is checked, its name too, and what is wrong is said in one line.
- * The certificates are made by openssl, once for the file.
+ * TLS on a loopback socket: the broker's certificate and name are verified, and each error is one line. openssl creates
+ * the certificates once for this file.
  */
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
@@ -58,7 +58,7 @@ const clientOf = (serviceUrl: string, options: Partial<PulsarClient.Options>) =>
     ...options
   }).pipe(Effect.provide(NodeTransport.layer))
 
-/** What a create ends with. */
+/** Creates a client and a producer, and returns the Exit of that attempt. */
 const attempt = (serviceUrl: string, options: Partial<PulsarClient.Options>) =>
   Effect.scoped(Effect.flatMap(clientOf(serviceUrl, options), (client) => Effect.exit(producer(client))))
 
@@ -75,7 +75,7 @@ const refused = (
   }).pipe(Effect.orDie)
 
 describe.skipIf(noOpenssl)("TLS", () => {
-  it.live("with the right authority, everything goes over TLS, also to the broker that a lookup names", () =>
+  it.live("with a trusted CA, a producer sends over TLS, also to the broker that the lookup names", () =>
     Effect.gen(function*() {
       const broker = yield* tlsBroker()
       const client = yield* clientOf(broker.tlsServiceUrl!, { tls: { ca: text.ca } })
@@ -85,14 +85,14 @@ describe.skipIf(noOpenssl)("TLS", () => {
       assert.strictEqual(broker.connectionCount, 1)
     }))
 
-  it.live("the authority may be one of several", () =>
+  it.live("tls.ca may list several authorities", () =>
     Effect.gen(function*() {
       const broker = yield* tlsBroker()
       const client = yield* clientOf(broker.tlsServiceUrl!, { tls: { ca: [text.otherCa, text.ca] } })
       yield* producer(client)
     }))
 
-  it.live("a certificate of an unknown authority is refused at once, typed and in one line", () =>
+  it.live("a broker certificate from an unknown CA fails at once with a one-line CertificateError", () =>
     Effect.gen(function*() {
       const broker = yield* tlsBroker()
       for (const tls of [{ ca: text.otherCa }, undefined]) {
@@ -110,7 +110,7 @@ describe.skipIf(noOpenssl)("TLS", () => {
       assert.strictEqual(broker.commands.length, 0)
     }))
 
-  it.live("a certificate for another name is refused, with both names in the error", () =>
+  it.live("a broker certificate for another name fails with a CertificateError that has the expected name", () =>
     Effect.gen(function*() {
       const broker = yield* tlsBroker()
       const error = yield* refused(broker.tlsServiceUrl!, { tls: { ca: text.ca, serverName: "broker.example" } })
@@ -120,33 +120,34 @@ describe.skipIf(noOpenssl)("TLS", () => {
       assert.strictEqual(broker.commands.length, 0)
     }))
 
-  it.live("serverName is checked instead of the name that was dialled", () =>
+  it.live("tls.serverName is verified in place of the host name in the URL", () =>
     Effect.gen(function*() {
       const broker = yield* tlsBroker()
       const client = yield* clientOf(broker.tlsServiceUrl!, { tls: { ca: text.ca, serverName: "localhost" } })
       yield* producer(client)
     }))
 
-  it.live("only allowInsecure turns the check off", () =>
+  it.live("tls.allowInsecure accepts a certificate from an unknown CA", () =>
     Effect.gen(function*() {
       const broker = yield* tlsBroker()
       const client = yield* clientOf(broker.tlsServiceUrl!, { tls: { allowInsecure: true } })
       yield* producer(client)
     }))
 
-  it.live("a broker that asks for a certificate gets the client's", () =>
+  it.live("the client presents tls.cert to a broker that requires a client certificate", () =>
     Effect.gen(function*() {
       const broker = yield* tlsBroker({ clientCa: text.ca })
       const tls: TlsOptions = { ca: text.ca, cert: text.clientCert, key: Redacted.make(text.clientKey) }
       const client = yield* clientOf(broker.tlsServiceUrl!, { tls })
       const sender = yield* producer(client)
       yield* sender.send("known")
-      // With TLS 1.3 the client hears of it after it thinks it is connected; the reset may come before the alert.
+      // With TLS 1.3 the rejection arrives after the client considers itself connected, and the reset may precede the
+      // alert.
       const error = yield* refused(broker.tlsServiceUrl!, { tls: { ca: text.ca } })
       assert.include(["CertificateError", "ConnectionError"], error.reason._tag)
     }))
 
-  it.live("a reconnect in the middle of a rotation, with half a certificate or the key of another, is not the end", () =>
+  it.live("a reconnect retries when a rotation leaves a truncated certificate or a mismatched key", () =>
     Effect.gen(function*() {
       const broker = yield* tlsBroker({ clientCa: text.ca })
       const asked: Array<string> = []
@@ -163,7 +164,7 @@ describe.skipIf(noOpenssl)("TLS", () => {
       assert.deepStrictEqual(asked, ["good", "bad", "bad", "good"])
     }))
 
-  it.live("certificates and keys are read in every form that they are saved in, as texts and as files", () =>
+  it.live("TLS certificates and keys are read in any file encoding, as text and through tlsFiles", () =>
     Effect.gen(function*() {
       const broker = yield* tlsBroker({ clientCa: text.ca })
       const [cas, certs, keys] = [text.ca, text.clientCert, text.clientKey].map(pemForms)
@@ -182,14 +183,14 @@ describe.skipIf(noOpenssl)("TLS", () => {
       assert.strictEqual(broker.commands.filter(({ type }) => type === "PRODUCER").length, cas.length * 2 + 1)
     }).pipe(Effect.provide(NodeFileSystem.layer)))
 
-  it.live("an authority that is commented out is not trusted", () =>
+  it.live("a CA certificate that is commented out in tls.ca is not trusted", () =>
     Effect.gen(function*() {
       const broker = yield* tlsBroker()
       const error = yield* refused(broker.tlsServiceUrl!, { tls: { ca: text.otherCa + text.ca.replace(/^/gm, "# ") } })
       assert.strictEqual(error.reason._tag, "CertificateError")
     }))
 
-  it.live("certificates and keys that can't be read are an InvalidConfigError that names the option", () =>
+  it.live("an unreadable TLS certificate or key is an InvalidConfigError that names the option", () =>
     Effect.gen(function*() {
       const broker = yield* tlsBroker()
       const withKey = (key: string | Buffer) => ({ cert: text.clientCert, key: Redacted.make(String(key)) })
@@ -222,8 +223,8 @@ describe.skipIf(noOpenssl)("TLS", () => {
     }))
 })
 
-describe.skipIf(noOpenssl)("what a TLS server sees", () => {
-  /** A server that takes one protocol version only, and notes what it was asked for. */
+describe.skipIf(noOpenssl)("the client's TLS handshake", () => {
+  /** Starts a TLS server that accepts one protocol version, and records each client's version and SNI name. */
   const serverOf = (version: SecureVersion) =>
     Effect.acquireRelease(
       Effect.callback<{ readonly port: number; readonly seen: Array<string>; readonly stop: () => void }>((resume) => {
@@ -247,7 +248,7 @@ describe.skipIf(noOpenssl)("what a TLS server sees", () => {
     )
 
   it.live.each(["TLSv1.2", "TLSv1.3"] as const)(
-    "%s, and the name that was dialled as SNI; none for an address",
+    "the client connects with %s, and sends a host name as SNI, but no IP address",
     (version) =>
       Effect.gen(function*() {
         const { port, seen } = yield* serverOf(version)
@@ -260,7 +261,7 @@ describe.skipIf(noOpenssl)("what a TLS server sees", () => {
       })
   )
 
-  it.live("a name by which the certificate doesn't know the server is refused; with allowInsecure it is taken", () =>
+  it.live("a serverName that the certificate lacks is rejected, unless allowInsecure is set", () =>
     Effect.gen(function*() {
       const { port, seen } = yield* serverOf("TLSv1.3")
       const tls = { ca: text.ca, serverName: "other.example" }
@@ -270,7 +271,7 @@ describe.skipIf(noOpenssl)("what a TLS server sees", () => {
       assert.isTrue(seen.some((it) => it === "TLSv1.3 other.example"))
     }))
 
-  it.live("tls as an Effect is asked at every connection: the next one uses the new certificates", () =>
+  it.live("a tls Effect runs for every connection, so the next connection uses renewed certificates", () =>
     Effect.gen(function*() {
       const broker = yield* tlsBroker()
       const given = [text.otherCa, text.ca]
@@ -288,7 +289,7 @@ describe.skipIf(noOpenssl)("what a TLS server sees", () => {
 })
 
 describe.skipIf(noOpenssl)("the wrong port", () => {
-  it.live("TLS to a port that speaks plain Pulsar ends typed, and the broker lives", () =>
+  it.live("pulsar+ssl:// to a plain port fails with a ConnectionError that suggests pulsar://", () =>
     Effect.gen(function*() {
       const broker = yield* tlsBroker()
       const error = yield* refused(`pulsar+ssl://127.0.0.1:${broker.port}`, { tls: { ca: text.ca } })
@@ -298,7 +299,7 @@ describe.skipIf(noOpenssl)("the wrong port", () => {
       yield* producer(client)
     }))
 
-  it.live("plain Pulsar to a port that speaks TLS ends typed", () =>
+  it.live("pulsar:// to a TLS port fails with a ConnectionError that suggests pulsar+ssl://", () =>
     Effect.gen(function*() {
       const broker = yield* tlsBroker()
       const error = yield* refused(broker.tlsServiceUrl!.replace("pulsar+ssl", "pulsar"), {})
@@ -325,7 +326,7 @@ describe("the wrong server", () => {
       ({ stop }) => Effect.sync(stop)
     )
 
-  it.live("an HTTP server's answer is a ProtocolError of one line that says so, at once", () =>
+  it.live("a service URL that points to an HTTP server fails at once with a ProtocolError that says so", () =>
     Effect.gen(function*() {
       const { port } = yield* serving("HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\n")
       const error = yield* refused(`pulsar://127.0.0.1:${port}`, { operationTimeout: Duration.infinity })
@@ -333,7 +334,7 @@ describe("the wrong server", () => {
       assert.include(error.message, `127.0.0.1:${port} speaks HTTP; the service URL needs the port for clients, 6650`)
     }))
 
-  it.live("a server that hangs up is a ConnectionError, and so is a port where nobody listens", () =>
+  it.live("a server that closes the socket, or a port without a listener, gives a ConnectionError", () =>
     Effect.gen(function*() {
       const { port } = yield* serving(undefined)
       assert.strictEqual((yield* refused(`pulsar://127.0.0.1:${port}`, {})).reason._tag, "ConnectionError")
@@ -345,7 +346,7 @@ describe("the wrong server", () => {
       assert.include(error.message, "ECONNREFUSED")
     }))
 
-  it.live("dead hosts of the service URL are passed over, in any order", () =>
+  it.live("dead hosts in the service URL are skipped, in any position", () =>
     Effect.gen(function*() {
       const broker = yield* TestBroker.make()
       broker.createPartitionedTopic("t", 20)

@@ -22,7 +22,7 @@ const all = { concurrency: "unbounded" } as const
 const texts = (count: number) => Array.from({ length: count }, (_, i) => `my-message-${i}`)
 
 describe("Producer: batches", () => {
-  it.effect("600 bytes a batch make two entries of fifty messages", () =>
+  it.effect("batching.maxBytes of 600 splits 50 messages into two entries", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       const it = yield* producer({ topic: textTopic, batching: { maxBytes: 600, maxDelay: "5 seconds" } })
@@ -36,7 +36,7 @@ describe("Producer: batches", () => {
       )
     }))
 
-  it.effect("a large message in the middle keeps its place", () =>
+  it.effect("a message above batching.maxBytes gets its own entry, in send order", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       const it = yield* producer({ topic: bytesTopic, batching: { maxMessages: 25, maxDelay: "5 seconds" } })
@@ -47,7 +47,7 @@ describe("Producer: batches", () => {
       assert.deepStrictEqual(broker.entries(topic).map(({ messages }) => messages), [25, 1, 25])
     }))
 
-  it.effect("a batch has one range of ids, all above those before it; an older id goes alone", () =>
+  it.effect("a batch has rising sequence ids, and a message with a lower id gets its own entry", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       const it = yield* producer({ topic: textTopic, batching: { maxDelay: 0 } })
@@ -62,7 +62,7 @@ describe("Producer: batches", () => {
       assert.strictEqual(yield* it.lastSequenceId, 203)
     }))
 
-  it.effect("a batch of one is a plain message", () =>
+  it.effect("a batch of one message is sent as an unbatched message", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       const it = yield* producer({ topic: textTopic, batching: { maxDelay: 0 } })
@@ -71,7 +71,7 @@ describe("Producer: batches", () => {
       assert.isFalse(Object.hasOwn(sends(broker)[0].metadata!, "numMessagesInBatch"))
     }))
 
-  it.effect("a delayed message goes alone and takes along what was before it", () =>
+  it.effect("a message with deliverAfter isn't batched, and flushes the batch before it", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       const it = yield* producer({ topic: textTopic, batching: { maxDelay: "10 seconds" }, compression: "zlib" })
@@ -88,7 +88,7 @@ describe("Producer: batches", () => {
       ])
     }))
 
-  it.effect("what is compressed says how large it was: a message alone, a batch, each chunk", () =>
+  it.effect("compressed single messages, batches and chunks all carry their uncompressed size", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       const options = { topic: bytesTopic, compression: "zlib", maxMessageSize: 2000 } as const
@@ -109,7 +109,7 @@ describe("Producer: batches", () => {
 })
 
 describe("Producer: order", () => {
-  it.effect("what a codec throws for travels as it is, and nobody waits for ever", () =>
+  it.effect("a batch is sent uncompressed if the compressor throws", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       const it = yield* producer({ topic: textTopic, batching: { maxDelay: 0 }, compression: "zlib" })
@@ -125,7 +125,7 @@ describe("Producer: order", () => {
       assert.deepStrictEqual(broker.entries(topic).map(({ metadata }) => metadata.compression), [0, 2])
     }))
 
-  it.live("what is sent around a slow compression stays in order, interrupts included", () =>
+  it.live("sends stay in order around a slow compression, also when one is interrupted", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       const it = yield* producer({ topic: bytesTopic, sending: "chunk", compression: "zlib" })
@@ -149,7 +149,7 @@ describe("Producer: order", () => {
 })
 
 describe("Producer: names and deduplication", () => {
-  it.effect("a name is taken once a topic, until it is given back", () =>
+  it.effect("a producer name is unique per topic, and is free again after its producer closes", () =>
     Effect.gen(function*() {
       const { producer } = yield* start()
       const scope = yield* Scope.make()
@@ -162,7 +162,7 @@ describe("Producer: names and deduplication", () => {
       yield* producer({ topic: textTopic, name: "n" })
     }))
 
-  it.effect("a producer of the same name goes on after its last id", () =>
+  it.effect("a new producer with the same name continues after the broker's last sequence id", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start({ broker: { deduplication: true } })
       for (const round of [0, 1]) {
@@ -178,10 +178,10 @@ describe("Producer: names and deduplication", () => {
       assert.strictEqual(broker.entries(topic).length, 20)
     }))
 
-  it.effect("after ids that are larger than a number can count, every message would be taken for old", () =>
+  it.effect("Producer.make fails if the name's last sequence id exceeds Number.MAX_SAFE_INTEGER", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start({ broker: { deduplication: true } })
-      // Other clients' programs take nanoseconds, say.
+      // Programs on other clients may use nanosecond timestamps as sequence ids.
       broker.publishRaw(topic, { producerName: "n", sequenceId: Uint64.fromBigInt(1_700_000_000_000_000_000n) }, "x")
       broker.unload(topic)
       const error = yield* Effect.flip(producer({ topic: textTopic, name: "n" }))
@@ -192,7 +192,7 @@ describe("Producer: names and deduplication", () => {
       assert.deepStrictEqual(broker.stats(topic).publishers.map(({ producerName }) => producerName), ["other"])
     }))
 
-  it.effect("what the broker has already is told apart", () =>
+  it.effect("a send with an already stored sequence id returns Deduplicated, also when it is chunked", () =>
     Effect.gen(function*() {
       const { broker, client, producer } = yield* start({ broker: { deduplication: true } })
       const it = yield* producer({ topic: bytesTopic, name: "n", sending: "chunk", maxMessageSize: 100 })
@@ -210,7 +210,7 @@ describe("Producer: names and deduplication", () => {
       assert.strictEqual(yield* it.pendingMessages, 0)
     }))
 
-  it.effect("sent again after the receipts were lost: chunks that are stored once more don't hide what is there", () =>
+  it.effect("a chunked message that is resent after lost receipts returns Deduplicated, although some chunks are stored again", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start({ broker: { deduplication: true } })
       const last = Effect.scoped(Effect.gen(function*() {
@@ -244,7 +244,7 @@ describe("Producer: names and deduplication", () => {
     })
 
   for (const byKey of [false, true]) {
-    it.effect(`old ids among new ones take nothing along, batches by key: ${byKey}`, () =>
+    it.effect(`duplicate sequence ids in a sendAll don't cause new messages to be dropped, with batching.byKey ${byKey}`, () =>
       Effect.gen(function*() {
         const { broker, producer } = yield* start({ broker: { deduplication: true } })
         const make = (initialSequenceId?: number) =>
@@ -254,19 +254,19 @@ describe("Producer: names and deduplication", () => {
           yield* it.sendAll(...own([2, 3, 5]))
           assert.deepStrictEqual(outcomes(yield* it.sendAll(...own([2, 4, 6, 7]))), [false, false, true, true])
         }))
-        // A source that is read again from a little before the last one that is stored.
+        // Replay a source from shortly before its last stored message.
         yield* Effect.scoped(Effect.gen(function*() {
           const it = yield* make()
           assert.deepStrictEqual(outcomes(yield* it.sendAll(...own([6, 7, 8, 9]))), [false, false, true, true])
         }))
-        // The same with ids that the producer gives.
+        // Replay with sequence ids that the producer assigns.
         const it = yield* make(7)
         assert.deepStrictEqual(outcomes(yield* it.sendAll(texts(4))), [false, false, true, true])
         assert.deepStrictEqual(idsOf(broker), [2, 3, 5, 6, 7, 8, 9, 10, 11])
       }))
   }
 
-  it.effect("ids are given in the order of the sends", () =>
+  it.effect("concurrent sends get rising sequence ids, so deduplication drops none", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start({ broker: { deduplication: true } })
       const it = yield* producer({ topic: textTopic, name: "n", batching: { maxDelay: 0, maxMessages: 7 } })
@@ -276,7 +276,7 @@ describe("Producer: names and deduplication", () => {
 })
 
 describe("Producer: partitions", () => {
-  it.effect("a routing function that throws or names no partition fails that send alone", () =>
+  it.effect("a routing function that throws or returns an invalid partition fails only that send", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       broker.createPartitionedTopic(topic, 3)
@@ -294,7 +294,7 @@ describe("Producer: partitions", () => {
       assert.strictEqual(broker.entries(`${topic}-partition-0`).length, 5)
     }))
 
-  it.effect("chunks of a message stay on a partition, keys too; flush covers all partitions", () =>
+  it.effect("all chunks of a message and all messages of a key go to one partition, and flush waits for all partitions", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       broker.createPartitionedTopic(topic, 4)

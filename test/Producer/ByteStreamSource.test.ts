@@ -1,6 +1,6 @@
 /**
- * The feed between a stream and the chunks cut from it: whatever the pieces that come and the cuts that are made, the
- * bytes come out as they went in, and no more are held than were wanted.
+ * The buffer between a stream and its chunks. For any piece and chunk sizes, the bytes come out unchanged, and no more
+ * are buffered than were requested.
  */
 import { assert, describe, it } from "@effect/vitest"
 import * as Schema from "effect/Schema"
@@ -10,11 +10,11 @@ import { noise } from "../support/producing.ts"
 const size = Schema.Int.check(Schema.isBetween({ minimum: 1, maximum: 60 }))
 
 describe("ByteStreamSource", () => {
-  it.prop("any pieces in, any cuts out, put back now and then", {
+  it.prop("ByteStreamSource preserves the bytes for any piece and chunk sizes, also after putBack", {
     length: Schema.Int.check(Schema.isBetween({ minimum: 0, maximum: 300 })),
     pieces: Schema.Array(size).check(Schema.isMinLength(1)),
     cuts: Schema.Array(size).check(Schema.isMinLength(1)),
-    /** After so many chunks everything is put back, and cut to other sizes. */
+    /** After this many chunks, all bytes are put back and split into other sizes. */
     restartAfter: Schema.Int.check(Schema.isBetween({ minimum: 0, maximum: 6 }))
   }, ({ cuts, length, pieces, restartAfter }) => {
     const bytes = noise(length)
@@ -22,7 +22,7 @@ describe("ByteStreamSource", () => {
     let given = 0
     const give = () => {
       while (source.isWanted && given < length) {
-        // The buffer is used again, as some streams do.
+        // Overwrite each piece after the push, as a stream that reuses its buffer does.
         const piece = new Uint8Array(bytes.subarray(given, given + pieces[given % pieces.length]))
         const count = source.push(piece)
         piece.fill(0)
@@ -58,7 +58,7 @@ describe("ByteStreamSource", () => {
     assert.strictEqual(source.size, 0)
   }, { arbitrary: { runs: 500 } })
 
-  it("the last bytes are not given out before the stream has ended", () => {
+  it("ByteStreamSource withholds the last chunk until the stream has ended", () => {
     const source = new ByteStreamSource(10)
     assert.isFalse(source.isWanted)
     source.want(6)
@@ -74,7 +74,7 @@ describe("ByteStreamSource", () => {
     assert.isTrue(source.has(4))
   })
 
-  it("nothing is a message, too, when its stream has ended", () => {
+  it("ByteStreamSource yields an empty message once an empty stream has ended", () => {
     const source = new ByteStreamSource(0)
     source.want(0)
     assert.isTrue(source.isWanted)

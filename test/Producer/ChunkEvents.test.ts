@@ -1,5 +1,5 @@
 /**
- * Chunked sends: what telemetry says, large messages by every codec, brokers of old.
+ * Chunked sends: telemetry events, every compression type, and broker faults.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Exit, Fiber, Scope } from "effect"
@@ -15,7 +15,7 @@ import { bytesTopic, filled, noise, sends, start } from "../support/producing.ts
 const topic = bytesTopic.name
 
 describe("Producer: chunked sends", () => {
-  it.effect("one start, one event a chunk, one completion; none of a failure", () =>
+  it.effect("a chunked send emits a start event, one event per chunk, and a completion only if it succeeds", () =>
     Effect.gen(function*() {
       const events: Array<TelemetryEvent> = []
       const { broker, producer } = yield* start()
@@ -42,7 +42,7 @@ describe("Producer: chunked sends", () => {
       assert.strictEqual(events.length, 5)
     }))
 
-  it.effect("large messages by every codec", () =>
+  it.effect("a chunked message decompresses to its original with every compression type", () =>
     Effect.gen(function*() {
       for (const compression of ["none", "lz4", "zlib", "zstd", "snappy"] as const) {
         const { broker, producer } = yield* start({ broker: { maxMessageSize: 100_000 } })
@@ -64,7 +64,7 @@ describe("Producer: chunked sends", () => {
       }
     }))
 
-  it.effect("a broker that takes chunks of a new message for duplicates fails the send, and nothing stays held", () =>
+  it.effect("a send fails and frees its memory if the broker deduplicates the chunks of a new message", () =>
     Effect.gen(function*() {
       const { broker, client, producer } = yield* start()
       const it = yield* producer({ topic: bytesTopic, sending: "chunk", maxMessageSize: 10 })
@@ -87,10 +87,10 @@ describe("Producer: chunked sends", () => {
       assert.strictEqual(yield* it.pendingMessages, 0)
     }))
 
-  it.effect("a broker that is gone times out a chunked send; afterwards sends work", () =>
+  it.effect("a chunked send times out while the broker is down, and later sends work", () =>
     Effect.gen(function*() {
       const { broker, client, producer } = yield* start({
-        // Jitter must not decide whether the next attempt comes before the timeout.
+        // Keep the backoff short, so that jitter can't push the reconnect past the send timeout.
         client: { memoryLimit: 100, backoff: { initial: "100 millis", max: "500 millis" } }
       })
       const it = yield* producer({ topic: bytesTopic, sending: "chunk", maxMessageSize: 18, sendTimeout: "3 seconds" })
@@ -105,7 +105,7 @@ describe("Producer: chunked sends", () => {
       yield* Fiber.join(sending)
     }))
 
-  it.effect("the producer can be closed from what follows a send, in the middle of a chunked one", () =>
+  it.effect("a producer can be closed right after one send's receipt while a chunked send is in progress", () =>
     Effect.gen(function*() {
       const { broker, client, producer } = yield* start()
       const scope = yield* Scope.make()

@@ -1,5 +1,5 @@
 /**
- * The order and the bytes of frames, where a shortcut of the send pipeline could change them.
+ * The order and the bytes of frames, where a fast path of the send pipeline could change them.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Fiber } from "effect"
@@ -13,7 +13,7 @@ import { receive, settle } from "../support/consuming.ts"
 const topic = Topic.make("t", { codec: Codec.bytes })
 
 describe("the send pipeline", () => {
-  it.live("keeps a small send after a large one that is still being compressed", () =>
+  it.live("a small send stays after a large one that is still being compressed", () =>
     Effect.gen(function*() {
       const consumer = yield* Consumer.make({ topic, subscription: "s" })
       const producer = yield* Producer.make({ topic, compression: "zstd" })
@@ -21,7 +21,7 @@ describe("the send pipeline", () => {
       assert.deepStrictEqual((yield* receive(consumer, 2)).map(({ value }) => value.length), [6_000_000, 1])
     }).pipe(Effect.provide(TestBroker.layer())))
 
-  it.effect("never reuses the buffer of a resent batch, which a socket may still hold", () =>
+  it.effect("the buffer of a resent batch is never reused, because a socket may still hold it", () =>
     Effect.gen(function*() {
       const broker = yield* TestBroker.make({ transport: "memory" })
       const written: Array<Uint8Array> = []

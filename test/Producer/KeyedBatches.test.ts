@@ -1,6 +1,6 @@
 /**
- * Batches by key: which messages share an entry, in what order the entries go, and that a broker that deduplicates
- * takes none of them for old.
+ * Key-based batching: which messages share an entry, the order of the entries, and that deduplication drops none of
+ * them.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Exit, Fiber, Scope } from "effect"
@@ -17,70 +17,75 @@ const topic = textTopic.name
 const texts = (count: number) => Array.from({ length: count }, (_, i) => `${i}`)
 
 describe("KeyedBatches", () => {
-  it.prop("one key a batch, each key's messages in order, sent by rising last ids, within the limits", {
-    messages: Schema.Array(Schema.Struct({
-      key: Schema.Literals(["a", "b", "c", "none"]),
-      ordering: Schema.Boolean,
-      size: Schema.Int.check(Schema.isBetween({ minimum: 0, maximum: 300 }))
-    })).check(Schema.isMinLength(5)),
-    maxMessages: Schema.Int.check(Schema.isBetween({ minimum: 1, maximum: 8 })),
-    maxBytes: Schema.Int.check(Schema.isBetween({ minimum: 1, maximum: 900 }))
-  }, ({ maxBytes, maxMessages, messages }) => {
-    const items = messages.map(({ key, ordering, size }) => ({
-      payload: filled(size),
-      alone: undefined,
-      fields: key === "none" ? undefined : {
-        partitionKey: ordering ? "same" : key,
-        partitionKeyB64Encoded: false,
-        orderingKey: ordering ? Buffer.from(key) : undefined,
-        properties: undefined,
-        eventTime: undefined,
-        deliverAtTime: undefined,
-        sequenceId: undefined,
-        replicateTo: undefined
-      }
-    }))
-    const nameOf = (index: number) =>
-      `${messages[index].key}${messages[index].ordering && messages[index].key !== "none"}`
-    const group = new CallGroup(items.length, 0, () => {})
-    group.items = items
-    const batches = new KeyedBatches({ maxMessages, maxBytes })
-    const seen = new Map<string, number>()
-    let taken = 0
-    let last = -1
-    const take = () => {
-      const all = batches.takeAll()
-      assert.isAtMost(all.reduce((sum, { count }) => sum + count, 0), maxMessages)
-      for (const batch of all) {
-        assert.isAbove(batch.lastSequenceId, last)
-        last = batch.lastSequenceId
-        const indices = batch.ranges.flatMap(({ count, start }) => Array.from({ length: count }, (_, i) => start + i))
-        assert.strictEqual(new Set(indices.map(nameOf)).size, 1)
-        for (const index of indices) {
-          assert.isAbove(index, seen.get(nameOf(index)) ?? -1)
-          seen.set(nameOf(index), index)
+  it.prop(
+    "key-based batches hold one key each, keep each key's order, go out by rising last sequence id, and keep to the limits",
+    {
+      messages: Schema.Array(Schema.Struct({
+        key: Schema.Literals(["a", "b", "c", "none"]),
+        ordering: Schema.Boolean,
+        size: Schema.Int.check(Schema.isBetween({ minimum: 0, maximum: 300 }))
+      })).check(Schema.isMinLength(5)),
+      maxMessages: Schema.Int.check(Schema.isBetween({ minimum: 1, maximum: 8 })),
+      maxBytes: Schema.Int.check(Schema.isBetween({ minimum: 1, maximum: 900 }))
+    },
+    ({ maxBytes, maxMessages, messages }) => {
+      const items = messages.map(({ key, ordering, size }) => ({
+        payload: filled(size),
+        alone: undefined,
+        fields: key === "none" ? undefined : {
+          partitionKey: ordering ? "same" : key,
+          partitionKeyB64Encoded: false,
+          orderingKey: ordering ? Buffer.from(key) : undefined,
+          properties: undefined,
+          eventTime: undefined,
+          deliverAtTime: undefined,
+          sequenceId: undefined,
+          replicateTo: undefined
         }
-        const inside = readBatch(batch.body, batch.count)
-        assert.isTrue(inside._tag === "Success" && inside.success.length === batch.count)
-        taken += batch.count
+      }))
+      const nameOf = (index: number) =>
+        `${messages[index].key}${messages[index].ordering && messages[index].key !== "none"}`
+      const group = new CallGroup(items.length, 0, () => {})
+      group.items = items
+      const batches = new KeyedBatches({ maxMessages, maxBytes })
+      const seen = new Map<string, number>()
+      let taken = 0
+      let last = -1
+      const take = () => {
+        const all = batches.takeAll()
+        assert.isAtMost(all.reduce((sum, { count }) => sum + count, 0), maxMessages)
+        for (const batch of all) {
+          assert.isAbove(batch.lastSequenceId, last)
+          last = batch.lastSequenceId
+          const indices = batch.ranges.flatMap(({ count, start }) => Array.from({ length: count }, (_, i) => start + i))
+          assert.strictEqual(new Set(indices.map(nameOf)).size, 1)
+          for (const index of indices) {
+            assert.isAbove(index, seen.get(nameOf(index)) ?? -1)
+            seen.set(nameOf(index), index)
+          }
+          const inside = readBatch(batch.body, batch.count)
+          assert.isTrue(inside._tag === "Success" && inside.success.length === batch.count)
+          taken += batch.count
+        }
+        assert.strictEqual(batches.count, 0)
+        assert.strictEqual(batches.bytes, 0)
       }
-      assert.strictEqual(batches.count, 0)
-      assert.strictEqual(batches.bytes, 0)
-    }
-    items.forEach(({ fields, payload }, index) => {
-      if (!batches.hasRoomFor(payload.length, 0, 10_000, fields)) take()
-      batches.add(group, index, index)
-      assert.isTrue(batches.count === 1 || batches.bytes <= maxBytes)
-      if (batches.isFull) take()
-    })
-    take()
-    assert.strictEqual(taken, items.length)
-  }, { arbitrary: { runs: 300 } })
+      items.forEach(({ fields, payload }, index) => {
+        if (!batches.hasRoomFor(payload.length, 0, 10_000, fields)) take()
+        batches.add(group, index, index)
+        assert.isTrue(batches.count === 1 || batches.bytes <= maxBytes)
+        if (batches.isFull) take()
+      })
+      take()
+      assert.strictEqual(taken, items.length)
+    },
+    { arbitrary: { runs: 300 } }
+  )
 })
 
 describe("Producer: batches by key", () => {
   const byKey = { maxMessages: 30, maxDelay: "5 seconds", byKey: true } as const
-  /** The keys of the entries, and the messages in them. */
+  /** Lists each stored entry as its key followed by its messages. */
   const entriesOf = (broker: TestBroker.TestBroker) =>
     broker.entries(topic).map(({ messages, metadata, payload }) => {
       const inside = metadata.numMessagesInBatch > 1 ? readBatch(payload, messages) : undefined
@@ -92,7 +97,7 @@ describe("Producer: batches by key", () => {
       ]
     })
 
-  it.effect("three keys make three entries, in order each; the ordering key comes first", () =>
+  it.effect("batching.byKey makes one ordered entry per key, and orderingKey takes precedence over key", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       const it = yield* producer({ topic: textTopic, batching: byKey })
@@ -115,14 +120,14 @@ describe("Producer: batches by key", () => {
         ["even", 15],
         ["odd", 15]
       ])
-      // One alone keeps its key as well.
+      // A batch of a single message keeps its key too.
       const one = yield* Effect.forkChild(it.send("one", { key: "alone" }))
       yield* TestClock.adjust("5 seconds")
       yield* Fiber.join(one)
       assert.deepStrictEqual(entriesOf(broker).at(-1), ["alone", "one"])
     }))
 
-  it.effect("with deduplication none is taken for old, and all are the second time", () =>
+  it.effect("deduplication stores all key-based batches the first time, and drops all of a repeated send", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       broker.createTopic(topic)
@@ -149,7 +154,7 @@ describe("Producer: batches by key", () => {
       assert.strictEqual(broker.entries(topic).length, 2)
     }))
 
-  it.effect("flushed by close; sent again as they were; failed once", () =>
+  it.effect("key-based batches are resent after a reconnect, free their memory on a timeout, and are flushed on close", () =>
     Effect.gen(function*() {
       const { broker, client, producer } = yield* start()
       const scope = yield* Scope.make()
@@ -176,7 +181,7 @@ describe("Producer: batches by key", () => {
       assert.strictEqual(yield* client.memoryUsed, 0)
     }))
 
-  it.effect("cut for a broker with a smaller limit, the messages go alone, in the order of their ids", () =>
+  it.effect("key-based batches above a new broker's size limit are resent as single messages, in sequence id order", () =>
     Effect.gen(function*() {
       const { big, move, next, producer } = yield* takeover(64 * 1024, 4000)
       const it = yield* producer({ topic: bytesTopic, name: "p", batching: byKey })

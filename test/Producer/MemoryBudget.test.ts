@@ -1,6 +1,6 @@
 /**
- * The budget's rules: first come, first served; nothing given back twice; never more than the limit, or one message
- * that is larger than all of it.
+ * The memory budget's rules: requests are served in order, usage never goes negative, and it exceeds the limit only for
+ * a single oversized message.
  */
 import { assert, describe, it } from "@effect/vitest"
 import * as Schema from "effect/Schema"
@@ -8,13 +8,13 @@ import { MemoryBudget, type Waiter } from "../../src/Client/memoryBudget.ts"
 
 const nobody: Waiter = { wake: () => {} }
 
-/** Asks for one size at a time; takes it when woken. */
+/** A waiter that requests one size at a time, and reserves it when it is woken. */
 class Asker implements Waiter {
   readonly budget: MemoryBudget
   readonly got: Array<number> = []
   wanted: number | undefined
   readonly log: Array<Asker>
-  /** Answers a wake-up only when told to. */
+  /** If set, the waiter ignores wake-ups, and reserves only when the test calls `ask`. */
   lazy = false
   constructor(budget: MemoryBudget, log: Array<Asker> = []) {
     this.budget = budget
@@ -35,7 +35,7 @@ class Asker implements Waiter {
 }
 
 describe("MemoryBudget", () => {
-  it("lets in what fits, and refuses the next byte", () => {
+  it("the memory budget grants requests up to its limit, and refuses the next byte", () => {
     const budget = new MemoryBudget(100)
     for (let i = 0; i < 100; i++) assert.isTrue(budget.take(nobody, 1))
     assert.isFalse(budget.take(nobody, 1))
@@ -46,7 +46,7 @@ describe("MemoryBudget", () => {
     assert.isFalse(budget.take(nobody, 1))
   })
 
-  it("can be forced over its limit, and comes back", () => {
+  it("force exceeds the memory budget's limit, and waiters resume once usage has dropped below it", () => {
     const budget = new MemoryBudget(100)
     budget.force(150)
     assert.strictEqual(budget.used, 150)
@@ -58,7 +58,7 @@ describe("MemoryBudget", () => {
     assert.deepStrictEqual(asker.got, [1])
   })
 
-  it("wakes those who wait one after the other, as room appears", () => {
+  it("the memory budget wakes waiters in order as memory is released", () => {
     const budget = new MemoryBudget(100)
     budget.force(101)
     const order: Array<Asker> = []
@@ -73,20 +73,20 @@ describe("MemoryBudget", () => {
     assert.strictEqual(budget.used, 100)
   })
 
-  it("0 is no limit", () => {
+  it("a memory budget of 0 has no limit", () => {
     const budget = new MemoryBudget(0)
     assert.isTrue(budget.take(nobody, Number.MAX_SAFE_INTEGER))
     assert.isTrue(budget.take(nobody, 1))
   })
 
-  it("never holds less than nothing", () => {
+  it("the memory budget's usage never drops below zero", () => {
     const budget = new MemoryBudget(10)
     budget.take(nobody, 3)
     budget.release(5)
     assert.strictEqual(budget.used, 0)
   })
 
-  it("lets a message in that is larger than all of it, alone", () => {
+  it("the memory budget grants a request above its limit only when nothing else is reserved", () => {
     const budget = new MemoryBudget(1024)
     assert.isTrue(budget.take(nobody, 1100))
     const next = new Asker(budget)
@@ -99,7 +99,7 @@ describe("MemoryBudget", () => {
     assert.deepStrictEqual(large.got, [2000])
   })
 
-  it("a small request does not overtake a large one", () => {
+  it("a small memory request doesn't overtake a waiting large one", () => {
     const budget = new MemoryBudget(100)
     budget.take(nobody, 90)
     const order: Array<Asker> = []
@@ -113,7 +113,7 @@ describe("MemoryBudget", () => {
     assert.deepStrictEqual(order, [large, small])
   })
 
-  it("passes the turn on when the first gives up", () => {
+  it("the next waiter gets memory when the first one cancels", () => {
     const budget = new MemoryBudget(100)
     budget.take(nobody, 90)
     const first = new Asker(budget)
@@ -125,7 +125,7 @@ describe("MemoryBudget", () => {
     assert.strictEqual(budget.waiting, 0)
   })
 
-  it("keeps the turn of one that takes its bytes later", () => {
+  it("a woken waiter keeps its turn until it reserves its memory", () => {
     const budget = new MemoryBudget(100)
     budget.take(nobody, 100)
     const slow = new Asker(budget)
@@ -153,13 +153,13 @@ describe("MemoryBudget", () => {
     Schema.Struct({ do: Schema.Literal("cancel"), who: Schema.Int.check(Schema.isBetween({ minimum: 0, maximum: 4 })) })
   ])
 
-  it.prop("any history: in order, within the limit or alone, nobody left who fits", {
+  it.prop("for any requests, the memory budget serves in order, keeps to its limit, and leaves no waiter that fits", {
     steps: Schema.Array(Step).check(Schema.isMinLength(10), Schema.isMaxLength(60))
   }, ({ steps }) => {
     const budget = new MemoryBudget(100)
     const order: Array<Asker> = []
     const askers = [0, 1, 2, 3, 4].map(() => new Asker(budget, order))
-    // The model: who waits, in order, and what is held.
+    // The model: the waiters in order, and the reservations held.
     let line: Array<Asker> = []
     const held: Array<number> = []
     let seen = 0

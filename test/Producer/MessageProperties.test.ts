@@ -22,10 +22,11 @@ describe("messageProperties", () => {
     "slow function": () => Effect.as(Effect.sleep(1), acme)
   }
   for (const [form, option] of Object.entries(forms)) {
-    it.live(`as a ${form} reach every way of sending`, () => everyWayOfSending.pipe(withClient(option)))
+    it.live(`messageProperties as a ${form} are added by every way of sending`, () =>
+      everyWayOfSending.pipe(withClient(option)))
   }
 
-  it.live("are added to letters whose message lacks them", () =>
+  it.live("the client's messageProperties are added to dead letters and retry messages that lack them", () =>
     Effect.gen(function*() {
       const deadLetter = { maxRedeliverCount: 3, topic: "dead", retryTopic: "retry" }
       const observe = (name: string) =>
@@ -38,7 +39,7 @@ describe("messageProperties", () => {
       for (const { receive } of observers) assert.strictEqual((yield* receive).properties["letter"], "yes")
     }).pipe(withClient((name) => Effect.succeed(name === topic.name ? {} : { letter: "yes" }))))
 
-  it.live("let the message win, then the producer, then the client", () =>
+  it.live("a message's own property wins over the producer's messageProperties, and those over the client's", () =>
     Effect.gen(function*() {
       const consumer = yield* Consumer.make({ topic, subscription: "s" })
       const producer = yield* Producer.make({ topic, messageProperties: { a: "producer", b: "producer" } })
@@ -46,7 +47,7 @@ describe("messageProperties", () => {
       assert.deepStrictEqual((yield* consumer.receive).properties, { a: "message", b: "producer", c: "client" })
     }).pipe(withClient({ a: "client", b: "client", c: "client" })))
 
-  it.live("run once for a call, with the caller's services, and not for a resend", () =>
+  it.live("a messageProperties function runs once per call with the caller's services, and not for a resend", () =>
     Effect.gen(function*() {
       const calls: Array<string> = []
       const { broker, client, producer } = yield* start()
@@ -64,7 +65,7 @@ describe("messageProperties", () => {
       assert.deepStrictEqual(calls, [topic.name])
     }))
 
-  it.live("keep the order of sends and the bytes of the call, and flush waits for them", () =>
+  it.live("a slow messageProperties function keeps the sends' order and bytes, and flush waits for it", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       const gate = yield* Deferred.make<void>()
@@ -81,7 +82,7 @@ describe("messageProperties", () => {
       assert.deepStrictEqual(stored(broker), [1, 2].map((n) => Buffer.alloc(10, n)))
     }))
 
-  it.live("count for the size of a message", () =>
+  it.live("messageProperties count towards the message size limit", () =>
     Effect.gen(function*() {
       const { producer } = yield* start({ broker: { maxMessageSize: 1000 } })
       const { send } = yield* producer({ topic, messageProperties: { large: "x".repeat(20_000) } })
@@ -96,7 +97,7 @@ describe("messageProperties", () => {
     "gives no text": () => Effect.succeed({ tenant: {} })
   }
   for (const [fault, run] of Object.entries(faults)) {
-    it.live(`a function that ${fault} fails only that send`, () =>
+    it.live(`a messageProperties function that ${fault} fails only that send`, () =>
       Effect.gen(function*() {
         const { broker, producer } = yield* start()
         let isBroken = true
@@ -114,7 +115,7 @@ describe("messageProperties", () => {
   }
 
   for (const hasOwnTimeout of [false, true]) {
-    it.live(`a function that hangs is interrupted after sendTimeout (codec with its own timeout: ${hasOwnTimeout})`, () =>
+    it.live(`a hanging messageProperties function is interrupted after sendTimeout (hasOwnTimeout: ${hasOwnTimeout})`, () =>
       Effect.gen(function*() {
         const { producer } = yield* start()
         const interrupted = yield* Deferred.make<void>()

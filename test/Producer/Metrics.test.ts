@@ -1,4 +1,4 @@
-/** What a producer shows of itself. */
+/** The metrics of a producer. */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Exit, Fiber, Metric, Scope } from "effect"
 import { TestClock } from "effect/testing"
@@ -7,7 +7,7 @@ import { countedIn, one, ownRegistry, states } from "../support/metrics.ts"
 import { bytesTopic, filled, start } from "../support/producing.ts"
 
 describe("Producer: metrics", () => {
-  it.effect("gauges follow what is in hand, counters what became of it, and all go with the producer", () =>
+  it.effect("producer gauges track pending and waiting messages, counters track outcomes, and all are removed on close", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start({ client: { memoryLimit: 2000 } })
       const scope = yield* Scope.make()
@@ -57,7 +57,7 @@ describe("Producer: metrics", () => {
       assert.deepStrictEqual(left, [])
     }).pipe(ownRegistry))
 
-  it.effect("a full queue is counted, and so is what the broker had already", () =>
+  it.effect("producer metrics count QueueFullError failures and deduplicated messages", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       broker.createTopic(bytesTopic.name)
@@ -78,7 +78,7 @@ describe("Producer: metrics", () => {
     }).pipe(ownRegistry))
 
   it.effect.each([false, { maxDelay: 0 }] as const)(
-    "times a send from its call, and counts a duplicate: batching %o",
+    "producer metrics time a send from its call, and count a duplicate: batching %o",
     (batching) =>
       Effect.gen(function*() {
         const { broker, producer } = yield* start({ broker: { deduplication: true } })

@@ -1,5 +1,5 @@
 /**
- * Keys go where the Java client sends them. The numbers were computed with the classes of its release 4.2.4,
+ * Keys go to the same partitions as in the Java client. The expected hashes come from its release 4.2.4:
  * `org.apache.pulsar.client.impl.JavaStringHash` and `Murmur3Hash32`.
  */
 import { assert, describe, it } from "@effect/vitest"
@@ -40,13 +40,13 @@ const route = (options: Partial<Router.Options> = {}) =>
   Router.make({ routing: "roundRobin", hashingScheme: "javaStringHash", switchMillis: 0, start: 0, ...options })
 
 describe("Router", () => {
-  it("hashes as the Java client does", () => {
+  it("javaStringHash and murmur3 give the same hashes as the Java client", () => {
     for (const [key, java, murmur] of goldens) {
       assert.deepStrictEqual([Router.hash("javaStringHash", key), Router.hash("murmur3", key)], [java, murmur], key)
     }
   })
 
-  it("sends a key to its hash's partition, whatever the routing", () => {
+  it("a keyed message goes to its hash's partition with both roundRobin and single routing", () => {
     for (const routing of ["roundRobin", "single"] as const) {
       const java = route({ routing, start: 3 })
       const murmur = route({ routing, start: 3, hashingScheme: "murmur3" })
@@ -57,22 +57,22 @@ describe("Router", () => {
     }
   })
 
-  it("takes keyless messages in turn", () => {
+  it("roundRobin routing sends keyless messages to each partition in turn", () => {
     const next = route({ start: 5 })
     assert.deepStrictEqual([1, 2, 3, 4].map(() => next(undefined, 3, 0)), [2, 0, 1, 2])
   })
 
-  it("stays on a partition as long as a batch may wait", () => {
+  it("roundRobin routing stays on one partition for the switch interval, so that messages share batches", () => {
     const next = route({ switchMillis: 10, start: 1 })
     assert.deepStrictEqual([0, 9, 10, 19, 20].map((now) => next(undefined, 3, now)), [1, 1, 2, 2, 0])
   })
 
-  it("keeps keyless messages on one partition", () => {
+  it("single routing sends all keyless messages to one partition", () => {
     const next = route({ routing: "single", start: 5 })
     assert.deepStrictEqual([0, 1, 2].map((now) => next(undefined, 4, now)), [1, 1, 1])
   })
 
-  it.prop("names a partition that is there", {
+  it.prop("the router always returns a valid partition index", {
     key: Schema.UndefinedOr(Schema.String),
     partitions: Schema.Int.check(Schema.isBetween({ minimum: 1, maximum: 1000 })),
     start: Schema.Int.check(Schema.isBetween({ minimum: 0, maximum: 0x7fffffff })),

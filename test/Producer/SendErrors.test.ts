@@ -1,5 +1,5 @@
 /**
- * SEND_ERROR and receipts that name another message than the oldest: each hits the message it names, and no other.
+ * A SEND_ERROR or receipt that names a message other than the oldest affects only the message that it names.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Duration, Effect, Exit, Fiber } from "effect"
@@ -30,7 +30,7 @@ const item = (size: number, sequenceId?: number): Item => ({
   alone: size
 })
 
-/** What becomes of each message of a session without batches. */
+/** Creates a session, by default without batching, and records the outcome of each send. */
 const outcomes = (batching: Settings["batching"] = undefined, topic = bytesTopic.name) => {
   const heard: Array<string> = []
   const budget = new MemoryBudget(0)
@@ -47,9 +47,9 @@ const outcomes = (batching: Settings["batching"] = undefined, topic = bytesTopic
 }
 
 describe("Producer: errors and receipts by id", () => {
-  // MetadataError: the message had to be encrypted, say.
+  // Brokers send MetadataError for a message that the topic requires to be encrypted, for example.
   it.each(["NotAllowedError", "MetadataError"] as const)(
-    "%s fails the message it names, not the oldest; said twice, it hits nobody else",
+    "a SEND_ERROR with %s fails only the message that it names, also when it is repeated",
     (code) => {
       const { budget, connect, heard, send, session } = outcomes()
       const connection = connect(5000)
@@ -66,7 +66,7 @@ describe("Producer: errors and receipts by id", () => {
     }
   )
 
-  it("any other error for a message that is not pending changes nothing", () => {
+  it("a SEND_ERROR for a sequence id that isn't pending is ignored", () => {
     const { connect, heard, send, session } = outcomes()
     const connection = connect(5000)
     send(item(1))
@@ -76,7 +76,7 @@ describe("Producer: errors and receipts by id", () => {
     assert.deepStrictEqual(heard, ["MessageId"])
   })
 
-  it("a topic that isn't persistent: what a broker with too much to do drops has its receipt out of turn", () => {
+  it("on a non-persistent topic, receipts may arrive out of order without causing a reconnect", () => {
     const { connect, heard, send, session } = outcomes(undefined, "non-persistent://public/default/t")
     const connection = connect(5000)
     for (const size of [1, 2, 3]) send(item(size))
@@ -87,7 +87,7 @@ describe("Producer: errors and receipts by id", () => {
     assert.deepStrictEqual(heard, ["Deduplicated", "MessageId", "MessageId"])
   })
 
-  it("a persistence error for a later message starts the session over", () => {
+  it("a PersistenceError for any pending message makes the producer reconnect and resend all of them", () => {
     const { connect, heard, send } = outcomes()
     const connection = connect(5000)
     for (const size of [1, 2]) send(item(size))
@@ -100,11 +100,11 @@ describe("Producer: errors and receipts by id", () => {
     assert.deepStrictEqual(heard, ["MessageId", "MessageId"])
   })
 
-  it("a frame that was damaged in memory fails alone, whichever it is", () => {
+  it("a ChecksumError for a frame that was corrupted in memory fails only that message", () => {
     const { connect, heard, send } = outcomes()
     const connection = connect(5000)
     for (const size of [10, 20, 30]) send(item(size))
-    // The payload is not copied: changing the caller's bytes changes the frame.
+    // This payload isn't copied, so changing the caller's bytes corrupts the frame.
     const damaged = item(40)
     send(damaged)
     damaged.payload!.fill(1)
@@ -114,7 +114,7 @@ describe("Producer: errors and receipts by id", () => {
     assert.deepStrictEqual(heard, ["MessageId", "MessageId", "MessageId", "failed"])
   })
 
-  it("damaged under way, and a duplicate when it is sent again: no receipt, since what is stored is what came behind", () => {
+  it("a message fails if it gets a ChecksumError and its resend is then deduplicated", () => {
     for (
       const batching of [undefined, { maxMessages: 1, maxBytes: 1000, maxDelay: Duration.millis(1), byKey: false }]
     ) {
@@ -137,7 +137,7 @@ describe("Producer: errors and receipts by id", () => {
   })
 
   it.each([undefined, batchesOf(1)])(
-    "damaged under way, and stored when it is sent again: a receipt (%#)",
+    "a message succeeds if it gets a ChecksumError and its resend is then stored (%#)",
     (batching) => {
       const { connect, heard, send } = outcomes(batching)
       const connection = connect(5000)
@@ -150,7 +150,7 @@ describe("Producer: errors and receipts by id", () => {
     }
   )
 
-  it("a duplicate after a persistence error is stored, and no damage", () => {
+  it("a resend that is deduplicated after a PersistenceError succeeds as Deduplicated", () => {
     const { connect, heard, send } = outcomes()
     const connection = connect(5000)
     send(item(1))
@@ -159,7 +159,7 @@ describe("Producer: errors and receipts by id", () => {
     assert.deepStrictEqual(heard, ["Deduplicated"])
   })
 
-  it("a batch's buffer is used again, unless a second copy of its frame may still wait in a socket", () => {
+  it("a batch's buffer is reused after its receipt, unless the batch was resent", () => {
     const { connect, send } = outcomes(batchesOf(2))
     const sendBatch = () => send(...[0, 1].map(() => ({ ...item(40_000), alone: undefined })))
     const first = connect(200_000)
@@ -175,7 +175,7 @@ describe("Producer: errors and receipts by id", () => {
     assert.include(later.slice(1), later[0])
   })
 
-  it("own ids that fall: errors and duplicates still find their message", () => {
+  it("errors and duplicate receipts match the right message when user-chosen sequence ids decrease", () => {
     const { connect, heard, send } = outcomes()
     const connection = connect(5000)
     send(item(1, 50))
@@ -189,7 +189,7 @@ describe("Producer: errors and receipts by id", () => {
     assert.deepStrictEqual(heard, ["MessageId", "MessageId", "Deduplicated", "failed"])
   })
 
-  it("an id that the broker may still be storing waits until it can tell", () => {
+  it("a send that reuses a sequence id waits until the broker has confirmed the earlier send with that id", () => {
     const { connect, heard, send } = outcomes()
     const connection = connect(5000)
     for (const id of [7, 8, 7, 9]) send(item(1, id))
@@ -202,7 +202,7 @@ describe("Producer: errors and receipts by id", () => {
     assert.strictEqual(connection.written.length, 5)
   })
 
-  it.effect("a topic's own size limit refuses one message, while an earlier one is being stored", () =>
+  it.effect("a topic's size limit rejects only the oversized message, while an earlier one awaits its receipt", () =>
     Effect.gen(function*() {
       const { broker, client, producer } = yield* start()
       const it = yield* producer({ topic: bytesTopic, batching: false })
@@ -222,7 +222,7 @@ describe("Producer: errors and receipts by id", () => {
       assert.strictEqual(yield* client.memoryUsed, 0)
     }))
 
-  it.effect("new messages and old ones in one go: every send ends, each with its own outcome", () =>
+  it.effect("concurrent sends with new and duplicate sequence ids each get their own result", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start({ broker: { deduplication: true } })
       const it = yield* producer({ topic: textTopic, name: "n", batching: false })
@@ -245,17 +245,17 @@ describe("Producer: errors and receipts by id", () => {
       assert.strictEqual(broker.entries(topic).length, 6)
     }))
 
-  it.effect("a batch that the broker has already tells each message's own id", () =>
+  it.effect("each message of a deduplicated batch gets a receipt with its own sequence id", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start({ broker: { deduplication: true } })
       const it = yield* producer({ topic: textTopic, name: "n", batching: { maxDelay: 0 } })
       yield* it.send("x", { sequenceId: 100 })
       broker.withholdReceipts()
-      // The second has no id of its own: it goes on after the highest of all, not after its neighbour.
+      // The second message has no sequence id, so it continues after the highest id so far, not after its neighbour's.
       const sending = yield* Effect.forkChild(
         it.sendAll(["a", "b", "c"], (_, i) => i === 1 ? {} : { sequenceId: [50, 0, 200][i] })
       )
-      // Stored, and the receipt gets lost.
+      // The broker stores the batch, and its receipt is lost.
       while (broker.entries(topic).length < 2) yield* Effect.yieldNow
       broker.dropConnections()
       yield* TestClock.adjust("5 seconds")

@@ -1,5 +1,5 @@
 /**
- * Places and memory: who waits, who fails at once, and that everything taken comes back, whatever became of a part of it.
+ * Queue slots and memory: which sends wait, which fail at once, and that all capacity is released whatever the outcome.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Exit, Fiber } from "effect"
@@ -15,7 +15,7 @@ const texts = (count: number) => Array.from({ length: count }, (_, i) => `m${i}`
 const now = <A, E, R>(effect: Effect.Effect<A, E, R>) => Effect.forkChild(effect, { startImmediately: true })
 
 describe("Producer: onQueueFull \"fail\"", () => {
-  it.effect("whoever would have to wait fails at once, also behind another producer that waits for memory", () =>
+  it.effect("onQueueFull \"fail\" rejects a send that would wait after another producer's wait for memory", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start({ client: { memoryLimit: 1000 } })
       const waits = yield* producer({ topic: bytesTopic, batching: false })
@@ -31,7 +31,7 @@ describe("Producer: onQueueFull \"fail\"", () => {
       yield* fails.send(filled(50))
     }))
 
-  it.effect("a sendAll larger than a limit goes bit by bit when nothing is in front of it, and fails otherwise", () =>
+  it.effect("onQueueFull \"fail\" accepts a sendAll above a limit only when no other send is ahead of it", () =>
     Effect.gen(function*() {
       const { broker, client, producer } = yield* start({ client: { memoryLimit: 2000 } })
       const options = { batching: { maxDelay: 0 }, onQueueFull: "fail" } as const
@@ -58,8 +58,8 @@ describe("Producer: onQueueFull \"fail\"", () => {
     }))
 })
 
-describe("Producer: what is taken comes back", () => {
-  it.effect("a sendAll that failed in part: the rest is waited for by flush, times out, and gives back what it has", () =>
+describe("Producer: releasing capacity", () => {
+  it.effect("after a sendAll fails in part, flush waits for its other messages, which release their capacity", () =>
     Effect.gen(function*() {
       const { broker, client, producer } = yield* start()
       const it = yield* producer({ topic: bytesTopic, batching: false, sendTimeout: "5 seconds" })
@@ -79,7 +79,7 @@ describe("Producer: what is taken comes back", () => {
       }
     }))
 
-  it.effect("a batch that isn't full leaves as soon as another producer waits for its memory", () =>
+  it.effect("an unfilled batch is flushed as soon as another producer waits for memory", () =>
     Effect.gen(function*() {
       const { producer } = yield* start({ client: { memoryLimit: 1000 } })
       const slow = yield* producer({ topic: bytesTopic, batching: { maxDelay: "1 hour" } })
@@ -91,7 +91,7 @@ describe("Producer: what is taken comes back", () => {
       }
     }))
 
-  it.effect("a broker that throttles by not reading: what timed out is not written after all, beyond a megabyte", () =>
+  it.effect("when the broker stops reading, timed-out sends beyond the 1 MiB write queue are never written", () =>
     Effect.gen(function*() {
       const { broker, client, producer } = yield* start({ client: { memoryLimit: 1_000_000 } })
       const it = yield* producer({ topic: bytesTopic, batching: false, sendTimeout: "30 seconds" })
@@ -106,12 +106,12 @@ describe("Producer: what is taken comes back", () => {
       yield* TestClock.adjust("1 minute")
       assert.strictEqual(yield* client.memoryUsed, 0)
       yield* it.send(filled(1))
-      // 300 were sent. Those that were written when it stopped, and those in time when it went on, are there.
+      // Of 300 sends, only those queued when reading stopped and those not yet timed out when it resumed are stored.
       assert.isAtMost(broker.entries(topic).length, 40)
       assert.strictEqual(broker.connectionCount, 1)
     }))
 
-  it.effect("held up by the connection, messages keep their order, and none is written twice", () =>
+  it.effect("messages that wait for a blocked connection keep their order, and are written once", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       const options = { topic: bytesTopic, batching: false } as const

@@ -1,5 +1,6 @@
 /**
- * Queue, memory, timeouts, re-sends, receipts, flush and close, against a broker that is told when to answer.
+ * Queue limits, memory, timeouts, resends, receipts, flush and close, against a broker whose responses the test
+ * controls.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Clock, Effect, Exit, Fiber, Random, Scheduler, Scope } from "effect"
@@ -20,7 +21,7 @@ const payloads = (broker: TestBroker.TestBroker) =>
 const sequenceIds = (broker: TestBroker.TestBroker) => sends(broker).map(({ command }) => command.send!.sequenceId.low)
 
 describe("Producer: queue and memory", () => {
-  it.effect("a full queue fails the next send, or makes it wait", () =>
+  it.effect("at maxPendingMessages a send fails or waits, according to onQueueFull", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       const fails = yield* producer({ topic: textTopic, batching: false, maxPendingMessages: 10, onQueueFull: "fail" })
@@ -46,7 +47,7 @@ describe("Producer: queue and memory", () => {
       assert.isTrue(ids[0].entryId < ids[1].entryId && ids[1].entryId < ids[2].entryId)
     }))
 
-  it.effect("0 is no limit", () =>
+  it.effect("maxPendingMessages of 0 means no limit", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       const it = yield* producer({ topic: textTopic, batching: false, maxPendingMessages: 0, onQueueFull: "fail" })
@@ -58,7 +59,7 @@ describe("Producer: queue and memory", () => {
       assert.strictEqual((yield* Fiber.join(sending)).length, 1000)
     }))
 
-  it.effect("all producers of a client share its memory", () =>
+  it.effect("all producers of a client share its memoryLimit", () =>
     Effect.gen(function*() {
       const { broker, client, producer } = yield* start({ client: { memoryLimit: 100 * 1024 } })
       const options = { topic: bytesTopic, batching: false, maxPendingMessages: 0, onQueueFull: "fail" } as const
@@ -82,7 +83,7 @@ describe("Producer: queue and memory", () => {
       yield* one.send(filled(1))
     }))
 
-  it.effect("a send waits for another producer's memory; interrupted, it leaves no trace", () =>
+  it.effect("a send waits for memory that another producer holds, and an interrupted one uses no sequence id", () =>
     Effect.gen(function*() {
       const { broker, client, producer } = yield* start({ client: { memoryLimit: 1024 } })
       const one = yield* producer({ topic: bytesTopic, batching: false })
@@ -104,7 +105,7 @@ describe("Producer: queue and memory", () => {
       assert.strictEqual(yield* client.memoryUsed, 0)
     }))
 
-  it.effect("thousands of sends interrupted at random leave nothing behind", () =>
+  it.effect("3000 sends that are interrupted at random leave no pending message and no reserved memory", () =>
     Effect.gen(function*() {
       const { broker, client, producer } = yield* start({ client: { memoryLimit: 5000 } })
       const it = yield* producer({ topic: bytesTopic, sending: "auto", maxMessageSize: 300, maxPendingMessages: 20 })
@@ -131,7 +132,7 @@ describe("Producer: queue and memory", () => {
 })
 
 describe("Producer: timeouts", () => {
-  it.effect("only the sends that are old time out, and a late receipt hits nobody", () =>
+  it.effect("sendTimeout fails only the overdue sends, and their late receipts are ignored", () =>
     Effect.gen(function*() {
       const { broker, client, producer } = yield* start()
       const it = yield* producer({ topic: textTopic, batching: false, sendTimeout: "1 second" })
@@ -154,7 +155,7 @@ describe("Producer: timeouts", () => {
       assert.strictEqual(broker.connectionCount, 1)
     }))
 
-  it.effect("a batch's timeout answers each of its senders once", () =>
+  it.effect("a batch that times out fails each of its sends with a TimeoutError", () =>
     Effect.gen(function*() {
       const { broker, client, producer } = yield* start()
       const it = yield* producer({ topic: textTopic, batching: { maxMessages: 10 }, sendTimeout: "1 second" })
@@ -167,7 +168,7 @@ describe("Producer: timeouts", () => {
       assert.strictEqual(yield* client.memoryUsed, 0)
     }))
 
-  it.effect("0 and for ever are no timeout; closing without a broker ends all the same", () =>
+  it.effect("sendTimeout of 0 or infinity never times out, and closing without a broker still completes", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       for (const sendTimeout of [0, Infinity] as const) {
@@ -187,7 +188,7 @@ describe("Producer: timeouts", () => {
       }
     }))
 
-  it.effect("the time of the day may jump, to and fro: a send has its time all the same", () =>
+  it.effect("sendTimeout isn't affected by jumps of the wall clock", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       const clock = yield* Clock.Clock
@@ -215,7 +216,7 @@ describe("Producer: timeouts", () => {
       offset = 7_200_000
       yield* Effect.forkChild(it.send("y"))
       yield* broker.received("SEND", { count: 3 })
-      // What a message says of itself is the time of the day.
+      // The message's publish time does follow the wall clock.
       assert.strictEqual(
         Uint64.toNumber(sends(broker)[2].metadata!.publishTime),
         clock.currentTimeMillisUnsafe() + offset
@@ -223,7 +224,7 @@ describe("Producer: timeouts", () => {
       broker.releaseReceipts()
     }))
 
-  it.effect("a sendAll is given up when none of it has got on for the send timeout, however long it takes", () =>
+  it.effect("sendAll times out only after none of its messages has made progress for sendTimeout", () =>
     Effect.gen(function*() {
       const { broker, client, producer } = yield* start()
       const it = yield* producer({
@@ -246,7 +247,7 @@ describe("Producer: timeouts", () => {
       assert.strictEqual(yield* client.memoryUsed, 0)
     }))
 
-  it.effect("sends and flush in an outage time out; sending again from there works", () =>
+  it.effect("send and flush time out during an outage, and a send from the error handler succeeds", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       for (const batching of [false, undefined] as const) {
@@ -270,8 +271,8 @@ describe("Producer: timeouts", () => {
     }))
 })
 
-describe("Producer: re-sends and receipts", () => {
-  it.effect("what has no receipt is sent again, byte for byte, before what comes later", () =>
+describe("Producer: resends and receipts", () => {
+  it.effect("unconfirmed messages are resent with identical bytes after a reconnect, before later sends", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start({ broker: { recordBodies: true } })
       const it = yield* producer({ topic: textTopic, batching: false })
@@ -300,7 +301,7 @@ describe("Producer: re-sends and receipts", () => {
       )
     }))
 
-  it.effect("a persistence error and a broker that is not ready are not the caller's business", () =>
+  it.effect("a send succeeds despite a PersistenceError and ServiceNotReady on the reconnect", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       const it = yield* producer({ topic: textTopic, batching: false })
@@ -319,7 +320,7 @@ describe("Producer: re-sends and receipts", () => {
       sendReceipt: { producerId, sequenceId, messageId: { ledgerId: 9, entryId: sequenceId } }
     })
 
-  it.effect("late receipts, errors and unknown producers are ignored; one that skips starts over", () =>
+  it.effect("late receipts and errors are ignored, and a receipt that skips a message causes a reconnect and resend", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       const it = yield* producer({ topic: textTopic, batching: false, initialSequenceId: 4 })
@@ -349,7 +350,7 @@ describe("Producer: re-sends and receipts", () => {
 })
 
 describe("Producer: flush and close", () => {
-  it.effect("flush waits for what was sent before it, wherever that is", () =>
+  it.effect("flush waits for all earlier sends, whether in flight or queued, and not for later ones", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       const now = { startImmediately: true } as const
@@ -361,7 +362,7 @@ describe("Producer: flush and close", () => {
         const sending = yield* Effect.forkChild(Effect.forEach(texts(10), (text) => it.send(text), all), now)
         const flushes = yield* Effect.forkChild(Effect.all([it.flush, it.flush], all), now)
         const later = yield* Effect.forkChild(Effect.forEach(texts(5), (text) => it.send(text), all), now)
-        // The queue has four places: some are in flight, the others in the line.
+        // The queue has four slots: some sends are in flight, and the others are in the wait queue.
         for (const count of [4, 8, 12]) {
           while (broker.entries(topic).length < before + count) yield* Effect.yieldNow
           assert.isUndefined(flushes.pollUnsafe())
@@ -376,7 +377,7 @@ describe("Producer: flush and close", () => {
       }
     }))
 
-  it.effect("close sends the batch, waits for receipts, then says so; nothing works after it", () =>
+  it.effect("closing a producer flushes its batch, waits for receipts, and rejects later sends and flushes", () =>
     Effect.gen(function*() {
       const { broker, client, producer } = yield* start()
       const scope = yield* Scope.make()
@@ -399,7 +400,7 @@ describe("Producer: flush and close", () => {
       assert.strictEqual(yield* client.memoryUsed, 0)
     }))
 
-  it.effect("close without receipts, or without a broker, fails what is left and ends", () =>
+  it.effect("closing a producer without receipts or without a broker fails the pending sends and completes", () =>
     Effect.gen(function*() {
       const { broker, client, producer } = yield* start()
       for (const reachable of [true, false]) {
@@ -423,7 +424,7 @@ describe("Producer: flush and close", () => {
       }
     }))
 
-  it.effect("close in an outage waits for a new connection, and not at all with nothing in hand", () =>
+  it.effect("closing a producer during an outage waits for a reconnect only if it has pending sends", () =>
     Effect.gen(function*() {
       const { broker, client, producer } = yield* start({
         client: { backoff: { initial: "2 seconds", max: "2 seconds" } }
@@ -448,7 +449,7 @@ describe("Producer: flush and close", () => {
       assert.strictEqual(yield* client.memoryUsed, 0)
     }))
 
-  it.effect("the partitions are closed at the same time, and flush waits for all though one fails", () =>
+  it.effect("flush waits for all partitions even if one fails, and all partitions close concurrently", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       broker.createPartitionedTopic(topic, 5)
@@ -484,12 +485,12 @@ describe("Producer: flush and close", () => {
       yield* Fiber.join(sending)
     }))
 
-  it.live("one that is interrupted while it is made leaves nothing on the broker", () =>
+  it.live("interrupting Producer.make at any step leaves no producer on the broker", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       const scope = yield* Scope.make()
       for (let steps = 0; steps < 120; steps++) {
-        // One operation at a time, so that it can be interrupted between any two.
+        // Yield after every few operations, so that the creation can be interrupted at any step.
         const making = yield* Effect.forkChild(
           producer({ topic: textTopic }).pipe(
             Scope.provide(scope),
@@ -506,7 +507,7 @@ describe("Producer: flush and close", () => {
       assert.strictEqual(broker.stats(topic).publishers.length, 0)
     }))
 
-  it.effect("a send during the wait for a new connection goes out with it", () =>
+  it.effect("a send made during the reconnect backoff is written on the new connection", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start({ client: { backoff: { initial: "5 seconds", max: "5 seconds" } } })
       for (const batching of [false, undefined] as const) {

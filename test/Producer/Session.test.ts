@@ -1,5 +1,6 @@
 /**
- * The send path as a state machine: whatever comes, in whatever order, its books agree and every caller hears once.
+ * The send pipeline as a state machine. For any order of events its accounting stays consistent, and each caller is
+ * resumed once.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Duration, Effect, Exit, Result } from "effect"
@@ -80,7 +81,7 @@ const dataKey = Effect.runSync(
   DataKey.make(["a", "b"], sourceOf({ a: makePair("P-256"), b: makePair("P-384") }), Duration.seconds(1))
 )
 
-/** A sealer whose data key is renewed when `linger` says so, and every other time can't be. */
+/** Creates a payload encryption whose data key renewals complete on the `linger` step. Every second renewal fails. */
 const sealing = (onFailure: "fail" | "send") => {
   const asked: Array<() => void> = []
   let count = 0
@@ -114,11 +115,11 @@ const histories = (
   }
   let connection: FakeConnection | undefined = connect(5000)
   const callers: Array<Caller> = []
-  // Another producer's memory: what it holds, so that the session's share can be told.
+  // The memory that another producer holds, so that the session's share can be computed.
   let others = 0
   const other = { wake: () => budget.cancel(other) }
 
-  /** Values that are being encoded: what ends that, well or not. */
+  /** The callbacks that finish the values still being encoded, with a success or a failure. */
   const encoding: Array<(fails: boolean) => void> = []
   const send = (items: Array<Item>, isEncoded = true) => {
     const caller: { heard: number; interrupted: boolean; abandon: () => void } = {
@@ -140,9 +141,9 @@ const histories = (
     if (isEncoded) encoded(false)
     else encoding.push(encoded)
   }
-  /** `again`: the caller sends once more from within its receipt. */
+  /** Sends one message on the fast path. With `again`, the caller sends another from within its receipt callback. */
   const sendSingly = (size: number, again: boolean) => {
-    // Nobody tells the path of an interruption: it answers all the same, and Effect drops the answer.
+    // The pipeline doesn't learn of an interruption here: it resumes the caller anyway, and Effect ignores that.
     const caller: Caller = { heard: 0, interrupted: false, abandon: () => void (caller.interrupted = false) }
     const hasJoined = session.pipeline.joinBatch(item(size), (effect) => {
       caller.heard++
@@ -154,7 +155,7 @@ const histories = (
     if (hasJoined) callers.push(caller)
     else send([item(size)])
   }
-  // A key where batches go by it; elsewhere it would only make the entries larger.
+  // Set a key only for key-based batching. Otherwise it would just make the entries larger.
   const fieldsOf = (size: number): Fields | undefined =>
     settings?.batching?.byKey !== true ? undefined : {
       partitionKey: `${size % 3}`,
@@ -172,7 +173,7 @@ const histories = (
     alone: session.entries.placement(size, undefined) === "alone" ? size : undefined
   })
   const sources: Array<ByteStreamSource> = []
-  /** What a stream gives when it has so many bytes, as far as they are wanted; then its end. */
+  /** Feeds up to `bytes` bytes to a stream source as far as it wants them, and ends the stream when it is complete. */
   const give = (source: ByteStreamSource, bytes: number) => {
     for (let left = bytes; left > 0 && source.room > 0;) {
       left -= source.push(filled(Math.min(left, 1500)))
@@ -202,7 +203,7 @@ const histories = (
         if (onFailure === undefined) continue
         const { encryptionKeys, encryptionParam } = metadata
         if (onFailure === "fail") assert.strictEqual(encryptionKeys.length, 2, `keys after ${step}`)
-        // Plain text says that it is, and what says that it is encrypted can be opened.
+        // An unencrypted entry must have no IV, and an entry that is marked as encrypted must decrypt.
         if (encryptionKeys.length === 0) {
           assert.strictEqual(encryptionParam.length, 0, `a lone IV after ${step}`)
           continue
@@ -210,7 +211,7 @@ const histories = (
         assert.isTrue(Result.isSuccess(Cipher.open(dataKey.key, encryptionParam, payload)), `opens after ${step}`)
         const iv = Buffer.from(encryptionParam).toString("hex")
         const bytes = Buffer.from(payload)
-        // What is sent again is the same bytes: one IV never seals two payloads.
+        // A resend must have identical bytes, so that one IV never encrypts two different payloads.
         assert.isTrue((ivs.get(iv) ?? bytes).equals(bytes), `an IV twice after ${step}`)
         ivs.set(iv, bytes)
       }
@@ -315,7 +316,7 @@ const histories = (
     check(JSON.stringify(step))
   }
 
-  // The end: a good broker and some patience settle everything.
+  // Finally, a healthy broker must let all remaining sends complete.
   budget.release(others)
   others = 0
   session.onConnectionLost(lost)
@@ -341,31 +342,36 @@ const histories = (
   for (const caller of callers) assert.strictEqual(caller.heard, caller.interrupted ? 0 : 1)
 }
 
-// A minimum, because short histories are drawn most often and prove little.
+// Require at least 20 steps, because short histories are generated most often and prove little.
 const steps = Schema.Array(Step).check(Schema.isMinLength(20), Schema.isMaxLength(60))
 
-describe("ProducerSession: any history", () => {
+describe("ProducerSession: random event sequences", () => {
   it.prop(
-    "places, bytes and answers agree with batches, chunks and streams",
+    "slot and memory accounting holds, and each caller is resumed once, with batches, chunks and streams",
     { steps },
     ({ steps }) => histories({}, 12_000)(steps),
     { arbitrary: { runs: 400 } }
   )
 
   it.prop(
-    "the same with batches by key",
+    "slot and memory accounting holds, and each caller is resumed once, with key-based batching",
     { steps },
     ({ steps }) =>
       histories({ batching: { maxMessages: 5, maxBytes: 4000, maxDelay: Duration.zero, byKey: true } }, 12_000)(steps),
     { arbitrary: { runs: 300 } }
   )
 
-  it.prop("the same without batches", { steps }, ({ steps }) => histories({ batching: undefined }, 8_000)(steps), {
-    arbitrary: { runs: 300 }
-  })
+  it.prop(
+    "slot and memory accounting holds, and each caller is resumed once, without batching",
+    { steps },
+    ({ steps }) => histories({ batching: undefined }, 8_000)(steps),
+    {
+      arbitrary: { runs: 300 }
+    }
+  )
 
   it.prop(
-    "the same without chunks, failing when full",
+    "slot and memory accounting holds, and each caller is resumed once, with onQueueFull \"fail\" and no chunking",
     { steps },
     ({ steps }) => histories({ chunking: false, onQueueFull: "fail", maxPendingMessages: 6 }, 6_000)(steps),
     {
@@ -375,7 +381,7 @@ describe("ProducerSession: any history", () => {
 
   for (const onFailure of ["fail", "send"] as const) {
     it.prop(
-      `the same encrypted, no IV used twice, keys that can't be renewed now and then: ${onFailure}`,
+      `accounting holds and no IV is reused with encryption and failing key renewals: onFailure ${onFailure}`,
       { steps },
       ({ steps }) => histories({}, 12_000, onFailure)(steps),
       { arbitrary: { runs: 150 } }
@@ -383,7 +389,7 @@ describe("ProducerSession: any history", () => {
   }
 
   it.prop(
-    "the same without limits",
+    "slot and memory accounting holds, and each caller is resumed once, without queue and memory limits",
     { steps },
     ({ steps }) => histories({ maxPendingMessages: 0, chunkWindow: 1 }, 0)(steps),
     { arbitrary: { runs: 300 } }

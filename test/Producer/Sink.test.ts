@@ -1,4 +1,4 @@
-/** `producer.sink`: a stream of values becomes messages in its order, many at a time, however they come. */
+/** `producer.sink` sends a stream's values in order, with many in flight, however the stream is chunked. */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Stream } from "effect"
 import { readBatch } from "../../src/Protocol/batchView.ts"
@@ -16,7 +16,7 @@ const values = (broker: TestBroker.TestBroker) =>
   })
 
 describe("Producer: sink", () => {
-  it.live("values that come one by one share batches, in order", () =>
+  it.live("the sink batches values that arrive one by one, and keeps their order", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       const it = yield* producer({ topic: textTopic, maxPendingMessages: 100 })
@@ -27,7 +27,7 @@ describe("Producer: sink", () => {
     }))
 
   for (const onQueueFull of ["wait", "fail"] as const) {
-    it.effect(`arrays larger than the queue go through it in order, onQueueFull "${onQueueFull}"`, () =>
+    it.effect(`the sink sends arrays larger than maxPendingMessages in order, with onQueueFull "${onQueueFull}"`, () =>
       Effect.gen(function*() {
         const { broker, producer } = yield* start()
         const it = yield* producer({ topic: textTopic, batching: { maxDelay: 0 }, maxPendingMessages: 10, onQueueFull })
@@ -36,7 +36,7 @@ describe("Producer: sink", () => {
       }))
   }
 
-  it.effect("the first failure ends it, also while nothing comes, and the last one of all counts", () =>
+  it.effect("the sink fails with a failed send, both while its input is idle and when it was the last value", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       const it = yield* producer({ topic: textTopic, batching: false })

@@ -1,5 +1,5 @@
 /**
- * The size gate and chunks, against a broker that says what it takes.
+ * Message size checks and chunking, against a broker with a given maximum message size.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Fiber, Stream } from "effect"
@@ -21,13 +21,13 @@ import {
   takeover
 } from "../support/producing.ts"
 
-/** No waiting for the clock of the test. */
+/** Batching options that don't wait for the TestClock. */
 const atOnce = { maxDelay: 0 } as const
 const reasonOf = (error: PulsarError) => error.reason._tag
 const topic = bytesTopic.name
 
 describe("Producer: sizes without chunks", () => {
-  it.effect("too large fails at once, costs nothing, and compression counts", () =>
+  it.effect("an oversized message fails at once without reserving capacity, and the limit applies after compression", () =>
     Effect.gen(function*() {
       const { broker, client, producer } = yield* start()
       const limit = 5_242_880
@@ -53,7 +53,7 @@ describe("Producer: sizes without chunks", () => {
       assert.strictEqual(yield* client.memoryUsed, 0)
     }))
 
-  it.effect("key and properties count, and the connection stays", () =>
+  it.effect("the key and properties count towards the size limit, and an oversized message doesn't close the connection", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start({ broker: { maxMessageSize: 1024 * 1024 } })
       const kib = 1024
@@ -70,7 +70,7 @@ describe("Producer: sizes without chunks", () => {
       assert.strictEqual(broker.stats(topic).numberOfEntries, 4)
     }))
 
-  it.effect("twenty thousand properties go through, in chunks where they must", () =>
+  it.effect("a message with 20,000 properties is sent intact", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       const properties = Object.fromEntries(Array.from({ length: 20_000 }, (_, i) => [`key_${i}`, `value-${i}`]))
@@ -81,7 +81,7 @@ describe("Producer: sizes without chunks", () => {
       assert.deepStrictEqual(Object.fromEntries(metadata.properties.map(({ key, value }) => [key, value])), properties)
     }))
 
-  it.effect("a batch's keys count twice: no entry is over the limit", () =>
+  it.effect("a batch with large keys, which its outer metadata repeats, stays within the broker's size limit", () =>
     Effect.gen(function*() {
       const limit = 64 * 1024
       const { broker, producer } = yield* start({ broker: { maxMessageSize: limit, recordBodies: true } })
@@ -96,7 +96,7 @@ describe("Producer: sizes without chunks", () => {
 })
 
 describe("Producer: options", () => {
-  it.effect("options that can't be right are typed errors, and nothing is dialled", () =>
+  it.effect("invalid producer options fail with InvalidConfigError, without connecting", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       const bad: ReadonlyArray<Record<string, unknown>> = [
@@ -136,7 +136,7 @@ describe("Producer: options", () => {
       assert.isDefined(both)
     }))
 
-  it.effect("message options that can't be right fail that send alone", () =>
+  it.effect("invalid send options fail only that send", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       const it = yield* producer({ topic: bytesTopic, batching: false })
@@ -161,7 +161,7 @@ describe("Producer: options", () => {
 describe("Producer: chunks", () => {
   const limit = 64 * 1024
 
-  it.effect("chunks fill a 64 KiB entry, and none is larger", () =>
+  it.effect("chunks fill the broker's 64 KiB entry limit without exceeding it", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start({ broker: { maxMessageSize: limit, recordBodies: true } })
       const it = yield* producer({ topic: bytesTopic, sending: "chunk" })
@@ -202,7 +202,7 @@ describe("Producer: chunks", () => {
       assert.deepStrictEqual(broker.violations, [])
     }))
 
-  it.effect("32 KiB of properties leave half of a 64 KiB entry, more than all of it is an error", () =>
+  it.effect("properties reduce the chunk size, and metadata above the entry limit is a MessageTooLargeError", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start({ broker: { maxMessageSize: limit, recordBodies: true } })
       const it = yield* producer({ topic: bytesTopic, sending: "auto", batching: atOnce })
@@ -218,7 +218,7 @@ describe("Producer: chunks", () => {
       assert.strictEqual(broker.connectionCount, 1)
     }))
 
-  it.effect("a broker that takes 16 MiB gets 10 MiB whole", () =>
+  it.effect("a 10 MiB message isn't chunked if the broker accepts 16 MiB", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start({ broker: { maxMessageSize: 16 * 1024 * 1024 } })
       const it = yield* producer({ topic: bytesTopic, sending: "auto", batching: atOnce })
@@ -226,7 +226,7 @@ describe("Producer: chunks", () => {
       assert.strictEqual(sends(broker).length, 1)
     }))
 
-  it.effect("the option makes chunks smaller, never larger than the broker takes", () =>
+  it.effect("maxMessageSize lowers the chunk size, and can't raise it above the broker's limit", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start({ broker: { maxMessageSize: limit, recordBodies: true } })
       const small = yield* producer({ topic: bytesTopic, sending: "chunk", maxMessageSize: 1000 })
@@ -239,7 +239,7 @@ describe("Producer: chunks", () => {
       for (const one of sends(broker)) assert.isAtMost(entrySizeOf(one), limit)
     }))
 
-  it.effect("compresses first, and every chunk says everything", () =>
+  it.effect("a message is compressed before it is chunked, and every chunk carries the full metadata", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       const it = yield* producer({ topic: bytesTopic, sending: "chunk", maxMessageSize: 1024, compression: "zlib" })
@@ -266,7 +266,7 @@ describe("Producer: chunks", () => {
       }
     }))
 
-  it.effect("the send ends with the last chunk's receipt; memory falls chunk by chunk", () =>
+  it.effect("a chunked send completes with its last chunk's receipt, and releases memory chunk by chunk", () =>
     Effect.gen(function*() {
       const { broker, client, producer } = yield* start({ client: { memoryLimit: 100 * 1024 } })
       const it = yield* producer({ topic: bytesTopic, sending: "chunk", maxMessageSize: 4096 })
@@ -285,7 +285,7 @@ describe("Producer: chunks", () => {
       assert.strictEqual(yield* client.memoryUsed, 0)
     }))
 
-  it.effect("more chunks than places, and than memory, go through", () =>
+  it.effect("chunked messages get through with more chunks than maxPendingMessages and more bytes than memoryLimit", () =>
     Effect.gen(function*() {
       const { broker, client, producer } = yield* start({ client: { memoryLimit: 1000 } })
       const it = yield* producer({ topic: bytesTopic, sending: "chunk", maxMessageSize: 100, maxPendingMessages: 1 })
@@ -296,7 +296,7 @@ describe("Producer: chunks", () => {
       assert.strictEqual(yield* client.memoryUsed, 0)
     }))
 
-  it.effect("small and large ones keep their order, chunks stay together", () =>
+  it.effect("sending \"auto\" keeps small and large messages in order, and each message's chunks adjacent", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       const it = yield* producer({ topic: bytesTopic, sending: "auto", maxMessageSize: 200 })
@@ -315,7 +315,7 @@ describe("Producer: chunks", () => {
       assert.strictEqual(last, sizes.length - 1)
     }))
 
-  it.effect("a timeout in the middle fails once, takes the rest along, and late receipts hit nobody", () =>
+  it.effect("a timeout midway through a chunked send fails it once, and its late receipts are ignored", () =>
     Effect.gen(function*() {
       const { broker, client, producer } = yield* start()
       const it = yield* producer({ topic: bytesTopic, sending: "chunk", maxMessageSize: 100, sendTimeout: "1 second" })
@@ -335,7 +335,7 @@ describe("Producer: chunks", () => {
       assert.strictEqual(broker.connectionCount, 1)
     }))
 
-  it.effect("a message in chunks has its time as long as it moves, however many are under way", () =>
+  it.effect("sendTimeout restarts with each chunk's receipt, for send and sendStream", () =>
     Effect.gen(function*() {
       for (const memoryLimit of [0, 100]) {
         const { broker, client, producer } = yield* start({ client: { memoryLimit } })
@@ -365,7 +365,7 @@ describe("Producer: chunks", () => {
       }
     }))
 
-  it.effect("NotAllowed on one chunk fails the message once; the next is unaffected", () =>
+  it.effect("NotAllowedError for one chunk fails only that message", () =>
     Effect.gen(function*() {
       const { broker, client, producer } = yield* start()
       const it = yield* producer({ topic: bytesTopic, sending: "chunk", maxMessageSize: 100 })
@@ -380,7 +380,7 @@ describe("Producer: chunks", () => {
       assert.strictEqual(broker.connectionCount, 1)
     }))
 
-  it.effect("an error or an unload in the middle goes on with the chunk that is missing", () =>
+  it.effect("after an unload midway through a chunked send, the producer continues with the missing chunk", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       const it = yield* producer({ topic: bytesTopic, sending: "chunk", maxMessageSize: 100 })
@@ -398,7 +398,7 @@ describe("Producer: chunks", () => {
       assertSame(stored(broker)[0], payload)
     }))
 
-  it.effect("an interrupted send goes on to its end, and gives everything back", () =>
+  it.effect("an interrupted chunked send is still completed, and releases its capacity", () =>
     Effect.gen(function*() {
       const { broker, client, producer } = yield* start({ client: { memoryLimit: 400 } })
       const it = yield* producer({ topic: bytesTopic, sending: "chunk", maxMessageSize: 100 })
@@ -419,7 +419,7 @@ describe("Producer: a broker with a smaller limit takes over", () => {
   const small = 16 * 1024
   const setup = takeover(64 * 1024, small)
 
-  it.effect("a chunked and a whole message without a receipt are cut anew, in order", () =>
+  it.effect("unconfirmed chunked and unchunked messages are split again for the smaller limit, in order", () =>
     Effect.gen(function*() {
       const { big, client, move, next, producer } = yield* setup
       const it = yield* producer({ topic: bytesTopic, sending: "chunk" })
@@ -439,7 +439,7 @@ describe("Producer: a broker with a smaller limit takes over", () => {
       assert.strictEqual(yield* it.pendingMessages, 0)
     }))
 
-  it.effect("a message with a chunk that arrived, and one without chunking, fail typed; a batch goes one by one", () =>
+  it.effect("a smaller broker limit fails a partly confirmed or unchunkable message, and splits a batch into single messages", () =>
     Effect.gen(function*() {
       const { big, client, move, next, producer } = yield* setup
       const it = yield* producer({ topic: bytesTopic, sending: "chunk" })
@@ -467,7 +467,7 @@ describe("Producer: a broker with a smaller limit takes over", () => {
       for (const one of sends(next)) assert.isAtMost(entrySizeOf(one), small)
     }))
 
-  it.effect("what was sent during the gap is cut for the new broker", () =>
+  it.effect("messages sent during the reconnect are chunked for the new broker's smaller limit", () =>
     Effect.gen(function*() {
       const { big, move, next, producer } = yield* setup
       const it = yield* producer({ topic: bytesTopic, sending: "auto", batching: { maxDelay: "1 hour" } })

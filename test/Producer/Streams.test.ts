@@ -1,5 +1,5 @@
 /**
- * `sendStream`: messages whose bytes come from a stream, against a broker that is told when to answer.
+ * `sendStream`, against a broker whose responses the test controls.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Cause, Deferred, Effect, Exit, Fiber, Queue, Stream } from "effect"
@@ -26,7 +26,7 @@ const topic = bytesTopic.name
 const all = { concurrency: "unbounded" } as const
 const reasonOf = (error: PulsarError) => error.reason._tag
 
-/** The bytes in pieces, and how many were asked for. */
+/** A stream of the given bytes in pieces, with a count of the bytes read from it. */
 const counted = (bytes: Uint8Array, piece: number) => {
   const read = { bytes: 0 }
   const stream = Stream.fromPull(Effect.sync(() => {
@@ -44,7 +44,7 @@ const counted = (bytes: Uint8Array, piece: number) => {
 const pieces = (bytes: Uint8Array, piece = 37) => counted(bytes, piece).stream
 
 describe("Producer: sendStream", () => {
-  it.effect("every length around the chunk size arrives, whole where it fits, and never compressed", () =>
+  it.effect("sendStream delivers all lengths around the chunk size, chunks only where needed, and never compresses", () =>
     Effect.gen(function*() {
       const { broker, client, producer } = yield* start()
       const it = yield* producer({ topic: bytesTopic, sending: "auto", maxMessageSize: 100, compression: "lz4" })
@@ -72,7 +72,7 @@ describe("Producer: sendStream", () => {
       assert.deepStrictEqual(broker.violations, [])
     }))
 
-  it.effect("a long stream is read as receipts come: no more than the memory limit and a chunk is held", () =>
+  it.effect("sendStream reads as receipts arrive, and holds at most memoryLimit plus one chunk", () =>
     Effect.gen(function*() {
       const { broker, client, producer } = yield* start({ client: { memoryLimit: 4000 } })
       const it = yield* producer({ topic: bytesTopic, sending: "chunk", maxMessageSize: 1000, maxPendingMessages: 1 })
@@ -99,7 +99,7 @@ describe("Producer: sendStream", () => {
       assert.strictEqual(yield* client.memoryUsed, 0)
     }))
 
-  it.effect("chunks leave while the stream goes on; what is sent meanwhile comes behind it, and nothing in between", () =>
+  it.effect("sendStream writes chunks while the stream continues, and later sends follow its last chunk", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       const it = yield* producer({ topic: bytesTopic, sending: "auto", batching: { maxDelay: 0 }, maxMessageSize: 100 })
@@ -113,7 +113,7 @@ describe("Producer: sendStream", () => {
       yield* broker.received("SEND", { count: 2 })
       yield* Queue.offer(source, message.subarray(220))
       yield* TestClock.adjust("1 second")
-      // All bytes are there; only the end of the stream says that it was not longer.
+      // All bytes have arrived, but the last chunk waits until the stream's end proves its length.
       assert.strictEqual(sends(broker).length, 2)
       yield* Queue.end(source)
       yield* Fiber.join(sending)
@@ -122,11 +122,11 @@ describe("Producer: sendStream", () => {
       assertSame(stored(broker)[0], message)
     }))
 
-  it.effect("a stream that fails, is too short or too long ends its message, typed, and the producer goes on", () =>
+  it.effect("a stream that fails or has the wrong length fails its sendStream, and the producer keeps working", () =>
     Effect.gen(function*() {
       const { broker, client, producer } = yield* start()
       for (const sending of ["chunk", "batch"] as const) {
-        // In chunks some have left before it is heard of; a message that goes whole leaves nothing.
+        // With chunking, some chunks are sent before the failure. An unchunked message leaves nothing on the topic.
         const size = sending === "chunk" ? 450 : 90
         const it = yield* sending === "chunk"
           ? producer({ topic: bytesTopic, sending, maxMessageSize: 100 })
@@ -154,7 +154,7 @@ describe("Producer: sendStream", () => {
       }
     }))
 
-  it.effect("a flush hears of a stream that failed", () =>
+  it.effect("flush fails with a StreamError if the stream of a sendStream fails", () =>
     Effect.gen(function*() {
       const { producer } = yield* start()
       const it = yield* producer({ topic: bytesTopic, sending: "chunk", maxMessageSize: 100 })
@@ -172,7 +172,7 @@ describe("Producer: sendStream", () => {
       assert.strictEqual(reasonOf(yield* Fiber.join(flush)), "StreamError")
     }))
 
-  it.effect("interrupted in the middle, in the line or at its end", () =>
+  it.effect("interrupting sendStream drops a waiting or partly read message, and still sends a fully read one", () =>
     Effect.gen(function*() {
       const { broker, client, producer } = yield* start()
       const it = yield* producer({ topic: bytesTopic, sending: "chunk", maxMessageSize: 100 })
@@ -188,7 +188,7 @@ describe("Producer: sendStream", () => {
       yield* Fiber.interrupt(middle)
       assert.strictEqual(yield* client.memoryUsed, 0)
       assert.strictEqual(yield* it.pendingMessages, 0)
-      // Read to its end, it needs no caller any more.
+      // Once its stream is fully read, the message no longer needs its caller.
       const done = yield* Effect.forkChild(it.sendStream(pieces(noise(250)), { length: 250 }))
       yield* broker.received("SEND", { count: 5 })
       yield* Fiber.interrupt(done)
@@ -204,13 +204,13 @@ describe("Producer: sendStream", () => {
       )
     }))
 
-  it.effect("a stream that stands still times out by name, and those behind it hear why", () =>
+  it.effect("a stalled stream times out with its own message, and a send that times out after a stream names the stream", () =>
     Effect.gen(function*() {
       const { broker, client, producer } = yield* start()
       const it = yield* producer({ topic: bytesTopic, sending: "auto", maxMessageSize: 100, sendTimeout: "10 seconds" })
       const source = yield* Queue.unbounded<Uint8Array, Cause.Done>()
       const sending = yield* Effect.forkChild(Effect.flip(it.sendStream(Stream.fromQueue(source), { length: 1000 })))
-      // Slow is not still: it goes on for longer than the timeout.
+      // A slow stream that keeps making progress may take longer than the send timeout.
       for (let i = 0; i < 4; i++) {
         yield* Queue.offer(source, noise(100))
         yield* broker.received("SEND", { count: i + 1 })
@@ -222,7 +222,7 @@ describe("Producer: sendStream", () => {
       const error = yield* Fiber.join(sending)
       assert.strictEqual(reasonOf(error), "TimeoutError")
       assert.include(error.message, "the stream gave nothing for 10000 ms")
-      // Its place was free in time.
+      // The stream timed out early enough for the next send to get its turn.
       yield* TestClock.adjust("1 second")
       assert.isDefined(behind.pollUnsafe())
       assert.strictEqual(yield* client.memoryUsed, 0)
@@ -240,7 +240,7 @@ describe("Producer: sendStream", () => {
       yield* Fiber.join(long)
     }))
 
-  it.effect("an unload in the middle goes on with the chunks that have no receipt", () =>
+  it.effect("after an unload midway through sendStream, the unconfirmed chunks are resent", () =>
     Effect.gen(function*() {
       const { broker, client, producer } = yield* start()
       const it = yield* producer({ topic: bytesTopic, sending: "chunk", maxMessageSize: 100 })
@@ -259,7 +259,7 @@ describe("Producer: sendStream", () => {
       assert.strictEqual(yield* client.memoryUsed, 0)
     }))
 
-  it.effect("cut anew for a smaller limit while all of it is held", () =>
+  it.effect("a streamed message is split again for a smaller broker limit if none of its chunks is confirmed", () =>
     Effect.gen(function*() {
       const small = 16 * 1024
       const { big, client, move, next, producer } = yield* takeover(64 * 1024, small)
@@ -291,7 +291,7 @@ describe("Producer: sendStream", () => {
       assert.strictEqual(yield* client.memoryUsed, 0)
     }))
 
-  it.effect("not cut anew when a chunk has arrived: the first ones are gone", () =>
+  it.effect("a streamed message fails under a smaller broker limit if one of its chunks is already confirmed", () =>
     Effect.gen(function*() {
       const { big, client, move, next, producer } = yield* takeover(64 * 1024, 16 * 1024)
       const it = yield* producer({ topic: bytesTopic, sending: "chunk" })
@@ -309,7 +309,7 @@ describe("Producer: sendStream", () => {
       for (const one of sends(next)) assert.isAtMost(entrySizeOf(one), 16 * 1024)
     }))
 
-  it.effect("refused before the stream is read: lengths, topics and modes that can't work", () =>
+  it.effect("sendStream rejects invalid lengths, non-persistent topics and missing chunking before reading the stream", () =>
     Effect.gen(function*() {
       const { producer } = yield* start()
       const it = yield* producer({ topic: bytesTopic, sending: "chunk" })
@@ -332,7 +332,7 @@ describe("Producer: sendStream", () => {
       assert.strictEqual(reasonOf(yield* refused({ length: 1 }, loose)), "NotAllowedError")
     }))
 
-  it.effect("the events of a chunked message", () =>
+  it.effect("sendStream emits chunk telemetry events only for a chunked message", () =>
     Effect.gen(function*() {
       const events: Array<TelemetryEvent> = []
       const { producer } = yield* start()

@@ -9,7 +9,7 @@ const entry = (sequenceId: number, highestSequenceId = sequenceId, progressedAt 
 })
 
 describe("UnconfirmedEntries", () => {
-  it("matches receipts with the oldest entry only", () => {
+  it("the pending queue matches an ordinary receipt only with its oldest entry", () => {
     const queue = new UnconfirmedEntries<Pending>(() => true)
     assert.strictEqual(queue.receipt(0)._tag, "Late")
     for (const one of [entry(5), entry(6), entry(7), entry(8, 10), entry(11, 13)]) queue.push(one)
@@ -23,7 +23,7 @@ describe("UnconfirmedEntries", () => {
     assert.strictEqual(queue.length, 0)
   })
 
-  it("a receipt of a duplicate overtakes, and settles its own entry; of chunks, the last", () => {
+  it("a duplicate's receipt may arrive out of order, and confirms its own entry, or a message's last chunk", () => {
     const queue = new UnconfirmedEntries<Pending>(() => true)
     const chunks = [entry(6), entry(6), entry(6)]
     const five = entry(5)
@@ -37,7 +37,7 @@ describe("UnconfirmedEntries", () => {
     for (const id of [4, 6, 6, 7]) assert.strictEqual(queue.receipt(id)._tag, "Completed")
   })
 
-  it("the chunks of a message share an id and go one by one", () => {
+  it("chunks that share a sequence id are confirmed one per receipt, in order", () => {
     const queue = new UnconfirmedEntries<Pending>(() => true)
     const chunks = [entry(0), entry(0), entry(0)]
     for (const one of [...chunks, entry(1)]) queue.push(one)
@@ -45,7 +45,7 @@ describe("UnconfirmedEntries", () => {
     assert.strictEqual(queue.receipt(0)._tag, "Late")
   })
 
-  it("expires by age, not by place", () => {
+  it("the pending queue expires entries by age, not by position", () => {
     const queue = new UnconfirmedEntries<Pending>(() => true)
     for (const since of [5, 1, 3, 9]) queue.push(entry(since, since, since))
     assert.deepStrictEqual(queue.expire(0), [])
@@ -53,7 +53,7 @@ describe("UnconfirmedEntries", () => {
     assert.deepStrictEqual([...queue].map(({ progressedAt }) => progressedAt()), [5, 9])
   })
 
-  it("an entry that isn't taken is written later, in its turn, and once a connection", () => {
+  it("an entry that the connection refuses is written later, in order, and once per connection", () => {
     let room = 2
     const written: Array<number> = []
     const queue = new UnconfirmedEntries<Pending>(({ sequenceId }) => {
@@ -88,7 +88,7 @@ describe("UnconfirmedEntries", () => {
     Schema.Struct({ remove: Schema.Int.check(Schema.isBetween({ minimum: 2, maximum: 4 })) })
   ])
 
-  it.prop("any history: order is kept, nothing appears or vanishes but what is told", {
+  it.prop("the pending queue matches a list model for any pushes, receipts, expiries and removals", {
     steps: Schema.Array(step).check(Schema.isMinLength(10))
   }, ({ steps }) => {
     const queue = new UnconfirmedEntries<Pending>(() => true)

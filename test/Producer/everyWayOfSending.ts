@@ -3,7 +3,10 @@ import { Effect, Stream } from "effect"
 import { Consumer, Producer, Topic, Transaction } from "../../src/index.ts"
 import { receiveN, textTopic } from "../conformance/support.ts"
 
-/** For a client whose `messageProperties` give `tenant: "acme"`, on a broker with transactions. */
+/**
+ * Sends in every way and checks the added properties. It needs a broker with transactions, and a client whose
+ * `messageProperties` give `tenant: "acme"`.
+ */
 export const everyWayOfSending = Effect.gen(function*() {
   const topic = textTopic()
   const dead = textTopic()
@@ -26,7 +29,7 @@ export const everyWayOfSending = Effect.gen(function*() {
   const messages = yield* receiveN(consumer, 7)
   assert.deepStrictEqual(messages.map(({ properties }) => properties), messages.map(() => ({ tenant: "acme" })))
 
-  // The letters' messages come from a producer whose own value wins, and from one that overrides nothing.
+  // Dead-letter one message whose producer overrides the property, and one that has the client's value.
   const other = yield* Producer.make({ topic, messageProperties: { tenant: "other" } })
   yield* other.send("foreign")
   yield* consumer.deadLetter(yield* consumer.receive)

@@ -1,5 +1,6 @@
 /**
- * Habits of callers that must do no harm: buffers that are filled again, flushes, options from plain JavaScript.
+ * Caller behaviour that a producer must tolerate: reused buffers, frequent flushes, and untyped options from
+ * JavaScript.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Fiber } from "effect"
@@ -9,11 +10,11 @@ import { bytesTopic, filled, start, stored, textTopic } from "../support/produci
 
 const fork = Effect.forkChild({ startImmediately: true })
 
-describe("a buffer that is filled again before the receipt", () => {
+describe("a buffer that the caller reuses before the receipt", () => {
   for (
     const options of [{ batching: false }, { maxPendingMessages: 1 }, { sending: "chunk", maxMessageSize: 30 }] as const
   ) {
-    it.live(`${JSON.stringify(options)}: each message has the bytes of its call`, () =>
+    it.live(`${JSON.stringify(options)}: reusing the buffer doesn't change a message that was already sent`, () =>
       Effect.gen(function*() {
         const { broker, producer } = yield* start()
         const { send } = yield* producer({ topic: bytesTopic, maxPendingMessages: 2, ...options })
@@ -23,7 +24,7 @@ describe("a buffer that is filled again before the receipt", () => {
       }))
   }
 
-  it.live("above 1 MiB the send fails and says why", () =>
+  it.live("changing a payload above 1 MiB before it is written fails the send with an explanation", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       const { send } = yield* producer({ topic: bytesTopic, batching: false, maxPendingMessages: 1 })
@@ -37,7 +38,7 @@ describe("a buffer that is filled again before the receipt", () => {
 })
 
 describe("flush", () => {
-  it.effect("a flush that waits doesn't break up the batches of later sends", () =>
+  it.effect("a waiting flush doesn't split the batches of later sends", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       const { flush, send } = yield* producer({ topic: textTopic })
@@ -48,7 +49,7 @@ describe("flush", () => {
       assert.deepStrictEqual(broker.entries("t").map(({ metadata }) => metadata.numMessagesInBatch), [2, 2])
     }))
 
-  it.live("a loop of flushes beside 20,000 sends leaves them in batches", () =>
+  it.live("calling flush in a loop during 20,000 sends still leaves them batched", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       const { flush, send } = yield* producer({ topic: textTopic })
@@ -59,7 +60,7 @@ describe("flush", () => {
 })
 
 describe("options from plain JavaScript", () => {
-  it.live("a time as text is refused by name, and a Map of properties is sent", () =>
+  it.live("deliverAt and eventTime as text are rejected by name, and properties as a Map are sent", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       for (const tracing of [false, true]) {

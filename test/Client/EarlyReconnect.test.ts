@@ -1,6 +1,6 @@
 /**
- * Sessions that wait because no broker could be reached: they are woken when somebody else has reached one, and never
- * wake each other for ever.
+ * Sessions that back off because no broker was reachable retry early when another session connects. They never wake
+ * each other in an endless loop.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Clock, Effect } from "effect"
@@ -9,15 +9,15 @@ import * as TestBroker from "../../src/testing/TestBroker.ts"
 import * as Topic from "../../src/Topic.ts"
 import { connectionTo, producer, start, topic } from "../support/memoryClient.ts"
 
-describe("waiting for a broker", () => {
-  it.effect("who waits because none could be reached is woken when somebody else has reached one", () =>
+describe("backoff while no broker is reachable", () => {
+  it.effect("a session in backoff reconnects early once another caller has reached a broker", () =>
     Effect.gen(function*() {
       const { broker, client } = yield* start({}, { backoff: { initial: "1 minute", max: "1 minute" } })
       const sender = yield* producer(client)
       yield* TestClock.adjust("5 seconds")
       yield* broker.stop
       yield* TestClock.adjust("100 seconds")
-      // In the middle of a wait of about a minute the broker is back, and another one finds out.
+      // The broker returns during a backoff of about a minute, and another caller connects to it.
       yield* broker.start
       const since = yield* Clock.currentTimeMillis
       yield* Effect.scoped(connectionTo(client, broker))
@@ -28,7 +28,7 @@ describe("waiting for a broker", () => {
       assert.isBelow((yield* Clock.currentTimeMillis) - since, 20_000)
     }))
 
-  it.effect("a broker that takes connections and drops them is not stormed, however many wait", () =>
+  it.effect("sessions don't flood a broker that accepts connections and then drops them", () =>
     Effect.gen(function*() {
       const { broker, client } = yield* start({}, { backoff: { initial: "1 second", max: "10 seconds" } })
       for (let i = 0; i < 5; i++) yield* producer(client, { topic: Topic.make(`t${i}`, topic) })
@@ -37,7 +37,7 @@ describe("waiting for a broker", () => {
       broker.on("LOOKUP", "always", TestBroker.run(({ connection }) => connection.close()))
       broker.dropConnections()
       yield* TestClock.adjust("2 minutes")
-      // Five sessions, none of which waits less than a quarter of its ten seconds in the end.
+      // Each of the five sessions eventually waits at least a quarter of its ten-second backoff.
       assert.isBelow(broker.connectionCount - before, 5 * 60)
       assert.isAbove(broker.connectionCount - before, 5)
     }))

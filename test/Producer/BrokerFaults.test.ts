@@ -1,6 +1,6 @@
 /**
- * Brokers that refuse, that never answer or answer too late, and a memory limit that everybody wants: each caller hears
- * once and typed, nothing is left behind, and nobody storms the broker.
+ * Brokers that reject, never respond or respond late, and contention for the memory limit. Each caller gets one typed
+ * result, nothing leaks, and the broker isn't flooded with retries.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Clock, Effect, Exit, Fiber, Random, Scope } from "effect"
@@ -22,20 +22,20 @@ const creates = (broker: TestBroker.TestBroker) => broker.commands.filter(({ typ
 const payloads = (broker: TestBroker.TestBroker) =>
   broker.entries(topic).map(({ payload }) => new TextDecoder().decode(payload))
 
-describe("Producer: refused for good", () => {
+describe("Producer: rejected on a reconnect", () => {
   const terminal = [
-    ["fenced", "ProducerFenced", "ProducerFencedError"],
-    ["terminated", "TopicTerminatedError", "TopicTerminatedError"],
-    ["with a schema that doesn't fit", "IncompatibleSchema", "IncompatibleSchemaError"],
-    ["with a topic that is gone", "TopicNotFound", "TopicNotFoundError"]
+    ["and is fenced", "ProducerFenced", "ProducerFencedError"],
+    ["to a terminated topic", "TopicTerminatedError", "TopicTerminatedError"],
+    ["with an incompatible schema", "IncompatibleSchema", "IncompatibleSchemaError"],
+    ["to a deleted topic", "TopicNotFound", "TopicNotFoundError"]
   ] as const
   for (const [title, code, tag] of terminal) {
-    it.effect(`${title} when it comes back: pending sends fail once, typed, and it doesn't come again`, () =>
+    it.effect(`a producer that reconnects ${title} fails all its sends with that error, and stops reconnecting`, () =>
       Effect.gen(function*() {
         const { broker, client, producer } = yield* start()
         const it = yield* producer({ topic: textTopic, batching: false, maxPendingMessages: 5 })
         broker.withholdReceipts()
-        // Five have been written, five wait.
+        // Five sends are written, and five wait for a queue slot.
         const sending = yield* Effect.forkChild(Effect.forEach(texts(10), (text) => Effect.flip(it.send(text)), all))
         const flush = yield* Effect.forkChild(Effect.flip(it.flush))
         yield* broker.received("SEND", { count: 5 })
@@ -56,7 +56,7 @@ describe("Producer: refused for good", () => {
       }))
   }
 
-  it.effect("refused again and again it backs off: no storm", () =>
+  it.effect("a producer that is rejected on every reconnect backs off, and recovers afterwards", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       const it = yield* producer({ topic: textTopic, batching: false, sendTimeout: "30 seconds" })
@@ -84,7 +84,7 @@ describe("Producer: the cause of a timeout", () => {
   })
   const options = { topic: textTopic, batching: false, sendTimeout: "5 seconds" } as const
 
-  it.effect("is the refusal that keeps the producer from connecting, and is forgotten after it", () =>
+  it.effect("a send's TimeoutError names the rejection that prevents reconnecting, but not after it has passed", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start({ client: { backoff: { initial: "100 millis", max: "1 second" } } })
       const it = yield* producer(options)
@@ -97,7 +97,7 @@ describe("Producer: the cause of a timeout", () => {
       assert.include(yield* lateText(it.send("b")), "publish rate limit")
     }))
 
-  it.effect("is the broker's error that made it send again and again", () =>
+  it.effect("a send's TimeoutError names the broker error that caused repeated resends", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       const it = yield* producer(options)
@@ -105,7 +105,7 @@ describe("Producer: the cause of a timeout", () => {
       assert.include(yield* lateText(it.send("a")), "not enough bookies")
     }))
 
-  it.effect("is the memory that another producer holds", () =>
+  it.effect("a send's TimeoutError names the memory that another producer holds", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start({ client: { memoryLimit: 1000 } })
       const [stuck, other] = [yield* producer({ ...options, sendTimeout: 0 }), yield* producer(options)]
@@ -123,7 +123,7 @@ describe("Producer: the backlog quota", () => {
   const policyOf = (error: PulsarError) =>
     error.reason._tag === "QuotaExceededError" ? error.reason.policy : error.reason._tag
 
-  it.effect("producer_exception: making one fails at once; pending sends and new ones hear of it until there is room", () =>
+  it.effect("producer_exception fails Producer.make at once, and fails pending and new sends until the backlog shrinks", () =>
     Effect.gen(function*() {
       const { broker, client, producer } = yield* start({
         client: { backoff: { initial: "1 second", max: "1 second" } }
@@ -144,7 +144,7 @@ describe("Producer: the backlog quota", () => {
       const next = yield* Effect.forkChild(Effect.flip(it.send("next")))
       yield* TestClock.adjust("1500 millis")
       assert.strictEqual(policyOf(yield* Fiber.join(next)), "producer_exception")
-      // Drained.
+      // The backlog has been consumed.
       broker.clearScript()
       broker.releaseReceipts()
       const later = yield* Effect.forkChild(it.send("later"))
@@ -153,7 +153,7 @@ describe("Producer: the backlog quota", () => {
       assert.strictEqual(payloads(broker).at(-1), "later")
     }))
 
-  it.effect("producer_exception: a send doesn't wait for the backoff, and an idle producer keeps to it", () =>
+  it.effect("with producer_exception a send triggers a reconnect early, while an idle producer keeps its backoff", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       const it = yield* producer({ topic: textTopic, batching: false })
@@ -173,7 +173,7 @@ describe("Producer: the backlog quota", () => {
       assert.deepStrictEqual(yield* outcome, Exit.succeed("sent"))
     }))
 
-  it.effect("producer_request_hold: making one is tried again, sends wait for room, or time out", () =>
+  it.effect("with producer_request_hold, Producer.make retries, and sends wait for the quota or time out", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start({ client: { backoff: { initial: "1 second", max: "1 second" } } })
       for (const nth of [1, 2, 3]) broker.on("PRODUCER", nth, hold)
@@ -199,7 +199,7 @@ describe("Producer: the backlog quota", () => {
       assert.strictEqual(reasonOf(yield* Fiber.join(late)), "TimeoutError")
     }))
 
-  it.effect("a hundred refusals leave no producer behind", () =>
+  it.effect("100 rejected Producer.make calls leave no producer on the broker", () =>
     Effect.gen(function*() {
       const { broker, client, producer } = yield* start()
       const first = yield* Scope.make()
@@ -217,8 +217,8 @@ describe("Producer: the backlog quota", () => {
     }))
 })
 
-describe("Producer: no answer", () => {
-  it.effect("every send fails after its timeout, a sweep later at most; answered late, no id hits another", () =>
+describe("Producer: no receipts", () => {
+  it.effect("each unconfirmed send fails within a second of its sendTimeout, and late receipts don't complete other sends", () =>
     Effect.gen(function*() {
       const { broker, client, producer } = yield* start()
       const it = yield* producer({ topic: textTopic, batching: false, sendTimeout: "10 seconds" })
@@ -258,7 +258,7 @@ describe("Producer: no answer", () => {
 })
 
 describe("Producer: the memory limit", () => {
-  it.effect("200 fibers of 64 KiB through 1 MiB: all get through, and never more is taken", () =>
+  it.effect("200 concurrent 64 KiB sends complete within a memoryLimit of 1 MiB", () =>
     Effect.gen(function*() {
       const limit = 1024 * 1024
       const { broker, client, producer } = yield* start({ client: { memoryLimit: limit } })
@@ -283,9 +283,9 @@ describe("Producer: the memory limit", () => {
           ),
         all
       ))
-      // One larger than all of it goes alone.
+      // Also send one chunked message that is larger than the whole memory limit.
       const large = yield* Effect.forkChild(producers[0].send(noise(3 * limit)))
-      // A millisecond each, and some entries with every one: far from a stand-still.
+      // Each turn is a millisecond and completes some entries, so 1000 turns are enough unless the sends stall.
       for (let turn = 0; turn < 1000 && (done < 200 || large.pollUnsafe() === undefined); turn++) {
         yield* watch
         yield* TestClock.adjust("1 millis")
@@ -298,50 +298,54 @@ describe("Producer: the memory limit", () => {
       assert.strictEqual(broker.entries(bytesTopic.name).reduce((sum, { messages }) => sum + messages, 0), 200 + 32)
     }))
 
-  it.effect("10,000 sends interrupted at random: what is taken comes back", () =>
-    Effect.gen(function*() {
-      const { broker, client, producer } = yield* start({ client: { memoryLimit: 20_000 } })
-      const plain = yield* producer({ topic: bytesTopic, batching: { maxDelay: 0 }, maxPendingMessages: 50 })
-      const chunked = yield* producer({
-        topic: bytesTopic,
-        sending: "chunk",
-        maxMessageSize: 400,
-        maxPendingMessages: 50
-      })
-      const keyed = yield* producer({
-        topic: bytesTopic,
-        batching: { byKey: true, maxDelay: 0 },
-        maxPendingMessages: 50
-      })
-      let count = 0
-      while (count < 10_000) {
-        broker.withholdReceipts()
-        const fibers: Array<Fiber.Fiber<unknown, PulsarError>> = []
-        for (let i = 0; i < 500; i++, count++) {
-          const it = [plain, chunked, keyed][count % 3]
-          const size = yield* Random.nextIntBetween(0, 1500)
-          fibers.push(yield* Effect.forkChild(it.send(filled(size), { key: `${size % 7}` })))
-          if (i % 10 === 0) fibers[yield* Random.nextIntBetween(0, fibers.length - 1)].interruptUnsafe()
-          if (i % 50 === 0) broker.releaseReceipts(5)
-          if (i % 50 === 25) broker.withholdReceipts()
+  it.effect(
+    "10,000 sends that are interrupted at random release all their memory and queue slots",
+    () =>
+      Effect.gen(function*() {
+        const { broker, client, producer } = yield* start({ client: { memoryLimit: 20_000 } })
+        const plain = yield* producer({ topic: bytesTopic, batching: { maxDelay: 0 }, maxPendingMessages: 50 })
+        const chunked = yield* producer({
+          topic: bytesTopic,
+          sending: "chunk",
+          maxMessageSize: 400,
+          maxPendingMessages: 50
+        })
+        const keyed = yield* producer({
+          topic: bytesTopic,
+          batching: { byKey: true, maxDelay: 0 },
+          maxPendingMessages: 50
+        })
+        let count = 0
+        while (count < 10_000) {
+          broker.withholdReceipts()
+          const fibers: Array<Fiber.Fiber<unknown, PulsarError>> = []
+          for (let i = 0; i < 500; i++, count++) {
+            const it = [plain, chunked, keyed][count % 3]
+            const size = yield* Random.nextIntBetween(0, 1500)
+            fibers.push(yield* Effect.forkChild(it.send(filled(size), { key: `${size % 7}` })))
+            if (i % 10 === 0) fibers[yield* Random.nextIntBetween(0, fibers.length - 1)].interruptUnsafe()
+            if (i % 50 === 0) broker.releaseReceipts(5)
+            if (i % 50 === 25) broker.withholdReceipts()
+          }
+          for (const fiber of fibers) if ((yield* Random.next) < 0.5) fiber.interruptUnsafe()
+          assert.isAtMost(yield* client.memoryUsed, 20_000)
+          broker.releaseReceipts()
+          yield* TestClock.adjust("100 millis")
+          for (const fiber of fibers) yield* Fiber.await(fiber)
         }
-        for (const fiber of fibers) if ((yield* Random.next) < 0.5) fiber.interruptUnsafe()
-        assert.isAtMost(yield* client.memoryUsed, 20_000)
-        broker.releaseReceipts()
-        yield* TestClock.adjust("100 millis")
-        for (const fiber of fibers) yield* Fiber.await(fiber)
-      }
-      for (const it of [plain, chunked, keyed]) {
-        yield* it.flush
-        assert.strictEqual(yield* it.pendingMessages, 0)
-      }
-      assert.strictEqual(yield* client.memoryUsed, 0)
-      assert.deepStrictEqual(broker.violations, [])
-    }), 30_000)
+        for (const it of [plain, chunked, keyed]) {
+          yield* it.flush
+          assert.strictEqual(yield* it.pendingMessages, 0)
+        }
+        assert.strictEqual(yield* client.memoryUsed, 0)
+        assert.deepStrictEqual(broker.violations, [])
+      }),
+    30_000
+  )
 })
 
-describe("hooks", () => {
-  it.effect("the one hook there is, telemetry, may throw: sends, deliveries and acks go on", () =>
+describe("Producer: user callbacks that throw", () => {
+  it.effect("a telemetry listener that throws doesn't affect sends, deliveries or acks", () =>
     Effect.gen(function*() {
       const { broker, client, producer } = yield* start()
       let heard = 0
@@ -365,7 +369,7 @@ describe("hooks", () => {
       assert.strictEqual(yield* it.pendingMessages, 0)
     }))
 
-  it.effect("who observes a send may throw: the other sends, their timeouts and the connection are untouched", () =>
+  it.effect("a send's completion callback that throws doesn't affect other sends, their timeouts or the connection", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       const it = yield* producer({ topic: textTopic, batching: false, sendTimeout: "1 second" })

@@ -1,5 +1,5 @@
 /**
- * Codecs that take their time, or never finish: sends keep the order of their calls, and nothing stands still for ever.
+ * Slow or hanging codecs: sends keep the order of their calls, and no send stalls forever.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Clock, Deferred, Effect, Exit, Fiber, Scheduler, Scope } from "effect"
@@ -14,7 +14,10 @@ const all = { concurrency: "unbounded" } as const
 const payloads = (broker: TestBroker.TestBroker) =>
   broker.entries(textTopic.name).map(({ payload }) => new TextDecoder().decode(payload))
 
-/** `300 x` takes 300 ms to encode, `bad` fails after 10 ms, `never` never ends and can't be interrupted, anything else is there at once. */
+/**
+ * A codec for which `300 x` takes 300 ms, `bad` fails after 10 ms, and `never` hangs uninterruptibly. Other values
+ * encode at once.
+ */
 const slow: Codec.Codec<string> = {
   ...Codec.string,
   encode: (value) => {
@@ -28,8 +31,8 @@ const slow: Codec.Codec<string> = {
 }
 const topic = Topic.make(textTopic.name, { codec: slow })
 
-describe("Producer: codecs that take time", () => {
-  it.effect("sends keep the order of their calls, whatever each one's codec takes", () =>
+describe("Producer: slow codecs", () => {
+  it.effect("sends keep their call order, however long each value takes to encode", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       const it = yield* producer({ topic, batching: false })
@@ -44,7 +47,7 @@ describe("Producer: codecs that take time", () => {
       assert.deepStrictEqual(payloads(broker), ["a", "300 b", "c", "100 d", "e", "200 f", "g", "50 h", "i"])
     }))
 
-  it.effect("one that is interrupted, or never ends, doesn't hold up those behind it for ever", () =>
+  it.effect("a hanging encode blocks later sends only until it is interrupted or times out", () =>
     Effect.gen(function*() {
       const { broker, client, producer } = yield* start()
       const it = yield* producer({ topic, batching: false, sendTimeout: "5 seconds" })
@@ -70,7 +73,7 @@ describe("Producer: codecs that take time", () => {
       assert.strictEqual(yield* client.memoryUsed, 0)
     }))
 
-  it.effect("values that take their time share batches all the same", () =>
+  it.effect("values that encode slowly are still batched", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       const it = yield* producer({ topic })
@@ -81,7 +84,7 @@ describe("Producer: codecs that take time", () => {
       assert.isAtMost(broker.entries(textTopic.name).length, 10)
     }))
 
-  it.effect("flush waits for a value that is being encoded, and so does the end of the scope", () =>
+  it.effect("flush and closing the producer wait for a value that is being encoded", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       const scope = yield* Scope.make()
@@ -102,7 +105,7 @@ describe("Producer: codecs that take time", () => {
       assert.deepStrictEqual(payloads(broker), ["300 a", "300 b"])
     }))
 
-  it.effect("flush hears of one that can't be encoded while it waits", () =>
+  it.effect("flush fails with the EncodeError of a send that it waits for", () =>
     Effect.gen(function*() {
       const { producer } = yield* start()
       const it = yield* producer({ topic })
@@ -113,12 +116,12 @@ describe("Producer: codecs that take time", () => {
       assert.strictEqual((yield* Fiber.join(flush)).reason._tag, "EncodeError")
     }))
 
-  it.live("an interrupt at any step leaves the line free", () =>
+  it.live("interrupting a send at any step of its encoding doesn't block the next send", () =>
     Effect.gen(function*() {
       const { producer } = yield* start()
       const it = yield* producer({ topic, batching: false, sendTimeout: 0 })
       for (let steps = 0; steps < 60; steps++) {
-        // One operation at a time, so that it can be interrupted between any two.
+        // Yield after every few operations, so that the send can be interrupted at any step.
         const gone = yield* Effect.forkChild(
           Effect.provideService(it.send("5 gone"), Scheduler.MaxOpsBeforeYield, 3),
           { startImmediately: true }
@@ -129,7 +132,7 @@ describe("Producer: codecs that take time", () => {
       }
     }))
 
-  it.effect("the send timeout counts from the call, or from the end of encoding where that has a limit of its own", () =>
+  it.effect("sendTimeout starts at the call, or after encoding for a codec with hasOwnTimeout", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       const clock = yield* Clock.Clock
@@ -147,7 +150,7 @@ describe("Producer: codecs that take time", () => {
       assert.deepStrictEqual((yield* Fiber.join(both)).map(Math.floor), [8, 15])
     }))
 
-  it.effect("the values of one sendAll are encoded at the same time, and given up when none of them gets on", () =>
+  it.effect("sendAll encodes its values concurrently, and times out when none of them makes progress", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       const it = yield* producer({ topic, sendTimeout: "5 seconds" })
@@ -161,7 +164,7 @@ describe("Producer: codecs that take time", () => {
       assert.include((yield* Fiber.join(stuck)).message, "encoding the value")
     }))
 
-  it.effect("of many values, tombstones too, one that is refused says nothing certain of the others", () =>
+  it.effect("if one message of a sendAll is rejected, onUnsent doesn't claim that the others are certainly unsent", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       broker.createPartitionedTopic("partitioned", 2)
@@ -181,7 +184,7 @@ describe("Producer: codecs that take time", () => {
       broker.on("SEND", 1, TestBroker.drop)
       const stuck = yield* Effect.forkChild(Effect.exit(it.send(null)))
       yield* TestClock.adjust(1)
-      // The first is taken by partition 0, the tombstone refused by partition 1.
+      // Partition 0 accepts the first message, and partition 1 rejects the tombstone.
       const error = yield* Effect.flip(it.sendAll(["stored", null]))
       yield* TestClock.adjust("31 seconds")
       yield* Fiber.join(stuck)
@@ -190,7 +193,7 @@ describe("Producer: codecs that take time", () => {
       assert.strictEqual(broker.entries("partitioned-partition-0").length, 1)
     }))
 
-  it.effect("a codec that asks a service is run once a message", () =>
+  it.effect("an asynchronous codec encodes each message once", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       const ready = yield* Deferred.make<void>()

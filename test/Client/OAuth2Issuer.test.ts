@@ -1,4 +1,4 @@
-/** OAuth 2 against issuers that differ from the usual one: their methods, their redirects and their failures. */
+/** OAuth 2 against unusual issuers: their authentication methods, redirects and failures. */
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import * as NodeHttpClient from "@effect/platform-node/NodeHttpClient"
 import { assert, describe, it } from "@effect/vitest"
@@ -20,7 +20,10 @@ interface Seen {
 const secret = "s3:c r+t"
 const discovery = "/.well-known/openid-configuration"
 
-/** An issuer on loopback. A path without a reply gets a configuration and a token in one. */
+/**
+ * Starts an issuer on loopback. A path without a scripted reply returns one object that is both configuration and
+ * token.
+ */
 const startIssuer = Effect.fnUntraced(function*(replies: Record<string, (seen: Seen) => Reply> = {}, more = {}) {
   const seen: Array<Seen> = []
   const server = createServer(async (request, response) => {
@@ -46,7 +49,7 @@ describe.each([["fetch", FetchHttpClient.layer], ["Node's client", NodeHttpClien
         Effect.provide(http)
       )
 
-    it.live("sends the secret as Basic to an issuer that takes none in the body, and quotes it nowhere", () =>
+    it.live("sends the client secret as Basic auth if the issuer supports only that, and redacts it in errors", () =>
       Effect.gen(function*() {
         const { seen, url } = yield* startIssuer({
           "/token": ({ authorization }) => [401, { error: "invalid_client", error_description: authorization }]
@@ -59,7 +62,7 @@ describe.each([["fetch", FetchHttpClient.layer], ["Node's client", NodeHttpClien
         })
       }))
 
-    it.live("takes the secret along within an origin, and to no other", () =>
+    it.live("resends the client secret on a redirect within the issuer's origin, and never to another origin", () =>
       Effect.gen(function*() {
         const near = yield* startIssuer({ "/token": () => [308, {}, { location: "/moved" }] })
         yield* fetchToken(near.url)
@@ -70,7 +73,7 @@ describe.each([["fetch", FetchHttpClient.layer], ["Node's client", NodeHttpClien
         assert.isEmpty(other.seen)
       }))
 
-    it.live("follows a moved configuration, but not for ever", () =>
+    it.live("follows a redirect of the issuer's configuration, and fails on a redirect loop", () =>
       Effect.gen(function*() {
         const other = yield* startIssuer()
         yield* fetchToken((yield* startIssuer({ [discovery]: () => [301, {}, { location: other.url }] })).url)
@@ -78,7 +81,7 @@ describe.each([["fetch", FetchHttpClient.layer], ["Node's client", NodeHttpClien
         assert.match((yield* Effect.flip(fetchToken(circle.url))).message, /redirects without end/)
       }))
 
-    it.live("calls an overloaded issuer retryable, and a refusal not", () =>
+    it.live("an issuer's 503 and 429 are retryable, and its 401 is not", () =>
       Effect.forEach(
         [[503, true], [429, true], [401, false]] as const,
         Effect.fnUntraced(function*([status, isRetryable]) {
@@ -88,14 +91,14 @@ describe.each([["fetch", FetchHttpClient.layer], ["Node's client", NodeHttpClien
         })
       ))
 
-    it.live("asks a tokenEndpoint without discovery", () =>
+    it.live("the option tokenEndpoint skips the discovery request", () =>
       Effect.gen(function*() {
         const { seen, url } = yield* startIssuer({ [discovery]: () => [404, {}] })
         yield* fetchToken(url, { tokenEndpoint: `${url}/oauth` })
         assert.deepStrictEqual(seen.map(({ path }) => path), ["/oauth", "/oauth"])
       }))
 
-    it.live("takes the scope of a key file, unless the option names one", () =>
+    it.live("Auth.oauth2KeyFile uses the key file's scope, unless the option scope is set", () =>
       Effect.gen(function*() {
         const { seen, url } = yield* startIssuer()
         const file = JSON.stringify({ client_id: "me", client_secret: secret, issuer_url: url, scope: "api://a" })
@@ -106,7 +109,7 @@ describe.each([["fetch", FetchHttpClient.layer], ["Node's client", NodeHttpClien
         )
       }).pipe(Effect.provide([http, NodeFileSystem.layer])))
 
-    it.live("warns once of another issuer's configuration, and of a token that is no bearer token", () =>
+    it.live("warns once if the configuration names another issuer, or the token is not a bearer token", () =>
       Effect.gen(function*() {
         const warnings: Array<string> = []
         const logger = Logger.layer([Logger.make(({ message }) => warnings.push(String(message)))])
@@ -119,7 +122,7 @@ describe.each([["fetch", FetchHttpClient.layer], ["Node's client", NodeHttpClien
   }
 )
 
-it.effect("OAuth 2 keeps the fetch and the RequestInit of the application's layer", () =>
+it.effect("OAuth 2 requests use the Fetch and RequestInit of the application's HttpClient layer", () =>
   Effect.gen(function*() {
     const seen: Array<unknown> = []
     const http = Layer.provide(FetchHttpClient.layer, [
