@@ -50,7 +50,7 @@ export {
 }
 
 /**
- * The default of `threshold`, in bytes.
+ * The default size in bytes from which a claim check stores a value: the default of the option `threshold`.
  *
  * @category constants
  */

@@ -310,7 +310,7 @@ export class ServiceNotReadyError
  */
 export class NotAllowedError extends Schema.TaggedError<NotAllowedError>(`${id}/NotAllowedError`)("NotAllowedError", {
   message: Schema.String,
-  /** Set by the admin client: the thing to create `exists`, or the present `state` forbids the change. */
+  /** Set by the admin client. `"exists"`: the resource already exists. `"state"`: its current state forbids the change. */
   conflict: Schema.optional(Schema.Literals(["exists", "state"]))
 }) {
   /** Whether retrying the same operation later can succeed. */
@@ -531,6 +531,8 @@ export class TransactionAbortedError
   extends Schema.TaggedError<TransactionAbortedError>(`${id}/TransactionAbortedError`)("TransactionAbortedError", {
     message: Schema.String,
     /**
+     * Why the transaction was aborted.
+     *
      * - `timeout`: the work took too long.
      * - `conflict`: a message is acknowledged already, or another transaction holds it.
      * - `disconnected`: the answer to a send or an acknowledgement was lost.

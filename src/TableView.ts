@@ -291,7 +291,7 @@ class Follower<A> {
 
   private readonly rewind = Effect.gen({ self: this }, function*() {
     // After a cluster switch each session seeks by time. Wait for that, or it would undo the seek below.
-    while (this.stored.some((session) => session.isResuming && !session.subscription.life.isClosed)) {
+    while (this.stored.some((session) => session.isResuming && !session.subscription.sessionState.isClosed)) {
       yield* Effect.sleep("50 millis")
     }
     for (const { subscription } of this.stored) subscription.readsCompacted = true
@@ -334,7 +334,7 @@ class Follower<A> {
     if (result._tag === "Success") return this.isOutdated ? undefined : this.answer(waiting, Exit.void)
     const error = result.failure
     const isFinal = error.reason._tag === "DecodeError" || error.reason._tag === "TopicTerminatedError" ||
-      this.source.sessions.some(({ subscription }) => subscription.life.isClosed)
+      this.source.sessions.some(({ subscription }) => subscription.sessionState.isClosed)
     if (isFinal) return yield* error
     this.answer(waiting, Exit.fail(error))
     if (!this.isOutdated) return

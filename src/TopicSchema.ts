@@ -102,7 +102,7 @@ export const check = <A>(
   Effect.map(versions(topic.name), (all) => checkVersions(topic.codec, all, policy))
 
 /**
- * Makes the same check without a broker, against definitions such as the text of `.avsc` files, the oldest first. They
+ * Runs {@link check} without a broker, against definitions such as the text of `.avsc` files, the oldest first. They
  * count as versions of the codec's own format.
  *
  * Throws a `PulsarError` with an `InvalidConfigError` for a broken definition.

@@ -112,7 +112,7 @@ export class Connection {
   state: "Handshaking" | "Ready" | "Lost" = "Handshaking"
   /** The error that ended the connection, once it is lost. */
   lost: PulsarError.PulsarError | undefined
-  /** A handler sets this during a read, so that the application gets a turn before the next read. */
+  /** Set by a handler during a socket read to yield afterwards, so that application fibers run before the next read. */
   yieldsAfterRead = false
 
   readonly handlers = new Handlers((command) => this.onCommand(command))

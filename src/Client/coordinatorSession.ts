@@ -25,7 +25,7 @@ export const hasCode = ({ reason }: PulsarError, name: keyof typeof pulsar.proto
 export class CoordinatorSession implements ConnectionObserver {
   readonly id: number
   readonly topic: string
-  readonly life = new SessionState({
+  readonly sessionState = new SessionState({
     add: (connection) => connection.handlers.addObserver(this),
     remove: (connection) => connection.handlers.removeObserver(this)
   })
@@ -39,11 +39,11 @@ export class CoordinatorSession implements ConnectionObserver {
   }
 
   get isConnected(): boolean {
-    return this.life.connection !== undefined
+    return this.sessionState.connection !== undefined
   }
 
   onConnectionLost(error: PulsarError): void {
-    this.life.lose({ error })
+    this.sessionState.lose({ error })
   }
 
   /** Asks the broker to load the coordinator, and opens the session. See `SessionState.open`. */
@@ -52,7 +52,7 @@ export class CoordinatorSession implements ConnectionObserver {
       type: Frame.CommandType.TC_CLIENT_CONNECT_REQUEST,
       tcClientConnectRequest: { requestId, tcId: this.id }
     }), within)
-    return this.life.open(connection, loaded, () => {
+    return this.sessionState.open(connection, loaded, () => {
       this.failure = undefined
       this.wasConnected = true
     })
@@ -61,13 +61,13 @@ export class CoordinatorSession implements ConnectionObserver {
   /** Waits until the session is open, and sends a request. `command` is called just before the request is written. */
   request(command: (requestId: number) => Request): Effect.Effect<BaseCommand, PulsarError> {
     return Effect.flatMap(
-      this.life.ready,
+      this.sessionState.ready,
       (connection) =>
         Effect.tapError(connection.request("transaction", undefined, command), (error) =>
           Effect.sync(() => {
             // A broker doesn't announce that a coordinator has moved. This error is the only sign, so reconnect on it.
             const hasMoved = hasCode(error, "TransactionCoordinatorNotFound")
-            if (hasMoved && this.life.connection === connection) this.life.lose({ error })
+            if (hasMoved && this.sessionState.connection === connection) this.sessionState.lose({ error })
           }))
     )
   }

@@ -96,7 +96,7 @@ export class Coordinators {
       const session = yield* this.session(this.turn++ % this.count)
       if (session.isConnected) return session
       if (session.failure !== undefined && [...this.sessions.values()].some((other) => other.isConnected)) continue
-      if ((yield* Effect.timeoutOption(session.life.ready, turnMillis))._tag === "Some") return session
+      if ((yield* Effect.timeoutOption(session.sessionState.ready, turnMillis))._tag === "Some") return session
     }
   })
 
@@ -117,7 +117,7 @@ export class Coordinators {
       ...this.deps,
       topic: session.topic,
       deadline: undefined,
-      life: session.life,
+      sessionState: session.sessionState,
       open: (connection, within) => session.attach(connection, within),
       onState: (change) => {
         if (change._tag === "Reconnecting" && change.failed) session.failure = change.error
@@ -134,7 +134,7 @@ export class Coordinators {
   private end(session: CoordinatorSession, error: PulsarError.PulsarError): void {
     this.sessions.delete(session.id)
     // Discard the returned effect: the protocol has no command to close a coordinator session.
-    void session.life.close(error)
+    void session.sessionState.close(error)
   }
 
   /** Ends the open transactions before a cluster switch. A transaction left open would block its topics' consumers. */

@@ -67,7 +67,7 @@ export interface Options {
   readonly isFinal?: ((error: PulsarError) => boolean) | undefined
   /** How long the broker may take to reopen the session. */
   readonly operationTimeout: Duration.Duration
-  readonly life: Pick<SessionState, "untilLost" | "ended">
+  readonly sessionState: Pick<SessionState, "untilLost" | "ended">
   /** Opens the session on a connection, within this time. Succeeds with whether it is open; see `SessionState.open`. */
   readonly open: (connection: Connection, within: Duration.Duration) => Effect.Effect<boolean, PulsarError>
   /** Runs before a lost session is reopened, because reopening would recreate a deleted topic. */
@@ -149,7 +149,7 @@ const leastWait = 0.25
 const closedAtOnce = (topic: string): PulsarError =>
   make("lookup", new ServiceNotReadyError({ message: "the broker closed it while it was being made" }), topic)
 
-/** Whether the cluster lacks something that an operator can add while the session waits. */
+/** Whether the cluster lacks the topic or its schema, which an operator can add while the session retries. */
 const isUnprepared = ({ reason }: PulsarError): boolean =>
   reason._tag === "TopicNotFoundError" || reason._tag === "IncompatibleSchemaError"
 
@@ -172,7 +172,7 @@ export const run = Effect.fnUntraced(function*(
   const now = () => monotonicMillis(clock)
   const {
     isFinal = (error: PulsarError) => ServerError.retryPolicyOf(error).reconnect === "ends",
-    life,
+    sessionState,
     onState = () => {},
     outages,
     topic
@@ -241,7 +241,7 @@ export const run = Effect.fnUntraced(function*(
         outages.back(options)
         yield* Deferred.succeed(created, undefined)
       }
-      const lost = yield* life.untilLost()
+      const lost = yield* sessionState.untilLost()
       // Don't report Reconnecting for a deliberate reopen, or when the client is closing.
       if (isOpen && lost.error?.reason._tag !== "AlreadyClosedError" && lost.onPurpose !== true) {
         isReportedConnected = false
@@ -309,9 +309,9 @@ export const run = Effect.fnUntraced(function*(
 
   // Stop the reconnect loop as soon as the session ends, whichever step the loop is in.
   const supervise = Effect.gen(function*() {
-    yield* Effect.raceFirst(loop, Deferred.await(life.ended))
-    if (!Deferred.isDoneUnsafe(life.ended)) return
-    const error = yield* Deferred.await(life.ended)
+    yield* Effect.raceFirst(loop, Deferred.await(sessionState.ended))
+    if (!Deferred.isDoneUnsafe(sessionState.ended)) return
+    const error = yield* Deferred.await(sessionState.ended)
     if (error !== undefined) {
       onState({ _tag: "Failed", error })
       // Log the failure, because the application may not use the session for a while and so not see the error.

@@ -242,7 +242,7 @@ const unsubscribe = (sessions: Sessions, shut: Effect.Effect<void>, topic: strin
   Effect.suspend(() => {
     if (sessions.isClosed) return Effect.fail(closedError("unsubscribe", topic))
     // Closed sessions were unsubscribed by an earlier call that failed on another partition.
-    const remaining = sessions.all.filter(({ subscription }) => !subscription.life.isClosed)
+    const remaining = sessions.all.filter(({ subscription }) => !subscription.sessionState.isClosed)
     // If any partition is disconnected, fail before unsubscribing the others.
     const disconnected = remaining.find(({ subscription }) => subscription.connection === undefined)
     return disconnected === undefined

@@ -157,7 +157,7 @@ export const sessionOpener = Effect.fnUntraced(
             operationTimeout: internals.operationTimeout,
             // Keep retrying while the other topics continue. The consumer's `connection` reports the failure.
             isFinal: hasSeveral || isLate ? ({ reason }) => reason._tag === "AlreadyClosedError" : undefined,
-            life: session.subscription.life,
+            sessionState: session.subscription.sessionState,
             open: (connection, time) => session.subscription.attach(connection, time),
             onState,
             verify: part.partitions === undefined

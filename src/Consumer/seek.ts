@@ -119,8 +119,8 @@ const ask = <A>(
   session: ConsumerSession,
   request: (connection: Connection) => Effect.Effect<A, PulsarError.PulsarError>
 ): Effect.Effect<A, PulsarError.PulsarError> =>
-  Effect.flatMap(session.subscription.life.ready, (connection) => {
-    const isLost = Effect.as(session.subscription.life.untilLost(), true)
+  Effect.flatMap(session.subscription.sessionState.ready, (connection) => {
+    const isLost = Effect.as(session.subscription.sessionState.untilLost(), true)
     return Effect.catch(request(connection), (error) => {
       const { _tag } = error.reason
       const again = _tag === "ConnectionError"
@@ -187,7 +187,7 @@ export const seek = (
       history.switches !== switches && to._tag === "Place" && !TopicPosition.isEnd(to.after)
         ? Effect.fail(PulsarError.make("seek", new PulsarError.NotAllowedError({ message: ofAnotherCluster })))
         : session.seek(connection, to)
-    const move = Effect.andThen(ask(session, send), subscription.life.ready)
+    const move = Effect.andThen(ask(session, send), subscription.sessionState.ready)
     session.flushAcks()
     const before = yield* Effect.option(ask(session, (connection) => subscription.last(connection)))
     yield* move

@@ -200,10 +200,10 @@ export class Sessions {
 
   /** Disconnects the sessions of a deleted topic. Their supervisors then try to resubscribe. */
   leaveDeleted(topic: string, error: PulsarError.PulsarError): void {
-    for (const { settings, subscription: { life } } of this.all) {
-      if (settings.baseTopic !== topic || life.connection === undefined) continue
-      life.leave()
-      life.lose({ error })
+    for (const { settings, subscription: { sessionState } } of this.all) {
+      if (settings.baseTopic !== topic || sessionState.connection === undefined) continue
+      sessionState.leave()
+      sessionState.lose({ error })
     }
   }
 
@@ -240,7 +240,7 @@ export class Sessions {
     // A migrated topic fails when all its partitions are read. The consumer's other topics continue.
     const unread = new Set(ofTopics.flatMap(({ ended, settings }) => ended ? [] : [settings.baseTopic]))
     for (const { endError, settings, subscription } of ofTopics) {
-      if (endError !== undefined && !unread.has(settings.baseTopic)) subscription.life.fail(endError)
+      if (endError !== undefined && !unread.has(settings.baseTopic)) subscription.sessionState.fail(endError)
     }
     if (this.canEnd && unread.size === 0) this.options.queue.fail(endError)
   }

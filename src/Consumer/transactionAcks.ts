@@ -118,8 +118,8 @@ export class TransactionAcks implements AckParticipant {
   })
 
   readonly write: Effect.Effect<void, PulsarError> = Effect.suspend(() => {
-    const { connection, isSeeking, life } = this.session.subscription
-    if (connection === undefined) return Effect.andThen(life.ready, this.write)
+    const { connection, isSeeking, sessionState } = this.session.subscription
+    if (connection === undefined) return Effect.andThen(sessionState.ready, this.write)
     if (isSeeking) {
       return Effect.sync(() => this.transaction.doom("disconnected", `${this.topic} has a seek in progress`))
     }
@@ -155,8 +155,8 @@ export class TransactionAcks implements AckParticipant {
       })
     )
     // A broker doesn't answer for a consumer that it has closed.
-    const { life } = subscription
-    const lost = Effect.map(Effect.raceFirst(life.untilLost(), Deferred.await(life.ended)), () => {
+    const { sessionState } = subscription
+    const lost = Effect.map(Effect.raceFirst(sessionState.untilLost(), Deferred.await(sessionState.ended)), () => {
       for (const requestId of requestIds) connection.forget(requestId)
       transaction.doom(
         "disconnected",

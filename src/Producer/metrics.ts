@@ -68,13 +68,13 @@ const sendMillis = Metric.histogram("pulsar_producer_send_millis", {
 
 /** Registers a producer session with the inspector until the scope closes. */
 export const inspect = (session: ProducerSession, activity: Activity, id: number) => {
-  const { life, pipeline, settings: { topic } } = session
+  const { sessionState, pipeline, settings: { topic } } = session
   pipeline.stats.onFailure = (reason) => activity.record(topic, `a send failed with ${reason}`)
   return showView(activity.producers, () => ({
     id,
     topic,
     name: session.name,
-    broker: life.connection?.name ?? null,
+    broker: sessionState.connection?.name ?? null,
     pending: pipeline.pendingMessages,
     pendingBytes: pipeline.inventory.bytes,
     waiting: pipeline.inventory.waiting,
@@ -84,7 +84,9 @@ export const inspect = (session: ProducerSession, activity: Activity, id: number
 }
 
 /** Registers the metrics of a producer on one topic or partition, until the scope closes. */
-export const register = ({ life, pipeline, settings }: ProducerSession): Effect.Effect<void, never, Scope.Scope> => {
+export const register = (
+  { sessionState, pipeline, settings }: ProducerSession
+): Effect.Effect<void, never, Scope.Scope> => {
   const { baseTopic, name } = settings
   // Label only with a name that the user chose: a broker-assigned name changes with each start.
   return metered({ topic: baseTopic, ...(name === undefined ? undefined : { producer: name }) }, (meter) => {
@@ -92,7 +94,7 @@ export const register = ({ life, pipeline, settings }: ProducerSession): Effect.
     meter.gauge(pending, () => pipeline.pendingMessages)
     meter.gauge(pendingBytes, () => pipeline.inventory.bytes)
     meter.gauge(waiting, () => pipeline.inventory.waiting)
-    meter.gauge(disconnected, () => life.connection === undefined ? 1 : 0)
+    meter.gauge(disconnected, () => sessionState.connection === undefined ? 1 : 0)
     meter.counter(receipts, () => stats.receipts)
     meter.counter(deduplicated, () => stats.deduplicated)
     meter.counter(resent, () => stats.resent)

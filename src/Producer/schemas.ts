@@ -37,16 +37,16 @@ const plainBytes: Asking<Registered> = Effect.succeed({ schema: undefined, versi
 
 export class ProducerSchemas {
   private readonly settings: Settings
-  private readonly life: SessionState
+  private readonly sessionState: SessionState
   private readonly registered = new Map<string, Registered>()
   /** Serializes schema requests, so that concurrent sends with the same new schema cause only one request. */
   private readonly turn = Semaphore.makeUnsafe(1)
   /** The topic's latest known schema, for a codec that has no schema of its own. */
   private current: SchemaInfo | undefined
 
-  constructor(settings: Settings, life: SessionState) {
+  constructor(settings: Settings, sessionState: SessionState) {
     this.settings = settings
-    this.life = life
+    this.sessionState = sessionState
   }
 
   /** Creates the producer on the broker with its schema, and refreshes the schema versions of pending messages. */
@@ -57,7 +57,8 @@ export class ProducerSchemas {
   ): Asking<BaseCommand> {
     const { autoProduce, schema, topic } = this.settings
     // If a step after PRODUCER fails, close the producer, which the broker has already created.
-    const leaveOnError = <A>(step: Asking<A>) => Effect.tapError(step, () => Effect.sync(() => this.life.leave()))
+    const leaveOnError = <A>(step: Asking<A>) =>
+      Effect.tapError(step, () => Effect.sync(() => this.sessionState.leave()))
     if (autoProduce === undefined) {
       return Effect.tap(
         withStoredEquivalent(connection, topic, schema, producerJudge, request),
@@ -158,7 +159,7 @@ export class ProducerSchemas {
   private ask<A>(question: (connection: Connection) => Asking<A>): Asking<A> {
     return this.turn.withPermit(Effect.gen({ self: this }, function*() {
       for (let attempt = 0;; attempt++) {
-        const result = yield* Effect.result(question(yield* this.life.ready))
+        const result = yield* Effect.result(question(yield* this.sessionState.ready))
         if (result._tag === "Success") return result.success
         // Retry "not found" too: a broker also reports it for a topic that it has just unloaded.
         if (!result.failure.isRetryable && result.failure.reason._tag !== "TopicNotFoundError") {

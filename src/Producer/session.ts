@@ -67,7 +67,7 @@ export class ProducerSession implements ProducerHandler {
   private readonly clock: Clock.Clock
   private readonly lookup: Lookup
   /** The session's connection state. Sends are accepted even while the session is not open. */
-  readonly life: SessionState
+  readonly sessionState: SessionState
   readonly schemas: ProducerSchemas
   private epoch = 0
   private topicEpoch: Long | undefined
@@ -104,19 +104,19 @@ export class ProducerSession implements ProducerHandler {
       encryption: deps.encryption,
       events: new ChunkEvents(settings, () => this.name, deps.emit),
       now: () => monotonicMillis(this.clock),
-      write: (frame) => this.life.connection?.outbox.writeEntry(frame, onWritable) ?? false,
-      whyNoReceipt: (since) => whyNoReceipt(this.life, this.outage, since, settings),
+      write: (frame) => this.sessionState.connection?.outbox.writeEntry(frame, onWritable) ?? false,
+      whyNoReceipt: (since) => whyNoReceipt(this.sessionState, this.outage, since, settings),
       afterBatchDelay: (f) => {
         this.timer = deps.runFork(Effect.andThen(Effect.sleep(settings.batching!.maxDelay), Effect.sync(f)))
       }
     })
     const { producerId } = settings
-    this.life = new SessionState({
+    this.sessionState = new SessionState({
       add: (connection) => connection.handlers.addProducer(producerId, this),
       remove: (connection) => connection.handlers.removeProducer(producerId, this),
       close: (requestId) => ({ type: Frame.CommandType.CLOSE_PRODUCER, closeProducer: { producerId, requestId } })
     })
-    this.schemas = new ProducerSchemas(settings, this.life)
+    this.schemas = new ProducerSchemas(settings, this.sessionState)
   }
 
   /** The producer's name on the broker. It is empty until the first connection. */
@@ -136,7 +136,7 @@ export class ProducerSession implements ProducerHandler {
     if (this.pipeline.receipts.onReceipt(Uint64.toNumber(receipt.sequenceId), isDuplicate ? undefined : messageId)) {
       return
     }
-    this.life.connection?.die(this.error(
+    this.sessionState.connection?.die(this.error(
       new PulsarError.ProtocolError({
         message: "a receipt skipped a message that was sent before; reconnecting to send it again"
       })
@@ -147,11 +147,11 @@ export class ProducerSession implements ProducerHandler {
     const error = this.error(ServerError.toMessageReason(command.error, command.message))
     if (ServerError.sendErrorOutcome(error) === "ends") return this.endWith(error)
     if (this.pipeline.receipts.onRefusal(Uint64.toNumber(command.sequenceId), command.error, error)) return
-    this.life.lose({ error })
+    this.sessionState.lose({ error })
   }
 
   private endWith(refusal: PulsarError.PulsarError): void {
-    const { connection } = this.life
+    const { connection } = this.sessionState
     if (connection === undefined || !mayBeScalable(connection, this.settings.topic)) return this.fail(refusal)
     if (this.isEnding) return
     this.isEnding = true
@@ -160,8 +160,8 @@ export class ProducerSession implements ProducerHandler {
 
   /** Fails the producer permanently: all pending and later sends fail with this error. */
   fail(error: PulsarError.PulsarError): void {
-    if (this.life.isClosed) return
-    this.life.fail(error)
+    if (this.sessionState.isClosed) return
+    this.sessionState.fail(error)
     this.giveUp(error)
   }
 
@@ -175,15 +175,15 @@ export class ProducerSession implements ProducerHandler {
 
   onClosed({ assignedBrokerServiceUrl, assignedBrokerServiceUrlTls }: CommandCloseProducer): void {
     const assigned = this.lookup.assigned(assignedBrokerServiceUrl, assignedBrokerServiceUrlTls)
-    this.life.lose({ error: undefined, assigned })
+    this.sessionState.lose({ error: undefined, assigned })
   }
 
   onMigrated(command: CommandTopicMigrated): void {
-    this.life.lose(this.lookup.migrated(command, this.settings.topic))
+    this.sessionState.lose(this.lookup.migrated(command, this.settings.topic))
   }
 
   onConnectionLost(error: PulsarError.PulsarError): void {
-    this.life.lose({ error })
+    this.sessionState.lose({ error })
   }
 
   /** Records the cause of the latest outage, for the error text of sends that time out. */
@@ -267,17 +267,17 @@ export class ProducerSession implements ProducerHandler {
       Effect.tap(({ producerSuccess }) => {
         // Without a topic epoch, the broker has ignored the access mode and created a shared producer.
         if (accessMode === Shared || Object.hasOwn(producerSuccess!, "topicEpoch")) return Effect.void
-        this.life.leave()
+        this.sessionState.leave()
         return Effect.fail(unknownAccessMode(connection, topic))
       }),
       Effect.map((answer) => this.onCreated(connection, answer))
     )
     const requeue = Effect.flatMap(Effect.sleep(requeueAfter), () => {
-      this.life.lose({ error: undefined, onPurpose: true })
+      this.sessionState.lose({ error: undefined, onPurpose: true })
       return Effect.never
     })
     const isQueued = accessMode === WaitForExclusive
-    return this.life.open(connection, isQueued ? Effect.raceFirst(created, requeue) : created, () => {
+    return this.sessionState.open(connection, isQueued ? Effect.raceFirst(created, requeue) : created, () => {
       // Resend the pending entries before admitting new sends, to keep their order.
       this.pipeline.resending.writeAll()
       this.pipeline.run()
@@ -317,7 +317,7 @@ export class ProducerSession implements ProducerHandler {
    * doesn't wait.
    */
   readonly close: Effect.Effect<void> = Effect.suspend(() => {
-    if (this.life.isClosed) return Effect.void
+    if (this.sessionState.isClosed) return Effect.void
     const closed = this.error(new PulsarError.AlreadyClosedError({ message: "the producer is closed" }))
     this.pipeline.refuse(closed)
     const { sendTimeout } = this.settings
@@ -327,8 +327,8 @@ export class ProducerSession implements ProducerHandler {
         Effect.sleep(Duration.isZero(sendTimeout) ? longestClose : sendTimeout)
       ),
       Effect.suspend(() => {
-        if (this.life.isClosed) return Effect.void
-        const told = this.life.close(closed)
+        if (this.sessionState.isClosed) return Effect.void
+        const told = this.sessionState.close(closed)
         this.giveUp(closed)
         return told
       })

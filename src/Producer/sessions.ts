@@ -95,7 +95,7 @@ export const openSessions = Effect.fnUntraced(
           backoff: internals.backoff,
           deadline,
           operationTimeout: internals.operationTimeout,
-          life: session.life,
+          sessionState: session.sessionState,
           open: (connection, time) => session.attach(connection, time),
           untilWanted: (failure) => session.untilWanted(failure),
           onState: (change) => {

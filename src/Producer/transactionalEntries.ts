@@ -99,7 +99,7 @@ export class TransactionalEntries {
     if (isOf(first, sequenceId)) return this.arrived(this.inFlight.shift()!)
     if (!isOutOfTurn) return
     const found = [...this.inFlight].find((entry) => isOf(entry, sequenceId))
-    for (const entry of this.inFlight.filter((other) => other !== found)) this.arrived(entry)
+    for (const entry of this.inFlight.removeUnless((other) => other !== found)) this.arrived(entry)
   }
 
   /** Called when the producer reconnects or ends. Frames written before that can no longer reach the topic. */

@@ -98,7 +98,7 @@ export class UnconfirmedEntries<E extends Pending> {
       if (found === undefined) return { _tag: "Late" }
       // Removing the head is the cheap case. Many duplicates may come in a row when an application replays its source.
       if (found === this.entries.peek()) this.entries.shift()
-      else this.entries.filter((entry) => entry !== found)
+      else this.entries.removeUnless((entry) => entry !== found)
       return { _tag: "Completed", entry: found }
     }
     const head = this.entries.peek()
@@ -124,12 +124,12 @@ export class UnconfirmedEntries<E extends Pending> {
     let some = false
     for (const entry of this.entries) some ||= entry.progressedAt() <= deadline
     if (!some) return []
-    return this.entries.filter((entry) => entry.progressedAt() > deadline)
+    return this.entries.removeUnless((entry) => entry.progressedAt() > deadline)
   }
 
   /** Removes and returns the entries for which `drop` is true. */
   remove(drop: (entry: E) => boolean): Array<E> {
-    return this.entries.filter((entry) => !drop(entry))
+    return this.entries.removeUnless((entry) => !drop(entry))
   }
 
   clear(): Array<E> {

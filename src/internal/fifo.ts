@@ -35,8 +35,8 @@ export class Fifo<A> {
     return item
   }
 
-  /** Keeps what `keep` says, in order; the rest is returned, in order. */
-  filter(keep: (item: A) => boolean): Array<A> {
+  /** Removes and returns the items for which `keep` is false. Both parts keep their order. */
+  removeUnless(keep: (item: A) => boolean): Array<A> {
     const kept: Array<A> = []
     const dropped: Array<A> = []
     for (const item of this) (keep(item) ? kept : dropped).push(item)
@@ -48,7 +48,7 @@ export class Fifo<A> {
 
   /** Empties the queue. */
   clear(): Array<A> {
-    return this.filter(() => false)
+    return this.removeUnless(() => false)
   }
 
   *[Symbol.iterator](): IterableIterator<A> {

@@ -19,7 +19,7 @@ const Repetitive = Schema.Array(
 const bytesOf = (runs: typeof Repetitive.Type) =>
   new TextEncoder().encode(runs.map(([text, times]) => text.repeat(times)).join(""))
 
-describe("Portable", () => {
+describe("JavaScript fallbacks for the native packages", () => {
   it.prop("CRC32C is the native one's", { bytes: Schema.Uint8Array, seed: Schema.Int }, ({ bytes, seed }) => {
     const long = new Uint8Array(bytes.length * 9 + 3).map((_, i) => bytes[i % bytes.length] ?? 0)
     for (const some of [bytes, long]) {

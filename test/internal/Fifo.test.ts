@@ -18,7 +18,7 @@ describe("Fifo", () => {
       } else if (step === "shift") {
         assert.strictEqual(fifo.shift(), model.shift())
       } else if (step === "odd") {
-        assert.deepStrictEqual(fifo.filter((n) => n % 2 !== 0), model.filter((n) => n % 2 === 0))
+        assert.deepStrictEqual(fifo.removeUnless((n) => n % 2 !== 0), model.filter((n) => n % 2 === 0))
         model = model.filter((n) => n % 2 !== 0)
       } else {
         assert.deepStrictEqual(fifo.clear(), model)

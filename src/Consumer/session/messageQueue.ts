@@ -135,6 +135,6 @@ export class MessageQueue {
     const isOthers = ({ received }: Queued) => received.session !== session
     const returned = this.sortedReturned.filter((message) => !isOthers(message)).reverse()
     if (returned.length > 0) this.returned = this.returned.filter(isOthers)
-    return [...returned, ...this.messages.filter(isOthers)]
+    return [...returned, ...this.messages.removeUnless(isOthers)]
   }
 }

@@ -132,7 +132,7 @@ export class ConsumerSession implements Receiver, ReadingSession {
       receiver: this,
       onActive: deps.onActive
     })
-    this.schemas = new WriterSchemas(settings.topic, deps.schemas, this.subscription.life, runFork)
+    this.schemas = new WriterSchemas(settings.topic, deps.schemas, this.subscription.sessionState, runFork)
     // Each part gets the parts created before it, and sees the session only through an interface.
     const { continuity, cursor, stats, subscription, timers } = this
     const parts = { ...deps, session: this, continuity, cursor, stats, subscription, timers }
@@ -682,8 +682,8 @@ export class ConsumerSession implements Receiver, ReadingSession {
     this.timers.runUntilStopped(Effect.catch(this.seek(connection, at), (error) =>
       Effect.sync(() => {
         if (this.connection !== connection) return
-        this.subscription.life.leave()
-        this.subscription.life.lose({ error })
+        this.subscription.sessionState.leave()
+        this.subscription.sessionState.lose({ error })
       })))
   }
 
@@ -709,7 +709,7 @@ export class ConsumerSession implements Receiver, ReadingSession {
   /** Fails the session for good, and passes the error to the consumer's receivers. */
   fail(error: PulsarError.PulsarError): void {
     this.flushAcks()
-    this.subscription.life.fail(error)
+    this.subscription.sessionState.fail(error)
     this.deps.queue.fail(error)
   }
 
@@ -720,7 +720,7 @@ export class ConsumerSession implements Receiver, ReadingSession {
     this.acks.stop()
     this.reader.stop()
     const reason = new PulsarError.AlreadyClosedError({ message: "the consumer is closed" })
-    return this.subscription.life.close(PulsarError.make("session", reason, this.settings.topic))
+    return this.subscription.sessionState.close(PulsarError.make("session", reason, this.settings.topic))
   }
 
   /**

@@ -109,7 +109,7 @@ const latestPosition = pulsar.proto.CommandSubscribe.InitialPosition.Latest
 
 export class Subscription implements ConsumerHandler {
   /** The session's connection state. */
-  readonly life: SessionState
+  readonly sessionState: SessionState
   /** Whether this is the consumer that gets the messages of a Failover subscription. */
   isActive = true
   /** Whether the broker has declared this consumer active since the last subscribe. */
@@ -140,7 +140,7 @@ export class Subscription implements ConsumerHandler {
     this.deps = deps
     this.readsCompacted = settings.subscribe.readCompacted === true
     const { consumerId } = settings
-    this.life = new SessionState({
+    this.sessionState = new SessionState({
       add: (connection) => connection.handlers.addConsumer(consumerId, this),
       remove: (connection) => {
         connection.handlers.removeConsumer(consumerId, this)
@@ -152,7 +152,7 @@ export class Subscription implements ConsumerHandler {
   }
 
   get connection(): Connection | undefined {
-    return this.life.connection
+    return this.sessionState.connection
   }
 
   /** Whether a SEEK is in flight. Commands sent meanwhile would apply to the new position. */
@@ -205,15 +205,15 @@ export class Subscription implements ConsumerHandler {
     // A seek closes the consumer, and the topic stays where it is.
     const onPurpose = this.isSeeking
     const here = onPurpose && this.connection !== undefined ? targetOf(this.connection) : undefined
-    this.life.lose({ error: undefined, assigned: assigned ?? here, onPurpose })
+    this.sessionState.lose({ error: undefined, assigned: assigned ?? here, onPurpose })
   }
 
   onMigrated(command: CommandTopicMigrated): void {
-    this.life.lose(this.deps.lookup.migrated(command, this.settings.topic))
+    this.sessionState.lose(this.deps.lookup.migrated(command, this.settings.topic))
   }
 
   onConnectionLost(error: PulsarError.PulsarError): void {
-    this.life.lose({ error })
+    this.sessionState.lose({ error })
   }
 
   // ---- subscribing and closing
@@ -273,7 +273,7 @@ export class Subscription implements ConsumerHandler {
       }
     }))
     const located = Effect.andThen(subscribed, () => this.locate(connection, from))
-    return this.life.open(connection, located, () => {
+    return this.sessionState.open(connection, located, () => {
       receiver.onSubscribed(connection)
       this.reportActive()
     })
@@ -314,7 +314,7 @@ export class Subscription implements ConsumerHandler {
           this.subscribeAfterLeave(connection)
         }),
         // Close the consumer on the broker, or the next subscribe would fail as busy.
-        Effect.onError(() => Effect.sync(() => this.life.leave()))
+        Effect.onError(() => Effect.sync(() => this.sessionState.leave()))
       )
   }
 
@@ -325,19 +325,19 @@ export class Subscription implements ConsumerHandler {
 
   /** Closes the consumer on the broker, and raises the epoch so that messages still in flight are ignored. */
   leave(): void {
-    this.life.leave()
+    this.sessionState.leave()
     this.epoch++
   }
 
   /** After `leave`: resubscribes on the same connection, without backoff. */
   subscribeAfterLeave(connection: Connection): void {
-    this.life.lose({ error: undefined, assigned: targetOf(connection), onPurpose: true })
+    this.sessionState.lose({ error: undefined, assigned: targetOf(connection), onPurpose: true })
   }
 
   /** Resubscribes, unless the connection has changed. */
   resubscribe(connection: Connection): void {
     if (this.connection !== connection) return
-    this.life.leave()
+    this.sessionState.leave()
     this.subscribeAfterLeave(connection)
   }
 

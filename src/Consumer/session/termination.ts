@@ -56,7 +56,7 @@ export const requireNotMigrated = (
   session: { readonly settings: Settings; readonly subscription: Subscription },
   client: { readonly nextConsumerId: () => number; readonly operationTimeout: Duration.Duration }
 ): Effect.Effect<void, PulsarError> => {
-  const { settings, settings: { topic }, subscription: { lastConnection, life } } = session
+  const { settings, settings: { topic }, subscription: { lastConnection, sessionState } } = session
   if (lastConnection === undefined || !mayBeScalable(lastConnection, topic)) return Effect.void
   const askOn = (connection: Connection) =>
     !mayBeScalable(connection, topic) ? Effect.undefined : Effect.catchIf(
@@ -69,6 +69,9 @@ export const requireNotMigrated = (
           (isSo) => isSo ? inDoubt(refusal, topic) : undefined
         )
     )
-  const asked = Effect.retry(Effect.flatMap(life.ready, askOn), { ...askAgain, while: (error) => error.isRetryable })
+  const asked = Effect.retry(Effect.flatMap(sessionState.ready, askOn), {
+    ...askAgain,
+    while: (error) => error.isRetryable
+  })
   return Effect.flatMap(withTimeLimit(asked, client.operationTimeout, "read", topic), (error) => error ?? Effect.void)
 }

@@ -55,14 +55,14 @@ const unreadable = (message: string): SchemaSource => ({ answer: { error: new Pu
 export class WriterSchemas {
   private readonly topic: string
   private readonly settings: SchemaSettings
-  private readonly life: SessionState
+  private readonly sessionState: SessionState
   private readonly runFork: (effect: Effect.Effect<void>) => Fiber.Fiber<void>
   private waiting: Fiber.Fiber<void> | undefined
 
-  constructor(topic: string, settings: SchemaSettings, life: SessionState, runFork: WriterSchemas["runFork"]) {
+  constructor(topic: string, settings: SchemaSettings, sessionState: SessionState, runFork: WriterSchemas["runFork"]) {
     this.topic = TopicName.baseOf(topic)
     this.settings = settings
-    this.life = life
+    this.sessionState = sessionState
     this.runFork = runFork
   }
 
@@ -120,7 +120,7 @@ export class WriterSchemas {
     if (!(source instanceof SchemaVersion)) return Effect.succeed(source.answer)
     return Effect.gen({ self: this }, function*() {
       for (let attempt = 0; source.answer === undefined; attempt++) {
-        const result = yield* Effect.result(source.ask(yield* this.life.ready))
+        const result = yield* Effect.result(source.ask(yield* this.sessionState.ready))
         if (result._tag === "Success") return result.success
         if (attempt % warnEveryAttempts === 0) {
           yield* Effect.logWarning(
@@ -148,7 +148,7 @@ export class WriterSchemas {
   /** Asks again after a message didn't fit the schema `used`. Gives the version's schema if that has changed. */
   recheck(entry: Entry, used: SchemaInfo): Effect.Effect<SchemaInfo | undefined> {
     const source = this.sourceOf(entry)
-    const { connection } = this.life
+    const { connection } = this.sessionState
     const asked = source instanceof SchemaVersion && connection !== undefined && source.doubt()
       ? Effect.ignore(Effect.timeout(source.ask(connection), recheckLimit))
       : Effect.void

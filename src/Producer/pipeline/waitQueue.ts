@@ -67,7 +67,7 @@ export class WaitQueue {
 
   remove(drop: (group: SendGroup) => boolean): Array<SendGroup> {
     this.withdrawn = 0
-    return this.groups.filter((group) => group.waiting > 0 && !drop(group)).filter((group) => group.waiting > 0)
+    return this.groups.removeUnless((group) => group.waiting > 0 && !drop(group)).filter((group) => group.waiting > 0)
   }
 
   clear(): Array<SendGroup> {
