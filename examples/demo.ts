@@ -11,10 +11,10 @@
 import * as NodeRuntime from "@effect/platform-node/NodeRuntime"
 import * as NodeServices from "@effect/platform-node/NodeServices"
 import { Clock, Console, Context, Effect, FileSystem, Layer, Option, Stdio, Stream } from "effect"
+import { Codec, Consumer, NodeTransport, Producer, PulsarClient, PulsarError, Telemetry, Topic } from "effect-pulsar"
+import * as TestBroker from "effect-pulsar/testing/TestBroker"
 import { Command, Flag } from "effect/cli"
 import { createHash, randomBytes, randomUUID } from "node:crypto"
-import { Codec, Consumer, NodeTransport, Producer, PulsarClient, PulsarError, Telemetry, Topic } from "../src/index.ts"
-import * as TestBroker from "../src/testing/TestBroker.ts"
 
 const fileSize = 25_000_000
 

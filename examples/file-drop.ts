@@ -24,9 +24,9 @@ import {
   Stdio,
   Stream
 } from "effect"
+import { Codec, Consumer, type Message, NodeTransport, Producer, PulsarClient, Topic } from "effect-pulsar"
+import * as TestBroker from "effect-pulsar/testing/TestBroker"
 import { randomUUID } from "node:crypto"
-import { Codec, Consumer, type Message, NodeTransport, Producer, PulsarClient, Topic } from "../src/index.ts"
-import * as TestBroker from "../src/testing/TestBroker.ts"
 
 const drop = Topic.make(`effect-pulsar-drop-${randomUUID()}`, { codec: Codec.bytes })
 

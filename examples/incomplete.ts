@@ -10,7 +10,6 @@
  */
 import * as NodeRuntime from "@effect/platform-node/NodeRuntime"
 import { Config, Console, Effect, Layer, Option, Stream } from "effect"
-import { randomUUID } from "node:crypto"
 import {
   Codec,
   Consumer,
@@ -20,8 +19,9 @@ import {
   PulsarClient,
   type PulsarError,
   Topic
-} from "../src/index.ts"
-import * as TestBroker from "../src/testing/TestBroker.ts"
+} from "effect-pulsar"
+import * as TestBroker from "effect-pulsar/testing/TestBroker"
+import { randomUUID } from "node:crypto"
 
 const topic = Topic.make(`effect-pulsar-incomplete-${randomUUID()}`, { codec: Codec.bytes })
 

@@ -8,9 +8,9 @@
  */
 import * as NodeRuntime from "@effect/platform-node/NodeRuntime"
 import { Config, Console, Context, Effect, Layer, Option } from "effect"
+import { Codec, Consumer, NodeTransport, Producer, PulsarClient, Telemetry, Topic } from "effect-pulsar"
+import * as TestBroker from "effect-pulsar/testing/TestBroker"
 import { randomUUID } from "node:crypto"
-import { Codec, Consumer, NodeTransport, Producer, PulsarClient, Telemetry, Topic } from "../src/index.ts"
-import * as TestBroker from "../src/testing/TestBroker.ts"
 
 const topic = Topic.make(`effect-pulsar-telemetry-${randomUUID()}`, { codec: Codec.bytes })
 

@@ -9,10 +9,12 @@ import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { fileURLToPath } from "node:url"
 
+const fromSources = new URL("../scripts/from-sources.ts", import.meta.url).href
+
 const run = (example: string, ...args: ReadonlyArray<string>): string => {
   const path = fileURLToPath(new URL(`../examples/${example}`, import.meta.url))
   const { PULSAR_URL: _, ...env } = process.env
-  const { status, stderr, stdout } = spawnSync(process.execPath, [path, ...args], {
+  const { status, stderr, stdout } = spawnSync(process.execPath, ["--import", fromSources, path, ...args], {
     encoding: "utf8",
     env,
     timeout: 50_000

@@ -22,8 +22,6 @@
 import * as NodeRuntime from "@effect/platform-node/NodeRuntime"
 import * as NodeServices from "@effect/platform-node/NodeServices"
 import { Context, Effect, FileSystem, Layer, Option, Path, Schedule, Stream } from "effect"
-import { Command, Flag } from "effect/cli"
-import { createHash } from "node:crypto"
 import {
   ClaimCheck,
   ClaimCheckStore,
@@ -34,8 +32,10 @@ import {
   Producer,
   PulsarClient,
   Topic
-} from "../../src/index.ts"
-import * as TestBroker from "../../src/testing/TestBroker.ts"
+} from "effect-pulsar"
+import * as TestBroker from "effect-pulsar/testing/TestBroker"
+import { Command, Flag } from "effect/cli"
+import { createHash } from "node:crypto"
 
 /** The sender's end: whatever is large is stored. */
 const outgoing = Topic.make("documents", { codec: ClaimCheck.wrap(Codec.bytes) })

@@ -17,6 +17,7 @@ import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { fileURLToPath } from "node:url"
 
+const fromSources = new URL("../../scripts/from-sources.ts", import.meta.url).href
 const main = fileURLToPath(new URL("../../examples/document-intake/main.ts", import.meta.url))
 
 it.live(
@@ -38,7 +39,7 @@ it.live(
       // A file that can't be read at first.
       const late = join(folder, "late")
       symlinkSync(late, join(folder, "inbox", "late.txt"))
-      const child = spawn(process.execPath, [main, "--folder", folder, "--once"], {
+      const child = spawn(process.execPath, ["--import", fromSources, main, "--folder", folder, "--once"], {
         stdio: ["ignore", "pipe", "inherit"]
       })
       child.stdout.on("data", (said: Buffer) => {
