@@ -34,6 +34,7 @@ import { CurrentTransaction } from "./Transaction/openTransaction.ts"
 export type { Deduplicated, SendReceipt }
 
 export type { MessageProperties } from "./internal/messageProperties.ts"
+export { type EncodedMessage, type Encoder, type EncoderOptions, makeEncoder } from "./Producer/encoder.ts"
 export type { HashingScheme, Routing } from "./Producer/router.ts"
 export type { CompressionType } from "./Protocol/compression.ts"
 

@@ -1,0 +1,135 @@
+/**
+ * The first half of a send, without a broker: options are checked, and the value is encoded.
+ */
+import * as Clock from "effect/Clock"
+import * as Effect from "effect/Effect"
+import type { Encoded } from "../Codec.ts"
+import * as CodecRun from "../Codec/codecRun.ts"
+import { evaluate, type MessageProperties, messagePropertiesRule } from "../internal/messageProperties.ts"
+import * as O from "../internal/options.ts"
+import { recordOf } from "../internal/properties.ts"
+import * as PulsarError from "../PulsarError.ts"
+import type { Topic } from "../Topic.ts"
+import * as TopicName from "../TopicName.ts"
+import { parentProperty, propertiesOf } from "../Tracing.ts"
+import { fieldsOf, sendOptionNames, type SendOptions } from "./options.ts"
+
+/**
+ * A message that is encoded and not sent yet. A producer with `Codec.encodedAs("message")` sends it as
+ * `send(message, message.options)`.
+ *
+ * @category models
+ * @since 0.1.0
+ */
+export interface EncodedMessage extends Encoded {
+  /** The checked options, with the codec's key. `deliverAfter` has become `deliverAt`, and times are milliseconds. */
+  readonly options: SendOptions
+}
+
+/**
+ * Encodes messages for one topic.
+ *
+ * @category models
+ * @since 0.1.0
+ */
+export interface Encoder<A> {
+  /** The topic's full name. */
+  readonly topic: string
+  /** Takes the arguments of `sendAll`, and fails as it does for a wrong value or option. */
+  readonly encodeAll: (
+    values: ReadonlyArray<A>,
+    options?: SendOptions | ((value: A, index: number) => SendOptions)
+  ) => Effect.Effect<ReadonlyArray<EncodedMessage>, PulsarError.PulsarError>
+}
+
+/**
+ * The options of {@link makeEncoder}.
+ *
+ * @category models
+ * @since 0.1.0
+ */
+export interface EncoderOptions<A> {
+  readonly topic: Topic<A>
+  /** Properties for every message. The message's own property of the same name wins. Default: none. */
+  readonly messageProperties?: MessageProperties | undefined
+}
+
+const rules = O.struct<EncoderOptions<unknown>>()({ topic: O.topic, messageProperties: messagePropertiesRule })
+
+/**
+ * Makes an encoder, for messages that are stored now and sent later, as in an outbox. It needs no broker. Each message carries the
+ * caller's trace context, unless it has one already.
+ *
+ * @category constructors
+ * @since 0.1.0
+ */
+export const makeEncoder = Effect.fnUntraced(function*<A>(
+  given: EncoderOptions<A>
+): Effect.fn.Return<Encoder<A>, PulsarError.PulsarError> {
+  const { messageProperties = {} } = yield* O.check(rules, given, { operation: "encode", topic: given?.topic?.name })
+  const name = TopicName.parse(String(given.topic.name ?? ""))
+  if (name._tag === "Failure") return yield* PulsarError.invalidConfig("encode", name.failure)
+  const topic = TopicName.format(name.success)
+  const fail = (reason: PulsarError.Reason) => PulsarError.make("send", reason, topic)
+  const invalid = (message: string) => PulsarError.invalidConfig("send", message, topic)
+  const { codec } = given.topic
+  const { autoProduce, loaded = Effect.void } = codec
+  if (autoProduce?.from === "topic") {
+    return yield* invalid(`Codec.encodedAs("topic") needs a broker for its schema; use Codec.encodedAs("message")`)
+  }
+  yield* Effect.mapError(loaded, fail)
+  const context = yield* Effect.context<never>()
+  const clock = yield* Clock.Clock
+  const encode = CodecRun.encoder(codec, context, fail)
+  const encodeKey = CodecRun.keyEncoder(codec, context)
+  const call = { operation: "send", topic, warned: new Set<string>() }
+
+  const encodeOne = Effect.fnUntraced(function*(
+    value: A,
+    options: SendOptions | undefined,
+    common: Readonly<Record<string, string>>,
+    trace: Readonly<Record<string, string>> | undefined
+  ): Effect.fn.Return<EncodedMessage, PulsarError.PulsarError> {
+    for (const [key, one] of Object.entries(options ?? {})) {
+      if (one !== undefined && !sendOptionNames.includes(key)) yield* O.warnOfKey(call, key, sendOptionNames, options!)
+    }
+    const fields = fieldsOf(options ?? {}, clock)!
+    if (typeof fields === "string") return yield* invalid(fields)
+    const codecKey = encodeKey?.(value)
+    if (codecKey instanceof PulsarError.EncodeError) return yield* fail(codecKey)
+    if (codecKey !== undefined && fields.partitionKey !== undefined) {
+      return yield* invalid("the codec sets the message's key; leave out the option key")
+    }
+    const key = codecKey ?? options?.key ?? undefined
+    const own = recordOf(options?.properties)
+    const payload = yield* encode(value, undefined)
+    return {
+      // Copies, because the codec and the caller may reuse their buffers.
+      payload: payload && new Uint8Array(payload),
+      schema: autoProduce === undefined ? codec.schemaInfo : autoProduce.schemaOf(value),
+      options: {
+        key: key instanceof Uint8Array ? new Uint8Array(key) : key,
+        nullKey: codecKey === undefined ? fields.nullPartitionKey : codecKey === null || undefined,
+        orderingKey: fields.orderingKey,
+        properties: { ...common, ...(own[parentProperty] === undefined ? trace : undefined), ...own },
+        eventTime: fields.eventTime,
+        deliverAt: fields.deliverAtTime,
+        sequenceId: fields.sequenceId,
+        replicateTo: fields.replicateTo
+      }
+    }
+  })
+
+  const encodeAll: Encoder<A>["encodeAll"] = Effect.fnUntraced(function*(values, options) {
+    if (values.length === 0) return []
+    const common = yield* Effect.mapError(evaluate(messageProperties, topic), fail)
+    const span = yield* Effect.orElseSucceed(Effect.currentSpan, () => undefined)
+    const trace = span && propertiesOf(span)
+    return yield* Effect.forEach(
+      values,
+      (value, index) => encodeOne(value, typeof options === "function" ? options(value, index) : options, common, trace)
+    )
+  })
+
+  return { topic, encodeAll }
+})
