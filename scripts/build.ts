@@ -16,8 +16,9 @@ const sources = join(root, "src")
 const dist = join(root, "dist")
 const tsc = join(dirname(createRequire(import.meta.url).resolve("typescript/package.json")), "bin/tsc")
 
-const indexed = globSync("*.ts", { cwd: sources }).filter((file) => file !== "index.ts")
-const entries = [...indexed, ...globSync("testing/*.ts", { cwd: sources })]
+const index = readFileSync(join(sources, "index.ts"), "utf8")
+const entries = globSync(["*.ts", "testing/*.ts"], { cwd: sources }).filter((file) => file !== "index.ts")
+const indexed = entries.filter((file) => index.includes(`"./${file}"`))
 
 /** A source file goes into the first bundle whose public modules import it. */
 const bundles = {
@@ -68,7 +69,7 @@ await build({
 chmodSync(join(dist, "cli/main.js"), 0o755)
 
 // The index is not bundled. Its names stay real module namespaces, from which users' bundlers can drop what isn't used.
-const namespaces = readFileSync(join(sources, "index.ts"), "utf8").match(/^export \* .*\n/gm)!
+const namespaces = index.match(/^export \* .*\n/gm)!
 writeFileSync(join(dist, "index.js"), namespaces.join("").replaceAll(`.ts"`, `.js"`))
 
 const run = spawnSync(process.execPath, [tsc, "-p", "tsconfig.build.json"], { cwd: root, stdio: "inherit" })

@@ -8,6 +8,8 @@ import { posix } from "node:path"
 /** From the top. A name is a module of `src` with its folder; it may import from the lines below its own. */
 const layers = [
   "index cli",
+  "S3ClaimStore SqlInbox SqlOutbox",
+  "Sql",
   "testing Inspector TableView TopicSchema",
   "PulsarAdmin Reader",
   "Consumer",

@@ -126,7 +126,10 @@ describe("the package", () => {
   it("loads few modules, and no HTTP client, command line or TestBroker", { timeout: 30_000 }, () => {
     const files = filesLoadedBy("effect-pulsar")
     assert.include(files, "dist/bundled/client.js")
-    assert.notMatch(files, /HttpClient|HttpRouter|\/cli\/|TestBroker|(effect|platform-node)\/dist\/index/)
+    assert.notMatch(
+      files,
+      /HttpClient|HttpRouter|Sql|S3|aws4fetch|\/cli\/|TestBroker|(effect|platform-node)\/dist\/index/
+    )
     assert.isBelow(files.split("\n").length, 90, files)
   })
 

@@ -1,5 +1,5 @@
 /**
- * `effect-pulsar claim`: which objects the messages of a topic need, and whether they are there. For stores in a folder.
+ * `effect-pulsar claim`: which objects the messages of a topic need, and whether they are there.
  *
  * Topics are read to their end by a reader: nothing is acknowledged, and no subscription stays.
  */
@@ -14,7 +14,7 @@ import type { Envelope } from "../Message.ts"
 import { compareEntries } from "../MessageId.ts"
 import { orphans } from "./claimOrphans.ts"
 import { framesOf } from "./claimScan.ts"
-import { isDeliverable, openAt, openStore, requireReadable, store } from "./claimSources.ts"
+import { isDeliverable, openAt, openStore, requireReadable, storeFlags } from "./claimSources.ts"
 import * as Client from "./client.ts"
 import * as Errors from "./errors.ts"
 import * as Flags from "./flags.ts"
@@ -24,7 +24,7 @@ import { isMeant, parseId } from "./values.ts"
 
 const showFlags = {
   topic: Flags.topic,
-  store,
+  ...storeFlags,
   messageId: Flag.String("message-id").pipe(
     Flag.withMetavar("ID"),
     Flag.withDescription("Only this message, as logs name it: LEDGER:ENTRY, and :PARTITION, and :INDEX in its batch"),
@@ -103,7 +103,7 @@ const line = ({ key, kind, messageId, problem, size, stored }: Shown): string =>
   ].join("\t")
 
 const runShow = Effect.fnUntraced(function*(input: Command.Command.Config.Infer<typeof showFlags>) {
-  const store = yield* openStore(input.store)
+  const store = yield* openStore(input)
   const write = yield* Output.stdoutWriter
   const wanted = Option.getOrUndefined(input.messageId)
   const opened = yield* openAt(

@@ -13,7 +13,7 @@ import * as ClaimCheckStore from "../ClaimCheckStore.ts"
 import type { Delivery } from "../Message.ts"
 import { carryOut, dryRun } from "./change.ts"
 import { makeScan } from "./claimScan.ts"
-import { isDeliverable, openAt, openStore, requireReadable, store } from "./claimSources.ts"
+import { isBucket, isDeliverable, openAt, openStore, requireReadable, storeFlags } from "./claimSources.ts"
 import * as Client from "./client.ts"
 import * as Errors from "./errors.ts"
 import * as Flags from "./flags.ts"
@@ -33,7 +33,7 @@ const orphansFlags = {
     ),
     Argument.variadic({ min: 1 })
   ),
-  store,
+  ...storeFlags,
   olderThan: Flag.optional(Flags.age(
     "older-than",
     "Only objects that were put longer ago, like 12h or 7d; more than a sender may take from storing to sending"
@@ -99,7 +99,7 @@ const leaveNeeded = Effect.fnUntraced(function*(input: OrphansInput, orphans: Ma
 })
 
 const runOrphans = Effect.fnUntraced(function*(input: OrphansInput, quiet: boolean) {
-  const store = yield* openStore(input.store)
+  const store = yield* openStore(input)
   const write = yield* Output.stdoutWriter
   const putBefore = (yield* Clock.currentTimeMillis) - Option.getOrElse(input.olderThan, () => 0)
   // Objects first: a message that is sent while the topics are read relies on an object that is put again, or new.
@@ -152,6 +152,11 @@ export const orphans = Command.make(
     const quiet = yield* Flags.Quiet
     yield* Client.run("claim", { ...input, topic: input.topics[0] }, () =>
       Effect.gen(function*() {
+        if (input.delete && isBucket(input.store)) {
+          return yield* Errors.usage(
+            "--delete can't spare an object of a bucket that is put again meanwhile; use a lifecycle rule"
+          )
+        }
         if (input.delete && Option.isNone(input.olderThan)) {
           return yield* Errors.usage("--delete needs --older-than: a younger object may be waiting for its message")
         }

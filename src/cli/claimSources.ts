@@ -2,8 +2,10 @@
  * The store and the topics that the `claim` commands look at.
  */
 import * as Flag from "effect/cli/Flag"
+import * as Config from "effect/Config"
 import * as Effect from "effect/Effect"
 import * as FileSystem from "effect/FileSystem"
+import * as Option from "effect/Option"
 import * as FileSystemStore from "../ClaimCheck/fileSystemStore.ts"
 import * as ClaimCheckStore from "../ClaimCheckStore.ts"
 import type { Delivery } from "../Message.ts"
@@ -11,13 +13,44 @@ import { type MessageId } from "../MessageId.ts"
 import * as Errors from "./errors.ts"
 import { compactedOnly, type Look, openReader } from "./reading.ts"
 
-export const store = Flag.String("store").pipe(
-  Flag.withMetavar("DIR"),
-  Flag.withDescription("The folder that holds the objects")
-)
+export const storeFlags = {
+  store: Flag.String("store").pipe(
+    Flag.withMetavar("DIR|URL"),
+    Flag.withDescription(
+      "The folder that holds the objects, or the URL of their S3 bucket. A bucket needs AWS_ACCESS_KEY_ID and " +
+        "AWS_SECRET_ACCESS_KEY, and reads AWS_SESSION_TOKEN and AWS_REGION"
+    )
+  ),
+  storePrefix: Flag.String("store-prefix").pipe(
+    Flag.withMetavar("TEXT"),
+    Flag.withDescription("The prefix of the objects' names in a bucket"),
+    Flag.optional
+  )
+}
+
+export const isBucket = (store: string): boolean => /^(https?|s3):\/\//i.test(store)
+
+const variable = (name: string) =>
+  Config.map(Config.withDefault(Config.String(name), ""), (value) => value || undefined)
+
+const openBucket = Effect.fnUntraced(function*(bucketUrl: string, prefix: string | undefined) {
+  const accessKeyId = yield* variable("AWS_ACCESS_KEY_ID")
+  const secretAccessKey = yield* variable("AWS_SECRET_ACCESS_KEY")
+  if (accessKeyId === undefined || secretAccessKey === undefined) {
+    return yield* Errors.usage("--store names a bucket; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
+  }
+  const credentials = { accessKeyId, secretAccessKey, sessionToken: yield* variable("AWS_SESSION_TOKEN") }
+  const [S3ClaimStore, FetchHttpClient] = yield* Effect.promise(() =>
+    Promise.all([import("../S3ClaimStore.ts"), import("effect/http/FetchHttpClient")])
+  )
+  return yield* S3ClaimStore.make({ bucketUrl, prefix, credentials, region: yield* variable("AWS_REGION") }).pipe(
+    Effect.provide(FetchHttpClient.layer),
+    Effect.mapError(({ reason }) => Errors.usage(`--store: ${reason.message}`))
+  )
+})
 
 /** The store in a folder that is there: a mistyped one must not be made, and found empty. */
-export const openStore = Effect.fnUntraced(function*(folder: string) {
+const openFolder = Effect.fnUntraced(function*(folder: string) {
   const fs = yield* FileSystem.FileSystem
   const info = yield* Effect.mapError(
     fs.stat(folder),
@@ -29,6 +62,16 @@ export const openStore = Effect.fnUntraced(function*(folder: string) {
   }
   return ClaimCheckStore.make(yield* FileSystemStore.make({ folder }))
 })
+
+export const openStore = Effect.fnUntraced(
+  function*(input: { readonly store: string; readonly storePrefix: Option.Option<string> }) {
+    if (isBucket(input.store)) return yield* openBucket(input.store, Option.getOrUndefined(input.storePrefix))
+    if (Option.isSome(input.storePrefix)) {
+      return yield* Errors.usage("--store-prefix is for a bucket, and --store names a folder")
+    }
+    return yield* openFolder(input.store)
+  }
+)
 
 /** A topic that does not exist has no messages. A dead letter topic exists only after its first letter. */
 export const openAt = (input: Look, start: "earliest" | MessageId) =>

@@ -8,16 +8,16 @@ import { Clock, Effect, Fiber, FileSystem, Layer, Path, Queue, Schema, type Scop
 import { KeyValueStore } from "effect/persistence"
 import { systemError } from "effect/PlatformError"
 import { type ChildProcess, spawn } from "node:child_process"
-import { createHash, randomBytes } from "node:crypto"
+import { randomBytes } from "node:crypto"
 import { once } from "node:events"
 import { readdirSync, readFileSync, statSync, utimesSync, writeFileSync } from "node:fs"
 import { basename, join } from "node:path"
 import { fileURLToPath } from "node:url"
 import * as FileSystemStore from "../../src/ClaimCheck/fileSystemStore.ts"
 import { ClaimCheck, ClaimCheckStore, Codec } from "../../src/index.ts"
+import { contract, keyFor } from "./contract.ts"
 
 const writer = fileURLToPath(new URL("writer.ts", import.meta.url))
-const keyFor = (bytes: Uint8Array) => `sha256-${createHash("sha256").update(bytes).digest("hex")}-${bytes.length}`
 const claimOf = (key: string) => Buffer.concat([Buffer.from([0xac, 1, 1]), Buffer.from(key)])
 
 const inFolder = <A, E>(
@@ -72,48 +72,6 @@ const killAfter = (child: ChildProcess, word: string) =>
       child.on("close", () => resolve())
     })
   )
-
-/** What every store does. */
-const contract = (
-  name: string,
-  withStore: <A, E>(
-    body: (store: ClaimCheckStore.Store) => Effect.Effect<A, E, Scope.Scope>
-  ) => Effect.Effect<A, unknown>
-) =>
-  describe(name, () => {
-    it.effect("puts, gets, has and removes, whole and as streams", () =>
-      withStore((store) =>
-        Effect.gen(function*() {
-          const bytes = randomBytes(300_000)
-          const key = keyFor(bytes)
-          assert.isFalse(yield* store.has(key))
-          assert.isUndefined(yield* store.get(key))
-          assert.isUndefined(yield* store.size(key))
-          yield* store.remove(key)
-          const missing = yield* Effect.flip(Stream.runDrain(store.getStream(key)))
-          assert.strictEqual(missing._tag, "ClaimNotFoundError")
-          assert.strictEqual(missing.key, key)
-
-          yield* store.put(key, bytes)
-          yield* store.put(key, bytes)
-          assert.isTrue(yield* store.has(key))
-          assert.strictEqual(yield* store.size(key), bytes.length)
-          assert.isTrue(bytes.equals((yield* store.get(key))!))
-          assert.deepStrictEqual((yield* Stream.runCollect(store.list)).map(({ key }) => key), [key])
-
-          const streamed = randomBytes(200_000)
-          const pieces = Stream.fromIterable([streamed.subarray(0, 70_000), streamed.subarray(70_000)])
-          const second = yield* store.putStream(pieces, ({ length, sha256 }) => `sha256-${sha256}-${length}`)
-          assert.strictEqual(second, keyFor(streamed))
-          assert.isTrue(streamed.equals(Buffer.concat(yield* Stream.runCollect(store.getStream(second)))))
-
-          yield* store.put("theirs-1", new Uint8Array(0))
-          assert.strictEqual((yield* store.get("theirs-1"))!.length, 0)
-          yield* store.remove(key)
-          assert.isFalse(yield* store.has(key))
-        })
-      ))
-  })
 
 contract("a store in memory", (body) => Effect.scoped(Effect.flatMap(ClaimCheckStore.makeMemory, body)))
 contract("a store in a folder", (body) => inFolder((folder) => Effect.flatMap(storeIn(folder), body)))

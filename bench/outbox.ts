@@ -1,0 +1,66 @@
+/**
+ * The relay's rate beside a bare loop of select, `sendAll` and delete. Both drain the same rows, in turns, on a PostgreSQL that
+ * this program starts:
+ *
+ *     node bench/outbox.ts pulsar://127.0.0.1:6650 [ROWS] [REPETITIONS]
+ *
+ * The bare loop sends the same keys, properties and batches. It takes no lock, and reads no schema from a row.
+ */
+import { Effect, Layer } from "effect"
+import { SqlClient } from "effect/sql"
+import { Codec, Producer, Topic } from "../src/index.ts"
+import * as SqlOutbox from "../src/SqlOutbox.ts"
+import { startPostgres } from "../test/servers/postgres.ts"
+import { database, pulsar, until } from "../test/Sql/support.ts"
+
+const [serviceUrl, rows = "50000", repetitions = "5"] = process.argv.slice(2)
+const values = Array.from({ length: Number(rows) }, (_, i) => String(i).padEnd(200, "x"))
+const topic = Topic.make(`persistent://public/default/bench-outbox-${crypto.randomUUID()}`, { codec: Codec.string })
+
+const program = Effect.gen(function*() {
+  const sql = yield* SqlClient.SqlClient
+  const outbox = yield* SqlOutbox.make({ topic })
+
+  const bareLoop = Effect.gen(function*() {
+    const producer = yield* Producer.make({
+      topic: Topic.make(topic.name, { codec: Codec.encoded(topic.codec) }),
+      batching: { byKey: true }
+    })
+    while (true) {
+      const some = yield* sql<{ id: bigint; options: string; payload: Uint8Array }>`
+        SELECT id, options, payload FROM pulsar_outbox WHERE topic = ${topic.name} ORDER BY id LIMIT 500`
+      if (some.length === 0) return yield* Effect.never
+      yield* producer.sendAll(some.map(({ payload }) => payload), (_, i) => JSON.parse(some[i].options))
+      yield* sql`DELETE FROM pulsar_outbox WHERE topic = ${topic.name} AND id = ANY (${some.map(({ id }) => id)})`
+    }
+  }).pipe(Effect.scoped, Effect.withTracerEnabled(false))
+
+  /** Gives rows a second. */
+  const measure = Effect.fnUntraced(function*<E, R>(drain: Effect.Effect<never, E, R>) {
+    yield* sql`TRUNCATE pulsar_outbox RESTART IDENTITY`
+    yield* sql.withTransaction(outbox.sendAll(values, (_, i) => ({ key: String(i % 50) })))
+    yield* sql`ANALYZE pulsar_outbox`
+    const lastRow = sql`SELECT 1 FROM pulsar_outbox WHERE topic = ${topic.name} AND id = ${values.length}`
+    const since = performance.now()
+    yield* Effect.raceFirst(drain, until(lastRow, ({ length }) => length === 0))
+    return values.length / (performance.now() - since) * 1000
+  })
+
+  const pair = Effect.all([measure(bareLoop), measure(outbox.relay())])
+  yield* pair
+  const runs = yield* Effect.replicateEffect(pair, Number(repetitions))
+  const median = (of: (run: readonly [number, number]) => number) =>
+    runs.map(of).sort((a, b) => a - b)[runs.length >> 1]
+  const ratios = runs.map(([bare, relay]) => (relay / bare).toFixed(2)).sort()
+  console.log("| bare loop, rows/s | relay, rows/s | relay / bare loop | range |\n|---:|---:|---:|---:|")
+  console.log(
+    `| ${median(([bare]) => bare).toFixed(0)} | ${median(([, relay]) => relay).toFixed(0)} | ` +
+      `${median(([bare, relay]) => relay / bare).toFixed(2)} | ${ratios[0]} to ${ratios.at(-1)} |`
+  )
+})
+
+const postgres = await startPostgres({ fsync: true })
+await program.pipe(
+  Effect.provide(Layer.merge(database(`${postgres.url}/postgres`), pulsar(serviceUrl))),
+  Effect.runPromise
+).finally(postgres.stop)

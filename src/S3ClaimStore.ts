@@ -1,0 +1,106 @@
+/**
+ * A claim check store in Amazon S3, or in an object store with the same API. Streams are uploaded in parts.
+ *
+ * Import this module as `effect-pulsar/S3ClaimStore`; the index doesn't load it.
+ *
+ * @since 0.1.0
+ */
+import * as Effect from "effect/Effect"
+import type { HttpClient } from "effect/http/HttpClient"
+import * as Layer from "effect/Layer"
+import { ClaimCheckStore, type Store } from "./ClaimCheckStore.ts"
+import * as O from "./internal/options.ts"
+import type { PulsarError } from "./PulsarError.ts"
+import { type Credentials, credentialsRule, makeBucket } from "./S3ClaimStore/bucket.ts"
+import { makeStore } from "./S3ClaimStore/store.ts"
+import { s3Limits } from "./S3ClaimStore/upload.ts"
+
+export type { Credentials } from "./S3ClaimStore/bucket.ts"
+
+/**
+ * The options of a store in a bucket.
+ *
+ * @category models
+ * @since 0.1.0
+ */
+export interface Options {
+  /** Such as `https://claims.s3.eu-central-1.amazonaws.com`, or `http://127.0.0.1:9000/claims`. The bucket must exist. */
+  readonly bucketUrl: string
+  /** Default `"us-east-1"`. */
+  readonly region?: string | undefined
+  /** An object's name is this prefix and the key, as in `claims/`. Default: none. */
+  readonly prefix?: string | undefined
+  /** An Effect is run for each request, so that credentials can change. The store searches nowhere else. */
+  readonly credentials: Credentials | Effect.Effect<Credentials, unknown>
+}
+
+const rules = O.struct<Options>()({
+  bucketUrl: O.required(O.rule("the http:// or https:// URL of a bucket, without credentials or a query", (value) => {
+    const url = URL.parse(String(value))
+    const isPlain = url !== null && /^https?:$/.test(url.protocol) && url.href === url.origin + url.pathname
+    return isPlain ? url.href.replace(/\/+$/, "") : undefined
+    // The URL may hold a secret.
+  }, () => "not usable")),
+  region: O.withDefault(
+    O.rule(
+      `a region like "eu-central-1"`,
+      (value) => typeof value === "string" && /^[\w-]+$/.test(value) ? value : undefined
+    ),
+    "us-east-1"
+  ),
+  prefix: O.withDefault(
+    // A URL would resolve such a folder.
+    O.rule(
+      `text without the folders "." and ".."`,
+      (value) => typeof value === "string" && value.isWellFormed() && !/(^|\/)\.\.?\//.test(value) ? value : undefined
+    ),
+    ""
+  ),
+  credentials: O.required(O.or(
+    credentialsRule,
+    "an Effect of one",
+    (value) => Effect.isEffect(value) ? value as Effect.Effect<Credentials, unknown> : undefined
+  ))
+})
+
+/**
+ * Makes a store. It sends no request before its first use. Fails with an `InvalidConfigError` for wrong options.
+ *
+ * The store's `removeUnused` removes nothing. Give the bucket a lifecycle rule instead.
+ *
+ * @category constructors
+ * @since 0.1.0
+ */
+export const make = Effect.fnUntraced(function*(options: Options): Effect.fn.Return<Store, PulsarError, HttpClient> {
+  const { credentials, ...settings } = yield* O.check(rules, options, { operation: "S3ClaimStore" })
+  const bucket = yield* makeBucket({
+    ...settings,
+    credentials: Effect.isEffect(credentials) ? credentials : Effect.succeed(credentials)
+  })
+  return makeStore(bucket, settings, s3Limits)
+})
+
+/**
+ * Provides the `ClaimCheckStore` in a bucket.
+ *
+ * @example
+ * ```ts
+ * import { NodeHttpClient } from "@effect/platform-node"
+ * import { Config, Layer } from "effect"
+ * import * as S3ClaimStore from "effect-pulsar/S3ClaimStore"
+ *
+ * const store = S3ClaimStore.layer({
+ *   bucketUrl: "https://claims.s3.eu-central-1.amazonaws.com",
+ *   region: "eu-central-1",
+ *   credentials: Config.all({
+ *     accessKeyId: Config.String("AWS_ACCESS_KEY_ID"),
+ *     secretAccessKey: Config.Redacted("AWS_SECRET_ACCESS_KEY")
+ *   })
+ * }).pipe(Layer.provide(NodeHttpClient.layerNodeHttp))
+ * ```
+ *
+ * @category layers
+ * @since 0.1.0
+ */
+export const layer = (options: Options): Layer.Layer<ClaimCheckStore, PulsarError, HttpClient> =>
+  Layer.effect(ClaimCheckStore, make(options))

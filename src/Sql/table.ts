@@ -1,0 +1,89 @@
+/**
+ * What the outbox and the inbox share: a table's name in SQL, and its creation.
+ */
+import * as Cause from "effect/Cause"
+import * as Context from "effect/Context"
+import * as Effect from "effect/Effect"
+import * as SqlClient from "effect/sql/SqlClient"
+import { isSqlError } from "effect/sql/SqlError"
+import { Buffer } from "node:buffer"
+import * as O from "../internal/options.ts"
+import * as PulsarError from "../PulsarError.ts"
+
+/**
+ * The name of the property in which the outbox gives each message its id, and by which the inbox recognises a duplicate.
+ *
+ * @category constants
+ * @since 0.1.0
+ */
+export const idProperty = "OUTBOX_ID"
+
+/** PostgreSQL would cut a longer name without an error. */
+const isIdentifier = (name: string) => name !== "" && !name.includes("\0") && Buffer.byteLength(name) <= 63
+
+/** Gives the name quoted for SQL. */
+export const tableRule = O.rule(`a name of 1 to 63 bytes, or "schema.name"`, (value) => {
+  const parts = typeof value === "string" ? value.split(".") : []
+  return parts.length > 0 && parts.length <= 2 && parts.every(isIdentifier)
+    ? parts.map((part) => `"${part.replaceAll(`"`, `""`)}"`).join(".")
+    : undefined
+})
+
+export interface Layout {
+  readonly module: "SqlOutbox" | "SqlInbox"
+  /** The type and constraints of each column. */
+  readonly columns: Readonly<Record<string, string>>
+  readonly keys: ReadonlyArray<string>
+}
+
+export const createTable = ({ columns, keys }: Layout, table: string): string => {
+  const lines = [...Object.entries(columns).map((column) => column.join(" ")), ...keys]
+  return `CREATE TABLE IF NOT EXISTS ${table} (\n  ${lines.join(",\n  ")}\n)`
+}
+
+/** An arbitrary key, the same in every version. Concurrent `CREATE TABLE IF NOT EXISTS` statements fail without a lock. */
+const creationLock = "8103502169719505408"
+
+/** Creates the table if it is missing. Gives the client without its name transforms, which would rename our columns. */
+export const openTable = Effect.fnUntraced(function*(layout: Layout, table: string) {
+  const sql = (yield* SqlClient.SqlClient).withoutTransforms()
+  if (!sql.onDialectOrElse({ pg: () => true, orElse: () => false })) {
+    return yield* PulsarError.invalidConfig(layout.module, "the SqlClient is not for PostgreSQL; use @effect/sql-pg")
+  }
+  // The catalog is readable for everybody, so a role that only inserts needs no further right.
+  const readColumns = Effect.map(
+    sql<{ name: string }>`SELECT attname::text AS name FROM pg_attribute WHERE attrelid = to_regclass(${table})`,
+    (rows) => rows.map(({ name }) => name)
+  )
+  if ((yield* readColumns).length === 0) {
+    yield* sql.withTransaction(Effect.andThen(
+      sql`SELECT 1 FROM pg_advisory_xact_lock(${creationLock}::bigint)`,
+      sql.unsafe(createTable(layout, table))
+    ))
+  }
+  const columns = yield* readColumns
+  const missing = Object.keys(layout.columns).filter((name) => !columns.includes(name))
+  if (missing.length > 0) {
+    return yield* PulsarError.invalidConfig(
+      layout.module,
+      `the table ${table} exists, and lacks the columns ${
+        missing.join(", ")
+      }; choose another name with the option table`
+    )
+  }
+  return sql
+})
+
+/** Keeps background work out of an SQL transaction in which it was started. */
+export const outsideTransaction = (sql: SqlClient.SqlClient) => <A, E, R>(effect: Effect.Effect<A, E, R>) =>
+  Effect.updateContext(
+    effect,
+    (context: Context.Context<R>) => Context.omit(sql.transactionService)(context) as Context.Context<R>
+  )
+
+/** The words for a failure in the log. A driver's own message is general, and PostgreSQL's is in its cause. */
+export const reasonOf = (cause: Cause.Cause<unknown>): string => {
+  const error = Cause.squash(cause)
+  if (!isSqlError(error)) return error instanceof Error ? error.message : String(error)
+  return error.reason.cause instanceof Error ? `${error.message}: ${error.reason.cause.message}` : error.message
+}

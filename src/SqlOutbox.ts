@@ -1,0 +1,187 @@
+/**
+ * A transactional outbox for PostgreSQL: a message is published if its SQL transaction commits, and never otherwise.
+ *
+ * `send` writes a row in your transaction, and a relay moves the rows to the topic. A message can arrive twice, so give its
+ * consumer an `SqlInbox`. Import this module as `effect-pulsar/SqlOutbox`; the index doesn't load it.
+ *
+ * @since 0.1.0
+ */
+import type * as Context from "effect/Context"
+import * as Effect from "effect/Effect"
+import * as Layer from "effect/Layer"
+import * as Option from "effect/Option"
+import type { SqlClient } from "effect/sql/SqlClient"
+import type { SqlError } from "effect/sql/SqlError"
+import { randomUUID } from "node:crypto"
+import * as O from "./internal/options.ts"
+import * as Producer from "./Producer.ts"
+import type { PulsarClient } from "./PulsarClient.ts"
+import * as PulsarError from "./PulsarError.ts"
+import { createTable, idProperty, openTable, tableRule } from "./Sql/table.ts"
+import { relay, type RelayOptions, wakeRelays } from "./SqlOutbox/relay.ts"
+import { layout, rowOf } from "./SqlOutbox/row.ts"
+import { makeRows } from "./SqlOutbox/rows.ts"
+import type { Topic } from "./Topic.ts"
+
+export { idProperty } from "./Sql/table.ts"
+export type { ProducerOptions, RelayOptions } from "./SqlOutbox/relay.ts"
+
+/**
+ * The options of an outbox.
+ *
+ * @category models
+ * @since 0.1.0
+ */
+export interface Options<A> {
+  /** A persistent topic. */
+  readonly topic: Topic<A>
+  /** A name, or `schema.name`. Several topics can share a table. Default `"pulsar_outbox"`. */
+  readonly table?: string | undefined
+  /**
+   * Properties for every message, evaluated by `send`. For the same name, the message's own property wins over these, and these
+   * win over those of the relay's client. Default: none.
+   */
+  readonly messageProperties?: Producer.MessageProperties | undefined
+}
+
+/**
+ * The options of a producer's `send`, without `sequenceId`. `deliverAfter` counts from the call.
+ *
+ * @category models
+ * @since 0.1.0
+ */
+export type SendOptions = Omit<Producer.SendOptions, "sequenceId">
+
+/**
+ * The outbox of one topic.
+ *
+ * @category models
+ * @since 0.1.0
+ */
+export interface SqlOutbox<A> {
+  /** The topic's full name. */
+  readonly topic: string
+  /**
+   * Encodes a message and stores it in the current SQL transaction. Gives the message's new `OUTBOX_ID`, which replaces one in
+   * `properties`. Fails with a `NotAllowedError` outside a transaction.
+   */
+  readonly send: (value: A, options?: SendOptions) => Effect.Effect<string, PulsarError.PulsarError | SqlError>
+  /** Stores many messages in order, and gives their ids. */
+  readonly sendAll: (
+    values: ReadonlyArray<A>,
+    options?: SendOptions | ((value: A, index: number) => SendOptions)
+  ) => Effect.Effect<ReadonlyArray<string>, PulsarError.PulsarError | SqlError>
+  /**
+   * Publishes the committed messages until it is interrupted. Any number of relays may run, and one works at a time.
+   *
+   * The relay outlives outages of the database and the broker. It fails only for wrong options, a closed client, or a fenced
+   * producer. A row that can't be sent holds up its topic, and the log names the row.
+   */
+  readonly relay: (options?: RelayOptions) => Effect.Effect<never, PulsarError.PulsarError, PulsarClient>
+}
+
+const table = O.withDefault(tableRule, "pulsar_outbox")
+const rules = O.struct<Options<unknown>>()({ topic: O.topic, table, messageProperties: O.parsedElsewhere<unknown>() })
+const tableRules = O.struct<Pick<Options<unknown>, "table">>()({ table })
+
+/**
+ * Gives the statement that creates the table, for your migrations. With an existing table, {@link make} needs no right to create
+ * one. Throws a `TypeError` for a wrong name.
+ *
+ * @category migrations
+ * @since 0.1.0
+ */
+export const createTableSql = (options?: Pick<Options<unknown>, "table">): string =>
+  createTable(layout, O.checkSync(tableRules, options, "SqlOutbox").table)
+
+/**
+ * Makes an outbox, and creates its table if that is missing. It needs no broker.
+ *
+ * Fails with an `InvalidConfigError` for wrong options, another database than PostgreSQL, or a table with other columns.
+ *
+ * @example
+ * ```ts
+ * import { Effect } from "effect"
+ * import { Codec, Topic } from "effect-pulsar"
+ * import * as SqlOutbox from "effect-pulsar/SqlOutbox"
+ * import { SqlClient } from "effect/sql"
+ *
+ * const program = Effect.gen(function*() {
+ *   const sql = yield* SqlClient.SqlClient
+ *   const outbox = yield* SqlOutbox.make({ topic: Topic.make("orders", { codec: Codec.string }) })
+ *   yield* sql.withTransaction(Effect.andThen(sql`INSERT INTO orders VALUES ('A1')`, outbox.send("A1")))
+ *   yield* outbox.relay()
+ * })
+ * ```
+ *
+ * @category constructors
+ * @since 0.1.0
+ */
+export const make = Effect.fnUntraced(function*<A>(
+  options: Options<A>
+): Effect.fn.Return<SqlOutbox<A>, PulsarError.PulsarError | SqlError, SqlClient> {
+  const { table } = yield* O.check(rules, options, { operation: "SqlOutbox", topic: options?.topic?.name })
+  const { encodeAll, topic } = yield* Producer.makeEncoder({
+    topic: options.topic,
+    messageProperties: options.messageProperties
+  })
+  if (!topic.startsWith("persistent:")) {
+    return yield* PulsarError.invalidConfig(
+      "SqlOutbox",
+      "a non-persistent topic loses messages; use a persistent one",
+      topic
+    )
+  }
+  const sql = yield* openTable(layout, table)
+  const rows = makeRows(sql, table, topic)
+
+  const sendAll: SqlOutbox<A>["sendAll"] = Effect.fnUntraced(function*(values, sendOptions) {
+    if (Option.isNone(yield* Effect.serviceOption(sql.transactionService))) {
+      const message = "the outbox needs an SQL transaction; call send inside withTransaction of the same SqlClient"
+      return yield* PulsarError.make("send", new PulsarError.NotAllowedError({ message }), topic)
+    }
+    const messages = yield* encodeAll(values, sendOptions)
+    if (messages.some(({ options }) => options.sequenceId !== undefined)) {
+      const message = "the outbox takes no sequenceId, because deduplication would drop later commits; leave it out"
+      return yield* PulsarError.invalidConfig("send", message, topic)
+    }
+    // This comes first, because it dies in a fiber that has outlived its transaction.
+    yield* sql.afterCommit(wakeRelays(rows))
+    const ids = messages.map(() => randomUUID())
+    yield* rows.insert(
+      messages.map(({ options, ...message }, index) =>
+        rowOf({ ...message, options: { ...options, properties: { ...options.properties, [idProperty]: ids[index] } } })
+      )
+    )
+    return ids
+  })
+
+  return {
+    topic,
+    send: (value, sendOptions) => Effect.map(sendAll([value], sendOptions), ([id]) => id),
+    sendAll,
+    relay: (relayOptions) => relay(rows, options.topic.codec, relayOptions)
+  }
+})
+
+/**
+ * An outbox as a layer for a service of yours. The layer starts no relay.
+ *
+ * @example
+ * ```ts
+ * import { Context } from "effect"
+ * import { Codec, Topic } from "effect-pulsar"
+ * import * as SqlOutbox from "effect-pulsar/SqlOutbox"
+ *
+ * class Orders extends Context.Service<Orders, SqlOutbox.SqlOutbox<string>>()("app/Orders") {
+ *   static readonly layer = SqlOutbox.layer(this, { topic: Topic.make("orders", { codec: Codec.string }) })
+ * }
+ * ```
+ *
+ * @category layers
+ * @since 0.1.0
+ */
+export const layer = <I, A>(
+  service: Context.Key<I, SqlOutbox<A>>,
+  options: Options<A>
+): Layer.Layer<I, PulsarError.PulsarError | SqlError, SqlClient> => Layer.effect(service, make(options))

@@ -1,0 +1,78 @@
+/**
+ * The stored format of the outbox: from a message to its row, and back. Pure.
+ *
+ * Options and schema are JSON in columns of the type `text`. JSON escapes U+0000, which `jsonb` would refuse. Bytes are base64.
+ */
+import * as Result from "effect/Result"
+import { Buffer } from "node:buffer"
+import type { SchemaInfo } from "../Codec.ts"
+import type { EncodedMessage } from "../Producer.ts"
+import type { Layout } from "../Sql/table.ts"
+
+/** The version of a row. A relay sends no row of another version. */
+const format = 1
+
+export const layout: Layout = {
+  module: "SqlOutbox",
+  columns: {
+    id: "bigint GENERATED ALWAYS AS IDENTITY",
+    topic: "text NOT NULL",
+    format: "smallint NOT NULL",
+    created_at: "timestamptz NOT NULL DEFAULT clock_timestamp()",
+    options: "text NOT NULL",
+    schema: "text",
+    payload: "bytea"
+  },
+  keys: ["PRIMARY KEY (topic, id)"]
+}
+
+export type Row = {
+  readonly format: number
+  readonly options: string
+  readonly schema: string | null
+  readonly payload: Uint8Array | null
+}
+
+const toBase64 = (bytes: Uint8Array) => Buffer.from(bytes).toString("base64")
+const fromBase64 = (text: string | undefined) => text === undefined ? undefined : Buffer.from(text, "base64")
+
+export const rowOf = ({ options: { key, orderingKey, ...rest }, payload, schema }: EncodedMessage): Row => ({
+  format,
+  options: JSON.stringify({
+    ...(key instanceof Uint8Array ? { keyBytes: toBase64(key) } : { key }),
+    orderingKey: orderingKey && toBase64(orderingKey),
+    ...rest
+  }),
+  schema: schema === undefined ? null : JSON.stringify({ ...schema, data: toBase64(schema.data) }),
+  payload
+})
+
+/** Gives the messages, or why a row can't be read. Equal schemas become one object, which the producer looks at once. */
+export const messagesOf = (rows: ReadonlyArray<Row>): Result.Result<ReadonlyArray<EncodedMessage>, Error> => {
+  const unknown = rows.find((row) => row.format !== format)
+  if (unknown !== undefined) {
+    return Result.fail(
+      new Error(`the row has format ${unknown.format}, and this relay knows format ${format}; update the relay`)
+    )
+  }
+  const schemas = new Map<string, SchemaInfo>()
+  const schemaOf = (text: string): SchemaInfo => {
+    if (!schemas.has(text)) {
+      const stored = JSON.parse(text)
+      schemas.set(text, { ...stored, data: fromBase64(stored.data) })
+    }
+    return schemas.get(text)!
+  }
+  return Result.try({
+    try: () =>
+      rows.map(({ options, payload, schema }) => {
+        const { key, keyBytes, orderingKey, ...rest } = JSON.parse(options)
+        return {
+          payload,
+          schema: schema === null ? undefined : schemaOf(schema),
+          options: { ...rest, key: key ?? fromBase64(keyBytes), orderingKey: fromBase64(orderingKey) }
+        }
+      }),
+    catch: (cause) => new Error(`the row is damaged: ${cause}`)
+  })
+}

@@ -1,0 +1,49 @@
+import { assert, describe, it } from "@effect/vitest"
+import { Effect, type Scope, Stream } from "effect"
+import { createHash, randomBytes } from "node:crypto"
+import type { ClaimCheckStore } from "../../src/index.ts"
+
+export const keyFor = (bytes: Uint8Array) =>
+  `sha256-${createHash("sha256").update(bytes).digest("hex")}-${bytes.length}`
+
+/** What every store does. */
+export const contract = (
+  name: string,
+  withStore: <A, E>(
+    body: (store: ClaimCheckStore.Store) => Effect.Effect<A, E, Scope.Scope>
+  ) => Effect.Effect<A, unknown>
+) =>
+  describe(name, () => {
+    it.live("puts, gets, has and removes, whole and as streams", () =>
+      withStore((store) =>
+        Effect.gen(function*() {
+          const bytes = randomBytes(300_000)
+          const key = keyFor(bytes)
+          assert.isFalse(yield* store.has(key))
+          assert.isUndefined(yield* store.get(key))
+          assert.isUndefined(yield* store.size(key))
+          yield* store.remove(key)
+          const missing = yield* Effect.flip(Stream.runDrain(store.getStream(key)))
+          assert.strictEqual(missing._tag, "ClaimNotFoundError")
+          assert.strictEqual(missing.key, key)
+
+          yield* store.put(key, bytes)
+          yield* store.put(key, bytes)
+          assert.isTrue(yield* store.has(key))
+          assert.strictEqual(yield* store.size(key), bytes.length)
+          assert.isTrue(bytes.equals((yield* store.get(key))!))
+          assert.deepStrictEqual((yield* Stream.runCollect(store.list)).map(({ key }) => key), [key])
+
+          const streamed = randomBytes(200_000)
+          const pieces = Stream.fromIterable([streamed.subarray(0, 70_000), streamed.subarray(70_000)])
+          const second = yield* store.putStream(pieces, ({ length, sha256 }) => `sha256-${sha256}-${length}`)
+          assert.strictEqual(second, keyFor(streamed))
+          assert.isTrue(streamed.equals(Buffer.concat(yield* Stream.runCollect(store.getStream(second)))))
+
+          yield* store.put("theirs-1", new Uint8Array(0))
+          assert.strictEqual((yield* store.get("theirs-1"))!.length, 0)
+          yield* store.remove(key)
+          assert.isFalse(yield* store.has(key))
+        })
+      ))
+  })

@@ -1,0 +1,61 @@
+/**
+ * A relay or a worker in a process of its own, which can die or freeze at the worst moment:
+ *
+ *     node process.ts relay|worker DATABASE_URL SERVICE_URL TOPIC [die|freeze|freezeExclusive] [AT_CALL]
+ */
+import { Effect, Layer } from "effect"
+import { SqlClient, Statement } from "effect/sql"
+import { writeSync } from "node:fs"
+import { Consumer } from "../../src/index.ts"
+import * as SqlInbox from "../../src/SqlInbox.ts"
+import * as SqlOutbox from "../../src/SqlOutbox.ts"
+import { database, ordersTopic, pulsar } from "./support.ts"
+
+const [role, databaseUrl, serviceUrl, topicName, fault = "", atCall = "1"] = process.argv.slice(2)
+const topic = ordersTopic(topicName)
+const freezes = fault.startsWith("freeze")
+
+let calls = 0
+const strike = Effect.sync(() => {
+  if (fault === "" || ++calls !== Number(atCall)) return
+  writeSync(1, `${fault}\n`)
+  process.kill(process.pid, freezes ? "SIGSTOP" : "SIGKILL")
+})
+
+const relay = Effect.gen(function*() {
+  const outbox = yield* SqlOutbox.make({ topic })
+  writeSync(1, "ready\n")
+  return yield* outbox.relay({
+    pollInterval: 50,
+    ...(freezes && {
+      lockTimeout: "2 seconds",
+      producer: {
+        accessMode: fault === "freezeExclusive" ? "exclusiveWithFencing" : "shared",
+        // This runs after the rows have been read, and before they are sent.
+        messageProperties: () => Effect.as(strike, {})
+      }
+    })
+  }).pipe(Effect.provideService(
+    Statement.CurrentTransformer,
+    (statement) => Effect.as(!freezes && statement.compile()[0].startsWith("DELETE") ? strike : Effect.void, statement)
+  ))
+})
+
+const worker = Effect.gen(function*() {
+  const sql = yield* SqlClient.SqlClient
+  const inbox = yield* SqlInbox.make({ name: "worker" })
+  const consumer = yield* Consumer.make({ topic, subscription: "worker", type: "keyShared", nackDelay: 200 })
+  writeSync(1, "ready\n")
+  const handle = inbox.once(({ value }: { value: { id: number } }) => sql`INSERT INTO effects VALUES (${value.id})`)
+  yield* consumer.run((message) => Effect.andThen(handle(message), strike), { concurrency: 4 })
+})
+
+// A parent that is killed closes the pipe.
+process.stdin.on("end", () => process.exit(1)).resume()
+
+await Effect.scoped(role === "relay" ? relay : worker).pipe(
+  Effect.provide(Layer.merge(database(databaseUrl), pulsar(serviceUrl))),
+  Effect.catchTag("PulsarError", ({ reason }) => Effect.sync(() => writeSync(1, `${reason._tag}\n`))),
+  Effect.runPromise
+)
+process.exit(1)

@@ -1,0 +1,471 @@
+/**
+ * The outbox and the inbox on a real PostgreSQL and a real Pulsar. Each test has a database of its own.
+ */
+import { assert, describe, it } from "@effect/vitest"
+import { Context, Deferred, Effect, Exit, Fiber, Layer, Metric, Schema, Scope } from "effect"
+import { SqlClient } from "effect/sql"
+import { randomBytes, randomUUID } from "node:crypto"
+import { join } from "node:path"
+import { afterAll, beforeAll, inject } from "vitest"
+import { Codec, Consumer, type Message, Producer, type PulsarClient, type PulsarError, Topic } from "../../src/index.ts"
+import * as SqlInbox from "../../src/SqlInbox.ts"
+import * as SqlOutbox from "../../src/SqlOutbox.ts"
+import { bytesTopic, receiveN, textTopic, topicName } from "../conformance/support.ts"
+import { admin } from "../pulsar/admin.ts"
+import { run } from "../pulsar/cache.ts"
+import { noPostgres, type Postgres, postgresProgram, startPostgres } from "../servers/postgres.ts"
+import { isMissing } from "../servers/process.ts"
+import { logs } from "../support/logs.ts"
+import { startProcess, storm } from "./storm.ts"
+import { count, database, newDatabase, ordersTopic, pulsar, until } from "./support.ts"
+
+const broker = inject("broker")
+
+describe.skipIf("missing" in broker || isMissing(postgresProgram, noPostgres))("beside PostgreSQL", () => {
+  if ("missing" in broker) return
+  const api = admin(broker.adminUrl)
+  let postgres: Postgres
+  beforeAll(async () => void (postgres = await startPostgres()))
+  afterAll(() => postgres?.stop())
+
+  type Services = SqlClient.SqlClient | PulsarClient.PulsarClient | Scope.Scope
+  const test = (
+    title: string,
+    body: (sql: SqlClient.SqlClient, url: string) => Generator<Effect.Effect<unknown, unknown, Services>, void, never>
+  ) =>
+    it.live(
+      title,
+      () =>
+        Effect.flatMap(newDatabase(postgres.url), (url) =>
+          Effect.flatMap(SqlClient.SqlClient, (sql) =>
+            Effect.scoped(Effect.gen(() => body(sql, url)))).pipe(
+              Effect.provide(Layer.merge(database(url), pulsar(broker.serviceUrl)))
+            ))
+    )
+
+  const subscribe = <A>(topic: Topic.Topic<A>) => Consumer.make({ topic, subscription: "s" })
+  const valuesOf = <A>(consumer: Consumer.Consumer<A>, n: number) =>
+    Effect.map(receiveN(consumer, n), (messages) => messages.map(({ value }) => value))
+  const drained = (table = "pulsar_outbox") => until(count(table), (rows) => rows === 0)
+  const logged = ({ lines }: ReturnType<typeof logs>, words: RegExp) =>
+    until(Effect.sync(() => lines.some((line) => words.test(line))), Boolean)
+  const assertRefused = <A, E, R>(effect: Effect.Effect<A, E, R>, tag: PulsarError.Reason["_tag"], words: string) =>
+    Effect.map(Effect.flip(effect), (error) => {
+      assert.strictEqual((error as PulsarError.PulsarError).reason._tag, tag)
+      assert.include((error as Error).message, words)
+    })
+  /** Enough of a message for an inbox. */
+  const withId = (id: string | undefined) =>
+    ({ value: id, properties: id === undefined ? {} : { OUTBOX_ID: id } }) as unknown as Message.Message<string>
+
+  describe("an outbox", () => {
+    for (const deduplication of [false, true]) {
+      test(`publishes what commits, also after a later id (deduplication: ${deduplication})`, function*(sql) {
+        const namespace = `public/outbox-${randomUUID()}`
+        yield* Effect.promise(() =>
+          api.createNamespace(namespace).then(() => api.setDeduplication(namespace, deduplication))
+        )
+        const topic = Topic.make(`${namespace}/t`, { codec: Codec.string })
+        const consumer = yield* subscribe(topic)
+        const outbox = yield* SqlOutbox.make({ topic })
+        // Only a commit can wake this relay.
+        yield* Effect.forkScoped((yield* SqlOutbox.make({ topic })).relay({ pollInterval: "1 hour" }))
+        const [sent, mayCommit] = [yield* Deferred.make<void>(), yield* Deferred.make<void>()]
+        yield* Effect.forkScoped(sql.withTransaction(
+          Effect.all([outbox.send("A"), Deferred.succeed(sent, undefined), Deferred.await(mayCommit)])
+        ))
+        yield* Deferred.await(sent)
+        yield* sql.withTransaction(outbox.send("B"))
+        assert.deepStrictEqual(yield* valuesOf(consumer, 1), ["B"])
+        yield* drained()
+        yield* Deferred.succeed(mayCommit, undefined)
+        assert.deepStrictEqual(yield* valuesOf(consumer, 1), ["A"])
+        yield* Effect.flip(sql.withTransaction(Effect.andThen(outbox.send("C"), Effect.fail("rollback"))))
+        yield* sql.withTransaction(outbox.send("D"))
+        assert.deepStrictEqual(yield* valuesOf(consumer, 1), ["D"])
+      })
+    }
+
+    test("refuses bad input at the call, and stores nothing", function*(sql) {
+      const topic = textTopic()
+      const outbox = yield* SqlOutbox.make({ topic })
+      yield* assertRefused(outbox.send("a"), "NotAllowedError", "withTransaction")
+      const send = (value: unknown, options?: object) => sql.withTransaction(outbox.send(value as string, options))
+      yield* assertRefused(send(5), "EncodeError", "expected a string")
+      yield* assertRefused(send("a", { eventTime: "today" }), "InvalidConfigError", "eventTime")
+      yield* assertRefused(send("a", { sequenceId: 1 }), "InvalidConfigError", "sequenceId")
+      assert.strictEqual(yield* count("pulsar_outbox"), 0)
+
+      for (const table of ["", "a.b.c", "x".repeat(64), "a\0"]) {
+        yield* assertRefused(SqlOutbox.make({ topic, table }), "InvalidConfigError", "table is")
+      }
+      yield* sql`CREATE TABLE theirs (id int)`
+      yield* assertRefused(SqlOutbox.make({ topic, table: "theirs" }), "InvalidConfigError", "lacks the columns topic")
+      const volatile = Topic.make("non-persistent://public/default/t", topic)
+      yield* assertRefused(SqlOutbox.make({ topic: volatile }), "InvalidConfigError", "non-persistent")
+      const sqlite = {
+        withoutTransforms: () => ({ onDialectOrElse: ({ orElse }: { orElse: () => unknown }) => orElse() })
+      }
+      const elsewhere = Effect.provideService(SqlOutbox.make({ topic }), SqlClient.SqlClient, sqlite as never)
+      yield* assertRefused(elsewhere, "InvalidConfigError", "PostgreSQL")
+      const relay = (options: object) => outbox.relay(options)
+      yield* assertRefused(relay({ producer: { name: "relay" } }), "InvalidConfigError", "without topic, name")
+      yield* assertRefused(relay({ producer: { sendTimeout: "1 minute" } }), "InvalidConfigError", "below lockTimeout")
+      yield* assertRefused(relay({ producer: { compression: "rar" } }), "InvalidConfigError", "compression")
+    })
+
+    test("keeps every option, odd names and the trace, under a client that renames columns", function*(_, url) {
+      const renaming = database(url, {
+        transformResultNames: (it) => it.toUpperCase(),
+        transformQueryNames: (it) => `_${it}`
+      })
+      yield* Effect.gen(function*() {
+        const sql = yield* SqlClient.SqlClient
+        const topic = Topic.make(`${topicName()}'; -- "x"`, { codec: Codec.nullable(Codec.string) })
+        const consumer = yield* subscribe(topic)
+        const messageProperties = { a: "outbox", b: "outbox" }
+        const outbox = yield* SqlOutbox.make({ topic, table: `public.out "box"; -- $1 '`, messageProperties })
+        const [key, orderingKey] = [Uint8Array.of(0, 255), Uint8Array.of(1, 0)]
+        const properties = { a: "message", nul: "\0", OUTBOX_ID: "passed on" }
+        const before = Date.now()
+        const [traceId, ...ids] = yield* sql.withTransaction(Effect.all([
+          Effect.map(Effect.currentSpan, (span) => span.traceId),
+          outbox.send("\0", { key, orderingKey, properties, eventTime: new Date(5) }),
+          outbox.send(null, { key: "\0 key", deliverAfter: "1 hour" }),
+          outbox.send("")
+        ]))
+        const [{ options }] = yield* sql.withoutTransforms()<{ options: string }>`
+          SELECT options FROM ${sql.literal(`"out ""box""; -- $1 '"`)} WHERE payload IS NULL`
+        assert.closeTo(JSON.parse(options).deliverAt, before + 3_600_000, Date.now() - before)
+        const relay = outbox.relay().pipe(
+          Effect.provide(pulsar(broker.serviceUrl, { messageProperties: { b: "client", c: "client" } }))
+        )
+        yield* Effect.forkScoped(relay)
+        const messages = yield* receiveN(consumer, 3)
+        const [full, tombstone, empty] = ids.map((id) => messages.find((it) => it.properties["OUTBOX_ID"] === id)!)
+        assert.deepStrictEqual([full.value, tombstone.value, empty.value], ["\0", null, ""])
+        assert.deepInclude(full.properties, { a: "message", b: "outbox", c: "client", nul: "\0" })
+        assert.include(full.properties["traceparent"], traceId)
+        const sent = Consumer.sentWith(full)
+        assert.deepStrictEqual([[...sent.key as Uint8Array], [...sent.orderingKey!], sent.eventTime], [
+          [0, 255],
+          [1, 0],
+          5
+        ])
+        assert.strictEqual(tombstone.key, "\0 key")
+      }).pipe(Effect.scoped, Effect.provide(renaming))
+    })
+
+    test("sends rows by the schema that they were written with", function*(sql) {
+      const avro = (...fields: ReadonlyArray<string>) =>
+        Codec.avro({ type: "record", name: "Price", fields: fields.map((name) => ({ name, type: "double" })) })
+      const name = topicName()
+      const [older, newer] = [avro("net", "gross"), avro("gross", "net")].map((codec) => Topic.make(name, { codec }))
+      const price = { net: 100, gross: 119 }
+      const consumer = yield* subscribe(newer)
+      const [oldOutbox, newOutbox] = [yield* SqlOutbox.make({ topic: older }), yield* SqlOutbox.make({ topic: newer })]
+      yield* sql.withTransaction(Effect.all([oldOutbox.send(price), newOutbox.send(price), oldOutbox.send(price)]))
+      yield* Effect.forkScoped(newOutbox.relay())
+      assert.deepStrictEqual(yield* valuesOf(consumer, 3), [price, price, price])
+
+      const topic = Topic.make(topicName(), {
+        codec: Codec.keyValue(Codec.string, avro("net", "gross"), { encoding: "separated" })
+      })
+      const pairs = [{ key: "k", value: price }, { key: null, value: price }, { key: "k", value: null }]
+      const ofPairs = yield* subscribe(topic)
+      const outbox = yield* SqlOutbox.make({ topic })
+      yield* sql.withTransaction(outbox.sendAll(pairs))
+      yield* Effect.forkScoped(outbox.relay())
+      assert.sameDeepMembers(yield* valuesOf(ofPairs, 3), pairs)
+    })
+
+    test("warns of times in another unit than the topic's", function*() {
+      const name = topicName()
+      const at = { name: "at", type: { type: "long", logicalType: "timestamp-millis" } }
+      yield* Producer.make({
+        topic: Topic.make(name, { codec: Codec.avro({ type: "record", name: "Event", fields: [at] }) })
+      })
+      const codec = Codec.avro(Schema.Struct({ at: Schema.Date }), { name: "Event" })
+      const log = logs()
+      yield* Effect.forkScoped(log.within((yield* SqlOutbox.make({ topic: Topic.make(name, { codec }) })).relay()))
+      yield* logged(log, /other units than the topic has: at: /)
+    })
+
+    test("relays a row of format 1, as it was stored", function*(sql) {
+      const topic = textTopic()
+      const consumer = yield* subscribe(topic)
+      yield* sql`CREATE TABLE pulsar_outbox (id bigint GENERATED ALWAYS AS IDENTITY, topic text NOT NULL, format smallint NOT NULL,
+        created_at timestamptz NOT NULL DEFAULT clock_timestamp(), options text NOT NULL, schema text, payload bytea,
+        PRIMARY KEY (topic, id))`
+      yield* sql`INSERT INTO pulsar_outbox (topic, format, options, schema, payload) VALUES (${topic.name}, 1,
+        '{"keyBytes":"aw==","orderingKey":"AQ==","properties":{"OUTBOX_ID":"1"},"eventTime":5}',
+        '{"type":"STRING","name":"String","data":"","properties":{}}', 'hello')`
+      yield* Effect.forkScoped((yield* SqlOutbox.make({ topic })).relay())
+      const message = yield* consumer.receive
+      assert.deepStrictEqual([message.value, message.eventTime, message.properties], ["hello", 5, { OUTBOX_ID: "1" }])
+      assert.strictEqual(Buffer.from(Consumer.sentWith(message).key!).toString(), "k")
+      assert.strictEqual((yield* message.schema)?.type, "STRING")
+    })
+
+    test("relays more rows than a statement takes, and a payload above 16 MiB, in order", function*(sql) {
+      const topic = bytesTopic()
+      const consumer = yield* subscribe(topic)
+      const outbox = yield* SqlOutbox.make({ topic })
+      const values = Array.from(
+        { length: 7000 },
+        (_, i) => i === 700 ? randomBytes(17_000_000) : Buffer.from(String(i))
+      )
+      yield* sql.withTransaction(outbox.sendAll(values))
+      yield* Effect.forkScoped(outbox.relay({ pollInterval: "1 hour" }))
+      assert.isTrue((yield* valuesOf(consumer, values.length)).every((value, i) => values[i].equals(value)))
+      yield* drained()
+    })
+
+    test("gives each key to one consumer of a Key_Shared subscription", function*(sql) {
+      const topic = textTopic()
+      const owners = new Map<string, Set<number>>()
+      let received = 0
+      for (const n of [1, 2, 3]) {
+        const consumer = yield* Consumer.make({ topic, subscription: "s", type: "keyShared" })
+        yield* Effect.forkScoped(
+          consumer.run(({ value }) =>
+            Effect.sync(() => (received++, owners.set(value, (owners.get(value) ?? new Set()).add(n))))
+          )
+        )
+      }
+      const outbox = yield* SqlOutbox.make({ topic })
+      yield* sql.withTransaction(
+        outbox.sendAll(Array.from({ length: 2000 }, (_, i) => String(i % 47)), (key) => ({ key }))
+      )
+      yield* Effect.forkScoped(outbox.relay())
+      yield* until(Effect.sync(() => received), (n) => n === 2000)
+      assert.deepStrictEqual([...owners.values()].filter(({ size }) => size > 1), [])
+      assert.isAbove(new Set([...owners.values()].flatMap((it) => [...it])).size, 1)
+    })
+
+    test("names a row that can't be sent, which holds up only its topic", function*(sql) {
+      const [topic, other] = [textTopic(), textTopic()]
+      const [consumer, ofOther] = [yield* subscribe(topic), yield* subscribe(other)]
+      const [outbox, otherOutbox] = [yield* SqlOutbox.make({ topic }), yield* SqlOutbox.make({ topic: other })]
+      yield* sql.withTransaction(outbox.sendAll(["1", "2", "x".repeat(6_000_000), "4", "5"]))
+      yield* sql`UPDATE pulsar_outbox SET created_at = now() - interval '1 hour', format = CASE id WHEN 4 THEN 2 ELSE 1 END`
+      const log = logs()
+      yield* Effect.forkScoped(log.within(outbox.relay({ producer: { sending: "batch" }, pollInterval: 10 })))
+      yield* logged(log, /held up at row 3, .* bytes/)
+      assert.deepStrictEqual(yield* valuesOf(consumer, 2), ["1", "2"])
+      yield* Effect.forkScoped(otherOutbox.relay())
+      yield* sql.withTransaction(otherOutbox.send("other"))
+      assert.deepStrictEqual(yield* valuesOf(ofOther, 1), ["other"])
+      const gauge = (name: string) =>
+        Effect.map(
+          Metric.snapshot,
+          (all) =>
+            Number(
+              Reflect.get(all.find((it) => it.id === name && it.attributes?.["topic"] === topic.name)!.state, "value")
+            )
+        )
+      yield* until(gauge("pulsar_outbox_waiting_rows"), (rows) => rows === 3)
+      assert.closeTo(yield* gauge("pulsar_outbox_oldest_row_age_seconds"), 3600, 120)
+
+      yield* sql`DELETE FROM pulsar_outbox WHERE id = 3`
+      yield* logged(log, /held up at row 4, .*format 2/)
+      yield* sql`UPDATE pulsar_outbox SET format = 1`
+      assert.deepStrictEqual(yield* valuesOf(consumer, 2), ["4", "5"])
+    })
+
+    test("waits for a broker that is down at the start, and ends with its client", function*(sql) {
+      const outbox = yield* SqlOutbox.make({ topic: textTopic() })
+      const log = logs()
+      const down = pulsar("pulsar://127.0.0.1:1", { operationTimeout: 50 })
+      yield* Effect.raceFirst(
+        log.within(Effect.provide(outbox.relay(), down)),
+        logged(log, /is held up, and will retry/)
+      )
+
+      const scope = yield* Scope.make()
+      const client = yield* Layer.buildWithScope(pulsar(broker.serviceUrl), scope)
+      const relay = yield* Effect.forkScoped(Effect.provide(outbox.relay(), client))
+      yield* Effect.andThen(sql.withTransaction(outbox.send("a")), drained())
+      yield* Scope.close(scope, Exit.void)
+      yield* sql.withTransaction(outbox.send("b"))
+      yield* assertRefused(Fiber.join(relay), "AlreadyClosedError", "closed")
+      assert.strictEqual(yield* count("pulsar_outbox"), 1)
+    })
+
+    for (const isExclusive of [false, true]) {
+      test(
+        `takes over from a frozen relay, ${isExclusive ? "and fences it" : "whose late copy has no effect"}`,
+        function*(sql, url) {
+          const topic = ordersTopic(topicName())
+          const consumer = yield* subscribe(topic)
+          const outbox = yield* SqlOutbox.make({ topic })
+          const order = (id: number) => sql.withTransaction(outbox.send({ id, key: "k", place: id }, { key: "k" }))
+          yield* order(1)
+          const fault = isExclusive ? "freezeExclusive" : "freeze"
+          const frozen = yield* startProcess("relay", url, broker.serviceUrl, topic.name, fault)
+          yield* frozen.says(fault)
+          yield* order(2)
+          const accessMode = isExclusive ? "exclusiveWithFencing" : "shared"
+          // A broker closes the whole connection of a producer that it fences.
+          yield* Effect.forkScoped(
+            outbox.relay({ pollInterval: 50, producer: { accessMode, dedicatedConnection: true } })
+          )
+          const messages = yield* receiveN(consumer, 2)
+          frozen.child.kill("SIGCONT")
+          if (isExclusive) yield* Effect.andThen(frozen.says("ProducerFencedError"), order(3))
+          messages.push(yield* consumer.receive)
+          assert.deepStrictEqual(messages.map(({ value }) => value.id), [1, 2, isExclusive ? 3 : 1])
+
+          const handled: Array<number> = []
+          const inbox = yield* SqlInbox.make({ name: "n" })
+          yield* Effect.forEach(messages, inbox.once(({ value }) => Effect.sync(() => handled.push(value.id))))
+          assert.deepStrictEqual(handled, isExclusive ? [1, 2, 3] : [1, 2])
+        }
+      )
+    }
+  })
+
+  describe("an inbox", () => {
+    test("handles a message once, also through a retry topic, and its outbox takes part", function*(sql) {
+      const [topic, output] = [textTopic(), textTopic()]
+      const results = yield* subscribe(output)
+      const consumer = yield* Consumer.make({
+        topic,
+        subscription: "s",
+        type: "shared",
+        deadLetter: { maxRedeliverCount: 3, retryTopic: true }
+      })
+      const inbox = yield* SqlInbox.make({ name: `it's "--"`, table: "in box" })
+      const outbox = yield* SqlOutbox.make({ topic: output })
+      yield* (yield* Producer.make({ topic })).sendAll(["a", "a", "b"], (id) => ({ properties: { OUTBOX_ID: id } }))
+      const calls: Array<string> = []
+      const handler = inbox.once(({ value }: Message.Message<string>) =>
+        Effect.andThen(outbox.send(value), () => calls.push(value) === 2 ? Effect.fail("once") : Effect.void)
+      )
+      yield* Effect.forkScoped(consumer.run(handler, { onFailure: () => ({ reconsumeLater: 1 }) }))
+      yield* Effect.forkScoped(outbox.relay())
+      assert.deepStrictEqual(yield* valuesOf(results, 2), ["a", "b"])
+      assert.deepStrictEqual(calls, ["a", "b", "b"])
+      assert.deepStrictEqual(yield* sql`SELECT name, id, format FROM "in box" ORDER BY id`.values, [
+        [`it's \\"--\\"`, "a", 1],
+        [`it's \\"--\\"`, "b", 1]
+      ])
+    })
+
+    test("gives a batch handler the new messages, and one bad message becomes one dead letter", function*(sql) {
+      const [topic, dead] = [textTopic(), textTopic()]
+      const letters = yield* subscribe(dead)
+      const deadLetter = { maxRedeliverCount: 1, topic: dead.name }
+      const consumer = yield* Consumer.make({
+        topic,
+        subscription: "s",
+        type: "shared",
+        nackDelay: 10,
+        deadLetter,
+        batchIndexAck: true
+      })
+      const values = Array.from({ length: 500 }, (_, i) => String(i % 400))
+      yield* (yield* Producer.make({ topic })).sendAll(values)
+      yield* sql`CREATE TABLE numbers (n int CHECK (n <> 313))`
+      const inbox = yield* SqlInbox.make<string>({ name: "n", id: ({ value }) => value })
+      yield* Effect.forkScoped(consumer.runBatches(
+        inbox.onceAll((messages) =>
+          sql`INSERT INTO numbers SELECT unnest(${messages.map(({ value }) => Number(value))}::int[])`
+        ),
+        { maxMessages: 100 }
+      ))
+      assert.deepStrictEqual(yield* valuesOf(letters, 1), ["313"])
+      yield* until(Effect.promise(() => api.backlog(topic.name, "s")), (entries) => entries === 0)
+      assert.strictEqual(yield* count("numbers"), 399)
+    })
+
+    test("takes any text as an id, and names the option for a message without one", function*() {
+      const inbox = yield* SqlInbox.make({ name: "n" })
+      const long = randomBytes(5000).toString("hex")
+      const ids = ["\0", "\\u0000", "\ud800", "\ud801", `'); --`, `${long}a`, `${long}b`]
+      const calls: Array<ReadonlyArray<string>> = []
+      const handle = inbox.onceAll((messages: ReadonlyArray<Message.Message<string>>) =>
+        Effect.sync(() => calls.push(messages.map(({ value }) => value)))
+      )
+      yield* Effect.andThen(handle([...ids, ...ids].map(withId)), handle(ids.map(withId)))
+      assert.deepStrictEqual(calls, [ids])
+      yield* assertRefused(handle([withId(undefined)]), "InvalidConfigError", "the option id")
+      yield* assertRefused(handle([withId("")]), "InvalidConfigError", "the option id")
+    })
+
+    test("deletes only its own old ids", function*(sql) {
+      yield* sql.unsafe(SqlInbox.createTableSql())
+      yield* sql`INSERT INTO pulsar_inbox (name, id, handled_at)
+        SELECT name, name || n, now() - CASE n WHEN 1 THEN interval '6 days' ELSE interval '8 days' END
+        FROM generate_series(1, 2500) AS n, unnest(ARRAY['own', 'other']) AS name`
+      const inbox = yield* SqlInbox.make({ name: "own" })
+      yield* until(count("pulsar_inbox"), (rows) => rows === 2501)
+      const handled: Array<unknown> = []
+      yield* Effect.forEach(
+        ["own1", "own2", "other1"].map(withId),
+        inbox.once(({ value }) => Effect.sync(() => handled.push(value)))
+      )
+      assert.deepStrictEqual(handled, ["own2", "other1"])
+    })
+  })
+
+  test("clients that start together create the tables, and opposite groups don't deadlock", function*(sql, url) {
+    const inboxes = yield* Effect.forEach(
+      yield* Effect.forEach([1, 2, 3, 4, 5, 6], () => Layer.build(database(url))),
+      (client) =>
+        Effect.provide(Effect.andThen(SqlOutbox.make({ topic: textTopic() }), SqlInbox.make({ name: "n" })), client),
+      { concurrency: "unbounded" }
+    )
+    // A slow insert makes the two groups overlap.
+    yield* sql`CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS $$
+      BEGIN IF NEW.id LIKE '%00' THEN PERFORM pg_sleep(0.02); END IF; RETURN NEW; END $$`
+    yield* sql`CREATE TRIGGER slow BEFORE INSERT ON pulsar_inbox FOR EACH ROW EXECUTE FUNCTION slow()`
+    const messages = Array.from({ length: 1000 }, (_, i) => withId(String(i)))
+    let effects = 0
+    yield* Effect.forEach(
+      [messages, messages.toReversed()],
+      (group, i) => inboxes[i].onceAll((fresh) => Effect.sync(() => effects += fresh.length))(group),
+      { concurrency: "unbounded" }
+    )
+    assert.strictEqual(effects, 1000)
+  })
+
+  test("tables from a migration need no right to create", function*(sql, url) {
+    for (const { createTableSql } of [SqlOutbox, SqlInbox]) yield* sql.unsafe(createTableSql())
+    yield* sql`CREATE ROLE service LOGIN`
+    yield* sql`REVOKE CREATE ON SCHEMA public FROM PUBLIC`
+    yield* sql`GRANT SELECT, INSERT, DELETE ON pulsar_outbox, pulsar_inbox TO service`
+    const topic = textTopic()
+    class Outbox extends Context.Service<Outbox, SqlOutbox.SqlOutbox<string>>()("test/Outbox") {}
+    const log = logs()
+    yield* Effect.gen(function*() {
+      const consumer = yield* subscribe(topic)
+      const [inbox, outbox] = [yield* SqlInbox.make({ name: "n", keep: 1 }), yield* Outbox]
+      yield* Effect.forkScoped(outbox.relay())
+      yield* inbox.once(() => outbox.send("a"))(withId("1"))
+      assert.deepStrictEqual(yield* valuesOf(consumer, 1), ["a"])
+      yield* Effect.andThen(drained(), drained("pulsar_inbox"))
+    }).pipe(
+      Effect.scoped,
+      Effect.provide(
+        Layer.provideMerge(SqlOutbox.layer(Outbox, { topic }), database(url.replace("postgres@", "service@")))
+      ),
+      log.within
+    )
+    assert.deepStrictEqual(log.lines, [])
+  })
+
+  test("examples/outbox.ts runs", function*(_, url) {
+    const root = join(import.meta.dirname, "../..")
+    const env = { ...process.env, DATABASE_URL: url, PULSAR_URL: broker.serviceUrl }
+    const args = ["--import", "./scripts/from-sources.ts", "examples/outbox.ts"]
+    const { stdout } = yield* Effect.promise(() => run(process.execPath, args, { cwd: root, env, timeoutMs: 100_000 }))
+    assert.strictEqual(stdout, "invoices for the paid order: 1\ninvoices for the declined order: 0\n")
+  })
+
+  test("each commit has one effect, while processes are killed and both servers fail", function*(_, databaseUrl) {
+    const plan = { ...broker, databaseUrl, transactions: 600, processes: 2 }
+    const { effects } = yield* storm({ ...plan, crashDatabase: postgres.crash, disturbBroker: api.unload })
+    assert.strictEqual(effects, 540)
+  })
+})

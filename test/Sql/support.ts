@@ -1,0 +1,37 @@
+/**
+ * What the tests of outbox and inbox share with their processes, their script and their benchmark.
+ */
+import { PgClient } from "@effect/sql-pg"
+import { Effect, Layer, Redacted, Schedule, Schema } from "effect"
+import { SqlClient } from "effect/sql"
+import { randomUUID } from "node:crypto"
+import { Codec, NodeTransport, PulsarClient, Topic } from "../../src/index.ts"
+
+export const database = (url: string, options: PgClient.PgPoolConfig = {}) =>
+  PgClient.layer({ url: Redacted.make(url), ...options })
+
+export const pulsar = (serviceUrl: string, options: Omit<PulsarClient.Options, "serviceUrl"> = {}) =>
+  Layer.provide(PulsarClient.layer({ serviceUrl, ...options }), NodeTransport.layer)
+
+/** Gives the URL of a new, empty database. */
+export const newDatabase = (serverUrl: string) =>
+  Effect.gen(function*() {
+    const sql = yield* SqlClient.SqlClient
+    const name = `test_${randomUUID().replaceAll("-", "")}`
+    yield* sql`CREATE DATABASE ${sql(name)}`
+    return `${serverUrl}/${name}`
+  }).pipe(Effect.provide(database(`${serverUrl}/postgres`), { local: true }))
+
+export const count = (table: string) =>
+  Effect.flatMap(
+    SqlClient.SqlClient,
+    (sql) => Effect.map(sql<{ n: number }>`SELECT count(*)::int AS n FROM ${sql(table)}`, ([{ n }]) => n)
+  )
+
+/** The caller's time limit ends the wait. */
+export const until = <A, E, R>(ask: Effect.Effect<A, E, R>, holds: (value: A) => boolean) =>
+  Effect.repeat(ask, { until: (value) => holds(value), schedule: Schedule.spaced(25) })
+
+/** `place` counts the committed orders of a key. */
+export const Order = Schema.Struct({ id: Schema.Int, key: Schema.String, place: Schema.Int })
+export const ordersTopic = (name: string) => Topic.make(name, { codec: Codec.json(Order) })
