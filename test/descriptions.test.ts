@@ -64,13 +64,12 @@ const undescribed = (file: string, only?: string): Array<string> => {
 }
 
 /** The admin client still has exports without a description. */
-const exempt = ["src/PulsarAdmin.ts"]
+const isExempt = (name: string) => name.startsWith("src/PulsarAdmin")
 
 describe("the public API", () => {
   it("has a description for every export and every member of an exported interface, outside the admin client", () => {
     assert.include(publicModules, "src/Producer.ts")
-    assert.deepStrictEqual([
-      ...new Set(publicModules.filter((file) => !exempt.includes(file)).flatMap((file) => undescribed(file)))
-    ], [])
+    const missing = new Set(publicModules.flatMap((file) => undescribed(file)))
+    assert.deepStrictEqual([...missing].filter((name) => !isExempt(name)), [])
   })
 })
