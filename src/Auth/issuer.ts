@@ -9,6 +9,7 @@ import * as HttpClient from "effect/http/HttpClient"
 import * as HttpClientRequest from "effect/http/HttpClientRequest"
 import * as Predicate from "effect/Predicate"
 import * as Redacted from "effect/Redacted"
+import { advice } from "../internal/advice.ts"
 import { unquote } from "../internal/credentialText.ts"
 import * as PulsarError from "../PulsarError.ts"
 import { temporarilyUnavailable, unavailable } from "./errors.ts"
@@ -98,7 +99,7 @@ export const makeIssuer = (
   const checkEncrypted = (url: URL): Effect.Effect<void, PulsarError.PulsarError> => {
     if (url.protocol === "https:" || isLoopback(url) || options.allowInsecure === true) return Effect.void
     const message = `the OAuth 2 issuer ${url.origin} has no TLS, so others can read the client secret; ` +
-      "write https://, or set allowInsecure"
+      advice.useTlsForIssuer
     return options.allowInsecure === false
       ? Effect.fail(PulsarError.invalidConfig("connect", message))
       : warnOnce(message)
@@ -136,7 +137,7 @@ export const makeIssuer = (
         if (keepsSecret && next.origin !== url.origin) {
           return yield* failure(
             `redirects to ${quoted(shown(next), secrets)}, and the secret follows to no other origin; ` +
-              "if you trust that address, set tokenEndpoint to it"
+              advice.trustTokenEndpoint
           )
         }
         request = keepsSecret ? HttpClientRequest.setUrl(request, next.href) : HttpClientRequest.get(next.href)

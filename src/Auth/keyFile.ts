@@ -9,6 +9,7 @@ import * as Predicate from "effect/Predicate"
 import * as Redacted from "effect/Redacted"
 import { Buffer } from "node:buffer"
 import { unescape } from "node:querystring"
+import { advice } from "../internal/advice.ts"
 import { readCredentialFile, shownName } from "../internal/credentialFile.ts"
 import { decodeText, unquote } from "../internal/credentialText.ts"
 import type { PulsarError } from "../PulsarError.ts"
@@ -53,7 +54,7 @@ export const readKeyFile = Effect.fnUntraced(function*(
   return {
     clientId: yield* field("client_id"),
     clientSecret: Redacted.make(yield* field("client_secret")),
-    issuerUrl: issuerUrl || (yield* field("issuer_url", "; add the field, or set the option issuerUrl")),
+    issuerUrl: issuerUrl || (yield* field("issuer_url", `; ${advice.nameIssuer}`)),
     scope: optional("scope")
   }
 })

@@ -1,6 +1,7 @@
 /**
  * Why a codec's schema doesn't fit a topic's, field by field. A broker only says that it doesn't.
  */
+import { advice } from "../internal/advice.ts"
 import type { Schema } from "../Protocol/PulsarApiGenerated.js"
 import { type Meeting, obstaclesOf } from "./avro/resolution.ts"
 import { branchesOf, describe, takesNull, type Type } from "./avro/type.ts"
@@ -66,7 +67,7 @@ const adviceFor = (stored: SchemaInfo, own: SchemaInfo, isProducer: boolean): st
     return "give the codec the topic's definition, or let it take that with the option register: false"
   }
   return !isProducer || (isText(own) && isText(stored))
-    ? "change the codec, or register nothing (Codec.withoutSchema)"
+    ? advice.registerNothing
     : "change the codec"
 }
 

@@ -2,6 +2,7 @@
  * Error texts that explain a send timeout or a broker's terse rejection, and name the remedy.
  */
 import type { SessionState } from "../Client/sessionState.ts"
+import { advice } from "../internal/advice.ts"
 import { pulsar } from "../Protocol/PulsarApiGenerated.js"
 import { NotAllowedError, type PulsarError } from "../PulsarError.ts"
 import { type Entry, entrySize } from "./entryWriter.ts"
@@ -39,7 +40,7 @@ export const whyNoReceipt = (
   }
   if (outage !== undefined && outage.until > since) return `the producer had to reconnect (${causeOf(outage)})`
   return "the producer is connected, so the broker is slow or has stopped reading the connection. A publish rate limit " +
-    "on one topic stops all topics of its connection; give the limited topic's producer dedicatedConnection: true"
+    `on one topic stops all topics of its connection; ${advice.dedicateConnection}`
 }
 
 /**
@@ -55,10 +56,10 @@ export const isOverTopicLimit = ({ reason }: PulsarError): boolean =>
 export const overTopicLimit = ({ count, frame }: Entry, { chunking }: Pick<Settings, "chunking">): NotAllowedError => {
   const size = `${entrySize(frame)} bytes with metadata`
   const limit = "is over the topic's own size limit (its policy max-message-size)"
-  const chunks = chunking ? "set" : "choose sending: \"auto\" and set"
+  const chunks = chunking ? advice.lowerChunkSize : advice.useChunks
   return new NotAllowedError({
     message: count > 1
-      ? `a batch of ${count} messages, ${size}, ${limit}; set batching.maxBytes well below that limit, or raise the limit`
-      : `a message of ${size} ${limit}; ${chunks} maxMessageSize well below that limit, or raise the limit`
+      ? `a batch of ${count} messages, ${size}, ${limit}; ${advice.lowerBatchSize}, or raise the limit`
+      : `a message of ${size} ${limit}; ${chunks}, or raise the limit`
   })
 }

@@ -5,6 +5,7 @@
  */
 import type { HttpClientError } from "effect/http/HttpClientError"
 import * as Result from "effect/Result"
+import { advice } from "../internal/advice.ts"
 import * as PulsarError from "../PulsarError.ts"
 
 const maxTextLength = 500
@@ -35,7 +36,7 @@ export const reasonOfStatus = (status: number, body: string): PulsarError.Reason
   if (status === 404) {
     // A wrong address must not look like a missing topic.
     return reasonIn(body) === undefined
-      ? new PulsarError.NotAllowedError({ message: `the server has no such API: ${message}; check adminUrl` })
+      ? new PulsarError.NotAllowedError({ message: `the server has no such API: ${message}; ${advice.checkAdminUrl}` })
       : new PulsarError.TopicNotFoundError({ message })
   }
   if (status === 429) return new PulsarError.ServiceNotReadyError({ message, overloaded: true })

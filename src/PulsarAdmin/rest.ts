@@ -17,6 +17,7 @@ import * as Auth from "../Auth.ts"
 import * as Backoff from "../Client/backoff.ts"
 import { Credentials, type Shown } from "../Client/credentials.ts"
 import { formatJson, parseJson } from "../Codec/plainData.ts"
+import { advice } from "../internal/advice.ts"
 import { tooLate } from "../internal/withTimeLimit.ts"
 import * as PulsarError from "../PulsarError.ts"
 import type { Call, Method, Options } from "./admin.ts"
@@ -51,19 +52,25 @@ export const invalid = (message: string): Call<never> => fail(new PulsarError.In
 
 /** The requests of one call that are under way at the same time. */
 export const concurrency = 8
+export const doubt = "the change may have been made, so look before you repeat it"
+
 const maxRedirects = 10
 const backoff: Backoff.Backoff = { initialMillis: 100, maxMillis: 2000 }
 
 /** The base URL of each host. The failure does not repeat the text, which may hold a secret. */
-export const parseAdminUrl = (adminUrl: string): Result.Result<ReadonlyArray<string>, string> => {
+export const parseAdminUrl = (
+  adminUrl: string,
+  name = "adminUrl",
+  login = "the option auth"
+): Result.Result<ReadonlyArray<string>, string> => {
   const text = String(adminUrl).replace(/[\s"']/g, "").replace(/\/+,/g, ",")
-  if (text.includes("@")) return Result.fail("adminUrl holds a user name; credentials go into the option auth")
+  if (text.includes("@")) return Result.fail(`${name} holds a user name; credentials go into ${login}`)
   const scheme = /^https?:\/\//i.exec(text)?.[0] ?? ""
   const [, hosts = "", path = ""] = /^([^/?#]+)([^?#:,]*)$/.exec(text.replaceAll(scheme, "")) ?? []
   const bases = hosts.split(",").map((host) => `${scheme}${host}${path.replace(/(\/admin\/v2)?\/*$/, "")}`)
   return scheme !== "" && !hosts.endsWith(":") && bases.every((base) => URL.canParse(base))
     ? Result.succeed(bases)
-    : Result.fail("adminUrl is not the address of an admin API; write http://host:8080 or https://host:8443")
+    : Result.fail(`${name} is not the address of an admin API; write http://host:8080 or https://host:8443`)
 }
 
 const headersOf = ({ authData, authMethodName }: Shown): Call<Record<string, string>> => {
@@ -100,7 +107,7 @@ export const contentOf = ({ body }: Answer): unknown => {
 const notPulsar = (detail: string): Call<never> =>
   fail(
     new PulsarError.ProtocolError({
-      message: `the answer does not come from Pulsar's admin API: ${detail.slice(0, 200)}; check adminUrl`
+      message: `the answer does not come from Pulsar's admin API: ${detail.slice(0, 200)}; ${advice.checkAdminUrl}`
     })
   )
 
@@ -115,7 +122,7 @@ const checkConfirmation = (answer: Answer): Call =>
 const inDoubt = (reason: PulsarError.Reason): PulsarError.Reason =>
   reason._tag === "ServiceNotReadyError"
     ? new PulsarError.ServiceNotReadyError({
-      message: `${reason.message}; the change may have been made, so look before you repeat it`
+      message: `${reason.message}; ${doubt}`
     })
     : reason
 
@@ -151,7 +158,7 @@ export const makeRest = Effect.fnUntraced(function*(
       if (next === null) return answer
       if (answer.status < 307) {
         const message = `${url.host} answers ${answer.status} and points to ${next.origin}${next.pathname}, ` +
-          "which no broker does; check adminUrl"
+          `which no broker does; ${advice.checkAdminUrl}`
         return yield* fail(new PulsarError.NotAllowedError({ message }))
       }
       if (next.protocol !== "https:" && next.protocol !== url.protocol) {

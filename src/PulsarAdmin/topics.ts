@@ -9,7 +9,7 @@ import * as TopicName from "../TopicName.ts"
 import type { ByPartition, Call, PeekedMessage, Topics, TopicStats } from "./admin.ts"
 import { countOf } from "./amounts.ts"
 import * as Answers from "./answers.ts"
-import { isNotFound } from "./errors.ts"
+import { isNotAllowed, isNotFound } from "./errors.ts"
 import { onNamespace, onTopic, partitionOf, type Target } from "./names.ts"
 import { checkDelete, checkNewTopic, checkStats } from "./optionRules.ts"
 import { messagesOf } from "./peek.ts"
@@ -53,7 +53,13 @@ const statsOfAbsent = (rest: Rest, { path }: Target): Call<Answers.PartitionStat
 const countOfExisting = (rest: Rest, topic: Target): Call<number> =>
   Effect.tap(
     countPartitions(rest, topic),
-    (count) => count > 0 ? Effect.void : Effect.asVoid(rest.get(Answers.Names, `${topic.path}/subscriptions`))
+    (count) =>
+      count > 0 ? Effect.void : Effect.catchIf(
+        Effect.asVoid(rest.get(Answers.Names, `${topic.path}/subscriptions`)),
+        // A role that may only produce sees the statistics, which cost the broker more.
+        isNotAllowed,
+        () => Effect.asVoid(rest.get(Answers.PartitionStats, `${topic.path}/stats`))
+      )
   )
 
 export const statsOf = Effect.fnUntraced(function*(

@@ -30,8 +30,11 @@ export const normalize = (argv: ReadonlyArray<string>): ReadonlyArray<string> =>
     if (connection.test(word) || (word === "--allow-insecure" && words.length === 0)) moved.push(word)
     else words.push(word)
   }
-  const [command, next] = words.filter((word) => !word.startsWith("-"))
-  if (command === "letters" && next !== undefined && next !== "list" && next !== "resend") {
+  const [command, next, topic] = words.filter((word) => !word.startsWith("-"))
+  // "letters drop" alone lists the topic of that name.
+  const isSubcommand = next === "list" || next === "resend" ||
+    (next === "drop" && (topic !== undefined || words.some((word) => /^(--help|-h)$/.test(word))))
+  if (command === "letters" && next !== undefined && !isSubcommand) {
     words.splice(words.indexOf(command) + 1, 0, "list")
   }
   return [...words, ...command === undefined ? [] : moved, ...argv.slice(end)]

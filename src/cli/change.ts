@@ -5,12 +5,20 @@ import * as Effect from "effect/Effect"
 import * as Stdio from "effect/Stdio"
 import { createInterface } from "node:readline"
 import * as PulsarAdmin from "../PulsarAdmin.ts"
+import { doubt } from "../PulsarAdmin/rest.ts"
+import { isPulsarError, type PulsarError } from "../PulsarError.ts"
 import * as Errors from "./errors.ts"
 import * as Flags from "./flags.ts"
 import * as Output from "./output.ts"
 
 export const dryRun = Flags.toggle("dry-run", "Show the plan, and change nothing")
 export const changeFlags = { yes: Flags.toggle("yes", "Do not ask before the change", "y"), dryRun }
+
+export interface Choices {
+  readonly yes: boolean
+  readonly dryRun: boolean
+  readonly json: boolean
+}
 
 export interface Plan {
   /** Continues the words "this will", and names the cluster. */
@@ -23,7 +31,7 @@ export interface Plan {
 
 export interface Change<E, R, R2> {
   readonly plan: Plan
-  readonly act: Effect.Effect<void, E, R>
+  readonly act: Effect.Effect<unknown, E, R>
   /** Looks again, and gives the differences from the plan. */
   readonly check: Effect.Effect<ReadonlyArray<string>, { readonly message: string }, R2>
 }
@@ -49,7 +57,7 @@ const linesOf = (verb: string, { details, summary }: Plan): ReadonlyArray<string
 /** Gives false after a dry run. */
 export const carryOut = Effect.fnUntraced(function*<E, R, R2>(
   { act, check, plan }: Change<E, R, R2>,
-  { dryRun, json, yes }: { readonly yes: boolean; readonly dryRun: boolean; readonly json: boolean }
+  { dryRun, json, yes }: Choices
 ) {
   if (dryRun) {
     yield* json
@@ -78,26 +86,42 @@ export const changeJson = Flags.toggle("json", "Write one JSON object with the c
 export const unless = <E, R>(isRight: Effect.Effect<boolean, E, R>, difference: string) =>
   Effect.map(isRight, (is) => is ? [] : [difference])
 
+/** What the last line of output says beside the facts of the plan. */
+export interface Outcome {
+  readonly facts: object
+  readonly text: string
+}
+
+export const printDone = ({ json }: Choices, facts: object, outcome?: Outcome) =>
+  json ? Output.printJson([{ ...facts, ...outcome?.facts }]) : Output.print([outcome?.text ?? "done"])
+
 interface AdminChange {
   /** Continues the words "this will". The cluster is added. */
   readonly summary: string
   readonly details?: ReadonlyArray<string>
   readonly facts: object
-  readonly act: PulsarAdmin.Call<unknown>
-  readonly check: Effect.Effect<ReadonlyArray<string>, { readonly message: string }>
+  readonly act: Effect.Effect<unknown, PulsarError | Errors.Failure>
+  readonly check: Effect.Effect<ReadonlyArray<string>, { readonly message: string }, PulsarAdmin.PulsarAdmin>
+  readonly outcome?: Effect.Effect<Outcome, never, PulsarAdmin.PulsarAdmin>
+}
+
+/** A failure that leaves open whether the broker has made the change says so. */
+const withDoubt = (error: PulsarError | Errors.Failure) => {
+  if (!isPulsarError(error) || (!error.isRetryable && error.reason._tag !== "ServerError")) return error
+  return Errors.failure(error.message.includes(doubt) ? error.message : `${error.message}; ${doubt}`, error.reason)
 }
 
 /** A change by the admin API, from the look to the last line of output. */
 export const planned = Effect.fnUntraced(
   function*<Look extends Effect.Effect<unknown, unknown, PulsarAdmin.PulsarAdmin>>(
-    input: Parameters<typeof carryOut>[1],
+    input: Choices,
     look: (admin: PulsarAdmin.Service) => Generator<Look, AdminChange, never>
   ) {
     const admin = yield* PulsarAdmin.PulsarAdmin
-    const { act, check, details = [], facts, summary } = yield* Effect.gen(() => look(admin))
-    const json = [{ cluster: admin.adminUrl, ...facts }]
-    const plan = { summary: `${summary} on ${admin.adminUrl}`, details, json }
-    if (!(yield* carryOut({ plan, act: Effect.asVoid(act), check }, input))) return
-    yield* input.json ? Output.printJson(json) : Output.print(["done"])
+    const { act, check, details = [], outcome, summary, ...change } = yield* Effect.gen(() => look(admin))
+    const facts = { cluster: admin.adminUrl, ...change.facts }
+    const plan = { summary: `${summary} on ${admin.adminUrl}`, details, json: [facts] }
+    if (!(yield* carryOut({ plan, act: Effect.mapError(act, withDoubt), check }, input))) return
+    yield* printDone(input, facts, outcome && (yield* outcome))
   }
 )

@@ -11,6 +11,7 @@ import * as References from "effect/References"
 import * as ServiceUrl from "../Client/serviceUrl.ts"
 import * as NodeTransport from "../NodeTransport.ts"
 import * as PulsarAdmin from "../PulsarAdmin.ts"
+import { parseAdminUrl } from "../PulsarAdmin/rest.ts"
 import * as PulsarClient from "../PulsarClient.ts"
 import { authOf, tlsOf, withTlsVariables } from "./credentials.ts"
 import * as Errors from "./errors.ts"
@@ -54,8 +55,8 @@ export const run = <A, E, R>(command: string, input: Connection & Subject, work:
       const isSecure = /^pulsar\+ssl:/i.test(url)
       const connection = yield* withTlsVariables(input, isSecure)
       const tls = yield* tlsOf(connection, isSecure ? undefined : "use a --url that begins with pulsar+ssl://")
-      const { auth, source } = yield* authOf(connection)
-      circumstances = { ...circumstances, url, credentials: source }
+      const { auth, secret, source } = yield* authOf(connection)
+      circumstances = { ...circumstances, url, credentials: source, secret }
       const client = PulsarClient.layer({
         serviceUrl: url,
         auth,
@@ -81,11 +82,16 @@ export const usualAdminUrl = (url: string): string | undefined => {
     : undefined
 }
 
-export const adminUrlOf = Effect.fnUntraced(function*(input: AdminConnection) {
+/** The admin API that a flag, a variable or a file names. */
+export const namedAdminUrlOf = Effect.fnUntraced(function*(input: AdminConnection) {
   const url = yield* urlOf(input)
   // PULSAR_ADMIN_URL belongs to the cluster of PULSAR_URL. A command with another --url must not change that cluster.
   const isOtherCluster = Option.isNone(input.adminUrl) && url !== ((yield* setting(Option.none(), "PULSAR_URL")) ?? url)
-  return (isOtherCluster ? undefined : yield* setting(input.adminUrl, "PULSAR_ADMIN_URL")) ?? usualAdminUrl(url ?? "")
+  return isOtherCluster ? undefined : yield* setting(input.adminUrl, "PULSAR_ADMIN_URL")
+})
+
+export const adminUrlOf = Effect.fnUntraced(function*(input: AdminConnection) {
+  return (yield* namedAdminUrlOf(input)) ?? usualAdminUrl((yield* urlOf(input)) ?? "")
 })
 
 /** As `run`, with an admin client. */
@@ -97,13 +103,14 @@ export const runAdmin = <A, E, R>(command: string, input: AdminConnection & Subj
       if (adminUrl === undefined) {
         return yield* Errors.usage("no admin API is named: pass --admin-url http://HOST:8080, or set PULSAR_ADMIN_URL")
       }
+      yield* Effect.mapError(Effect.fromResult(parseAdminUrl(adminUrl, "--admin-url", "--basic-auth")), Errors.usage)
       const isSecure = /^https:/i.test(adminUrl)
       const isTlsForClient = !isSecure && /^pulsar\+ssl:/i.test((yield* urlOf(input)) ?? "")
       const hint = isSecure ? undefined : "use an --admin-url that begins with https://"
       const connection = yield* withTlsVariables(input, isSecure)
       const tls = isTlsForClient ? undefined : yield* tlsOf(connection, hint)
-      const { auth, source } = yield* authOf(connection)
-      circumstances = { ...circumstances, url: adminUrl, credentials: source }
+      const { auth, secret, source } = yield* authOf(connection)
+      circumstances = { ...circumstances, url: adminUrl, credentials: source, secret }
       // A person waits for the answer, so the retries end after about two seconds.
       const admin = PulsarAdmin.layer({
         adminUrl,

@@ -16,6 +16,7 @@ import type { Envelope, Message } from "../Message.ts"
 import type { PulsarError } from "../PulsarError.ts"
 import { Telemetry, type TelemetryEvent } from "../Telemetry.ts"
 import * as Topic from "../Topic.ts"
+import { protectSystem } from "./backlog.ts"
 import * as Client from "./client.ts"
 import * as Errors from "./errors.ts"
 import * as Flags from "./flags.ts"
@@ -24,7 +25,6 @@ import { fieldsOf } from "./jsonLine.ts"
 import * as Output from "./output.ts"
 import { makePrinter } from "./printer.ts"
 import * as Progress from "./progress.ts"
-import { protectSystem } from "./subscription.ts"
 
 const flags = {
   topic: Flags.topic,
@@ -109,6 +109,9 @@ const subscribe = <A, R>(
 }
 
 const receive = Effect.fnUntraced(function*(input: Input, quiet: boolean) {
+  if (input.subscription.trim() === "") {
+    return yield* Errors.usage("--subscription is empty; give the subscription a name")
+  }
   yield* protectSystem(input.subscription, input.allowSystem)
   const stdio = yield* Stdio.Stdio
   const count = Option.getOrUndefined(input.count)

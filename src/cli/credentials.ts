@@ -124,13 +124,15 @@ export const authOf = Effect.fnUntraced(function*(input: Connection) {
     return yield* Errors.usage("OAuth 2 needs --oauth2-key-file or --oauth2-client-id")
   }
   if (way === undefined) {
-    return Option.isSome(input.cert) ? { auth: Auth.tls, source: "--cert" } : { auth: Auth.none, source: undefined }
+    return Option.isSome(input.cert)
+      ? { auth: Auth.tls, source: "--cert", secret: "certificate" as const }
+      : { auth: Auth.none, source: undefined }
   }
   const { flag, value } = way
   if (flag === "--basic-auth") {
     const [, user, password] = /^([^:]+):(.*)$/s.exec(value) ?? []
     if (user === undefined) return yield* Errors.usage(`${way.source} must have the form USER:PASSWORD`)
-    return { auth: Auth.basic(user, Redacted.make(password)), source: way.source }
+    return { auth: Auth.basic(user, Redacted.make(password)), source: way.source, secret: "password" as const }
   }
   const source = flag === "--oauth2-client-id" ? "the --oauth2 flags" : way.source
   const auth = isOAuth2
@@ -140,7 +142,9 @@ export const authOf = Effect.fnUntraced(function*(input: Connection) {
     : Auth.token(Redacted.make(value))
   // Credentials that cannot be had would look like the broker's refusal later.
   yield* auth.data.pipe(
-    Effect.mapError(({ reason }) => Errors.failure(`${Errors.asFlags(reason.message)}; check ${source}`, reason)),
+    Effect.mapError(({ reason }) =>
+      Errors.failure(`${Errors.withFlagAdvice(reason.message)}; check ${source}`, reason)
+    ),
     Effect.timeoutOrElse({
       duration: input.timeout * 1000,
       orElse: () => Errors.failure(`no token came within ${input.timeout} s; check ${source}`)

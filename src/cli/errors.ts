@@ -9,7 +9,9 @@ import type * as CliError from "effect/cli/CliError"
 import * as Config from "effect/Config"
 import * as Data from "effect/Data"
 import * as PlatformError from "effect/PlatformError"
+import * as Record from "effect/Record"
 import * as Runtime from "effect/Runtime"
+import { type Advice, advice } from "../internal/advice.ts"
 import * as PulsarError from "../PulsarError.ts"
 import * as TopicName from "../TopicName.ts"
 
@@ -76,6 +78,8 @@ export interface Circumstances {
   readonly url?: string | undefined
   /** The flag or variable that the credentials came by. */
   readonly credentials?: string | undefined
+  /** What the credentials are, in a word. */
+  readonly secret?: "token" | "password" | "certificate" | undefined
   /** Whether `url` is the admin API. */
   readonly isAdmin?: boolean | undefined
   readonly timeoutSeconds?: number | undefined
@@ -119,7 +123,7 @@ const ofPulsar = (error: PulsarError.PulsarError, it: Circumstances): Failure =>
   switch (reason._tag) {
     case "InvalidConfigError":
       return usage(
-        error.operation === "client" ? `${reason.message}; check --url (or PULSAR_URL)` : asFlags(reason.message)
+        error.operation === "client" ? `${reason.message}; check --url (or PULSAR_URL)` : withFlagAdvice(reason.message)
       )
     case "ConnectionError":
       return failure(
@@ -130,13 +134,15 @@ const ofPulsar = (error: PulsarError.PulsarError, it: Circumstances): Failure =>
       return failure(`can't reach ${it.url}: ${network(reason.message, url)}`, reason)
     case "ProtocolError":
       return failure(
-        it.isAdmin ? asFlags(reason.message) : `${reason.message}; is that the port of a Pulsar broker? Check ${url}`,
+        it.isAdmin
+          ? withFlagAdvice(reason.message)
+          : `${reason.message}; is that the port of a Pulsar broker? Check ${url}`,
         reason
       )
     case "TimeoutError":
       return failure(
         error.operation === "send"
-          ? `${topic}: ${asFlags(reason.message)}; try again, or allow more time with --timeout`
+          ? `${topic}: ${withFlagAdvice(reason.message)}; try again, or allow more time with --timeout`
           : `no answer from ${it.url} (${error.operation}) within ${reason.afterMillis / 1000} s; ` +
             `check ${flag}, or allow more time with --timeout`,
         reason
@@ -144,9 +150,7 @@ const ofPulsar = (error: PulsarError.PulsarError, it: Circumstances): Failure =>
     case "AuthenticationError":
       return failure(
         it.credentials !== undefined
-          ? `${it.url} refused the ${
-            it.credentials === "--cert" ? "certificate" : "token"
-          }: ${reason.message}; check ${it.credentials}`
+          ? `${it.url} refused the ${it.secret ?? "token"}: ${reason.message}; check ${it.credentials}`
           : `${it.url} wants to know who you are; pass --token or set PULSAR_TOKEN`,
         reason
       )
@@ -170,7 +174,9 @@ const ofPulsar = (error: PulsarError.PulsarError, it: Circumstances): Failure =>
     case "TopicTerminatedError":
       return failure(`${topic} is terminated: nothing can be written to it any more; use another topic`, reason)
     case "BusyError":
-      if (it.command === "letters") return failure(`${topic}: ${reason.message}; stop the other client first`, reason)
+      if (it.command === "letters" || it.command === "skip") {
+        return failure(`${topic}: ${reason.message}; stop the other client first`, reason)
+      }
       return failure(
         reason.holder === "consumer"
           ? `somebody else consumes subscription ${it.subscription} of ${topic}: ${reason.message}; ` +
@@ -195,7 +201,7 @@ const ofPulsar = (error: PulsarError.PulsarError, it: Circumstances): Failure =>
     case "ServiceNotReadyError":
       return failure(`the broker can't serve ${topic} yet: ${reason.message}; try again later`, reason)
     default:
-      return failure(asFlags(error.message), reason)
+      return failure(withFlagAdvice(error.message), reason)
   }
 }
 
@@ -225,23 +231,21 @@ const network = (message: string, source: string): string => {
     : `${message}; ${url}`
 }
 
-/** The client's own words for options, as the flags they come from. */
-export const asFlags = (message: string): string =>
-  message
-    .replace(/choose sending: "(\w+)"/g, "use --sending $1")
-    .replace(/\bsending: "(\w+)"/g, "--sending $1")
-    .replace(
-      /change the codec, or register nothing \(Codec.withoutSchema\)/,
-      "the topic takes only messages with a fitting schema, like the lines that read --json gives of it"
-    )
-    .replace(/\badminUrl\b/g, "--admin-url")
-    .replace(/\bset allowInsecure\b/g, "pass --allow-insecure")
-    .replace(/\btokenEndpoint\b/g, "--oauth2-token-endpoint")
-    .replace(/\bissuerUrl\b/g, "issuer")
-    .replace(/set batching\.maxBytes well below that limit/, "use --sending chunk, which makes no batches")
-    .replace(/; give the limited topic's producer dedicatedConnection: true/, "")
-    .replace(/\bmaxMessageSize\b/g, "--max-message-size")
-    .replace(/^subscription is "";.*$/, "--subscription is empty; give the subscription a name")
+const flagAdvice: Readonly<Record<Advice, string>> = {
+  checkAdminUrl: "check --admin-url",
+  useTlsForIssuer: "write https://, or pass --allow-insecure",
+  trustTokenEndpoint: "if you trust that address, pass it as --oauth2-token-endpoint",
+  nameIssuer: "add the field, or pass --oauth2-issuer",
+  registerNothing: "send JSON with --encode, or the lines that read --json gives of the topic",
+  dedicateConnection: "look at the topic's limits",
+  lowerBatchSize: "use --sending chunk, which makes no batches",
+  lowerChunkSize: "pass a --max-message-size well below that limit",
+  useChunks: "pass --sending auto and a --max-message-size well below that limit"
+}
+
+/** A message of the client, with the command line's advice in place of the client's. */
+export const withFlagAdvice = (message: string): string =>
+  Record.reduce(advice, message, (text, sentence, name) => text.replace(`; ${sentence}`, `; ${flagAdvice[name]}`))
 
 /** What is wrong with a path, in words that a person uses. */
 export const whyNot = (error: PlatformError.PlatformError): string => {

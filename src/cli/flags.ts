@@ -110,6 +110,9 @@ export const position = (name: string, description: string) =>
     Values.positionHelp
   )
 
+export const ids = (description: string) =>
+  Flag.atLeast(parsed("id", "ID", description, Values.parseId, "an id like 12:3:-1"), 0)
+
 export const count = (description: string) =>
   wholeNumber("count", 1, Number.MAX_SAFE_INTEGER, "expected a whole number above 0").pipe(
     Flag.withAlias("n"),

@@ -98,9 +98,13 @@ const bytesOf = ({ base64, text }: Schema.Struct.Type<typeof content>): Buffer |
   return base64 != null ? fromBase64("base64", base64) : text == null ? null : Buffer.from(text)
 }
 
-/** Gives a reader of lines. Lines with equal schemas get the same object, which a producer recognises at once. */
+/**
+ * Gives a reader of lines. Lines with equal schemas get the same object, which a producer recognises at once.
+ * With `hasValues` a `value` may stand in for the bytes.
+ */
 export const makeLineReader = (
-  onUnknownField?: (name: string) => void
+  onUnknownField?: (name: string) => void,
+  hasValues = false
 ): (line: Uint8Array) => Result.Result<Copy, string> => {
   const schemas = new Map<string, Codec.SchemaInfo>()
   const read = (bytes: Uint8Array): Copy => {
@@ -108,8 +112,10 @@ export const makeLineReader = (
     const json = objectOf(bufferOf(bytes).toString())
     const line = Result.getOrThrow(decodeLine(json))
     const { key, orderingKey, schema } = line
-    if (line.text === undefined && line.base64 == null) {
-      throw new Error("the line has neither text nor base64; to send each line as it is, use --lines")
+    if (line.text === undefined && line.base64 == null && !(hasValues && "value" in json)) {
+      throw new Error(
+        `the line has neither text nor base64${hasValues ? " nor value" : ""}; to send each line as it is, use --lines`
+      )
     }
     for (const name of Object.keys(json)) if (!knownFields.has(name)) onUnknownField?.(name)
     const schemaKey = JSON.stringify(schema ?? null)

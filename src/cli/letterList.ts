@@ -8,30 +8,25 @@ import * as Flag from "effect/cli/Flag"
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import * as Option from "effect/Option"
-import * as Record from "effect/Record"
 import * as Stream from "effect/Stream"
 import * as Consumer from "../Consumer.ts"
 import type { Envelope } from "../Message.ts"
-import { compareEntries, type EntryId, MessageId } from "../MessageId.ts"
 import * as PulsarAdmin from "../PulsarAdmin.ts"
-import { boundsOf } from "../PulsarAdmin/storage.ts"
 import { compactionSubscription } from "../PulsarAdmin/verdict.ts"
+import { type Backlog, findBacklog, openBehindMarks } from "./backlog.ts"
+import { entryOf } from "./drop.ts"
 import * as Errors from "./errors.ts"
 import * as Flags from "./flags.ts"
 import { timeOf } from "./jsonLine.ts"
-import { matcher, openReader } from "./reading.ts"
-import { noSubscription } from "./subscription.ts"
-import { isMeant, parseId } from "./values.ts"
+import { matcher } from "./reading.ts"
+import { isMeant } from "./values.ts"
 
 export const choice = {
   topic: Flags.topic,
   subscription: Flag.optional(
     Flags.subscription("The subscription that keeps the letters. Default: the topic's only one")
   ),
-  id: Flag.atLeast(
-    Flags.parsed("id", "ID", "Only the letter with this id. Repeatable", parseId, "an id like 12:3:-1"),
-    0
-  ),
+  id: Flags.ids("Only the letter with this id. Repeatable"),
   error: Flags.text("error", "TEXT", "Only letters with this text in their reason or error"),
   since: Flag.optional(Flags.age("since", "Only letters below this age")),
   ...Flags.filters,
@@ -41,27 +36,8 @@ export const choice = {
 
 export type Choice = Command.Command.Config.Infer<typeof choice> & { readonly timeout: number }
 
-/** The acknowledged entries of a cursor. Pure. */
-export const acknowledgedBy = (
-  cursor: Pick<PulsarAdmin.CursorStats, "markDeletePosition" | "individuallyDeletedMessages">
-) => {
-  const bounds = boundsOf(cursor)
-  const has = (entry: EntryId): boolean => {
-    let [below, end] = [0, bounds.length]
-    while (below < end) {
-      const middle = (below + end) >>> 1
-      if (compareEntries(bounds[middle], entry) < 0) below = middle + 1
-      else end = middle
-    }
-    return below < bounds.length && below % 2 === 0
-  }
-  return { mark: bounds.at(0), has }
-}
-
-export interface Keeper {
-  readonly subscription: string
-  readonly cursors: PulsarAdmin.ByPartition<ReturnType<typeof acknowledgedBy> | undefined>
-}
+/** The subscription that a command creates where nothing keeps the letters. */
+export const defaultKeeper = "letters"
 
 /** The subscription that keeps the letters. Undefined when the topic has none. */
 export const findKeeper = Effect.fnUntraced(function*({ subscription: given, topic }: Choice) {
@@ -77,13 +53,7 @@ export const findKeeper = Effect.fnUntraced(function*({ subscription: given, top
   if (Option.isNone(given) && names.length > 1) {
     return yield* Errors.usage(`${topic} has the subscriptions ${names.join(", ")}; choose one with --subscription`)
   }
-  const subscription = Option.getOrElse(given, () => names[0])
-  if (!names.includes(subscription)) return yield* noSubscription(topic, subscription, names)
-  const cursors = Record.map(
-    yield* topics.internalStats(topic),
-    ({ cursors }) => Object.hasOwn(cursors, subscription) ? acknowledgedBy(cursors[subscription]) : undefined
-  )
-  return { subscription, cursors } satisfies Keeper
+  return yield* findBacklog(topic, Option.getOrElse(given, () => names[0]))
 })
 
 export type Letter = ReturnType<typeof letterOf>
@@ -117,11 +87,8 @@ export const whyOf = ({ errorMessage, errorTag, reason }: Letter): string =>
   [reason, errorTag, errorMessage].filter(Boolean).join(": ")
 
 /** The chosen letters. Without a keeper, all stored letters count as waiting. */
-export const chosenLetters = Effect.fnUntraced(function*(input: Choice, keeper: Keeper | undefined) {
-  const reader = yield* openReader(input, ({ partition, topic }) => {
-    const mark = keeper?.cursors[topic]?.mark
-    return mark === undefined || mark.entryId < 0n ? "earliest" : new MessageId(mark.ledgerId, mark.entryId, partition)
-  })
+export const chosenLetters = Effect.fnUntraced(function*(input: Choice, keeper: Backlog | undefined) {
+  const reader = yield* openBehindMarks(input, keeper)
   const oldest = (yield* Clock.currentTimeMillis) - Option.getOrElse(input.since, () => Infinity)
   const text = Option.getOrElse(input.error, () => "").toLowerCase()
   return reader.deliveriesToEnd.pipe(
@@ -135,3 +102,21 @@ export const chosenLetters = Effect.fnUntraced(function*(input: Choice, keeper: 
     Stream.take(Option.getOrElse(input.count, () => Number.MAX_SAFE_INTEGER))
   )
 }, Stream.unwrap)
+
+/** The letters of a change. The choice is made once, so a copy that becomes a letter again is not sent round and round. */
+export const chooseLetters = Effect.fnUntraced(
+  function*(input: Choice & { readonly wholeBatches: boolean }, keeper: Backlog | undefined) {
+    const chosen = yield* Stream.runCollect(chosenLetters(input, keeper))
+    if (chosen.length === 0 && input.id.length > 0) {
+      return yield* Errors.failure(`no letter with this --id waits in ${input.topic}`)
+    }
+    if (!input.wholeBatches || chosen.length === 0) return chosen
+    const entries = new Set(chosen.map(({ messageId }) => String(entryOf(messageId))))
+    const none = Option.none()
+    const all = chosenLetters(
+      { ...input, id: [], property: [], key: none, error: none, since: none, count: none },
+      keeper
+    )
+    return yield* Stream.runCollect(Stream.filter(all, ({ messageId }) => entries.has(String(entryOf(messageId)))))
+  }
+)

@@ -1,13 +1,16 @@
 /**
- * `effect-pulsar letters`: shows dead letters.
+ * `effect-pulsar letters`: shows dead letters, and drops them.
  */
 import * as Command from "effect/cli/Command"
 import * as Effect from "effect/Effect"
 import * as Stream from "effect/Stream"
 import * as PulsarAdmin from "../PulsarAdmin.ts"
+import { carryOut, changeFlags } from "./change.ts"
 import * as Client from "./client.ts"
+import { planDrop, splitBatches } from "./drop.ts"
+import * as Errors from "./errors.ts"
 import * as Flags from "./flags.ts"
-import { choice, chosenLetters, findKeeper, whyOf } from "./letterList.ts"
+import { choice, chooseLetters, chosenLetters, findKeeper, type Letter, whyOf } from "./letterList.ts"
 import * as Output from "./output.ts"
 import { size } from "./progress.ts"
 import { resend } from "./resend.ts"
@@ -29,6 +32,13 @@ const deadLetterTopicsOf = Effect.fnUntraced(function*(topic: string) {
   return all.filter((one) => one.startsWith(`${name}-`) && one.slice(name.length + 1).endsWith("-DLQ")).map(shortName)
 })
 
+/** Counts letters by their error. */
+const summaryOf = (letters: ReadonlyArray<Letter>): string => {
+  const groups = Map.groupBy(letters, ({ errorTag, reason }) => errorTag ?? reason ?? "without a reason")
+  const counts = Array.from(groups, ([why, same]) => `${same.length} ${why}`).join(", ")
+  return counted(letters.length, "letter") + (counts && `: ${counts}`)
+}
+
 const showLetters = Effect.fnUntraced(function*(input: Command.Command.Config.Infer<typeof listFlags>) {
   const keeper = input.all ? undefined : yield* Client.runAdmin("letters", input, findKeeper(input))
   const letters = chosenLetters(input, keeper)
@@ -39,7 +49,6 @@ const showLetters = Effect.fnUntraced(function*(input: Command.Command.Config.In
     if (others.length > 0) yield* Effect.logWarning(`the dead letters of ${input.topic} are in ${others.join(", ")}`)
     return yield* Output.print(["no letters"])
   }
-  const groups = Map.groupBy(all, ({ errorTag, reason }) => errorTag ?? reason ?? "without a reason")
   yield* Output.print([
     ...table(
       ["ID", "TIME", "FROM", "SUBSCRIPTION", "KEY", "SIZE", "WHY"],
@@ -54,7 +63,7 @@ const showLetters = Effect.fnUntraced(function*(input: Command.Command.Config.In
       ])
     ),
     "",
-    `${counted(all.length, "letter")}: ${Array.from(groups, ([why, same]) => `${same.length} ${why}`).join(", ")}`
+    summaryOf(all)
   ])
 })
 
@@ -63,9 +72,50 @@ const list = Command.make("list", listFlags, (input) => Client.run("letters", in
   Command.withDescription("Show the unacknowledged letters of a dead letter topic, with their origin and their error.")
 )
 
+const dropFlags = {
+  ...choice,
+  wholeBatches: Flags.toggle("whole-batches", "Also drop the letters that share a batch with a chosen letter"),
+  ...changeFlags,
+  json: Flags.toggle("json", "Write one JSON object a dropped letter, as list does"),
+  ...Flags.adminConnection
+}
+
+const dropLetters = Effect.fnUntraced(function*(input: Command.Command.Config.Infer<typeof dropFlags>) {
+  const keeper = yield* Client.runAdmin("letters", input, findKeeper(input))
+  if (keeper === undefined) {
+    return yield* Errors.failure(
+      `${input.topic} has no subscription, so its retention alone keeps or drops its letters`
+    )
+  }
+  const letters = yield* chooseLetters(input, keeper)
+  const ids = letters.map(({ messageId }) => messageId)
+  const [part] = splitBatches(ids).parts
+  if (part !== undefined) {
+    return yield* Errors.failure(
+      `letter ${part} shares a batch with letters that you did not choose, and a part of a batch would go on waiting; ` +
+        "pass --whole-batches"
+    )
+  }
+  if (letters.length > 0 || input.dryRun) {
+    const { check, details, join } = yield* planDrop("letters", input, keeper, ids)
+    const plan = {
+      summary: `drop ${counted(letters.length, "letter")} of ${input.topic} on ${yield* Client.urlOf(input)}`,
+      details: [`subscription ${keeper.subscription} loses ${summaryOf(letters)}`, ...details],
+      json: letters
+    }
+    if (!(yield* carryOut({ plan, act: Effect.scoped(Effect.flatten(join)), check }, input))) return
+  }
+  yield* input.json ? Output.printJson(letters) : Output.print([`dropped ${counted(letters.length, "letter")}`])
+})
+
+const drop = Command.make("drop", dropFlags, (input) => Client.run("letters", input, () => dropLetters(input))).pipe(
+  Command.withShortDescription("Acknowledge letters without sending them back"),
+  Command.withDescription("Acknowledge the letters that the same flags of list show. Nobody gets a copy.")
+)
+
 export const letters = Command.make("letters").pipe(
-  Command.withDescription("Show dead letters, and send them back"),
-  Command.withSubcommands([list, resend]),
+  Command.withDescription("Show dead letters, and send them back or drop them"),
+  Command.withSubcommands([list, resend, drop]),
   Command.withExamples([
     { command: "effect-pulsar letters orders-billing-DLQ", description: "Show why messages failed" },
     {

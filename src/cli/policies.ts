@@ -80,12 +80,18 @@ const change = (input: Input) =>
       summary: `change the policies of ${level} ${name}`,
       details: [...steps, ...expiring, ...warningsOf(changes)],
       facts: { [level]: name, changes: withMillis(changes) },
-      act: calls.setPolicies(name, changes),
+      act: Effect.forEach(Object.entries(changes), ([policy, value], done) =>
+        Effect.tapError(calls.setPolicies(name, { [policy]: value }), () =>
+          done === 0
+            ? Effect.void
+            : Effect.logWarning(`only these changes are made: ${steps.slice(0, done).join("; ")}`))),
       check: Effect.map(calls.policies(name), (after) =>
         Object.entries(changes).filter(([policy, value]) =>
           (value !== null) !== (policy in after)
         )
-          .map(([policy]) => `the broker does not show the change of ${policy}`))
+          .map(([policy]) =>
+            `the broker does not show the change of ${policy}`
+          ))
     }
   })
 

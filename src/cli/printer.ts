@@ -35,6 +35,8 @@ function asJson(this: Record<string, unknown>, key: string, value: unknown): unk
   return typeof value === "number" && !Number.isFinite(value) ? String(value) : value
 }
 
+export const formatValue = (value: unknown): string => JSON.stringify(value, asJson)
+
 /** A message that its schema cannot read keeps its bytes, and gets `valueError`. */
 const jsonLine = Effect.fnUntraced(function*(message: Envelope) {
   const { payload } = message
@@ -49,7 +51,7 @@ const jsonLine = Effect.fnUntraced(function*(message: Envelope) {
   if (found._tag === "Failure") return JSON.stringify({ ...line, valueError: found.failure.message })
   if (schema === undefined || payload === null) return JSON.stringify(line)
   return yield* Effect.match(Codec.auto.decode(payload, { schema, key }), {
-    onSuccess: ({ value }) => JSON.stringify({ ...line, value }, asJson),
+    onSuccess: ({ value }) => formatValue({ ...line, value }),
     onFailure: ({ message }) => JSON.stringify({ ...line, valueError: message })
   })
 })

@@ -22,7 +22,7 @@ import { makeLineReader } from "./jsonLine.ts"
 import { lines } from "./lines.ts"
 import * as Output from "./output.ts"
 import * as Progress from "./progress.ts"
-import { warnOfRawBytes } from "./topicSchema.ts"
+import { makeEncoder, warnOfRawBytes } from "./topicSchema.ts"
 
 const flags = {
   topic: Flags.topic,
@@ -53,6 +53,10 @@ const flags = {
   json: Flags.toggle(
     "json",
     "Send the JSON lines of read --json from standard input. With --message, --file or --lines: the same as --summary"
+  ),
+  encode: Flags.toggle(
+    "encode",
+    "The input is JSON, to be encoded by the topic's latest schema. With --json: the field value of each line"
   ),
   empty: Flag.Boolean("empty").pipe(
     Flag.withDescription("Send empty standard input as an empty message without a warning; --no-empty fails instead"),
@@ -97,6 +101,10 @@ const validate = (input: Input): Effect.Effect<void, CliError.CliError> => {
   }
   if (input.lines && (Option.isSome(input.message) || input.file.length > 0)) {
     return invalid("--lines is about standard input; leave out --message and --file, and write < FILE behind it")
+  }
+  if (input.encode && input.file.length > 0) return invalid("--encode takes no --file; write < FILE behind the command")
+  if (input.topic.startsWith("non-persistent://") && sendingOf(input).sending !== "batch") {
+    return invalid("a non-persistent topic can't carry chunks; use --sending batch, and no --max-message-size")
   }
   if (Option.isSome(input.maxMessageSize) && Option.getOrUndefined(input.sending) === "batch") {
     return invalid("--max-message-size is the size of chunks; use --sending auto or chunk with it")
@@ -174,45 +182,82 @@ const isBlank = (line: Uint8Array): boolean => line.every((byte) => byte === 0x2
 /** Counts messages that have their receipts. */
 type OnSent = (ids: ReadonlyArray<string | null>, bytes: number) => Effect.Effect<void>
 
-/** Sends all lines before a wrong one, so that the failure can say where to go on. */
-const sendJsonLines = Effect.fnUntraced(function*(input: Input, quiet: boolean, onSent: OnSent) {
+/** Gives a function that sends copies with the key and the properties of the flags. */
+const makeSender = Effect.fnUntraced(function*(input: Input, onSent: OnSent) {
   const sendCopies = yield* makeCopier({ ...producerOptionsOf(input), ...copyingOf(input) })
-  const unknownFields = new Set<string>()
-  let warnedFields = 0
-  const readLine = makeLineReader((name) => unknownFields.add(name))
   const checkSchema = yield* Effect.cached(warnOfRawBytes(input.topic))
   const given = Object.fromEntries(input.property)
+  const withFlags = ({ fields, ...copy }: Copy): Copy => {
+    const key = Option.getOrElse(input.key, () => fields.key)
+    return { ...copy, fields: { ...fields, key, properties: { ...fields.properties, ...given } } }
+  }
+  return Effect.fnUntraced(function*(copies: ReadonlyArray<Copy>) {
+    const bytes = copies.reduce((sum, { payload }) => sum + (payload?.length ?? 0), 0)
+    if (copies.length > 0) yield* onSent(yield* sendCopies(input.topic, copies.map(withFlags)), bytes)
+    if (copies.some(({ payload, schema }) => schema === undefined && payload !== null)) yield* checkSchema
+  })
+})
+
+const encoderOf = Effect.fnUntraced(function*({ key, topic }: Input) {
+  const encoder = yield* makeEncoder(topic)
+  return encoder.setsKey && Option.isSome(key)
+    ? yield* Errors.usage(`the key of a message of ${topic} is that of its pair; leave out --key`)
+    : encoder
+})
+
+/** Sends all lines before a wrong one, so that the failure can say where to go on. */
+const sendLines = <E, R>(
+  quiet: boolean,
+  read: (line: Uint8Array) => Effect.Effect<Copy, string>,
+  send: (copies: ReadonlyArray<Copy>) => Effect.Effect<void, E, R>
+) => {
   let number = 0
-  yield* Stream.runForEachArray(
+  return Stream.runForEachArray(
     lines(standardInput(quiet)),
     Effect.fnUntraced(function*(lines) {
       const copies: Array<Copy> = []
-      let fault: string | undefined
       for (const line of lines) {
         number++
         if (isBlank(line)) continue
-        const copy = readLine(line)
+        const copy = yield* Effect.result(read(line))
         if (copy._tag === "Failure") {
-          fault = copy.failure
-          break
+          yield* send(copies)
+          const before = number > 1 ? "; the lines before it are sent" : ""
+          return yield* Errors.failure(`line ${number}: ${copy.failure}${before}`)
         }
-        const { fields } = copy.success
-        const key = Option.getOrElse(input.key, () => fields.key)
-        copies.push({ ...copy.success, fields: { ...fields, key, properties: { ...fields.properties, ...given } } })
+        copies.push(copy.success)
       }
-      if (unknownFields.size > warnedFields) {
-        const names = [...unknownFields].slice(warnedFields)
-        warnedFields = unknownFields.size
-        yield* Effect.logWarning(`unknown fields of the lines are not sent: ${names.join(", ")}`)
-      }
-      const bytes = copies.reduce((sum, { payload }) => sum + (payload?.length ?? 0), 0)
-      if (copies.length > 0) yield* onSent(yield* sendCopies(input.topic, copies), bytes)
-      if (copies.some(({ payload, schema }) => schema === undefined && payload !== null)) yield* checkSchema
-      if (fault !== undefined) {
-        return yield* Errors.failure(`line ${number}: ${fault}${number > 1 ? "; the lines before it are sent" : ""}`)
-      }
+      yield* send(copies)
     })
   )
+}
+
+const sendJsonLines = Effect.fnUntraced(function*(input: Input, quiet: boolean, onSent: OnSent) {
+  const encoder = input.encode ? yield* encoderOf(input) : undefined
+  const send = yield* makeSender(input, onSent)
+  const unknownFields = new Set<string>()
+  let warnedFields = 0
+  const warnOfFields = Effect.suspend(() => {
+    const names = [...unknownFields].slice(warnedFields)
+    warnedFields = unknownFields.size
+    return names.length === 0
+      ? Effect.void
+      : Effect.logWarning(`unknown fields of the lines are not sent: ${names.join(", ")}`)
+  })
+  const readLine = makeLineReader((name) => unknownFields.add(name), input.encode)
+  const read = (line: Uint8Array) => {
+    const copy = Effect.fromResult(readLine(line))
+    return encoder === undefined ? copy : Effect.flatMap(copy, (one) => encoder.ofLine(line, one))
+  }
+  yield* sendLines(quiet, read, (copies) => Effect.andThen(warnOfFields, send(copies)))
+})
+
+const sendValues = Effect.fnUntraced(function*(input: Input, quiet: boolean, onSent: OnSent) {
+  const { ofValue } = yield* encoderOf(input)
+  const send = yield* makeSender(input, onSent)
+  if (input.lines) return yield* sendLines(quiet, ofValue, send)
+  const text = Option.isSome(input.message) ? Buffer.from(input.message.value) : yield* whole(standardInput(quiet))
+  yield* send([yield* Effect.mapError(ofValue(text), (why) => Errors.failure(`nothing was sent: ${why}`))])
 })
 
 const sendBytes = Effect.fnUntraced(function*(
@@ -304,6 +349,7 @@ const send = Effect.fnUntraced(function*(input: Input, quiet: boolean) {
     return Effect.logDebug(`sent ${ids.map((id) => id ?? "a duplicate").join(", ")}`)
   }
   if (readsJson) yield* sendJsonLines(input, quiet, onSent)
+  else if (input.encode) yield* sendValues(input, quiet, onSent)
   else yield* sendBytes(input, files, progress, onSent)
   // No lines are a normal result of a filter like grep.
   if (state.messages === 0 && (readsJson || Option.contains(input.empty, false))) {
@@ -353,6 +399,10 @@ export const produce = Command.make(
     {
       command: "effect-pulsar produce orders --json < orders.jsonl",
       description: "Send the messages that read --json wrote"
+    },
+    {
+      command: `effect-pulsar produce orders --encode --message '{"id":"7"}'`,
+      description: "Send JSON as the topic's Avro or Protobuf"
     },
     { command: "tail -f app.log | effect-pulsar produce logs --lines", description: "Send each line as it comes" },
     {

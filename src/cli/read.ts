@@ -9,7 +9,9 @@ import * as Option from "effect/Option"
 import * as Stream from "effect/Stream"
 import type { Envelope } from "../Message.ts"
 import { isMessageId, type MessageId } from "../MessageId.ts"
+import * as PulsarAdmin from "../PulsarAdmin.ts"
 import * as PulsarClient from "../PulsarClient.ts"
+import { findBacklog, isWaiting, openBehindMarks } from "./backlog.ts"
 import * as Client from "./client.ts"
 import * as Errors from "./errors.ts"
 import * as Flags from "./flags.ts"
@@ -21,6 +23,9 @@ import { isMeant, parsePosition } from "./values.ts"
 const flags = {
   topic: Flags.topic,
   from: Flag.optional(Flags.position("from", "The first message, by default the earliest")),
+  subscription: Flag.optional(
+    Flags.subscription("Only the messages that this subscription has not acknowledged. Needs the admin API")
+  ),
   until: Flag.optional(Flags.parsed(
     "until",
     "TIME",
@@ -42,7 +47,7 @@ const flags = {
   subscriptionPrefix: Flags.subscriptionPrefix,
   details: Flags.toggle("details", "Begin each line with the message's id, publish time, key and producer, and tabs"),
   json: Flags.toggle("json", "Write one JSON object a line, which produce --json can send again"),
-  ...Flags.connection
+  ...Flags.adminConnection
 }
 
 type Input = Command.Command.Config.Infer<typeof flags>
@@ -58,6 +63,16 @@ const warnOfCompacted = (input: Input) =>
           : Effect.logWarning("older messages exist only in the compacted topic, and are left out; pass --compacted")
     })
 
+/** Only the admin API shows a transaction. `read` works without that API, so it asks only a named one, and not for long. */
+const warnOfTransaction = Effect.fnUntraced(function*(input: Input) {
+  if ((yield* Client.namedAdminUrlOf(input)) === undefined) return
+  const ask = Client.runAdmin("read", input, PulsarAdmin.PulsarAdmin.use(({ topics }) => topics.stats(input.topic)))
+  const stats = yield* Effect.orElseSucceed(Effect.timeout(ask, "2 seconds"), () => undefined)
+  if ([stats, ...Object.values(stats?.partitions ?? {})].some((one) => (one?.ongoingTxnCount ?? 0) > 0)) {
+    yield* Effect.logWarning("a transaction is open, and hides all later messages; transactions --topic shows it")
+  }
+})
+
 /** A broker begins with the next message when it lacks the named one. */
 const warnIfMissed = <A extends Envelope, E>(deliveries: Stream.Stream<A, E>, from: MessageId) => {
   let isFirst = true
@@ -72,6 +87,11 @@ const warnIfMissed = <A extends Envelope, E>(deliveries: Stream.Stream<A, E>, fr
 }
 
 const deliveriesOf = Effect.fnUntraced(function*(input: Input) {
+  if (Option.isSome(input.subscription)) {
+    const backlog = yield* Client.runAdmin("read", input, findBacklog(input.topic, input.subscription.value))
+    const reader = yield* openBehindMarks(input, backlog)
+    return Stream.filter(input.follow ? reader.deliveries : reader.deliveriesToEnd, (one) => isWaiting(backlog, one))
+  }
   if (Option.isNone(input.last)) {
     const from = Option.getOrElse(input.from, () => "earliest" as const)
     const topic = isMessageId(from) ? topicOf(input.topic, from) : input.topic
@@ -84,7 +104,7 @@ const deliveriesOf = Effect.fnUntraced(function*(input: Input) {
   const found = yield* lastMessages(input, ends, input.last.value, matcher(input))
   if (found.length < input.last.value) yield* warnOfCompacted(input)
   const last = Stream.fromArray(found)
-  if (!input.follow) return last
+  if (!input.follow) return yield* Effect.as(warnOfTransaction(input), last)
   const reader = yield* openReader(
     input,
     ({ topic }) => ends.find((end) => end.topic === topic && !isEmpty(end.messageId))?.messageId ?? "earliest"
@@ -130,11 +150,13 @@ const printAll = Effect.fnUntraced(function*(input: Input) {
 })
 
 export const read = Command.make("read", flags, (input) => Client.run("read", input, () => printAll(input))).pipe(
-  Command.validate(({ from, last, until }) => {
-    const other = Option.isSome(from) ? "--from" : Option.isSome(until) ? "--until" : undefined
-    return other !== undefined && Option.isSome(last)
-      ? Effect.fail(new CliError.ValidationError({ message: `${other} and --last exclude each other` }))
-      : Effect.void
+  Command.validate(({ from, last, subscription, until }) => {
+    const given = (flags: Record<string, Option.Option<unknown>>) =>
+      Object.keys(flags).filter((name) => Option.isSome(flags[name]))
+    const clash = [given({ from, last, subscription }), given({ until, last })].find(({ length }) => length > 1)
+    return clash === undefined
+      ? Effect.void
+      : Effect.fail(new CliError.ValidationError({ message: `--${clash[0]} and --${clash[1]} exclude each other` }))
   }),
   Command.withShortDescription("Look at the messages of a topic, and leave no subscription"),
   Command.withDescription(
@@ -147,6 +169,10 @@ export const read = Command.make("read", flags, (input) => Client.run("read", in
       description: "Show the last ten messages, then new ones"
     },
     { command: "effect-pulsar read orders --from 2h --key customer-7", description: "Show two hours of one key" },
+    {
+      command: "effect-pulsar read orders -s billing -n1 --details",
+      description: "Show the oldest message of a backlog"
+    },
     { command: "effect-pulsar read orders --json > orders.jsonl", description: "Copy a topic to a file" }
   ])
 )

@@ -10,14 +10,14 @@ import * as Stream from "effect/Stream"
 import * as Consumer from "../Consumer.ts"
 import { property } from "../Consumer/deadLetter/policy.ts"
 import type { Envelope } from "../Message.ts"
-import { MessageId } from "../MessageId.ts"
+import type { MessageId } from "../MessageId.ts"
 import * as TopicName from "../TopicName.ts"
 import { carryOut, changeFlags } from "./change.ts"
 import * as Client from "./client.ts"
 import { copyOf, makeCopier } from "./copies.ts"
 import * as Errors from "./errors.ts"
 import * as Flags from "./flags.ts"
-import { choice, chosenLetters, findKeeper, type Keeper } from "./letterList.ts"
+import { choice, chooseLetters, defaultKeeper, findKeeper } from "./letterList.ts"
 import * as Output from "./output.ts"
 import { patientOptions, rawTopic } from "./reading.ts"
 import { candidatesOf, lookAtTarget, planResend, type Route } from "./resendPlan.ts"
@@ -87,37 +87,20 @@ const sendBack = Effect.fnUntraced(function*(input: ResendInput, subscription: s
   }
 })
 
-const chooseLetters = Effect.fnUntraced(function*(input: ResendInput, keeper: Keeper | undefined) {
-  const chosen = yield* Stream.runCollect(chosenLetters(input, keeper))
-  if (!input.wholeBatches || chosen.length === 0) return chosen
-  const entryOf = ({ entryId, ledgerId, partition }: MessageId) => String(new MessageId(ledgerId, entryId, partition))
-  const entries = new Set(chosen.map(({ messageId }) => entryOf(messageId)))
-  const none = Option.none()
-  const all = chosenLetters(
-    { ...input, id: [], property: [], key: none, error: none, since: none, count: none },
-    keeper
-  )
-  return yield* Stream.runCollect(Stream.filter(all, ({ messageId }) => entries.has(entryOf(messageId))))
-})
-
 const resendLetters = Effect.fnUntraced(function*(input: ResendInput) {
   const route: Route = { ...input, to: Option.getOrUndefined(input.to) }
   const parsed = TopicName.parse(route.to ?? input.topic)
   if (parsed._tag === "Failure") return yield* Errors.usage(parsed.failure)
   const withAdmin = <A, E, R>(work: Effect.Effect<A, E, R>) => Client.runAdmin("letters", input, work)
   const keeper = yield* withAdmin(findKeeper(input))
-  // The choice is made once, so a copy that becomes a letter again is not sent round and round.
   const letters = yield* chooseLetters(input, keeper)
-  if (letters.length === 0 && input.id.length > 0) {
-    return yield* Errors.failure(`no letter with this --id waits in ${input.topic}`)
-  }
   const topics = new Set(letters.flatMap((letter) => candidatesOf(letter, route)))
   const targets = yield* withAdmin(
     Effect.forEach(topics, (topic) => Effect.map(lookAtTarget(topic), (one) => [topic, one] as const))
   )
   const { deliveries, going, receiversOf, refusals, staying } = planResend(letters, route, new Map(targets))
 
-  const subscription = keeper?.subscription ?? Option.getOrElse(input.subscription, () => "letters")
+  const subscription = keeper?.subscription ?? Option.getOrElse(input.subscription, () => defaultKeeper)
   const unsent = new Map(going.map(({ letter, topic }) => [String(letter.messageId), topic]))
   const sent = () => going.length - unsent.size
   /** Undefined until the check has run. */

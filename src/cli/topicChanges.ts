@@ -10,12 +10,12 @@ import { countClients } from "../PulsarAdmin/clients.ts"
 import { systemTopic } from "../PulsarAdmin/topics.ts"
 import { compactionSubscription } from "../PulsarAdmin/verdict.ts"
 import * as TopicName from "../TopicName.ts"
+import { protectSystem, requireAllPartitions } from "./backlog.ts"
 import { changeFlags, changeJson, dryRun, planned, unless } from "./change.ts"
 import * as Client from "./client.ts"
 import { describeAmount, planMove } from "./cursorPlan.ts"
 import * as Errors from "./errors.ts"
 import * as Flags from "./flags.ts"
-import { protectSystem, requireAllPartitions } from "./subscription.ts"
 import { counted, fullName } from "./table.ts"
 
 const common = { topic: Flags.topic, json: changeJson, ...Flags.adminConnection }

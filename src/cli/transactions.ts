@@ -43,10 +43,17 @@ const decodeAnswer = Schema.decodeUnknownEffect(Schema.Record(
 
 /** The oldest first. */
 const list = Effect.fnUntraced(function*({ request }: PulsarAdmin.Service) {
-  const content = yield* Effect.catchIf(
+  const content = yield* Effect.mapError(
     request("GET", "/admin/v3/transactions/slowTransactions/0"),
-    ({ message }) => message.includes("transactionCoordinatorEnabled"),
-    (error) => Errors.failure("this cluster has no transactions: transactionCoordinatorEnabled is off", error)
+    (error) =>
+      error.message.includes("transactionCoordinatorEnabled")
+        ? Errors.failure("this cluster has no transactions: transactionCoordinatorEnabled is off", error)
+        : error.message.includes("Transaction coordinator not found")
+        ? Errors.failure(
+          "can't tell: a coordinator is not loaded; the next client that opens a transaction loads it",
+          error
+        )
+        : error
   )
   const answer = yield* Effect.mapError(
     decodeAnswer(content),

@@ -41,6 +41,19 @@ describe.skipIf("missing" in broker).concurrent("the diagnosis on a real broker"
     })
   }
 
+  for (const type of ["exclusive", "failover"] as const) {
+    test(`handlers that hang until the ack timeout are not acknowledging: ${type}`, function*(_, name) {
+      const consumer = yield* Consumer.make({ topic: texts(name), subscription, type, ackTimeout: "1 second" })
+      yield* Effect.forkScoped(consumer.run(() => Effect.never, { concurrency: 5, drainTimeout: 0 }))
+      yield* send(name, Array(5).fill("x"))
+      let previous = yield* look(name)
+      while (previous.findings.every(({ cause }) => cause !== "notAcknowledging")) {
+        assert.notStrictEqual(previous.verdicts[0].state, "ok")
+        previous = yield* Effect.delay(look(name, previous), "200 millis")
+      }
+    })
+  }
+
   test("a consumer that has worked and now keeps restarting is never ok", function*({ subscriptions }, name) {
     yield* subscriptions.create(name, subscription)
     yield* send(name, ["good", "poison"])

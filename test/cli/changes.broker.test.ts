@@ -19,6 +19,7 @@ import {
   Reader,
   Topic
 } from "../../src/index.ts"
+import { caseOf, fromHex } from "../Codec/golden.ts"
 import { clientsOf } from "../PulsarAdmin/real.ts"
 import { eventually, send, tester, texts } from "../PulsarAdmin/suite.ts"
 import { assertFailure, filesIn, folder, jsonLines, run, runOk, sha256 } from "./runCli.ts"
@@ -164,7 +165,7 @@ describe.skipIf("missing" in broker)("changes on a real broker", () => {
     const [foreign] = yield* send(`${name}-other`, ["x"])
     assert.strictEqual(
       `${yield* cli("skip", name, "-s", "s", "-n1", "--yes", "--dry-run")}`,
-      `This would skip the oldest 1 entry of subscription s of ${name} on ${urls.adminUrl} (backlog: 1 entry).\n` +
+      `This would skip the oldest 1 entry of subscription s of ${name} (backlog: 1 entry) on ${urls.adminUrl}.\n` +
         "  - s loses 1 entry with 1000 messages\n"
     )
     assertFailure(yield* attempt("reset", name, "-s", "s", "--to", `${foreign}`), 2, /is not on .*check --to/)
@@ -231,6 +232,36 @@ describe.skipIf("missing" in broker)("changes on a real broker", () => {
     assert.deepStrictEqual([yield* stored(name), yield* subscriptions.backlog(dlq, "s")], [[..."abcde"], 0])
   })
 
+  test("a letter of a batch that a consumer has acknowledged is not resent", function*({ subscriptions }, name) {
+    const dlq = `${name}-DLQ`
+    for (const topic of [name, dlq]) yield* subscriptions.create(topic, "s")
+    yield* (yield* Producer.make({ topic: texts(dlq) })).sendAll([..."abc"], { properties: { REAL_TOPIC: name } })
+    yield* attempt("consume", dlq, "-s", "s", "-n1")
+    const { code, stderr, stdout } = yield* attempt("letters", "resend", dlq, "-y", "--timeout", "3")
+    assert.match(stderr, /warn: 1 letter had been acknowledged already/)
+    assert.deepStrictEqual([code, `${stdout}`, yield* stored(name)], [0, "resent 2 letters\n", ["b", "c"]])
+  })
+
+  test("the question of a reset tells its direction and its amount", function*({ subscriptions }, name) {
+    const [older] = yield* send(`${name}-other`, ["x"])
+    for (const subscription of ["s", "keep"]) yield* subscriptions.create(name, subscription)
+    const ids = yield* send(name, [..."abcde"])
+    yield* subscriptions.skip(name, "s", 2)
+    const reset = (to: unknown) => attempt("reset", name, "-s", "s", "--to", `${to}`)
+    assertFailure(yield* reset(ids[4]), 2, /s loses 2 entries.*; s gets 0 entries again/)
+    assertFailure(yield* reset(ids[1]), 2, /s loses 0 entries; s gets 1 entry again/)
+    assertFailure(yield* reset(older), 2, /s loses 0 entries; s gets 2 entries again; .* of another topic/)
+    assert.strictEqual(yield* subscriptions.backlog(name, "s"), 3)
+  })
+
+  test("policies names the changes that are made when a later one is refused", function*({ topics }, name) {
+    yield* topics.create(name)
+    const sets = ["--set", "backlogQuota=2GiB,producer_exception", "--set", "retention=1GiB"]
+    const { code, stderr } = yield* attempt("policies", name, ...sets, "-y")
+    assert.match(stderr, /warn: only these changes are made: backlogQuota: [^;]*\n.*etention/)
+    assert.deepStrictEqual([code, Object.keys(yield* topics.policies(name))], [1, ["backlogQuota"]])
+  })
+
   test("--to-retry reaches the failed subscription only, and the copy knows its origin", function*(admin, name) {
     const dlq = `${name}-billing-DLQ`
     yield* admin.subscriptions.create(name, "shipping")
@@ -291,12 +322,56 @@ describe.skipIf("missing" in broker)("changes on a real broker", () => {
     assert.deepStrictEqual([copied[0].deliverAt, copied[1].deliverAt], [deliverAt, undefined])
   })
 
-  test("raw bytes for an Avro topic get a warning", function*({ schemas, topics }, name) {
-    yield* topics.create(name)
-    yield* schemas.create(name, Codec.avro(Schema.Struct({ id: Schema.String })).schemaInfo!)
-    const { code, stderr } = yield* attempt("produce", name, "-m", `{"id":"2"}`)
-    assert.match(stderr, /warn: .* has a schema of the type AVRO/)
-    assert.strictEqual(code, 0)
+  test("JSON for an Avro topic is encoded on request, and gets a warning otherwise", function*(admin, name) {
+    const codec = Codec.avro(Schema.Struct({ id: Schema.BigInt, data: Schema.Uint8Array }))
+    const produce = (stdin: string | Buffer, ...args: Array<string>) => run(["produce", name, ...args], { env, stdin })
+    yield* admin.topics.create(name, { partitions: 1 })
+    assertFailure(yield* produce("{}", "--encode"), 1, /has no schema/)
+    yield* admin.schemas.create(name, codec.schemaInfo!)
+    const consumer = yield* Consumer.make({ topic: Topic.make(name, { codec }), subscription: "s" })
+    const value = (id: unknown) => `{"id":${id},"data":"/w=="}`
+    yield* cli("produce", name, "--encode", "-m", value(2n ** 63n - 1n), "-k", "k")
+    assertFailure(yield* produce(value(`"x"`), "--encode"), 1, /nothing was sent: .* id: expected a whole number/)
+    assertFailure(
+      yield* produce(`${value(2)}\n{`, "--encode", "--lines"),
+      1,
+      /line 2: it is not JSON.*before it are sent/
+    )
+    const mended = `${yield* cli("read", name, "--json", "-n1")}`.replace(
+      /("value":\{"id":\d+)7/,
+      (_, start) => `${start}6`
+    )
+    assert.include(yield* produce(mended, "--json", "--encode"), { code: 0, stderr: "" })
+    const got = yield* Stream.runCollect(Stream.take(consumer.messages, 3))
+    assert.deepStrictEqual(got.map(({ key, value }) => [key, value.id, ...value.data]), [
+      ["k", 2n ** 63n - 1n, 255],
+      [undefined, 2n, 255],
+      ["k", 2n ** 63n - 2n, 255]
+    ])
+    assert.lengthOf(yield* admin.schemas.versions(name), 1)
+
+    for (const args of [[], ["--lines"], ["--json"]]) {
+      const { code, stderr } = yield* produce(`{"text":"a"}`, ...args)
+      assert.match(stderr, /^effect-pulsar: warn: .* has a schema of the type AVRO.*--encode.*\n$/)
+      assert.strictEqual(code, 0)
+    }
+    yield* admin.request("POST", `${name.replace(":/", "")}/schemaValidationEnforced`, true)
+    const refused = yield* eventually(produce(value(1)), ({ code }) => code !== 0)
+    assertFailure(refused, 1, /^(?!.*Codec).*--encode/)
+    yield* cli("produce", name, "--encode", "-m", value(1))
+  })
+
+  test("JSON is encoded as Java's Protobuf, pair and JSON", function*(_, prefix) {
+    for (const kind of ["protobuf-native", "kv-avro-avro-separated", "json-order"]) {
+      const { messages: [{ hex }], schema } = caseOf(kind)
+      const topic = Topic.make(`${prefix}-${kind}`, { codec: Codec.encodedAs("message") })
+      yield* (yield* Producer.make({ topic })).send({ payload: fromHex(hex), schema }, { nullKey: true })
+      const stdin = yield* cli("read", topic.name, "--json")
+      yield* runOk(["produce", topic.name, "--json", "--encode"], { env, stdin })
+      const [original, copy] = jsonLines(yield* cli("read", topic.name, "--json"))
+      assert.isObject(original.value)
+      assert.deepStrictEqual([copy.value, copy.schema], [original.value, original.schema])
+    }
   })
 
   test("consume goes on inside a batch, and says what that needs", function*({ subscriptions }, name) {

@@ -309,6 +309,30 @@ describe.concurrent("the command line without a broker", () => {
       ["a topic that can't be", 2, /topic/i, ["produce", "a://b", "-m", "x", ...local]],
       ["an empty subscription", 2, /--subscription is empty; give/, ["consume", "t", "-s", "", ...local]],
       ["a port that can't be", 2, /check --url/, ["produce", "t", "-m", "x", "--url", "pulsar://127.0.0.1:99999"]],
+      ["chunks without storage", 2, /use --sending batch/, [
+        "produce",
+        "non-persistent://a/b/c",
+        "--sending",
+        "auto",
+        ...local
+      ]],
+      ["a wrong admin URL", 2, /--admin-url is not the address/, ["topics", "--admin-url", "nowhere"]],
+      ["a letter without an id", 2, /--dead-letter needs --id/, [
+        "skip",
+        "t",
+        "-ss",
+        "--all",
+        "--dead-letter",
+        ...local
+      ]],
+      ["two starts", 2, /--last and --subscription exclude/, ["read", "t", "-ss", "--last", "1", ...local]],
+      ["a login without a password", 2, /--basic-auth must have the form/, [
+        "read",
+        "t",
+        "--basic-auth",
+        "me",
+        ...local
+      ]],
       ["no topic", 2, /TOPIC is missing/, ["produce", ...local]],
       ["an unknown flag", 2, /there is no flag --mesage.*--message/, ["produce", "t", "--mesage", "x", ...local]],
       ["an unknown command", 2, /there is no command "prodce".*produce/, ["prodce"]],

@@ -8,10 +8,10 @@ import { createServer } from "node:http"
 import type { AddressInfo } from "node:net"
 import { join } from "node:path"
 import { normalize } from "../../src/cli/argv.ts"
+import { acknowledgedBy } from "../../src/cli/backlog.ts"
 import { usualAdminUrl } from "../../src/cli/client.ts"
 import { type Copy, makeCopier } from "../../src/cli/copies.ts"
 import { contentOf, fieldsOf, makeLineReader } from "../../src/cli/jsonLine.ts"
-import { acknowledgedBy } from "../../src/cli/letterList.ts"
 import { forTerminal } from "../../src/cli/printer.ts"
 import { openReader } from "../../src/cli/reading.ts"
 import { parseDuration, parsePosition, parseSize } from "../../src/cli/values.ts"
@@ -63,6 +63,8 @@ describe("values", () => {
     ["produce t -token Bearer SECRET", "produce t --token=SECRET"],
     ["produce t -m Shared --key=-n1", "produce t -m Shared --key=-n1"],
     ["letters --json dlq", "letters list --json dlq"],
+    ["letters drop", "letters list drop"],
+    ["letters drop dlq", "letters drop dlq"],
     ["letters --url u resend dlq", "letters resend dlq --url=u"]
   ])("%s", (typed, read) => assert.strictEqual(normalize(typed.split(" ")).join(" "), read))
 
@@ -199,9 +201,11 @@ describe("the command", () => {
   it.live("logs in with OAuth 2, at the broker and at the admin API", () =>
     Effect.gen(function*() {
       const broker = yield* TestBroker.make({ token: "issued", adminPort: 0 })
-      const server = createServer((_, response) =>
+      const bodies: Array<string> = []
+      const server = createServer(async (request, response) => {
+        bodies.push((await request.toArray()).join(""))
         response.end(JSON.stringify({ token_endpoint: `${issuer}/token`, access_token: "issued", expires_in: 600 }))
-      )
+      })
       yield* Effect.addFinalizer(() => Effect.sync(() => server.close()))
       yield* Effect.promise(() => once(server.listen(0, "127.0.0.1"), "listening"))
       const issuer: string = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
@@ -217,6 +221,18 @@ describe("the command", () => {
       yield* runOk(["produce", "t", "-m", "x", "--oauth2-key-file", key], { env })
       const listed = yield* runOk(["topics", "--oauth2-issuer", issuer, "--oauth2-client-id", "a"], { env })
       assert.strictEqual(`${listed}`, "persistent://public/default/t\n")
+      const config = windowsFile(
+        `${key}.conf`,
+        [
+          `brokerServiceUrl=${broker.serviceUrl}`,
+          `webServiceUrl=${broker.adminUrl}`,
+          "authPlugin=org.apache.pulsar.client.impl.auth.oauth2.AuthenticationOAuth2",
+          `authParams=${JSON.stringify({ privateKey: `file://${key}`, issuerUrl: issuer, audience: "urn:shop" })}`
+        ].join("\n")
+      )
+      assert.strictEqual(`${yield* runOk(["topics", "--config", config])}`, `${listed}`)
+      assert.strictEqual(`${yield* runOk(["read", "t", "--config", config])}`, "x\n")
+      assert.include(Object.fromEntries(new URLSearchParams(bodies.at(-1))), { audience: "urn:shop", client_id: "a" })
       assertFailure(
         yield* run(["topics", "--oauth2-key-file", `${key}x`], { env }),
         1,

@@ -159,6 +159,36 @@ describe.skipIf("missing" in broker)("operating a real broker", () => {
     assert.deepStrictEqual((yield* json("subscriptions", name)).map(({ name }) => name), ["greedy", "hung", "paused"])
   })
 
+  test("stats shows the age of a message whose handler hangs while the others go on", function*(admin, name) {
+    const consumer = yield* Consumer.make({ topic: texts(name), subscription: "s", type: "shared" })
+    yield* Effect.forkScoped(
+      consumer.run(({ value }) => value === "hangs" ? Effect.never : Effect.void, { concurrency: 2, drainTimeout: 0 })
+    )
+    yield* send(name, ["hangs"])
+    const ageOf = Effect.map(json("subscriptions", name), ([{ backlogAgeSeconds }]) => backlogAgeSeconds)
+    yield* eventually(ageOf, (seconds) => seconds >= 2)
+    yield* send(name, ["a", "b"])
+    yield* eventually(admin.subscriptions.backlog(name, "s"), (backlog) => backlog === 1)
+    assert.match(`${yield* cli("stats", name, "--interval", "0")}`, /^s +Shared +1 .* ([2-9]|\d\d)s +ok$/m)
+    assert.deepStrictEqual((yield* json("read", name, "-s", "s")).map(({ text }) => text), ["hangs"])
+  })
+
+  test("stats and top name a quota of size and one of age, beside a healthy consumer", function*(admin, name) {
+    yield* admin.subscriptions.create(name, "s")
+    yield* Effect.forkScoped(
+      (yield* Consumer.make({ topic: texts(name), subscription: "well" })).run(() => Effect.void)
+    )
+    yield* send(name, Array(4).fill("x".repeat(10_000)))
+    yield* admin.topics.setPolicies(name, {
+      backlogQuota: { size: 10_000, policy: "producer_exception" },
+      backlogAgeQuota: { age: "1 second", policy: "producer_exception" }
+    })
+    const stats = Effect.map(cli("stats", name, "--interval", "0"), String)
+    const shown = yield* eventually(stats, (text) => /of s exceeds the backlog quota of 1 seconds/.test(text))
+    assert.match(shown, /^the topic is full: the backlog of s exceeds the backlog quota of 10000 bytes/m)
+    assert.include(`${yield* cli("top", name, "-n1", "--interval", "100ms")}`, "over quota")
+  })
+
   test("letters of five kinds say why, and go back whole", function*({ subscriptions, topics }, name) {
     const [each, large] = isFull ? [248, 8] : [3, 1]
     const total = 4 * each + large

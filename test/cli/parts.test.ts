@@ -10,6 +10,7 @@ import * as FileName from "../../src/cli/fileName.ts"
 import * as Files from "../../src/cli/files.ts"
 import { lines } from "../../src/cli/lines.ts"
 import * as Progress from "../../src/cli/progress.ts"
+import { advice } from "../../src/internal/advice.ts"
 import { MessageId } from "../../src/MessageId.ts"
 import * as PulsarError from "../../src/PulsarError.ts"
 
@@ -217,12 +218,14 @@ describe("failures as one line", () => {
     assert.match(of("non-persistent://a/b/c"), /use a persistent topic/)
   })
 
-  it("the client's options are named as flags", () => {
-    const reason = new PulsarError.InvalidConfigError({ message: `maxMessageSize needs sending: "chunk" or "auto"` })
-    assert.strictEqual(
-      describe_(new PulsarError.PulsarError({ reason, operation: "createProducer" })).message,
-      `--max-message-size needs --sending chunk or "auto"`
-    )
+  it("advice names flags, and other text stays as it is", () => {
+    const shown = (message: string) =>
+      describe_(
+        new PulsarError.PulsarError({ reason: new PulsarError.NotAllowedError({ message }), operation: "send" })
+      )
+        .message
+    for (const sentence of Object.values(advice)) assert.notMatch(shown(`no; ${sentence}`), /[a-z][A-Z]|sending:/)
+    assert.include(shown("the policy maxMessageSize of the topic adminUrl"), "maxMessageSize of the topic adminUrl")
   })
 
   it("files, bugs and other things that are thrown", () => {

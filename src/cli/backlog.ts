@@ -1,0 +1,84 @@
+/**
+ * The backlog of a subscription, seen from outside: a reader gives the messages, and the cursors say which of them wait.
+ *
+ * A cursor shows entries only. So all messages of a batch count as waiting as long as one of them waits.
+ */
+import * as Effect from "effect/Effect"
+import * as Record from "effect/Record"
+import type { Envelope } from "../Message.ts"
+import { compareEntries, type EntryId, MessageId } from "../MessageId.ts"
+import * as PulsarAdmin from "../PulsarAdmin.ts"
+import { boundsOf } from "../PulsarAdmin/storage.ts"
+import { compactionSubscription } from "../PulsarAdmin/verdict.ts"
+import * as TopicName from "../TopicName.ts"
+import * as Errors from "./errors.ts"
+import { type Look, openReader } from "./reading.ts"
+
+export const protectSystem = (subscription: string, isAllowed: boolean) =>
+  subscription !== compactionSubscription || isAllowed ? Effect.void : Effect.fail(Errors.usage(
+    `${subscription} is the broker's own subscription, and a change of it destroys compacted messages for good; ` +
+      "pass --allow-system if you want that"
+  ))
+
+/** A plan that can't see every partition would count too little. */
+export const requireAllPartitions = ({ missingPartitions }: PulsarAdmin.TopicStats) =>
+  missingPartitions.length === 0
+    ? Effect.void
+    : Effect.fail(Errors.failure(`no broker serves ${missingPartitions.join(", ")}; nothing was changed`))
+
+/** The statistics of a topic that has the subscription, and a broker for each partition. */
+export const statsWith = Effect.fnUntraced(function*(topic: string, subscription: string) {
+  const stats = yield* (yield* PulsarAdmin.PulsarAdmin).topics.stats(topic)
+  yield* requireAllPartitions(stats)
+  const known = Object.keys(stats.subscriptions)
+  return known.includes(subscription)
+    ? stats
+    : yield* Errors.failure(`${topic} has no subscription ${subscription}; it has ${known.join(", ") || "none"}`)
+})
+
+/** The acknowledged entries of a cursor. Pure. */
+export const acknowledgedBy = (
+  cursor: Pick<PulsarAdmin.CursorStats, "markDeletePosition" | "individuallyDeletedMessages">
+) => {
+  const bounds = boundsOf(cursor)
+  const has = (entry: EntryId): boolean => {
+    let [below, end] = [0, bounds.length]
+    while (below < end) {
+      const middle = (below + end) >>> 1
+      if (compareEntries(bounds[middle], entry) < 0) below = middle + 1
+      else end = middle
+    }
+    return below < bounds.length && below % 2 === 0
+  }
+  return { mark: bounds.at(0), has }
+}
+
+export interface Backlog {
+  readonly subscription: string
+  readonly stats: PulsarAdmin.TopicStats
+  /** Undefined for a partition that lacks the subscription. */
+  readonly cursors: PulsarAdmin.ByPartition<ReturnType<typeof acknowledgedBy> | undefined>
+}
+
+export const findBacklog = Effect.fnUntraced(function*(topic: string, subscription: string) {
+  const stats = yield* statsWith(topic, subscription)
+  const cursors = Record.map(
+    yield* (yield* PulsarAdmin.PulsarAdmin).topics.internalStats(topic),
+    ({ cursors }) => Object.hasOwn(cursors, subscription) ? acknowledgedBy(cursors[subscription]) : undefined
+  )
+  return { subscription, stats, cursors } satisfies Backlog
+})
+
+export const isWaiting = ({ cursors }: Backlog, { messageId, topic }: Pick<Envelope, "messageId" | "topic">): boolean =>
+  cursors[topic]?.has(messageId) === false
+
+/** The partition of a message that a reader gave. */
+export const partitionOf = ({ cursors }: Backlog, { partition }: MessageId): string | undefined =>
+  Object.keys(cursors).find((topic) => TopicName.partitionIn(topic) === partition)
+
+/** A reader that begins behind the cursors' marks. It also gives the acknowledged messages that lie behind them. */
+export const openBehindMarks = (look: Look, backlog: Backlog | undefined) =>
+  openReader(look, ({ partition, topic }) => {
+    const mark = backlog?.cursors[topic]?.mark
+    return mark === undefined || mark.entryId < 0n ? "earliest" : new MessageId(mark.ledgerId, mark.entryId, partition)
+  })

@@ -1,0 +1,144 @@
+/**
+ * `effect-pulsar skip --id`: drops single messages of a backlog, or makes dead letters of them.
+ *
+ * A message is acknowledged after the receipt of its letter. A failure in between leaves both; no failure leaves neither.
+ */
+import * as Effect from "effect/Effect"
+import * as Option from "effect/Option"
+import * as Stream from "effect/Stream"
+import * as Policy from "../Consumer/deadLetter/policy.ts"
+import type { Envelope } from "../Message.ts"
+import { compareEntries, type MessageId } from "../MessageId.ts"
+import * as PulsarAdmin from "../PulsarAdmin.ts"
+import * as TopicName from "../TopicName.ts"
+import { type Backlog, findBacklog, isWaiting, protectSystem } from "./backlog.ts"
+import { carryOut, type Choices } from "./change.ts"
+import * as Client from "./client.ts"
+import { type Copy, copyOf, makeCopier } from "./copies.ts"
+import { entryOf, planDrop } from "./drop.ts"
+import * as Errors from "./errors.ts"
+import type { AdminConnection } from "./flags.ts"
+import { defaultKeeper } from "./letterList.ts"
+import { openReader, topicOf } from "./reading.ts"
+import { lookAtTarget } from "./resendPlan.ts"
+import { counted, fullName, shortName } from "./table.ts"
+import { formatId, isMeant } from "./values.ts"
+
+interface Input extends AdminConnection, Choices {
+  readonly topic: string
+  readonly subscription: string
+  readonly subscriptionPrefix: string
+  readonly allowSystem: boolean
+  readonly id: ReadonlyArray<MessageId>
+  readonly deadLetter: boolean
+  readonly to: Option.Option<string>
+}
+
+interface Found {
+  readonly message: Envelope
+  /** For a letter. The schema can be had only while the message's reader is open. */
+  readonly copy: Copy | undefined
+}
+
+/** The messages that an id means: one, or a whole batch. */
+const findMessages = Effect.fnUntraced(function*(input: Input, backlog: Backlog, id: MessageId) {
+  const topic = topicOf(fullName(input.topic), id)
+  if (!Object.hasOwn(backlog.cursors, topic)) {
+    return yield* Errors.usage(`message id ${formatId(id)} names no partition of this topic`)
+  }
+  const reader = yield* openReader(
+    { ...input, topic, receiverQueueSize: 10 },
+    id.batchIndex < 0 ? id : entryOf(id),
+    true
+  )
+  const found = yield* reader.deliveriesToEnd.pipe(
+    Stream.takeWhile(({ messageId }) => compareEntries(messageId.firstChunk ?? messageId, id) <= 0),
+    Stream.filter((message) => message.isComplete && isMeant(id, message.messageId) && isWaiting(backlog, message)),
+    Stream.mapEffect((message) =>
+      Effect.map(
+        input.deadLetter && message._tag === "Message" ? copyOf(message) : Effect.undefined,
+        (copy): Found => ({ message, copy })
+      )
+    ),
+    Stream.runCollect
+  )
+  return found.length > 0 ? found : yield* Errors.failure(
+    `no message ${
+      formatId(id)
+    } waits in subscription ${input.subscription}; read --subscription --details shows the ids`
+  )
+}, Effect.scoped)
+
+/** An encrypted batch stays one delivery. */
+const countOf = ({ messageId, raw }: Envelope): number =>
+  messageId.batchIndex < 0 ? Math.max(1, raw[0].numMessagesInBatch) : 1
+
+const planLetters = Effect.fnUntraced(function*(input: Input, found: ReadonlyArray<Found>) {
+  const { subscription } = input
+  const source = TopicName.baseOf(fullName(input.topic))
+  const retryTopic = source.endsWith("-RETRY") ? source : undefined
+  const usual = retryTopic?.replace(/RETRY$/, "DLQ") ?? `${source}-${subscription}-DLQ`
+  const topic = fullName(Option.getOrElse(input.to, () => usual))
+  if (TopicName.baseOf(topic) === source || !topic.startsWith("persistent:")) {
+    return yield* Errors.usage("--to must be another topic, and a persistent one")
+  }
+  const policy: Policy.Policy = {
+    topic,
+    retryTopic,
+    subscription,
+    maxRedeliverCount: Infinity,
+    initialSubscription: undefined,
+    encryption: undefined
+  }
+  const letters: Array<Copy> = []
+  for (const { copy, message } of found) {
+    if (copy === undefined) {
+      return yield* Errors.failure(`message ${message.messageId} is encrypted or damaged, and can't become a letter`)
+    }
+    const why = Policy.failureProperties(policy, message, "requested", undefined)
+    letters.push({ ...copy, fields: Policy.deadLetter(policy, message, why) })
+  }
+  const target = yield* Client.runAdmin("skip", { ...input, topic }, lookAtTarget(topic))
+  const isKept = typeof target !== "string" && target.everywhere.length > 0
+  const keep = PulsarAdmin.PulsarAdmin.use(({ subscriptions }) =>
+    subscriptions.create(topic, defaultKeeper, { at: "earliest" })
+  )
+  return {
+    topic,
+    detail: `${shortName(topic)} gets ${counted(letters.length, "letter")}, for ` +
+      (isKept ? target.subscriptions.join(", ") : `the new subscription ${defaultKeeper}`),
+    send: Effect.gen(function*() {
+      if (!isKept) yield* Client.runAdmin("skip", { ...input, topic }, keep)
+      yield* (yield* makeCopier({ sending: "chunk", sendTimeout: Client.sendTimeoutOf(input) }))(topic, letters)
+    })
+  }
+})
+
+/** Gives the facts of the change, or undefined after a dry run. */
+export const skipIds = Effect.fnUntraced(function*(input: Input) {
+  const { subscription, topic } = input
+  yield* protectSystem(subscription, input.allowSystem)
+  const backlog = yield* Client.runAdmin("skip", input, findBacklog(topic, subscription))
+  const all = (yield* Effect.forEach(input.id, (id) => findMessages(input, backlog, id))).flat()
+  const found = [...new Map(all.map((one) => [String(one.message.messageId), one])).values()]
+  const messages = found.map(({ message }) => message)
+  const messageIds = messages.map(({ messageId }) => messageId)
+  const { check, details, entries, join } = yield* planDrop("skip", input, backlog, messageIds)
+  const letters = input.deadLetter ? yield* planLetters(input, found) : undefined
+
+  const cluster = yield* Client.urlOf(input)
+  const dropped = { entries, messages: messages.reduce((sum, message) => sum + countOf(message), 0) }
+  const amount = counted(dropped.messages, "message")
+  const backlogBefore = backlog.stats.subscriptions[subscription].msgBacklog
+  const facts = {
+    ...{ cluster, topic, subscription, backlogBefore, dropped, repeated: { entries: 0 } },
+    ...{ messageIds, deadLetterTopic: letters?.topic ?? null }
+  }
+  const plan = {
+    summary: `skip ${amount} of subscription ${subscription} of ${topic} on ${cluster}`,
+    details: [`${subscription} loses ${amount}`, ...letters === undefined ? [] : [letters.detail], ...details],
+    json: [facts]
+  }
+  const act = Effect.scoped(Effect.flatMap(join, (ack) => Effect.andThen(letters?.send ?? Effect.void, ack)))
+  return (yield* carryOut({ plan, act, check }, input)) ? facts : undefined
+})
