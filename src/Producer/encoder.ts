@@ -49,6 +49,7 @@ export interface Encoder<A> {
  * @since 0.1.0
  */
 export interface EncoderOptions<A> {
+  /** The topic, whose codec encodes the values. */
   readonly topic: Topic<A>
   /** Properties for every message. The message's own property of the same name wins. Default: none. */
   readonly messageProperties?: MessageProperties | undefined
