@@ -337,10 +337,7 @@ describe.skipIf("missing" in broker)("changes on a real broker", () => {
       1,
       /line 2: it is not JSON.*before it are sent/
     )
-    const mended = `${yield* cli("read", name, "--json", "-n1")}`.replace(
-      /("value":\{"id":\d+)7/,
-      (_, start) => `${start}6`
-    )
+    const mended = `${yield* cli("read", name, "--json", "-n1")}`.replace("807}}", "806}}")
     assert.include(yield* produce(mended, "--json", "--encode"), { code: 0, stderr: "" })
     const got = yield* Stream.runCollect(Stream.take(consumer.messages, 3))
     assert.deepStrictEqual(got.map(({ key, value }) => [key, value.id, ...value.data]), [
