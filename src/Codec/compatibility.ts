@@ -64,11 +64,11 @@ const isText = ({ type }: SchemaInfo): boolean => type === "STRING" || type === 
 const adviceFor = (stored: SchemaInfo, own: SchemaInfo, isProducer: boolean): string => {
   if (own.register === false) return "change the codec to a version that the topic has"
   if (own.type === stored.type && ["AVRO", "JSON", "KEY_VALUE"].includes(own.type)) {
-    return "give the codec the topic's definition, or let it take that with the option register: false"
+    return advice.takeDefinition
   }
   return !isProducer || (isText(own) && isText(stored))
     ? advice.registerNothing
-    : "change the codec"
+    : advice.changeCodec
 }
 
 const judgeFor = (isProducer: boolean) => ({

@@ -231,12 +231,16 @@ const network = (message: string, source: string): string => {
     : `${message}; ${url}`
 }
 
+const fitSchema = "the topic takes only messages with a fitting schema, as produce --encode sends them"
+
 const flagAdvice: Readonly<Record<Advice, string>> = {
   checkAdminUrl: "check --admin-url",
   useTlsForIssuer: "write https://, or pass --allow-insecure",
   trustTokenEndpoint: "if you trust that address, pass it as --oauth2-token-endpoint",
   nameIssuer: "add the field, or pass --oauth2-issuer",
-  registerNothing: "send JSON with --encode, or the lines that read --json gives of the topic",
+  registerNothing: fitSchema,
+  changeCodec: fitSchema,
+  takeDefinition: fitSchema,
   dedicateConnection: "look at the topic's limits",
   lowerBatchSize: "use --sending chunk, which makes no batches",
   lowerChunkSize: "pass a --max-message-size well below that limit",
