@@ -32,12 +32,16 @@ export { isAlreadyThere, isConflict, isNotAllowed, isNotFound } from "./PulsarAd
 export type { SubscriptionState } from "./PulsarAdmin/verdict.ts"
 
 /**
+ * The admin client: the calls of Pulsar's REST API, by their subject.
+ *
  * @category models
  * @since 0.1.0
  */
 export interface PulsarAdmin extends Service {}
 
 /**
+ * The service of the admin client, which `layer` provides.
+ *
  * @category services
  * @since 0.1.0
  */

@@ -63,13 +63,10 @@ const undescribed = (file: string, only?: string): Array<string> => {
   return missing
 }
 
-/** The admin client still has exports without a description. */
-const isExempt = (name: string) => name.startsWith("src/PulsarAdmin")
-
 describe("the public API", () => {
-  it("has a description for every export and every member of an exported interface, outside the admin client", () => {
+  it("has a description for every export and every member of an exported interface", () => {
     assert.include(publicModules, "src/Producer.ts")
     const missing = new Set(publicModules.flatMap((file) => undescribed(file)))
-    assert.deepStrictEqual([...missing].filter((name) => !isExempt(name)), [])
+    assert.deepStrictEqual([...missing], [])
   })
 })

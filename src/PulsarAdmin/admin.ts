@@ -49,9 +49,13 @@ export interface Policies<Time = Duration.Duration, Size = number> {
   readonly retention?: { readonly time?: Time | undefined; readonly size?: Size | undefined }
   /** The age at which the broker acknowledges a message by itself, rounded up to seconds. Zero means never. */
   readonly ttl?: Time
+  /** The largest backlog of a subscription in bytes, and what the broker does beyond it. */
   readonly backlogQuota?: { readonly size: Size; readonly policy: QuotaPolicy }
+  /** The highest age of a backlog, and what the broker does beyond it. */
   readonly backlogAgeQuota?: { readonly age: Time; readonly policy: QuotaPolicy }
+  /** Whether the broker drops a message whose producer and sequence id it has seen. */
   readonly deduplication?: boolean
+  /** The rule that a new version of a schema must meet. */
   readonly schemaCompatibility?: SchemaCompatibility
   /** Zero means no limit. */
   readonly maxUnackedPerConsumer?: number
@@ -63,11 +67,13 @@ export interface Policies<Time = Duration.Duration, Size = number> {
 export interface NamespacePolicies<Time = Duration.Duration, Size = number> extends Policies<Time, Size> {
   /** Whether the first use of a topic creates the topic, and with how many partitions. */
   readonly autoCreateTopics?: boolean | { readonly partitions: number }
+  /** Whether a consumer creates its subscription when that is missing. */
   readonly autoCreateSubscriptions?: boolean
 }
 
 /** The policies of a topic. They override the policies of the namespace. */
 export interface TopicPolicies<Time = Duration.Duration, Size = number> extends Policies<Time, Size> {
+  /** The largest entry. The broker doesn't announce this limit to producers. */
   readonly maxMessageSize?: Size
 }
 
@@ -76,11 +82,14 @@ export interface TopicPolicies<Time = Duration.Duration, Size = number> extends 
  * milliseconds, and gets a warning.
  */
 export type Changes<P> = { readonly [Name in keyof P]?: P[Name] | null | undefined }
+/** Changes of a namespace's policies. See {@link Changes}. */
 export type NamespaceChanges = Changes<NamespacePolicies<Duration.Input, ByteSize.Input>>
+/** Changes of a topic's policies. See {@link Changes}. */
 export type TopicChanges = Changes<TopicPolicies<Duration.Input, ByteSize.Input>>
 
 /** With `force` the broker disconnects clients and deletes the contents. Without it, both are a conflict. */
 export interface DeleteOptions {
+  /** Default `false`. */
   readonly force?: boolean | undefined
 }
 
@@ -94,13 +103,19 @@ export interface TopicStats extends PartitionStats {
 
 /** A message of a backlog. The broker replaces characters outside Latin-1 in the key and properties of an unbatched message. */
 export interface PeekedMessage {
+  /** The full name of the topic or partition. */
   readonly topic: string
+  /** With the index for a message of a batch. A chunk has its own entry's id. */
   readonly messageId: MessageId
   /** `null` for a tombstone. */
   readonly payload: Uint8Array | null
+  /** The partition key, in Base64 if it was sent as bytes. */
   readonly key: string | undefined
+  /** Pulsar 2.10 gives the names of an unbatched message in lower case. */
   readonly properties: Readonly<Record<string, string>>
+  /** Milliseconds since 1970, by the producer's clock. */
   readonly publishTime: number
+  /** Milliseconds since 1970, if the producer has set it. */
   readonly eventTime: number | undefined
   /** Present when the payload is only one chunk of a message. */
   readonly chunk: { readonly index: number; readonly count: number } | undefined
@@ -110,35 +125,49 @@ export interface PeekedMessage {
 
 /** One version of a topic's schema. */
 export interface SchemaVersion {
+  /** The broker's number, from 0. */
   readonly version: number
   /** `JSON`, `AVRO`, `STRING` and so on. */
   readonly type: string
   /** The definition as text; empty for primitive types. */
   readonly data: string
+  /** The properties that the schema was registered with. */
   readonly properties: Readonly<Record<string, string>>
 }
 
+/** The calls on clusters. All but `list` need a superuser. */
 export interface Clusters {
+  /** The names of the clusters. */
   readonly list: Call<ReadonlyArray<string>>
+  /** The addresses of a cluster. */
   readonly get: (cluster: string) => Call<Cluster>
+  /** Makes another cluster known to this one. */
   readonly create: (cluster: string, addresses: Partial<Cluster>) => Call
+  /** Forgets a cluster that no namespace uses. */
   readonly delete: (cluster: string) => Call
 }
 
+/** The calls on tenants. All but `get` need a superuser. */
 export interface Tenants {
+  /** The names of the tenants. */
   readonly list: Call<ReadonlyArray<string>>
+  /** The tenant's admin roles and clusters. */
   readonly get: (tenant: string) => Call<Tenant>
   /** By default the tenant may use all clusters. */
   readonly create: (tenant: string, options?: Partial<Tenant>) => Call
+  /** Deletes a tenant. Without `force` it must have no namespaces. */
   readonly delete: (tenant: string, options?: DeleteOptions) => Call
 }
 
 /** The name of a namespace is `tenant/namespace`. */
 export interface Namespaces {
+  /** The names of a tenant's namespaces. */
   readonly list: (tenant: string) => Call<ReadonlyArray<string>>
   /** Creates the namespace, then sets the policies. The namespace stays when the broker refuses a policy. */
   readonly create: (namespace: string, policies?: NamespaceChanges) => Call
+  /** Deletes a namespace. Without `force` it must have no topics. */
   readonly delete: (namespace: string, options?: DeleteOptions) => Call
+  /** Closes all topics of the namespace on their brokers. Producers and consumers connect again. */
   readonly unload: (namespace: string) => Call
   /** The policies that are set on the namespace, without the broker's defaults. */
   readonly policies: (namespace: string) => Call<NamespacePolicies>
@@ -150,6 +179,7 @@ export interface Namespaces {
     role: string,
     actions: ReadonlyArray<"produce" | "consume" | "functions" | "sources" | "sinks" | "packages">
   ) => Call
+  /** Removes a role's permissions on the namespace. */
   readonly revoke: (namespace: string, role: string) => Call
 }
 
@@ -157,12 +187,15 @@ export interface Namespaces {
 export interface Topics {
   /** Full names, sorted, without the broker's own topics. A partitioned topic appears once. */
   readonly list: (namespace: string) => Call<ReadonlyArray<string>>
+  /** Whether the topic exists, with or without partitions. */
   readonly exists: (topic: string) => Call<boolean>
+  /** Creates a topic, by default without partitions. `isAlreadyThere` tells the failure for one that exists. */
   readonly create: (topic: string, options?: { readonly partitions?: number | undefined }) => Call
   /** The number of partitions; 0 for a topic without partitions. */
   readonly partitions: (topic: string) => Call<number>
   /** Raises the number of partitions of a partitioned topic. */
   readonly setPartitions: (topic: string, partitions: number) => Call
+  /** Deletes the topic with its messages and subscriptions. */
   readonly delete: (topic: string, options?: DeleteOptions) => Call
   /** Closes the topic on its broker. Producers and consumers connect again. */
   readonly unload: (topic: string) => Call
@@ -170,7 +203,9 @@ export interface Topics {
   readonly terminate: (topic: string) => Call<ByPartition<MessageId>>
   /** Starts a compaction and waits for its end, without a time limit. An interruption does not stop the broker. */
   readonly compact: (topic: string) => Call
+  /** The broker that serves each partition. */
   readonly lookup: (topic: string) => Call<ByPartition<Owner>>
+  /** The id of the last message of each partition. */
   readonly lastMessageIds: (topic: string) => Call<ByPartition<MessageId>>
   /** The first entry that was published at this time or later, or else the position after the last entry. */
   readonly messageIdsAt: (topic: string, time: Date) => Call<ByPartition<MessageId>>
@@ -178,6 +213,7 @@ export interface Topics {
   readonly peek: (topic: string, entry: EntryId) => Call<ReadonlyArray<PeekedMessage>>
   /** `oldestInBacklog` makes the broker read one entry for each subscription. */
   readonly stats: (topic: string, options?: { readonly oldestInBacklog?: boolean | undefined }) => Call<TopicStats>
+  /** The ledgers and cursors of each partition, without the idle partitions that the broker has deleted. */
   readonly internalStats: (topic: string) => Call<ByPartition<InternalStats>>
   /** The policies that are set on the topic itself. */
   readonly policies: (topic: string) => Call<TopicPolicies>
@@ -189,12 +225,14 @@ export interface Topics {
 
 /** A message id as a position is inclusive: that message is the next one. */
 export interface Subscriptions {
+  /** The names of a topic's subscriptions, sorted. */
   readonly list: (topic: string) => Call<ReadonlyArray<string>>
   /**
    * The default position is `"latest"`. For a message id on a partitioned topic, name the partition. Partitions that have the
    * subscription keep their position.
    */
   readonly create: (topic: string, subscription: string, options?: { readonly at?: Position | undefined }) => Call
+  /** Deletes the subscription, and so its backlog. */
   readonly delete: (topic: string, subscription: string, options?: DeleteOptions) => Call
   /** The number of unacknowledged entries. Fails when a partition has no broker. */
   readonly backlog: (topic: string, subscription: string) => Call<number>
@@ -228,20 +266,30 @@ export interface Schemas {
   readonly versions: (topic: string) => Call<ReadonlyArray<SchemaVersion>>
   /** Registers a schema. Fails with an `IncompatibleSchemaError` when the topic's rule forbids the schema. */
   readonly create: (topic: string, schema: SchemaInfo) => Call
+  /** Whether the topic's rule would allow the schema. Nothing is registered. */
   readonly isCompatible: (topic: string, schema: SchemaInfo) => Call<boolean>
   /** Deletes all versions. */
   readonly delete: (topic: string) => Call
 }
 
+/** The HTTP methods of `request`. */
 export type Method = "GET" | "PUT" | "POST" | "DELETE"
 
+/** The calls of the admin client, by their subject. */
 export interface Service {
+  /** The address, as the options gave it. */
   readonly adminUrl: string
+  /** Lists, creates and deletes clusters. */
   readonly clusters: Clusters
+  /** Lists, creates and deletes tenants. */
   readonly tenants: Tenants
+  /** Namespaces, their policies and their permissions. */
   readonly namespaces: Namespaces
+  /** Topics, their statistics and their policies. */
   readonly topics: Topics
+  /** Subscriptions, their backlogs and their positions. */
   readonly subscriptions: Subscriptions
+  /** The versions of a topic's schema. */
   readonly schemas: Schemas
   /**
    * Any other request, with the same credentials, retries and errors. `path` follows `/admin/v2/`, unless it begins with a

@@ -96,6 +96,7 @@ const PublisherStats = Schema.Struct({
 /** One producer on one topic or partition. */
 export interface PublisherStats extends Schema.Schema.Type<typeof PublisherStats> {}
 
+/** Decodes the broker's answer for the statistics of a partition. */
 export const PartitionStats = Schema.Struct({
   /** Counters begin at zero each time a broker loads the topic. */
   msgInCounter: number,
@@ -142,6 +143,7 @@ const CursorStats = Schema.Struct({
 /** The position of a subscription in the broker's storage. */
 export interface CursorStats extends Schema.Schema.Type<typeof CursorStats> {}
 
+/** Decodes the broker's answer for the internal statistics. */
 export const InternalStats = Schema.Struct({
   entriesAddedCounter: number,
   numberOfEntries: number,
@@ -155,10 +157,12 @@ export const InternalStats = Schema.Struct({
 /** The storage of one topic or partition. */
 export interface InternalStats extends Schema.Schema.Type<typeof InternalStats> {}
 
+/** Decodes the broker's answer for a lookup. */
 export const Owner = Schema.Struct({ brokerUrl: text, brokerUrlTls: text, httpUrl: text, httpUrlTls: text })
 /** The addresses of the broker that serves a topic or partition. */
 export interface Owner extends Schema.Schema.Type<typeof Owner> {}
 
+/** Decodes the broker's answer for a cluster. */
 export const Cluster = Schema.Struct({
   serviceUrl: text,
   serviceUrlTls: text,
@@ -168,6 +172,7 @@ export const Cluster = Schema.Struct({
 /** The addresses of a cluster: `serviceUrl` is HTTP, `brokerServiceUrl` is the binary protocol. */
 export interface Cluster extends Schema.Schema.Type<typeof Cluster> {}
 
+/** Decodes the broker's answer for a tenant. */
 export const Tenant = Schema.Struct({ adminRoles: or(Names, []), allowedClusters: or(Names, []) })
 /** The roles that manage a tenant, and the clusters that its namespaces may use. */
 export interface Tenant extends Schema.Schema.Type<typeof Tenant> {}

@@ -27,6 +27,7 @@ export type StallCause =
 
 /** One cause, with all partitions that have it. */
 export interface Finding {
+  /** Why the messages do not move. */
   readonly cause: StallCause
   /** Undefined when the cause is about the whole topic. */
   readonly subscription: string | undefined
@@ -38,6 +39,7 @@ export interface Finding {
 
 /** The state of one subscription on one partition. */
 export interface Verdict extends Judgement {
+  /** The subscription's name. */
   readonly subscription: string
   /** The full name of the partition, or of a topic without partitions. */
   readonly partition: string
@@ -53,9 +55,11 @@ export interface Diagnosis {
   readonly stats: TopicStats | undefined
   /** The trouble that is certain. A subscription whose state is `unknown` has no finding. */
   readonly findings: ReadonlyArray<Finding>
+  /** The state of every subscription on every partition. */
   readonly verdicts: ReadonlyArray<Verdict>
 }
 
+/** The options of `diagnose`. */
 export interface DiagnoseOptions {
   /** How long consumers may go without an acknowledgement while a backlog waits. Default 10 seconds. */
   readonly stalledAfter?: Duration.Input | undefined
