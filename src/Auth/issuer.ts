@@ -1,7 +1,7 @@
 /**
- * The requests to an OAuth 2 issuer: for its token endpoint, and for a token by client credentials.
+ * The requests to an OAuth 2 issuer: discovery of the token endpoint, and the client credentials grant.
  *
- * No error holds a request or a whole answer, because they contain the secret and the token.
+ * No error holds a request or a whole response, because they contain the secret and the token.
  */
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
@@ -19,13 +19,13 @@ export interface ClientCredentials {
   readonly issuerUrl: string
   readonly clientId: string
   readonly clientSecret: Redacted.Redacted
-  /** The default of the option `scope`. */
+  /** The scope to request when the option `scope` is not set. */
   readonly scope?: string | undefined
 }
 
 export interface IssuedToken {
   readonly token: Redacted.Redacted<Uint8Array>
-  /** 0 when the issuer doesn't say. */
+  /** The token's lifetime, or 0 when the issuer doesn't report one. */
   readonly lifeMillis: number
 }
 
@@ -34,7 +34,7 @@ export interface IssuerOptions {
   readonly scope?: string | undefined
   readonly wellKnownPath?: string | undefined
   readonly tokenEndpoint?: string | undefined
-  /** About `http://` to another machine. Undefined: one warning. */
+  /** Whether `http://` to another machine is allowed. If undefined, it is allowed with one warning. */
   readonly allowInsecure?: boolean | undefined
 }
 
@@ -43,13 +43,15 @@ interface Endpoint {
   readonly takesSecretInBody: boolean
 }
 
-/** The limit for one request. Connections join a request that is under way, so their own limits may never end it. */
+/**
+ * The timeout of one token request. New connections join a request in flight, so their own timeouts may never end it.
+ */
 const requestSeconds = 30
 const maxRedirects = 10
 const openIdPath = "/.well-known/openid-configuration"
 const rfc8414Path = "/.well-known/oauth-authorization-server"
 
-/** OpenID Connect puts the well-known path behind the issuer's path. RFC 8414 puts it in front. */
+/** OpenID Connect puts the well-known path after the issuer's path. RFC 8414 puts it before. */
 const configurationUrl = (issuer: URL, wellKnownPath: string): URL => {
   const wellKnown = wellKnownPath.replace(/^\/*/, "/")
   const path = issuer.pathname.replace(wellKnown, "").replace(/\/+$/, "")
@@ -74,7 +76,10 @@ const rootCause = (error: unknown, depth = 0): string => {
 
 const formEncoded = (text: string): string => new URLSearchParams({ s: text }).toString().slice(2)
 
-/** Foreign words for an error: one short line. Some issuers repeat the secret that they refuse. */
+/**
+ * Shortens the issuer's text to one line for an error, and hides secrets. Some issuers echo the secret that they
+ * reject.
+ */
 const quoted = (text: string, secrets: ReadonlyArray<string> = []): string =>
   secrets.filter(Boolean).reduce((rest, secret) => rest.replaceAll(secret, "<redacted>"), text)
     .replace(/[\s\p{Cc}]+/gu, " ").trim().slice(0, 400)
@@ -150,7 +155,7 @@ export const makeIssuer = (
       const { status } = response
       const json: unknown = yield* Effect.orElseSucceed(response.json, () => undefined)
       const answer: Readonly<Record<string, unknown>> = Predicate.isObject(json) ? json : {}
-      // A few issuers refuse with the status 200.
+      // A few issuers reject a token request with HTTP status 200.
       const isRefusal = Boolean(answer["error"]) && !answer["access_token"]
       if (status < 200 || status >= 300 || isRefusal) {
         const words = quoted(
@@ -182,7 +187,8 @@ export const makeIssuer = (
     const configuration = yield* ask("its configuration", HttpClientRequest.get(location.href))
     const { issuer, token_endpoint, token_endpoint_auth_methods_supported: methods } = configuration
     const named = httpUrl(issuer)
-    // RFC 8414 forbids using such a configuration. Issuers behind a gateway or with many tenants send it all the same.
+    // RFC 8414 forbids using a configuration that names another issuer. Issuers behind a gateway or with many tenants
+    // send one anyway, so this is only a warning.
     if (named !== undefined && shown(configurationUrl(named, wellKnownPath)) !== shown(location)) {
       yield* warnOnce(
         `the OAuth 2 configuration at ${shown(location)} belongs to the issuer ${quoted(shown(named))}; check issuerUrl`

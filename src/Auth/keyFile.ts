@@ -18,7 +18,7 @@ import type { ClientCredentials } from "./issuer.ts"
 
 const failure = (problem: string, cause?: unknown) => unavailable(`the OAuth 2 key file ${problem}`, cause)
 
-/** The file's text, and its name for errors. */
+/** Loads the key file's text, and the name to show in errors. */
 const load = Effect.fnUntraced(function*(files: FileSystem.FileSystem, source: string) {
   if (source.startsWith("{")) return { name: "(given as text)", text: source }
   if (!source.startsWith("data:")) {
@@ -39,7 +39,7 @@ export const readKeyFile = Effect.fnUntraced(function*(
   const { name, text } = yield* load(files, unquote(Redacted.isRedacted(file) ? Redacted.value(file) : file))
   const expected = "it must be a JSON object with client_id and client_secret"
   if (text.trim() === "") return yield* failure(`${name} is empty; ${expected}`)
-  // The parser's own error quotes the text.
+  // The JSON parser's error is dropped, because it quotes the text and so the secret.
   const json = yield* Effect.try({
     try: (): unknown => JSON.parse(text),
     catch: () => failure(`${name} is not JSON; ${expected}`)

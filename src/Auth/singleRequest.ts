@@ -1,5 +1,6 @@
 /**
- * One HTTP request that follows no redirect. Node's client follows none, but fetch would take a secret to any address.
+ * Sends one HTTP request without following redirects. Node's client follows none, but fetch would forward a secret to
+ * any address.
  */
 import * as Effect from "effect/Effect"
 import * as FetchHttpClient from "effect/http/FetchHttpClient"
@@ -7,8 +8,9 @@ import type * as HttpClient from "effect/http/HttpClient"
 import type * as HttpClientRequest from "effect/http/HttpClientRequest"
 
 /**
- * A `RequestInit` replaces the one of the client's layer, which may name a proxy or an authority. Only fetch gets to see that
- * one, so a stand-in for fetch reads it first. Other clients never call the stand-in, and send the request at once.
+ * Providing a `RequestInit` would replace that of the HTTP client's layer, which may set a proxy or a certificate
+ * authority. Only fetch sees the layer's value, so a stub fetch captures it first. Other HTTP clients never call the
+ * stub, and send the request at once.
  */
 export const executeWithoutRedirects = Effect.fnUntraced(function*(
   http: HttpClient.HttpClient,

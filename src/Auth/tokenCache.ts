@@ -1,6 +1,6 @@
 /**
- * One OAuth 2 token for all connections. Connections that need a new token at the same time share one request. A token is
- * renewed before it ends, and serves on while the issuer is silent or fails.
+ * One OAuth 2 token for all connections. Connections that need a new token at the same time share one request. A token
+ * is renewed before it expires, and stays in use while the issuer fails or doesn't respond.
  */
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
@@ -10,7 +10,7 @@ import type { IssuedToken } from "./issuer.ts"
 
 type Token = IssuedToken["token"]
 
-/** A token is renewed so long before its end, or a tenth of its life if that is more. */
+/** A token is renewed this long before it expires, or a tenth of its lifetime before if that is longer. */
 const earlyMillis = 10_000
 /** How long a renewal may hold up a connection that could use the old token. */
 const patienceMillis = 1000
@@ -57,7 +57,8 @@ export const makeTokenCache = (fetchToken: Effect.Effect<IssuedToken, PulsarErro
       Effect.andThen(Effect.sleep(Math.max(0, joined.since + patienceMillis - now)), livingTokenOr(Effect.never))
     ).pipe(Effect.onInterrupt(() =>
       Effect.sync(() => {
-        // The last connection has given up. The next one must not join a request that hangs.
+        // When the last waiting connection gives up, the request is dropped. The next connection must not join one that
+        // hangs.
         if (--joined.waiters > 0) return
         if (renewal === joined) renewal = undefined
         joined.fiber.interruptUnsafe()

@@ -64,7 +64,7 @@ const readerOf = perSchema((schema): (bytes: Uint8Array, budget: Budget) => unkn
       return (bytes) => decoder.decode(bytes)
     }
     default:
-      // The definition of PROTOBUF has no field numbers.
+      // Return the raw bytes: a PROTOBUF schema has no field numbers to decode them by.
       return (bytes) => bytes
   }
 })

@@ -1,15 +1,17 @@
 /**
- * The Avro definition of an Effect Schema: what the Java client registers for a class with the same fields, so
- * that the broker takes both for one shape.
+ * The Avro definition of an Effect Schema: what the Java client registers for a class with the same fields, so that the
+ * broker treats both as the same schema.
  *
- * The rules are Java's. A field that is an object there (text, list, map, record) may be null there, and is a union with
- * `null`; a number or a boolean is a primitive type, and a union only when the schema says that it may be absent or null.
- * A whole number is a `long`, any other a `double`. Where a Java class is different (`int`, `Double`, an enum), the field
- * is annotated: `Schema.Int.annotate({ avro: "int" })`.
+ * The rules are Java's. A field that is an object there (text, list, map, record) may be null there, and is a union
+ * with `null`; a number or a boolean is a primitive type, and a union only when the schema says that it may be absent
+ * or null. A whole number is a `long`, any other a `double`. Where a Java class is different (`int`, `Double`, an
+ * enum), the field is annotated: `Schema.Int.annotate({ avro: "int" })`.
  *
- * Avro lets nobody define a name twice: a record or an enum is defined where it first occurs, and named from then on.
+ * Avro forbids defining a name twice: a record or an enum is defined where it first occurs, and referred to by name
+ * afterwards.
  *
- * Pure. Tuples and unknown values have no definition. JSON has none for a union either: it doesn't say which member it is.
+ * Pure. Tuples and unknown values have no definition. JSON has none for a union either: it doesn't say which member it
+ * is.
  */
 import * as Schema from "effect/Schema"
 import * as SchemaAST from "effect/SchemaAST"
@@ -26,7 +28,7 @@ interface Options {
   readonly jsr310?: boolean | undefined
   readonly alwaysAllowNull?: boolean | undefined
   readonly javaForms?: boolean | undefined
-  /** Is told of an annotation that the definition ignores. */
+  /** Called for each annotation that the definition ignores. */
   readonly onIgnored?: ((path: string) => void) | undefined
 }
 
@@ -37,7 +39,7 @@ export const toAvroName = (identifier: string): string =>
 
 const javaDecimal: Avro = { type: "string", "java-class": "java.math.BigDecimal" }
 
-/** The schemas to write instead of classes that have no plain form in Avro. */
+/** The schemas to suggest in place of classes that have no plain form in Avro. */
 const encodedForms: Readonly<Record<string, string>> = {
   Duration: "DurationFromMillis",
   Redacted: "RedactedFromValue",
@@ -51,12 +53,15 @@ const encodedForms: Readonly<Record<string, string>> = {
 
 const avroName = /^[A-Za-z_][A-Za-z0-9_]*$/
 
-/** Also finds an annotation that Effect hides behind a later check. */
+/** Finds the `avro` annotation, even where a later check hides it. */
 export const anyAnnotationOf = (ast: SchemaAST.AST): Avro | undefined =>
   [onTheWire(ast), ast].flatMap((node) => [node, ...node.checks ?? []])
     .findLast(({ annotations }) => annotations?.avro !== undefined)?.annotations?.avro as Avro | undefined
 
-/** JSON ignores a hidden annotation: topics have the definitions that were made without it. */
+/**
+ * The `avro` annotation in effect. JSON ignores one hidden by a later check, because existing topics have definitions
+ * that were derived without it.
+ */
 const annotationOf = (ast: SchemaAST.AST, format: Format, { javaForms }: Options): Avro | undefined =>
   format === "JSON" && javaForms !== true
     ? SchemaAST.resolveAt<Avro>("avro")(ast) ?? SchemaAST.resolveAt<Avro>("avro")(onTheWire(ast))
@@ -72,19 +77,22 @@ const isNullable = (type: Avro): boolean => Array.isArray(type) && type.includes
 const orNull = (type: Avro): Avro =>
   type === "null" || isNullable(type) ? type : ["null", ...(Array.isArray(type) ? type : [type])]
 
-/** In the order of their names, as Java's are. */
+/** Sorts fields by name, as Java does. */
 const byName = (a: { readonly name: PropertyKey }, b: { readonly name: PropertyKey }): number =>
   String(a.name) < String(b.name) ? -1 : 1
 
 const primitives = new Set(["boolean", "int", "long", "float", "double"])
 
 class Walk {
-  /** The suspended schemas since the last record. Only a record has a name by which it can hold itself. */
+  /** The suspended schemas entered since the last record. Avro allows recursion only through a named record. */
   private suspended = new Set<SchemaAST.AST>()
   private readonly fieldNames: Array<string> = []
-  /** By their fields, which a struct shares with its optional self, and by the identifier that it goes by. */
+  /**
+   * The names given to records, keyed by their fields and then by identifier. A struct shares its fields with its
+   * optional variant.
+   */
   private readonly names = new Map<unknown, Map<string | undefined, string>>()
-  /** What was defined by hand, as JSON, by its full name. */
+  /** The JSON of each hand-written type, by its full name. */
   private readonly given = new Map<string, string>()
   private readonly taken = new Set<string>()
   private readonly format: Format
@@ -95,7 +103,7 @@ class Walk {
     this.options = options
   }
 
-  /** A type as an item or a value: never null unless the schema says so. */
+  /** The Avro type of a list item or map value. It is nullable only if the schema says so. */
   type(ast: SchemaAST.AST, path: string): Avro {
     const own = annotationOf(ast, this.format, this.options)
     if (own !== undefined) return this.once(own)
@@ -143,7 +151,7 @@ class Walk {
             ? "long"
             : this.declared(wire, path)
         }
-        // A Date, say: what its JSON is.
+        // Any other class, such as Date, gets the type of its JSON form.
         const json = onTheWire(Schema.toCodecJson(Schema.make(wire)).ast)
         return json._tag === "Declaration" ? none("a type of one's own") : this.type(json, path)
       }
@@ -180,7 +188,7 @@ class Walk {
     }
   }
 
-  /** What was given by hand, with the names in place of what is defined already. */
+  /** Copies a hand-written definition, and replaces types that are already defined with their names. */
   private once<A>(part: A): A
   private once(part: unknown): unknown {
     if (Array.isArray(part)) return part.map((member) => this.once(member))
@@ -269,7 +277,10 @@ const ofLiteral = (literal: unknown): Avro =>
     ? (Number.isSafeInteger(literal) ? "long" : "double")
     : none("a bigint")
 
-/** Throws a `Mismatch` where there is no definition. JSON has one for a struct or class only. */
+/**
+ * Derives the Avro definition, or throws a `Mismatch` if there is none. For JSON the schema must be a struct or a
+ * class.
+ */
 export const definitionOf = (ast: SchemaAST.AST, format: Format, options: Options): Avro => {
   const wire = onTheWire(ast)
   const walk = new Walk(format, options)

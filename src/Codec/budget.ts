@@ -10,17 +10,17 @@ import { itemsOf, literalsOf, type Member, membersOf, propertiesOf } from "./mem
 import { mismatch } from "./mismatch.ts"
 import { hasFields, ownField } from "./plainData.ts"
 
-/** About what V8 takes, in bytes. A slot is the place of a value in its list or object. */
+/** Approximate sizes in V8, in bytes. A slot is a value's reference in its list or object. */
 export const sizes = { slot: 8, number: 24, text: 24, list: 48, object: 64, entry: 64, date: 112, bytes: 208 } as const
 
 let heapLimit: number | undefined
 
 /**
- * Leaves room for other messages, for garbage, and for the error of the estimate. A large message of usual values may take
- * more, where the heap is large.
+ * The default memory limit. It leaves room for other messages, garbage and estimation error. In a large heap, a large
+ * message may take more.
  */
 const defaultLimit = (messageSize: number): number => {
-  // Bun's heap has no limit, and its statistics say one that grows with the use.
+  // Bun's heap has no limit, and the limit in its statistics grows with use.
   heapLimit ??= "bun" in process.versions
     ? 4e9
     : process.getBuiltinModule("node:v8").getHeapStatistics().heap_size_limit
@@ -38,7 +38,7 @@ export class Budget {
     this.limit = this.left = limit
   }
 
-  /** Whether a message is worth a pass that only measures. */
+  /** Whether to estimate a message's decoded size in a separate pass before decoding it. */
   static measures(bytes: Uint8Array, limit: number | undefined): boolean {
     return limit !== undefined || bytes.length >= smallMessage
   }
@@ -83,10 +83,13 @@ const memberFor = (value: unknown, members: ReadonlyArray<Member>): Member | und
 
 const keptForms = new Set(["null", "undefined", "string", "number", "boolean", "unknown", "Json"])
 
-/** The Avro reader has built these already. */
+/** The Avro reader has already built and charged the values of these classes. */
 const keptClasses = new Set(["Date", "DateTimeUtc", "BigDecimal", "Uint8Array"])
 
-/** Spends what an Effect Schema will build of an encoded value. Without a schema, each part counts as transformed. */
+/**
+ * Charges the budget for the objects that an Effect Schema will build from an encoded value. Without a schema, each
+ * part counts as transformed.
+ */
 export const spendOnDecoding = (budget: Budget, value: unknown, ast: SchemaAST.AST | undefined): void => {
   const member = ast && memberFor(value, membersOf(ast))
   const form = member?.form ?? "other"

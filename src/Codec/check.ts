@@ -119,7 +119,7 @@ const writing = <A>(given: Codec<A>, versions: ReadonlyArray<Version>, policy: P
   const { autoUpdate = true, compatibility = "FULL" } = policy
   const [latest] = versions
   const { codec, findings } = decideWriting(given, versions.map(({ schema }) => schema))
-  // Java misreads such a time, also where the producer only warns.
+  // Even a time-unit warning of the producer counts as an error here, because Java would misread the time.
   if (findings.length > 0) return [[latest, findings.map(({ message, path }) => errorAt(path, message))]]
   const own = codec.schemaInfo
   if (codec.autoProduce !== undefined) return []
@@ -155,7 +155,7 @@ const joined = (use: Finding["use"], found: ReadonlyArray<Found>): ReadonlyArray
   return [...byText.values()]
 }
 
-/** `versions` has the oldest first. */
+/** Checks a codec against a topic's schema versions. `versions` has the oldest first. */
 export const checkVersions = <A>(codec: Codec<A>, versions: ReadonlyArray<Version>, policy: Policy): Report => {
   const [read, write] = ([["read", reading], ["write", writing]] as const).map(([use, find]) =>
     joined(use, versions.length === 0 ? [[undefined, [noSchema]]] : find(codec, versions.toReversed(), policy))

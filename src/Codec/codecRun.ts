@@ -1,9 +1,9 @@
 /**
- * A codec as producers and consumers run it: whatever it does (answers at once, asks a service, fails, throws, dies) is a
- * value or a typed error.
+ * Runs a codec for producers and consumers. Every outcome, including a throw or a defect, becomes a value or a typed
+ * error.
  *
- * Services that a codec asks for are those of the fiber that sends or receives; what it doesn't have comes from where
- * the producer or consumer was made, so that a layer can bring a codec's services with it.
+ * A codec gets the services of the fiber that sends or receives. Missing services come from where the producer or
+ * consumer was created, so that a layer can provide them.
  */
 import * as Cause from "effect/Cause"
 import * as Context from "effect/Context"
@@ -28,7 +28,9 @@ const typed = <E>(cause: Cause.Cause<E>, died: (cause: unknown) => E): E => {
 const encodingDied = (cause: unknown) => new PulsarError.EncodeError({ message: "the codec died", cause })
 const decodingDied = (cause: unknown) => new PulsarError.DecodeError({ message: "the codec died", cause })
 
-/** What a codec does, with nothing but typed failures. An `Exit` when it answered at once. */
+/**
+ * Wraps a codec function so that it fails only with typed errors. The result is an `Exit` if the codec was synchronous.
+ */
 const settled = <I, A, E, E2, J = void>(
   run: (input: I, context: J) => Effect.Effect<A, E>,
   made: Services,
@@ -42,22 +44,22 @@ const settled = <I, A, E, E2, J = void>(
     } catch (defect) {
       return onCause(Cause.die(defect))
     }
-    // Run as an effect, anything else would end the fiber on the spot.
+    // Running a value that is not an Effect would kill the fiber.
     if (!isEffect(effect)) return onCause(Cause.die(new TypeError("the codec returned no Effect")))
     const exit = immediateExit(effect)
-    // A fiber that is interrupted doesn't come to the handler; a codec that ends with an interruption does.
+    // The handler sees a codec that ends with an interruption, but doesn't run when this fiber is interrupted.
     if (exit === undefined) return Effect.catchCause(around(effect, made), onCause)
     return exit._tag === "Success" ? exit as Exit.Exit<A, never> : onCause(exit.cause)
   }
 }
 
-/** Encodes; `kept` collects what it gave, one for each value. */
+/** Makes the function that encodes a value. If `kept` is given, each encoded payload is appended to it. */
 export const encoder = <A>(
   codec: Codec<A>,
   made: Services,
   fail: (reason: PulsarError.EncodeError) => PulsarError.PulsarError
 ) => {
-  // `onUnsent` is shown the bytes.
+  // A codec with `onUnsent` sees the bytes again, so they must not come from the pool.
   const pooled = codec.onUnsent === undefined ? pooledFormOf(codec.encode) : undefined
   const encode = settled(
     pooled ?? ((value: A) => codec.encode(value)),
@@ -76,7 +78,10 @@ export const encoder = <A>(
     kept === undefined ? encode(value) : encodeAndKeep(value, kept)
 }
 
-/** The message key of a value, for a codec that sets one. The key chooses the partition, so nothing waits for it. */
+/**
+ * The message key of a value, for a codec that sets one. The key chooses the partition, so it must be computed
+ * synchronously.
+ */
 export const keyEncoder = <A>({ encodeKey }: Codec<A>, made: Services) => {
   if (encodeKey === undefined) return undefined
   const encode = settled((value: A) => encodeKey(value), made, (cause) => typed(cause, encodingDied))
@@ -91,7 +96,9 @@ export const keyEncoder = <A>({ encodeKey }: Codec<A>, made: Services) => {
   }
 }
 
-/** What is sent for a value that comes as a stream. Of a whole message `kept` has the bytes. */
+/**
+ * Applies the codec's `encodeStream` to a streamed value. If that returns a whole payload, it is appended to `kept`.
+ */
 export const streamEncoder = <A>(
   { encodeStream }: Codec<A>,
   made: Services,
@@ -117,7 +124,10 @@ export const decoder = <A>(codec: Pick<Codec<A>, "decode">, made: Services) =>
     (cause) => typed(cause, decodingDied)
   )
 
-/** Whether a send has failed before anything went out. Of many messages, those before the refused one may have. */
+/**
+ * Whether a send failed before anything was written. In a call with several messages, the earlier ones may have been
+ * sent.
+ */
 const isRefused = ({ reason }: PulsarError.PulsarError, count: number): boolean => {
   switch (reason._tag) {
     case "EncodeError":
@@ -131,7 +141,7 @@ const isRefused = ({ reason }: PulsarError.PulsarError, count: number): boolean 
   }
 }
 
-/** Runs a send; a codec that wants to know hears when what it encoded was perhaps not sent. */
+/** Runs a send, and calls the codec's `onUnsent` for payloads that may not have been sent. */
 export const watcher = <A>(codec: Codec<A>, made: Services) => {
   const { onUnsent } = codec
   return <B, E, R>(

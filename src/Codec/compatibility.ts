@@ -1,6 +1,4 @@
-/**
- * Why a codec's schema doesn't fit a topic's, field by field. A broker only says that it doesn't.
- */
+/** Explains field by field why a codec's schema is incompatible with a topic's. The broker only reports that it is. */
 import { advice } from "../internal/advice.ts"
 import type { Schema } from "../Protocol/PulsarApiGenerated.js"
 import { type Meeting, obstaclesOf } from "./avro/resolution.ts"
@@ -60,7 +58,10 @@ export const listOf = (findings: ReadonlyArray<Finding>): string =>
 
 const isText = ({ type }: SchemaInfo): boolean => type === "STRING" || type === "JSON"
 
-/** Java reads binary bytes without a version by its own schema, and gets wrong values. So no such producer is told to drop it. */
+/**
+ * The advice for an incompatible schema. A producer of a binary format is never advised to drop its schema: Java would
+ * decode its unversioned messages with the wrong one.
+ */
 const adviceFor = (stored: SchemaInfo, own: SchemaInfo, isProducer: boolean): string => {
   if (own.register === false) return "change the codec to a version that the topic has"
   if (own.type === stored.type && ["AVRO", "JSON", "KEY_VALUE"].includes(own.type)) {
@@ -84,7 +85,7 @@ const judgeFor = (isProducer: boolean) => ({
     } catch {
       return undefined
     }
-    // The broker's text has both definitions in full.
+    // The broker's error text contains both definitions in full, so it is shortened.
     const said = refusal.replace(/; change the codec$/, "")
     const reason = differences.length > 0 && own.type === stored.type
       ? `the schema doesn't fit the topic's: ${listOf(differences)}`

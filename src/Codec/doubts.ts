@@ -1,13 +1,13 @@
 /**
- * What a codec does about a schema or a value that is probably a mistake, and yet right in some programs.
+ * Handles a "doubt": a schema or value that is probably a mistake, but is correct in some programs.
  *
- * A strict codec fails. Any other goes on, and logs each doubt once. Codecs are made outside any Effect, so a warning waits
- * for the next result of `encode` or `decode`.
+ * A strict codec fails. Any other continues, and logs each doubt once. Codecs are created outside any Effect, so a
+ * warning is logged with the next result of `encode` or `decode`.
  */
 import * as Effect from "effect/Effect"
 import { Mismatch } from "./mismatch.ts"
 
-/** A doubt may name a key of a value, and keys have no end. */
+/** The most warnings per codec. A warning may name a key of a value, and there can be any number of keys. */
 const maxWarnings = 100
 
 export class Doubts {
@@ -21,7 +21,7 @@ export class Doubts {
     this.isStrict = isStrict
   }
 
-  /** The path is for the warning. A `Mismatch` gets its path on the way up. */
+  /** Reports a doubt. `path` is only for the warning: a thrown `Mismatch` collects its path as it propagates. */
   raise(path: string, problem: string): void {
     if (this.isStrict) throw new Mismatch(problem)
     this.warn(`${path === "" ? "" : `${path}: `}${problem} (the option strict makes this an error)`)
@@ -33,7 +33,7 @@ export class Doubts {
     this.pending.push(`${this.codec}: ${text}`)
   }
 
-  /** The result of a call, after the warnings that are due. */
+  /** Logs the pending warnings, and then returns the result. */
   logBefore<A, E>(result: Effect.Effect<A, E>): Effect.Effect<A, E> {
     if (this.pending.length === 0) return result
     const warnings = this.pending

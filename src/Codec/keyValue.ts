@@ -1,8 +1,8 @@
 /**
  * Pairs of a key and a value, with the schema and the bytes of Java's `Schema.KeyValue`.
  *
- * A broker takes both encodings for the same schema. So each message's form decides how it is read, and the stored
- * property only where both forms fit.
+ * A broker treats the inline and the separated encoding as the same schema. So each message's form decides how it is
+ * read. The schema's encoding property decides only when both forms fit.
  */
 import * as Effect from "effect/Effect"
 import { Buffer } from "node:buffer"
@@ -49,7 +49,7 @@ const joinParts = (key: Uint8Array | null, value: Uint8Array | null): Uint8Array
   return asPlain(bytes)
 }
 
-/** Undefined unless the two lengths add up exactly. */
+/** Splits an inline pair into key and value. Undefined unless their two lengths match the payload exactly. */
 export const splitParts = (bytes: Uint8Array): Parts | undefined => {
   if (bytes.length < 8) return undefined
   const buffer = asBuffer(bytes)
@@ -70,7 +70,7 @@ const propertiesOf = (part: keyof Parts, schema: SchemaInfo | undefined) => ({
   [`${part}.schema.properties`]: JSON.stringify(schema?.properties ?? {})
 })
 
-/** The schemas of a pair's parts; undefined for bytes. */
+/** The schemas of a pair's key and value. A part that is plain bytes has none. */
 export const splitSchema = perSchema(({ data, properties, type }) => {
   if (type !== "KEY_VALUE") mismatch(`its writer's schema is ${type}`)
   const parts = splitParts(data) ?? mismatch("the lengths in its writer's schema don't add up")
@@ -135,7 +135,7 @@ export const pairDecoder = <K, V>(decodeKey: Decode<K>, decodeValue: Decode<V>, 
         : saysSeparated(schema)
         ? separated
         : inline
-      // The stored encoding is that of the first producer, and not always the writer's.
+      // The schema records the encoding of the topic's first producer. This message's producer may have used the other.
       const decoded = decodeParts(first, context)
       return first === own ? decoded : Effect.catchEager(decoded, () => decodeParts(own, context))
     })
@@ -243,7 +243,7 @@ export const makeKeyValue = <K, V>(
   }
   return withRules<MakeOptions<KeyValue<K, V>>>({
     contentType: "application/octet-stream",
-    // A part that reads any schema must not be registered as bytes.
+    // A key or value codec that reads any schema must not be registered as bytes.
     schemaInfo: codecs.some((codec) => codec.needsSchema && codec.schemaInfo === undefined) ? undefined : schemaInfo,
     needsSchema: codecs.some((codec) => codec.needsSchema),
     hasOwnTimeout: value.hasOwnTimeout,

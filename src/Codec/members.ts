@@ -7,7 +7,7 @@ import { copy } from "./schemaNodes.ts"
 
 /** One alternative of a schema. */
 export interface Member {
-  /** As the user wrote it, with its encodings. */
+  /** The member as the user wrote it, with its encodings. */
   readonly node: SchemaAST.AST
   readonly wire: SchemaAST.AST
   /** The kind of its encoded values: `string`, `number`, `struct`, `Date` and so on. */
@@ -25,7 +25,7 @@ export interface Property {
   readonly ast: SchemaAST.AST
   /** Whether the encoded key may be absent. */
   readonly isOptional: boolean
-  /** The property's only value. */
+  /** The property's value, if its schema is a single literal. */
   readonly literal: SchemaAST.LiteralValue | undefined
 }
 
@@ -41,7 +41,7 @@ export const declaredAs = (ast: SchemaAST.Declaration): string | undefined =>
 const linksOf = (ast: SchemaAST.AST): ReadonlyArray<SchemaAST.Link> =>
   ast.encoding === undefined ? [] : [...ast.encoding, ...linksOf(ast.encoding.at(-1)!.to)]
 
-/** What a value is turned into by all of its encodings. */
+/** The schema's encoded side, after all of its encodings. */
 export const onTheWire = (ast: SchemaAST.AST): SchemaAST.AST => linksOf(ast).at(-1)?.to ?? ast
 
 const beforeTheWire = (ast: SchemaAST.AST): SchemaAST.AST => linksOf(ast).at(-2)?.to ?? ast
@@ -99,7 +99,7 @@ const partsOf = (ast: SchemaAST.AST): ReadonlyArray<unknown> => [
     : [formOf(ast)]
 ]
 
-/** A decoding default puts a bare copy of the encoded side in front of a schema. This is the schema behind the copy. */
+/** A decoding default puts a bare copy of the encoded side in front of a schema. Returns the original schema. */
 const behindDefault = (node: SchemaAST.AST): SchemaAST.AST | undefined => {
   const wire = node.encoding?.at(-1)!.to
   if (wire === undefined || wire.encoding !== undefined || !SchemaAST.isOptional(wire)) return undefined
@@ -170,7 +170,7 @@ export const literalsOf = memoize((member: Member): ReadonlyArray<Property> =>
   [...propertiesOf(member).values()].filter(({ isOptional, literal }) => literal !== undefined && !isOptional)
 )
 
-/** Whether a literal tells each of the members from each other one. */
+/** Whether every two union members differ in a literal field. */
 export const areTagged = (members: ReadonlyArray<Member>): boolean =>
   members.every((member, i) =>
     literalsOf(member).length > 0 &&
@@ -181,11 +181,11 @@ export const areTagged = (members: ReadonlyArray<Member>): boolean =>
     )
   )
 
-/** A struct's name for people. */
+/** A struct's name for error messages. */
 export const titleOf = (member: Member): string =>
   member.identifier ?? String(literalsOf(member)[0]?.literal ?? `{ ${[...propertiesOf(member).keys()].join(", ")} }`)
 
-/** The texts that a schema allows, if it allows only some. */
+/** The strings that a schema allows, if they are a fixed set. */
 export const symbolsOf = (ast: SchemaAST.AST): ReadonlyArray<unknown> | undefined => {
   const texts = membersOf(ast).filter(({ form }) => form === "string").map(({ wire }) =>
     wire._tag === "Literal" ? [wire.literal] : wire._tag === "Enum" ? wire.enums.map(([, value]) => value) : undefined

@@ -1,5 +1,5 @@
 /**
- * The failure of code that walks a value, its bytes or its definition, with the path to the place.
+ * The failure of code that walks a value, its bytes or its definition, with the path of the failing field.
  *
  * A walk throws a `Mismatch`. The functions here turn it into a typed error, so no `Mismatch` leaves a codec.
  */
@@ -11,7 +11,10 @@ import { DecodeError, EncodeError, invalidConfig } from "../PulsarError.ts"
 export const maxDepth = 1000
 const maxPathLength = 200
 
-/** Not an `Error`: a stack trace would cost more than the message that failed. */
+/**
+ * A failure at a path in a value or definition. It is not an `Error`, because a stack trace would cost more than
+ * decoding the message.
+ */
 export class Mismatch {
   readonly problem: string
   path = ""
@@ -38,13 +41,13 @@ export const inField = (name: string, thrown: unknown): unknown => {
 export const pathTo = (path: string, name: string): string =>
   path === "" ? name : path.length < maxPathLength ? `${path}.${name}` : path
 
-/** Effect's parsers recurse, and wrap what they catch. */
+/** Detects a stack overflow, also when one of Effect's recursive parsers has wrapped it. */
 export const isStackOverflow = (thrown: unknown): boolean =>
   thrown instanceof RangeError
     ? /call stack/i.test(thrown.message)
     : thrown instanceof Error && Cause.isCause(thrown.cause) && isStackOverflow(Cause.squash(thrown.cause))
 
-/** A failure in words, behind its path. */
+/** Describes a failure as text, prefixed with its path. */
 export const problemOf = (thrown: unknown): string =>
   thrown instanceof Mismatch
     ? `${thrown.path === "" ? "" : `${thrown.path}: `}${thrown.problem}`

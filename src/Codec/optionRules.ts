@@ -1,6 +1,4 @@
-/**
- * The rules of the codecs' options. A wrong value is a `Mismatch`, as a wrong schema is.
- */
+/** The rules of the codecs' options. An invalid option throws a `Mismatch`, as an invalid schema does. */
 import * as O from "../internal/options.ts"
 import type { AvroOptions } from "./avro/codec.ts"
 import type { JsonOptions } from "./json/codec.ts"

@@ -6,12 +6,12 @@ export type PlainObject = Record<string, unknown>
 export const isObject = (value: unknown): value is PlainObject =>
   typeof value === "object" && value !== null && !Array.isArray(value)
 
-/** Whether an object's content is its keys. */
+/** Whether a value is an object whose data is in its own keys. */
 export const hasFields = (value: unknown): value is PlainObject =>
   isObject(value) &&
   !(value instanceof Date || value instanceof Uint8Array || value instanceof Map || value instanceof Set)
 
-/** A field may be called `constructor`, which every object inherits. */
+/** Reads an own property only. A field may be named `constructor`, which every object inherits. */
 export const ownField = (record: PlainObject, name: string): unknown =>
   Object.hasOwn(record, name) ? record[name] : undefined
 

@@ -1,8 +1,8 @@
 /**
- * The `encode` of codecs whose bytes can come from a pool.
+ * Lets a codec's `encode` take its bytes from a buffer pool.
  *
- * An array with a buffer of its own costs about as much as the rest of a small send. A producer shows the bytes to nobody, so
- * it takes them from a pool. Everybody else gets an own buffer, which may be transferred or read whole.
+ * Allocating a buffer costs about as much as the rest of a small send. A producer never exposes the bytes, so it uses
+ * the pool. Other callers get a buffer of their own, which they may transfer or read whole.
  */
 import * as Effect from "effect/Effect"
 import { Buffer } from "node:buffer"
@@ -11,7 +11,7 @@ import type { EncodeError } from "../PulsarError.ts"
 type Encode<A> = (value: A) => Effect.Effect<Uint8Array | null, EncodeError>
 
 const encoder = new TextEncoder()
-/** By the function, because a copy of a codec may have another `encode`. */
+/** The pooled variant of each `encode`. The key is the function, because a copy of a codec may replace `encode`. */
 const pooled = new WeakMap<Encode<never>, Encode<never>>()
 
 const encodeBy = <A, B>(
@@ -35,5 +35,5 @@ export const makeBytesEncode = <A>(toBytes: (value: A) => Effect.Effect<Uint8Arr
     (bytes) => bytes
   )
 
-/** The same `encode` with bytes from the pool, if it was made here. */
+/** The variant of `encode` that uses the buffer pool, or undefined if it has none. */
 export const pooledFormOf = <A>(encode: Encode<A>): Encode<A> | undefined => pooled.get(encode) as Encode<A> | undefined

@@ -1,14 +1,14 @@
 /**
  * The bytes of Pulsar's primitive schemas, as the Java client writes them: fixed sizes, big endian.
  *
- * Pure. A value that doesn't fit is answered with a sentence, never thrown; the sizes are checked to the byte, because a
- * reader that guesses makes numbers out of nothing.
+ * Pure. A value that doesn't fit gives an error text, and nothing is thrown. Sizes must match exactly, because a
+ * lenient reader would invent numbers.
  *
- * Calendar values are ISO 8601 texts, which keep the nanoseconds that Java's types have and JavaScript's lack. A year is
- * four digits, or with a sign and more of them.
+ * Calendar values are ISO 8601 texts, which keep the nanoseconds that Java's types have and JavaScript's lack. A year
+ * has four digits, or a sign and more digits.
  */
 
-/** One primitive: its size in bytes, and how it is written and read. `write` gives a sentence when it can't. */
+/** One primitive type: its size in bytes, and how it is written and read. `write` returns an error text on failure. */
 export interface Primitive<A> {
   readonly size: number
   readonly write: (value: A, view: DataView) => string | undefined
@@ -159,7 +159,7 @@ const parseDate = (text: string): number | undefined => {
   const [year, month, day] = match.slice(1).map(Number)
   if (month < 1 || month > 12 || day < 1 || day > 31) return undefined
   const days = daysOf(year, month, day)
-  // The 30th of February would come back as another day.
+  // Reject a date such as 30 February, which converts back to a different day.
   return dateOf(days).day === day ? days : undefined
 }
 

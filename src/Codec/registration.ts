@@ -1,5 +1,5 @@
 /**
- * Two questions about a schema that is to be registered: whether it may go out, and whether a stored one means the same.
+ * Checks whether a schema is valid to register, and whether a stored schema is equivalent to it.
  *
  * Whether two different schemas are compatible is the broker's decision.
  */
@@ -10,7 +10,9 @@ import { splitParts, splitSchema } from "./keyValue.ts"
 import { rootShapeOf } from "./protobuf/nativeSchema.ts"
 import { fromWire, isSchemaType, perSchema, type SchemaInfo } from "./schemaInfo.ts"
 
-/** The fault of a schema that a broker would answer with silence or a closed connection, or store though nobody can use it. */
+/**
+ * Why a schema must not be registered: the broker would not respond, close the connection, or store an unusable schema.
+ */
 export const faultOf = perSchema((schema): string | undefined => {
   if (!isSchemaType(schema.type)) return `the codec's schema has the unknown type ${schema.type}`
   if (schema.type === "KEY_VALUE" && splitParts(schema.data) === undefined) {
@@ -74,7 +76,10 @@ export const headersOf = (schema: SchemaInfo | undefined): ReadonlyArray<string>
   }
 }
 
-/** Brokers don't compare properties. So they give a producer the version of an equal definition with another header. */
+/**
+ * Detects a stored schema that has another payload header. Brokers don't compare properties, so they give a producer
+ * the version of any equal definition.
+ */
 export const headerConflictOf = (own: SchemaInfo | undefined, stored: SchemaInfo | undefined): string | undefined => {
   const [written, skipped] = [headersOf(own), headersOf(stored)]
   return written.length !== skipped.length || written.every((size, i) => Number(size) === Number(skipped[i]))

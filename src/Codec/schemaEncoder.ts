@@ -18,7 +18,7 @@ const parseFields: SchemaAST.Declaration["run"] = ([fields]) => {
 
 const openDeclaration = (node: SchemaAST.Declaration): SchemaAST.AST => {
   const typeParameters = node.typeParameters.map(openClasses)
-  // An encoder gets the type parameters flipped, so the parser keeps these.
+  // An encoder is given flipped type parameters, so the parser captures the original ones.
   const run = isClass(node as SchemaAST.AST) ? () => parseFields(typeParameters) : node.run
   return copy(node, { typeParameters, run })
 }
@@ -30,7 +30,7 @@ const openClasses = oncePerNode((node): SchemaAST.AST => {
   return links === undefined ? opened : copy(opened, { encoding: links as unknown as SchemaAST.Encoding })
 })
 
-/** Makes the encoder. Only a value that the schema itself refuses takes the slower way. */
+/** Makes the encoder. The slower plain-object path runs only for a value that the schema itself rejects. */
 export const makeSchemaEncoder = <A, I>(schema: Schema.Codec<A, I>): Parse<I> => {
   const encode = makeParser<I>(SchemaAST.flip(schema.ast))
   let encodePlain: typeof encode | undefined

@@ -158,7 +158,7 @@ export const perSchema = <A>(make: (schema: SchemaInfo) => A): (schema: SchemaIn
   }
 }
 
-/** @internal A text that is equal for equal schemas, whatever their names. */
+/** @internal A key that is equal for equal schemas, whatever their names. */
 export const identityOf = perSchema(({ data, properties, type }) =>
   `${type} ${JSON.stringify(Object.entries(properties).sort())} ${asBuffer(data).toString("latin1")}`
 )

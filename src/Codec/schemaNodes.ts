@@ -3,13 +3,13 @@
  */
 import * as SchemaAST from "effect/SchemaAST"
 
-/** A node like another one. Nodes are immutable, and have no other way to be changed in part. */
+/** Copies a schema node with changes. Nodes are immutable, and Effect has no API for changing part of one. */
 export const copy = <A extends SchemaAST.AST>(node: A, changes: Partial<A>): A =>
   Object.assign(Object.create(Object.getPrototypeOf(node)), node, changes)
 
 type Change = (node: SchemaAST.AST) => SchemaAST.AST
 
-/** Gives one result for each node. Without that, a recursive schema would have no end. */
+/** Memoizes a change per node. Otherwise it would never end on a recursive schema. */
 export const oncePerNode = (change: Change): Change => {
   const known = new WeakMap<SchemaAST.AST, SchemaAST.AST>()
   return (node) => {

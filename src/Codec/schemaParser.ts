@@ -11,7 +11,7 @@ import type { Issue } from "effect/SchemaIssue"
 import * as SchemaParser from "effect/SchemaParser"
 import { copy, mapChildren, oncePerNode } from "./schemaNodes.ts"
 
-/** A failure is an issue. Making a `SchemaError` is slow, and needless where the codec has another way to try. */
+/** A parser that fails with an issue. Creating a `SchemaError` is slow, and wasted when the codec has a fallback. */
 export type Parse<A> = (input: unknown, options?: SchemaAST.ParseOptions) => Result.Result<A, Issue>
 
 /** Loading and compiling take some milliseconds, which a program with a few messages would not win back. */

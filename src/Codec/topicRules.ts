@@ -11,7 +11,7 @@ import { Mismatch, problemOf } from "./mismatch.ts"
 import type { Codec } from "./model.ts"
 import type { SchemaInfo } from "./schemaInfo.ts"
 
-/** A reason why a codec can't read or write, or not always. */
+/** A reason why a codec can't read or write some or all values. */
 export interface Finding {
   /** `"warning"`: only some values fail, such as a null that the definition allows and the schema doesn't. */
   readonly severity: "error" | "warning"
@@ -33,7 +33,7 @@ export const textOfFinding = ({ message, path }: Finding): string => path === ""
 
 /** A time that the codec writes in another unit than the topic's definition has. */
 export interface UnitConflict extends Finding {
-  /** Nobody chose the codec's unit, and the topic's holds the same values. */
+  /** The user didn't choose the codec's time unit, and the topic's unit holds the same values. */
   readonly isDefault: boolean
 }
 
@@ -43,16 +43,16 @@ export type Writing<A> = Pick<Codec<A>, "encode" | "encodeKey">
 /** A definition, and the parts that write by it. */
 export type Defined<A> = Writing<A> & Pick<Codec<A>, "schemaInfo">
 
-/** Each function throws a `Mismatch` for a schema that it can't use at all. */
+/** A codec's rules for a topic's schemas. Each function throws a `Mismatch` for a schema that it can't use at all. */
 export interface TopicRules<A> {
   /** The codec has no definition, and writes by the topic's. */
   readonly takesDefinition: boolean
   readonly isStrict: boolean
   readonly readFindings: (writer: SchemaInfo) => ReadonlyArray<Finding>
   readonly writeBy: (stored: SchemaInfo) => Writing<A>
-  /** Undefined for a codec without times. */
+  /** Finds the times whose unit differs from a stored schema's. Undefined for a codec without times. */
   readonly unitConflicts: ((stored: SchemaInfo) => ReadonlyArray<UnitConflict>) | undefined
-  /** The codec's own definition, with a stored one's units in the place of default units. */
+  /** The codec's own definition, with its default time units replaced by those of a stored schema. */
   readonly inUnitsOf?: ((stored: SchemaInfo) => Defined<A>) | undefined
 }
 

@@ -8,7 +8,7 @@ import { errorAt, type Finding, findingOf, rulesOf } from "./topicRules.ts"
 
 export interface Decision<A> {
   readonly codec: Codec<A>
-  /** With an error among them, the codec must not write. */
+  /** The problems found. If one of them is an error, the codec must not write. */
   readonly findings: ReadonlyArray<Finding>
 }
 
@@ -20,7 +20,7 @@ export const dependsOnTopic = <A>(codec: Codec<A>): boolean => {
 
 export const noSchema: Finding = errorAt("", "the topic has no schema yet; its owner has to register one first")
 
-/** `versions` has the newest first. */
+/** Chooses the definition that a producer writes with. `versions` has the newest first. */
 export const decideWriting = <A>(codec: Codec<A>, versions: ReadonlyArray<SchemaInfo>): Decision<A> => {
   const [rules, [latest]] = [rulesOf(codec), versions]
   if (rules === undefined || !dependsOnTopic(codec)) return { codec, findings: [] }
@@ -43,7 +43,7 @@ export const decideWriting = <A>(codec: Codec<A>, versions: ReadonlyArray<Schema
     try {
       return rules.unitConflicts!(stored)
     } catch {
-      // The broker judges a stored definition that can't be parsed here.
+      // If a stored definition can't be parsed here, leave the compatibility check to the broker.
       return []
     }
   }
@@ -51,7 +51,7 @@ export const decideWriting = <A>(codec: Codec<A>, versions: ReadonlyArray<Schema
   // The latest version may have a plain number where an earlier one names the unit.
   const model = versions.find((stored) => conflictsWith(stored).some(({ isDefault }) => isDefault)) ?? latest
   const conflicts = conflictsWith(model)
-  // A topic that has the codec's own version too has readers of both units.
+  // Don't adopt the topic's time units if it already has the codec's own version: it then has consumers of both units.
   const adapts = conflicts.some(({ isDefault }) => isDefault) && codec.schemaInfo!.register !== false &&
     !versions.some((stored) => meanTheSame(codec.schemaInfo!, stored))
   const { encode, encodeKey, schemaInfo } = adapts ? rules.inUnitsOf!(model) : codec

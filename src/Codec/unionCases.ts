@@ -50,7 +50,7 @@ export const marked = Marked.set
 const isSideOf = (side: SchemaAST.AST, whole: SchemaAST.AST): boolean =>
   side === SchemaAST.toEncoded(whole) || side === SchemaAST.toType(whole)
 
-/** The places of the members that a mark names. */
+/** The indexes of the union members that a mark names. */
 export const placesOf = (mark: Mark | undefined, members: ReadonlyArray<Member | undefined>): Array<number> => {
   if (typeof mark !== "object") return []
   const exact = members.findIndex((member) => member?.node === mark)
@@ -90,7 +90,7 @@ const makeChoice = (union: SchemaAST.Union, format: "AVRO" | "JSON", doubts: Dou
     return {
       members,
       keys: isStruct ? new Set(keys.flat()) : undefined,
-      // In JSON a Record behind a struct is a fallback. In Avro it is another branch.
+      // In JSON a Record after a struct is a fallback. In Avro it is a separate branch.
       isMap: format === "AVRO" && members.some(({ form }) => form === "Record"),
       isClass: members.some((member) => member.isClass)
     }
@@ -105,7 +105,7 @@ const makeChoice = (union: SchemaAST.Union, format: "AVRO" | "JSON", doubts: Dou
     return [...new Set((byClass.length > 0 ? byClass : placesOf(markOf(input), members)).map((i) => owners[i]))]
   }
 
-  /** Whether a member would drop a part of the input that another one keeps. */
+  /** Whether a union member would drop a part of the input that another member keeps. */
   const drops = (i: number, input: unknown): boolean => {
     const { keys, members } = cases[i]
     if (keys === undefined) return !isKeyedValue(input) && members.some(({ form }) => form === "Record")
@@ -113,7 +113,7 @@ const makeChoice = (union: SchemaAST.Union, format: "AVRO" | "JSON", doubts: Dou
       Object.keys(input).some((key) => !keys.has(key) && cases.some((it) => it.isMap || it.keys?.has(key)))
   }
 
-  /** Whether the choice between two members shows in the result. */
+  /** Whether two union members would give different results. */
   const differ = (i: number, j: number): boolean =>
     [i, j].every((k) => cases[k].keys !== undefined || cases[k].isMap) &&
     (isDecoding ? cases[i].isClass || cases[j].isClass : format === "AVRO")

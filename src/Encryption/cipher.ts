@@ -1,9 +1,9 @@
 /**
- * The payload of one entry, sealed and opened: AES-256-GCM under a data key, with a random IV of 12 bytes for each entry
- * and the tag of 16 bytes behind the ciphertext.
+ * Encrypts and decrypts the payload of one entry: AES-256-GCM under a data key, with a random 12-byte IV per entry and
+ * the 16-byte tag after the ciphertext.
  *
- * Pure but for the random bytes. It knows no recipients, no metadata and no message: what is sealed is one entry's
- * payload as it would have travelled, compressed, batched and cut.
+ * Pure except for the random bytes. The input is the payload after batching, compression and chunking. This file knows
+ * nothing of recipients, metadata or messages.
  */
 import * as Result from "effect/Result"
 import { createCipheriv, createDecipheriv, createSecretKey, type KeyObject, randomBytes } from "node:crypto"
@@ -13,10 +13,7 @@ export const dataKeySize = 32
 export const ivSize = 12
 export const tagSize = 16
 
-/**
- * The entries that may be sealed under one data key: with random IVs, more would make it likely that two have the same
- * one (NIST SP 800-38D).
- */
+/** The most entries to encrypt under one data key. With more, two random IVs might collide (NIST SP 800-38D). */
 export const maxEntries = 2 ** 32
 
 const algorithm = "aes-256-gcm"
@@ -29,7 +26,7 @@ export const toKey = (bytes: Uint8Array): KeyObject => createSecretKey(bytes)
 
 export interface Sealed {
   readonly iv: Uint8Array
-  /** 16 bytes longer than what was sealed. */
+  /** The ciphertext and its tag: 16 bytes longer than the plaintext. */
   readonly payload: Uint8Array
 }
 
@@ -41,14 +38,14 @@ export const seal = (key: KeyObject, plain: Uint8Array): Sealed => {
   return { iv, payload: Buffer.concat([body, cipher.getAuthTag()], body.length + tagSize) }
 }
 
-/** The bytes that were sealed; or, as a sentence, that this key or these bytes are not those of the sender. */
+/** Decrypts a payload. Fails with an explanation if the key is wrong or the bytes were changed. */
 export const open = (key: KeyObject, iv: Uint8Array, payload: Uint8Array): Result.Result<Uint8Array, string> => {
   if (iv.length !== ivSize) return Result.fail(`its IV has ${iv.length} bytes, not ${ivSize}`)
   const end = payload.length - tagSize
   if (end < 0) return Result.fail(`its payload of ${payload.length} bytes is shorter than its tag`)
   const decipher = createDecipheriv(algorithm, key, iv, { authTagLength: tagSize })
   decipher.setAuthTag(payload.subarray(end))
-  // Not one byte of it leaves here before the tag is known to be right.
+  // No plaintext is returned before the authentication tag has been verified.
   const plain = decipher.update(payload.subarray(0, end))
   try {
     decipher.final()

@@ -1,9 +1,9 @@
 /**
- * Data keys and key sources: a fresh data key encrypted for every recipient, and the data key of a message found with
- * whichever private key can be had.
+ * Creates a data key and encrypts it for every recipient, and recovers a message's data key with any available private
+ * key.
  *
- * A key source is somebody else's code: what it fails with, dies of or never gives is an `EncryptionError` that names the
- * key. It keeps nothing; how long a data key lives and who remembers it is the producer's and the consumer's business.
+ * A key source is user code. Its failures, defects and timeouts become an `EncryptionError` that names the key. Nothing
+ * is cached here: producers and consumers decide how long they keep a data key.
  */
 import * as Cause from "effect/Cause"
 import type * as Duration from "effect/Duration"
@@ -18,19 +18,19 @@ import { EncryptionError } from "../PulsarError.ts"
 import * as Cipher from "./cipher.ts"
 import * as KeyWrap from "./keyWrap.ts"
 
-/** A data key that entries are sealed with. */
+/** A data key that encrypts entries. */
 export interface DataKey {
   readonly key: KeyObject
-  /** What travels with every entry: the data key, encrypted for each recipient. */
+  /** The data key, encrypted for each recipient. Every entry carries this list in its metadata. */
   readonly recipients: ReadonlyArray<EncryptionKeysInput>
-  /** What an entry is larger by: recipients, IV and tag, in bytes. */
+  /** The bytes that encryption adds to an entry: recipients, IV and tag. */
   readonly overhead: number
 }
 
-/** A key's name in a message, of which the first characters are enough. */
+/** Quotes a key name for an error message, and truncates a long one. */
 const shown = (name: string): string => JSON.stringify(name.length > 100 ? `${name.slice(0, 100)}...` : name)
 
-/** A key from its source, whatever the source does. */
+/** Requests a key from the key source. Any misbehaviour of the source becomes an `EncryptionError`. */
 const ask = <A>(
   kind: "private" | "public",
   keyName: string,
@@ -70,7 +70,7 @@ const unfit = (kind: "private" | "public", keyName: string, message: string): En
     keyName
   })
 
-/** A fresh data key for these recipients: all of them, or none. */
+/** Creates a data key and encrypts it for each recipient. Fails if any recipient's public key is unusable. */
 export const make = (
   keyNames: ReadonlyArray<string>,
   keys: PublicKeys,
@@ -81,7 +81,7 @@ export const make = (
       const bytes = Cipher.randomDataKey()
       const recipients = yield* Effect.forEach(keyNames, (keyName) =>
         Effect.gen(function*() {
-          // What it gives is looked at in there, too: it may be anything.
+          // The key source may return anything, so its result is read inside `ask`, which catches defects.
           const { metadata, pem } = yield* ask(
             "public",
             keyName,
@@ -115,10 +115,10 @@ const overheadOf = (recipients: ReadonlyArray<EncryptionKeysInput>): number =>
     encryptionParam: new Uint8Array(Cipher.ivSize)
   }).length + Cipher.tagSize
 
-/** Recipients of one message that are tried: whoever sends it may name any number. */
+/** The most recipients to try for one message, because a sender can list any number. */
 export const maxTried = 100
 
-/** The data key that was encrypted for all of these, with the first private key that can be had and fits. */
+/** Decrypts a message's data key with the first recipient's private key that is available and fits. */
 export const recover = (
   wrapped: ReadonlyArray<EncryptedKey>,
   keys: PrivateKeys,
@@ -144,7 +144,7 @@ export const recover = (
 const all = (failed: ReadonlyArray<EncryptionError>): EncryptionError =>
   failed.length === 1 ? failed[0] : new EncryptionError({
     message: failed.map(({ message }) => message).join("; "),
-    // Asking again can help as long as a source failed.
+    // A retry can help if any key source failed.
     kind: failed.some(({ kind }) => kind === "source") ? "source" : "key",
     cause: failed[0]
   })

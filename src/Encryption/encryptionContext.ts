@@ -1,6 +1,6 @@
 /**
- * What is known of entries that came encrypted: kept beside their metadata, of which a decrypted entry's says nothing of
- * encryption any more. So whatever handles entries behind the decryption sees one that was never encrypted.
+ * Records how an entry was encrypted, in a map beside its metadata. Decryption removes the encryption fields from the
+ * metadata, so later stages treat the entry as if it had never been encrypted.
  */
 import type { KeyObject } from "node:crypto"
 import type { EncryptedKey, EncryptedPart, EncryptionContext } from "../Encryption.ts"
@@ -18,7 +18,7 @@ interface Known {
 const known = new WeakMap<MessageMetadata, Known>()
 const nothing = new Uint8Array(0)
 
-/** A data key that was found, and its recipients as the first entry told them. */
+/** A decrypted data key, and its recipients as listed in the first entry that used it. */
 export interface Found {
   readonly dataKey: KeyObject
   readonly keys: ReadonlyArray<EncryptedKey>
@@ -32,21 +32,21 @@ export const keysOf = (keys: ReadonlyArray<EncryptionKeys>): ReadonlyArray<Encry
     metadata: fromPairs(metadata)
   }))
 
-/** The entry is decrypted. Its metadata forgets the encryption. */
+/** Marks an entry as decrypted, and removes the encryption fields from its metadata. */
 export const markOpened = (metadata: MessageMetadata, keys: ReadonlyArray<EncryptedKey>, size: number): void => {
   known.set(metadata, { part: { keys, iv: metadata.encryptionParam, size }, isEncrypted: false, error: undefined })
   Object.assign(metadata, { encryptionKeys: [] })
   delete (metadata as { encryptionParam?: Uint8Array }).encryptionParam
 }
 
-/** The entry stays encrypted; `error` says why it could not be decrypted. */
+/** Marks an entry as still encrypted. `error` says why it could not be decrypted. */
 export const markSealed = (metadata: MessageMetadata, size: number, error: EncryptionError | undefined): void => {
   const { encryptionKeys, encryptionParam } = metadata
   const part = { keys: keysOf(encryptionKeys), iv: encryptionParam.length === 0 ? nothing : encryptionParam, size }
   known.set(metadata, { part, isEncrypted: true, error })
 }
 
-/** How a message of these entries was encrypted. Undefined when it wasn't. */
+/** The encryption context of the message in these entries. Undefined if it was not encrypted. */
 export const contextOf = (
   metadata: ReadonlyArray<MessageMetadata>,
   batchSize: number

@@ -1,12 +1,12 @@
 /**
- * A data key, encrypted for one recipient and decrypted by him, as the Java client does it: RSA keys with OAEP (SHA-1,
- * MGF1), EC keys with ECIES.
+ * Encrypts and decrypts a data key for one recipient, as the Java client does: RSA keys with OAEP (SHA-1, MGF1), EC
+ * keys with ECIES.
  *
- * ECIES is put together here from the parts that Node.js has, in the form of the library that the Java client uses: an
- * ephemeral key, ECDH, KDF2 with SHA-1, the data key XORed with the derived bytes, and HMAC-SHA-1 behind it. On the wire:
- * the ephemeral point uncompressed, the ciphertext, the MAC.
+ * ECIES is built from Node.js primitives, to match the library that the Java client uses: an ephemeral key, ECDH, KDF2
+ * with SHA-1, the data key XORed with the derived bytes, then HMAC-SHA-1. The wire format is the uncompressed ephemeral
+ * point, the ciphertext and the MAC.
  *
- * Pure but for the ephemeral key. It reads no file, and no failure holds a byte of a key.
+ * Pure except for the ephemeral key. It reads no file, and no failure contains key material.
  */
 import * as Result from "effect/Result"
 import {
@@ -25,7 +25,7 @@ import {
 import { cleanPem } from "../internal/credentialText.ts"
 import { dataKeySize } from "./cipher.ts"
 
-/** The EC curves by the names of OpenSSL, with the names of JWK. */
+/** Maps OpenSSL's names of EC curves to their JWK names. */
 const curves: Readonly<Record<string, string>> = {
   prime256v1: "P-256",
   secp384r1: "P-384",
@@ -33,15 +33,15 @@ const curves: Readonly<Record<string, string>> = {
   secp256k1: "secp256k1"
 }
 
-/** What is derived for the MAC, in bytes, and what the MAC has. */
+/** The sizes of the derived MAC key and of the MAC, in bytes. */
 const macKeySize = 16
 const macSize = 20
-/** The MAC also covers the length of a parameter that nobody gives. */
+/** The MAC also covers the length of the ECIES encoding parameter, which is always empty. */
 const noParameter = new Uint8Array(8)
 
 const oaep = { padding: constants.RSA_PKCS1_OAEP_PADDING, oaepHash: "sha1" }
 
-/** Whether data keys can be encrypted with a key like this, or why not. */
+/** Checks that a key's type can encrypt data keys. The failure says why it can't. */
 const check = (key: KeyObject): Result.Result<KeyObject, string> => {
   const { asymmetricKeyDetails, asymmetricKeyType } = key
   if (asymmetricKeyType === "rsa") return Result.succeed(key)
@@ -70,7 +70,7 @@ export const privateKey = (pem: string): Result.Result<KeyObject, string> => {
   }
 }
 
-/** The data key, for the owner of this public key. */
+/** Encrypts the data key with a recipient's public key. */
 export const wrap = (key: KeyObject, dataKey: Uint8Array): Result.Result<Uint8Array, string> => {
   try {
     return Result.succeed(
@@ -81,7 +81,7 @@ export const wrap = (key: KeyObject, dataKey: Uint8Array): Result.Result<Uint8Ar
   }
 }
 
-/** The data key that was encrypted for the owner of this private key; or, as a sentence, that it was not. */
+/** Decrypts the data key with a recipient's private key. Fails with an explanation if the key doesn't fit. */
 export const unwrap = (key: KeyObject, wrapped: Uint8Array): Result.Result<Uint8Array, string> => {
   let dataKey: Uint8Array | undefined
   try {

@@ -84,7 +84,7 @@ const size = (bytes) => {
 }
 const bad = (text) => element("span", { class: "bad" }, text)
 
-/** A full bar with gaps. A gap is a range with both ends included. */
+/** Draws a filled bar with gaps. A gap is a range that includes both ends. */
 const bar = (label, value, total, gaps) => {
   const aria = { role: "progressbar", "aria-label": label, "aria-valuenow": value, "aria-valuemax": total }
   return element("div", { class: "bar", ...aria }, ...gaps.slice(0, 200).map(([first, last]) => {
@@ -136,7 +136,10 @@ const trendLine = (values) => {
   return line
 }
 
-/** A number with the line of its last values. valueOf gets the row, and the row of the last update with its age. */
+/**
+ * A column that shows a number and a sparkline of its recent values. valueOf gets the row, and the previous update's
+ * row with its age.
+ */
 const trend = (label, valueOf) => {
   let known = new Map()
   return {
@@ -186,7 +189,7 @@ const sections = [{
 }, {
   title: "Producers on the broker",
   needsTopics: true,
-  // A broker gives each partition of an unnamed producer a name with another number.
+  // The broker generates a different name for each partition of an unnamed producer.
   rows: (data) => fold(ofTopics("producers")(data), (row) => [row.address, row.name?.replace(/-\d+-\d+$/, "")], ["rate"]),
   columns: [
     topic, text("Name", ({ name, parts }) => parts.every((part) => part.name === name) ? name : name + ", …"),

@@ -1,9 +1,9 @@
 /**
- * An immutable set of entries, kept as sorted runs of neighbours.
+ * An immutable set of entry ids, stored as sorted runs of consecutive ids.
  *
- * The chunks of a message are written back to back, so a set of thousands of entries is mostly one run: what the
- * reducer remembers of a finished message costs a few words, not an object an entry. Nothing here knows what a chunk
- * is.
+ * The chunks of a message are usually written back to back, so thousands of entries mostly form one run. A finished
+ * message then costs the chunk reducer a few words of memory, instead of one object per entry. Nothing here knows what
+ * a chunk is.
  */
 import type { EntryId } from "../MessageId.ts"
 
@@ -13,7 +13,7 @@ interface Run {
   readonly last: bigint
 }
 
-/** `runs` are sorted, apart from each other, and never touch; `size` counts entries. */
+/** `runs` are sorted, and neither overlap nor adjoin. `size` counts entries. */
 export interface EntrySet {
   readonly runs: ReadonlyArray<Run>
   readonly size: number
@@ -21,7 +21,7 @@ export interface EntrySet {
 
 export const empty: EntrySet = { runs: [], size: 0 }
 
-/** By place on the topic: negative when `a` lies before `b`. Ledger ids of a topic only grow. */
+/** Compares by position in the topic: negative when `a` is before `b`. A topic's ledger ids only grow. */
 export const compare = (a: EntryId, b: EntryId): number =>
   a.ledgerId !== b.ledgerId
     ? a.ledgerId < b.ledgerId ? -1 : 1
@@ -50,7 +50,7 @@ export const has = (self: EntrySet, entry: EntryId): boolean => {
   return run !== undefined && run.ledgerId === entry.ledgerId && run.first <= entry.entryId
 }
 
-/** Whether `entry` lies behind all of the set. */
+/** Whether `entry` comes after every entry of the set. */
 export const isBehind = (self: EntrySet, { entryId, ledgerId }: EntryId): boolean => {
   const last = self.runs[self.runs.length - 1]
   return last === undefined || last.ledgerId < ledgerId || (last.ledgerId === ledgerId && last.last < entryId)
@@ -60,14 +60,14 @@ const sizeOf = ({ first, last }: Run): number => Number(last - first) + 1
 
 const ofRuns = (runs: ReadonlyArray<Run>): EntrySet => ({ runs, size: runs.reduce((sum, run) => sum + sizeOf(run), 0) })
 
-/** Puts a run behind others, none of which begins behind it. */
+/** Appends a run. No run in `runs` may start after it. */
 const append = (runs: Array<Run>, run: Run): void => {
   const top = runs[runs.length - 1]
   if (top === undefined || top.ledgerId !== run.ledgerId || top.last + 1n < run.first) runs.push(run)
   else if (top.last < run.last) runs[runs.length - 1] = { ledgerId: run.ledgerId, first: top.first, last: run.last }
 }
 
-/** The set of `entries`, in any order and with repetitions. */
+/** Builds a set from entries, which may be unordered and contain duplicates. */
 export const fromEntries = (entries: ReadonlyArray<EntryId>): EntrySet => {
   let sorted = entries
   for (let i = 1; i < entries.length; i++) {
@@ -94,13 +94,16 @@ const spliceFor = (runs: ReadonlyArray<Run>, entry: EntryId): readonly [at: numb
   return [joinsBefore ? at - 1 : at, (joinsBefore ? 1 : 0) + (joinsNext ? 1 : 0), run]
 }
 
-/** The same set when `entry` is in it already. */
+/** Adds an entry. Returns the same set if it already has the entry. */
 export const add = (self: EntrySet, entry: EntryId): EntrySet => {
   const splice = spliceFor(self.runs, entry)
   return splice === undefined ? self : { runs: self.runs.toSpliced(...splice), size: self.size + 1 }
 }
 
-/** A set that changes in place, for one that may have a run per message. A change at its end costs the same at any size. */
+/**
+ * An entry set that changes in place, for sets that may have one run per message. A change at the end takes constant
+ * time.
+ */
 export interface MutableEntrySet extends EntrySet {
   readonly runs: Array<Run>
   size: number
@@ -135,7 +138,7 @@ export const addAll = (self: EntrySet, entries: ReadonlyArray<EntryId>): EntrySe
     ? add(self, entries[0])
     : union(self, fromEntries(entries))
 
-/** What is in one of them, or in both. */
+/** The entries that are in either set. */
 export const union = (self: EntrySet, that: EntrySet): EntrySet => {
   if (self.size === 0) return that
   if (that.size === 0) return self
@@ -154,7 +157,7 @@ export const union = (self: EntrySet, that: EntrySet): EntrySet => {
   return ofRuns(runs)
 }
 
-/** What is in `self` and not in `that`. */
+/** The entries that are in `self` and not in `that`. */
 export const without = (self: EntrySet, that: EntrySet): EntrySet => {
   if (self.size === 0 || that.size === 0) return self
   const runs: Array<Run> = []
@@ -171,7 +174,7 @@ export const without = (self: EntrySet, that: EntrySet): EntrySet => {
   return ofRuns(runs)
 }
 
-/** What of it lies up to an entry, this one included. */
+/** The entries of the set up to and including the given entry. */
 export const upTo = (self: EntrySet, { entryId, ledgerId }: EntryId): EntrySet => {
   const at = search(self.runs, { entryId, ledgerId })
   const runs = self.runs.slice(0, at)
@@ -182,11 +185,11 @@ export const upTo = (self: EntrySet, { entryId, ledgerId }: EntryId): EntrySet =
   return ofRuns(runs)
 }
 
-/** With more than `most` runs, the last half of that many: so it isn't cut each time that something is added. */
+/** Limits a set to `most` runs. A larger set keeps its last `most / 2` runs, so that not every addition trims it. */
 export const atMost = (self: EntrySet, most: number): EntrySet =>
   self.runs.length <= most ? self : ofRuns(self.runs.slice(-(most >> 1)))
 
-/** The entry furthest in front. */
+/** The earliest entry of the set. */
 export const first = ({ runs }: EntrySet): EntryId | undefined =>
   runs.length === 0 ? undefined : { ledgerId: runs[0].ledgerId, entryId: runs[0].first }
 

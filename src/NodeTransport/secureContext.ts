@@ -1,8 +1,8 @@
 /**
- * Checks the TLS options and makes Node's secure context of them.
+ * Checks the TLS options and builds Node's secure context from them.
  *
- * Node ignores an authority that it can't read, and a key of another type than the certificate's. Both would show in the
- * handshake only, as the broker's fault. So each option is read here first.
+ * Node ignores a CA certificate that it can't parse, and a key whose type differs from the certificate's. Both mistakes
+ * would show only in the handshake, and look like the broker's fault. So each option is parsed here first.
  */
 import * as Redacted from "effect/Redacted"
 import * as Result from "effect/Result"
@@ -14,7 +14,7 @@ import type { TlsOptions } from "../Transport.ts"
 const attempt = <A>(problem: string, read: () => A): Result.Result<A, string> =>
   Result.try({ try: read, catch: (cause) => `${problem}: ${cause instanceof Error ? cause.message : cause}` })
 
-/** The blocks of one kind. One file may hold a certificate and its key. */
+/** The PEM blocks of one kind. One file may hold a certificate and its key. */
 const blocksOf = (option: string, value: unknown, kind: string): Result.Result<ReadonlyArray<PemBlock>, string> => {
   const all = readPem(value instanceof Uint8Array ? decodePemFile(value) : String(value))
   if (Result.isFailure(all)) return Result.fail(`${option} ${all.failure}`)
@@ -54,7 +54,7 @@ const readIdentity = (tls: TlsOptions): Result.Result<Tls.SecureContextOptions, 
       : yield* Result.fail("tls.key is not the key of the first certificate in tls.cert")
   })
 
-/** The failure is a sentence that names the option. An empty text counts as an option that is not set. */
+/** Builds the TLS context. A failure names the wrong option. An empty string counts as an unset option. */
 export const makeSecureContext = (tls: TlsOptions): Result.Result<Tls.SecureContext, string> =>
   Result.gen(function*() {
     const options = yield* readIdentity(tls)

@@ -1,8 +1,9 @@
 /**
- * Reads the messages of a batch where they lie. `singleMessage.ts` describes the format.
+ * Reads the messages of a batch in place. `singleMessage.ts` describes the format.
  *
- * One pass checks the whole batch and notes three numbers for each message. A payload's view and the metadata are made when
- * somebody asks, and that can't fail any more. The generated codec judges any metadata that is not written in the usual way.
+ * One pass validates the whole batch and records each message's offset, sequence id and traits. Payload views and
+ * metadata are created on demand, which can then no longer fail. Metadata in an unusual encoding is validated by the
+ * generated codec.
  */
 import * as Result from "effect/Result"
 import { asBuffer } from "../internal/bytes.ts"
@@ -24,10 +25,10 @@ const decodeMetadata = (bytes: Uint8Array, start: number): SingleMessageMetadata
   pulsar.proto.SingleMessageMetadata.decode(new OwningReader(bytes, start + 4), readU32(bytes, start))
 
 export class BatchView {
-  /** A Buffer, or the generated codec would make one for each message. */
+  /** The batch as a Buffer. Otherwise the generated codec would create a Buffer for each message. */
   private readonly bytes: Buffer
   readonly buffer: ArrayBufferLike
-  /** One more than there are messages: the last one is the batch's end. */
+  /** The offset of each message, followed by the offset of the batch's end. */
   private readonly starts: Array<number>
   private readonly sequenceIds: Array<number>
   private readonly traits: Array<number>
@@ -42,7 +43,7 @@ export class BatchView {
 
   /** Fails when the bytes don't hold exactly `count` messages. */
   static read(bytes: Uint8Array, count: number): Result.Result<BatchView, string> {
-    // The smallest message takes six bytes: a count that can't be true costs no memory.
+    // A message takes at least six bytes. Reject an impossible count before allocating memory for it.
     if (!(count >= 1 && count * 6 <= bytes.length)) return Result.fail(`${count} messages in ${bytes.length} bytes`)
     const view = new BatchView(asBuffer(bytes), count)
     const scanner = new MetadataScanner(bytes)
@@ -70,19 +71,19 @@ export class BatchView {
     return Result.succeed(view)
   }
 
-  /** The bytes of the whole batch. */
+  /** The size of the whole batch in bytes. */
   get size(): number {
     return this.starts.at(-1)!
   }
 
   payloadAt(index: number): Uint8Array {
-    // Empty after a transfer, where the runtime can't forbid it.
+    // The buffer is empty if it was transferred to a worker, which some runtimes can't prevent.
     if (this.bytes.length === 0) return this.bytes
     const start = this.starts[index] + 4 + readU32(this.bytes, this.starts[index])
     return new Uint8Array(this.buffer, this.bytes.byteOffset + start, this.starts[index + 1] - start)
   }
 
-  /** Undefined for a message that has nothing but a payload and a sequence id below 2^49. */
+  /** The message's metadata. Undefined if it has only a payload and a sequence id below 2^49. */
   metadataAt(index: number): SingleMessageMetadata | undefined {
     return (this.traits[index] & hasMetadata) === 0 ? undefined : decodeMetadata(this.bytes, this.starts[index])
   }
@@ -106,7 +107,7 @@ export class BatchView {
     return new UsualFields(this.bytes, start, start + readU32(this.bytes, start - 4))
   }
 
-  /** -1 when the message doesn't say. */
+  /** The message's sequence id, or -1 if it has none. */
   sequenceIdAt(index: number): number {
     return this.sequenceIds[index]
   }
@@ -129,7 +130,7 @@ export class BatchView {
   }
 }
 
-/** Finds the three numbers in the metadata of one message after the other, without making an object. */
+/** Extracts the payload size, sequence id and traits from each message's metadata, without allocating an object. */
 class MetadataScanner {
   payloadSize = -1
   sequenceId = -1
@@ -141,7 +142,7 @@ class MetadataScanner {
     this.bytes = bytes
   }
 
-  /** False for anything unusual. */
+  /** Scans one message's metadata. Returns false for an unusual encoding, which needs the generated codec. */
   scan(start: number, end: number): boolean {
     this.payloadSize = this.sequenceId = -1
     this.traits = 0
@@ -158,7 +159,7 @@ class MetadataScanner {
     return this.at === end
   }
 
-  /** Takes the numbers from decoded metadata. */
+  /** Takes the payload size, sequence id and traits from metadata that the generated codec decoded. */
   adopt(metadata: SingleMessageMetadata): void {
     const { compactedOut, nullValue, payloadSize, properties, sequenceId } = metadata
     this.payloadSize = payloadSize
@@ -167,7 +168,7 @@ class MetadataScanner {
       properties.length * oneProperty
   }
 
-  /** `value` is the field's number, or its length. */
+  /** Skips a metadata field. `value` is the value of a varint field, or the length of any other. */
   private skipField(tag: number, value: number, end: number): boolean {
     if (tag === tags.eventTime || tag === tags.partitionKeyB64Encoded) return true
     const fieldEnd = this.at + value
@@ -187,7 +188,7 @@ class MetadataScanner {
     return length >= 0 && this.at <= end
   }
 
-  /** -1 for one that is cut short, padded with zeros, or 2^49 and above. */
+  /** Reads a varint. Returns -1 if it is truncated, padded with zeros, or at least 2^49. */
   private readVarint(end: number): number {
     let value = 0
     for (let shift = 0; this.at < end && shift < 49; shift += 7) {

@@ -1,15 +1,15 @@
 /**
- * The four codecs of a payload, in the byte formats of the Java client: a raw LZ4 block, a zlib stream, a Zstandard
- * frame, raw Snappy. Bytes in, bytes out.
+ * The four compression codecs, in the byte formats of the Java client: a raw LZ4 block, a zlib stream, a Zstandard
+ * frame and raw Snappy.
  *
- * What a payload decompresses to is announced by its sender, and a sender can lie. So nothing here allocates more than
- * the caller's limit allows, or more than the codec could make of the bytes that really came; no output is longer
- * than was announced, and a shorter one is an error. Nothing is thrown for bad bytes.
+ * The sender declares the uncompressed size, and may lie. So no function allocates more than the caller's limit, or
+ * more than the codec could produce from the received bytes. Output is never longer than declared, and shorter output
+ * is an error. Bad bytes cause no exception.
  *
  * This module doesn't decide what is worth compressing, and knows nothing of entries, batches and chunks.
  *
- * LZ4 and Snappy are native packages, loaded on first use. Without their binaries both can still be read, see
- * `jsFallbacks.ts`; a producer that wants to write them isn't made.
+ * LZ4 and Snappy are native packages, loaded on first use. Without their binaries `jsFallbacks.ts` still decompresses
+ * both, but creating a producer that uses them fails.
  */
 import * as Data from "effect/Data"
 import * as Effect from "effect/Effect"
@@ -47,7 +47,7 @@ const validationError = pulsar.proto.CommandAck.ValidationError
  *
  * - `UnknownCodec`: the number is newer than this client.
  * - `Corrupt`: not what the codec writes.
- * - `SizeMismatch`: sound, as far as it was read, and of another size than announced.
+ * - `SizeMismatch`: the size differs from the declared one.
  * - `TooLarge`: the announced size is over the limit; nothing was read.
  * - `NoMemory`: the codec got none. The payload may be fine.
  */
@@ -55,7 +55,7 @@ export class CompressionError extends Data.TaggedError("CompressionError")<{
   readonly reason: "UnknownCodec" | "Corrupt" | "SizeMismatch" | "TooLarge" | "NoMemory"
   readonly message: string
 }> {
-  /** The `CommandAck.ValidationError` that tells the broker of it. */
+  /** The `CommandAck.ValidationError` that reports this failure to the broker. */
   get validationError(): number {
     return this.reason === "SizeMismatch" || this.reason === "TooLarge"
       ? validationError.UncompressedSizeCorruption
@@ -63,7 +63,7 @@ export class CompressionError extends Data.TaggedError("CompressionError")<{
   }
 }
 
-/** What the packages of LZ4 and Snappy have in common. */
+/** The interface that the native LZ4 and Snappy packages share. */
 interface Codec {
   readonly compressSync: (bytes: Buffer) => Buffer
   readonly uncompressSync: (bytes: Buffer) => Buffer
@@ -75,17 +75,20 @@ const packages = { lz4: "lz4-napi", snappy: "snappy" } as const
 
 const native = (type: "lz4" | "snappy"): Codec | undefined => NativePackages.load(packages[type])
 
-/** From this size on, the memory for a native codec's output is tried first. */
+/** From this output size on, a trial allocation checks that a native codec will get its memory. */
 const probedBytes = 16 * 1024 * 1024
 
-/** A native codec ends the process when it gets no memory. This throws a `RangeError` instead. */
+/**
+ * Returns the native codec after a trial allocation. That throws a `RangeError` where the codec would abort the
+ * process.
+ */
 const nativeWithRoom = (type: "lz4" | "snappy", size: number): Codec | undefined => {
   // The LZ4 package copies its output once. The transfer frees the memory at once.
   if (size >= probedBytes) new ArrayBuffer(type === "lz4" ? 2 * size : size).transfer(0)
   return native(type)
 }
 
-/** What keeps this installation from compressing with a codec. A producer asks once, when it is made. */
+/** Why this installation can't compress with a codec, or undefined if it can. Checked when a producer is created. */
 export const missing = (type: CompressionType): string | undefined => {
   if (type === "zstd" && typeof zlib.zstdDecompressSync !== "function") {
     return `this package needs Node.js 22.19 or newer, and runs on ${process.version}, which has no Zstandard`
@@ -96,7 +99,7 @@ export const missing = (type: CompressionType): string | undefined => {
     `which is not installed (--omit=optional leaves it out); "zlib" and "zstd" need none`
 }
 
-/** lz4-napi puts the uncompressed size, four bytes, in front of the block. On the wire is the block alone. */
+/** lz4-napi prefixes the block with its uncompressed size in four bytes. Pulsar sends the block without that prefix. */
 const lz4Prefix = 4
 
 const lz4WithPrefix = (bytes: Uint8Array, uncompressedSize: number): Buffer => {
@@ -107,17 +110,16 @@ const lz4WithPrefix = (bytes: Uint8Array, uncompressedSize: number): Buffer => {
 }
 
 /**
- * The payload's size goes into the frame's header. Node leaves it out of what it compresses asynchronously, and there
- * are clients whose decoder asks for it.
+ * Puts the payload's size into the Zstandard frame header. Node omits it when it compresses asynchronously, and some
+ * clients' decoders require it.
  */
 const zstdHeader = (bytes: Uint8Array) => ({ pledgedSrcSize: bytes.length })
 
 /**
- * Compresses on this thread. `none` gives the same bytes back. Only for codecs of which nothing is
- * {@link missing}.
+ * Compresses on this thread. `none` returns the same bytes. Check {@link missing} for the codec first.
  *
- * Every codec can compress nothing, but send an empty payload uncompressed: Java does, and the C++ client (3.13 of its
- * Python face) can't read an empty zlib stream.
+ * Send an empty payload uncompressed, as Java does. The C++ client (in Python client 3.13) can't read an empty zlib
+ * stream.
  */
 export const compress = (type: CompressionType, bytes: Uint8Array): Uint8Array => {
   switch (type) {
@@ -135,8 +137,8 @@ export const compress = (type: CompressionType, bytes: Uint8Array): Uint8Array =
 }
 
 /**
- * Compresses on a thread of libuv's pool, for payloads that would hold this one up. The bytes may not change until it
- * is done. An interruption doesn't stop the work, only the wait for it.
+ * Compresses on libuv's thread pool, for payloads that would block the event loop. The bytes must not change until it
+ * is done. An interruption ends only the wait, not the work.
  */
 export const compressAsync = (type: CompressionType, bytes: Uint8Array): Effect.Effect<Uint8Array> => {
   switch (type) {
@@ -164,21 +166,21 @@ export const compressAsync = (type: CompressionType, bytes: Uint8Array): Effect.
   }
 }
 
-/** The most that any client can compress into one message: Java counts the size in 31 bits. */
+/** The largest uncompressed size of a message from any client. Java stores the size in 31 bits. */
 export const largestUncompressedSize = 0x7fff_ffff
 
-/** Whether a payload may be sound, and is larger than a consumer wants to decompress. */
+/** Whether a payload may be valid, but exceeds the size that the consumer is willing to decompress. */
 export const isAboveLimit = (
   { compression, uncompressedSize }: { readonly compression: number; readonly uncompressedSize: number },
   limit: number
 ): boolean => compression !== 0 && uncompressedSize > limit && uncompressedSize <= largestUncompressedSize
 
-/** What a byte of an LZ4 block gives at most: a match length goes on by 255 a byte. */
+/** The most output per byte of an LZ4 block: each byte extends a match by up to 255. */
 const lz4MaxRatio = 255
-/** What a byte of raw Snappy gives at most: a copy of 64 bytes takes three. */
+/** The most output per byte of raw Snappy: three bytes encode a copy of 64. */
 const snappyMaxRatio = 22
 
-/** A sound check of what can be known without decompressing, or the codec. */
+/** Runs the checks that need no decompression, and returns the codec to use. */
 const check = (
   wire: number,
   bytes: Uint8Array,
@@ -187,7 +189,7 @@ const check = (
 ): Result.Result<CompressionType, CompressionError> => {
   const type = fromWire(wire)
   if (type === undefined) return fail("UnknownCodec", `compression ${wire} is not known to this client`)
-  // Nothing was announced and nothing came: an encoder that leaves an empty payload alone.
+  // Some encoders leave an empty payload uncompressed, although the metadata names a codec.
   if (type === "none" || (bytes.length === 0 && uncompressedSize === 0)) return Result.succeed("none")
   if (uncompressedSize > limit) {
     return fail("TooLarge", `${uncompressedSize} bytes were announced; the limit is ${limit}`)
@@ -216,7 +218,7 @@ const snappySize = (bytes: Uint8Array): number | undefined => {
   return undefined
 }
 
-/** What a byte of deflate gives at most, and a byte of Zstandard: a block of four bytes repeats one 128 KiB times. */
+/** The most output per byte of deflate and of Zstandard. A four-byte Zstandard block can expand to 128 KiB. */
 const zlibMaxRatio = 1032
 const zstdMaxRatio = 32_768
 
@@ -239,8 +241,8 @@ const zlibOptions = (bytes: Uint8Array, uncompressedSize: number) => ({
 })
 
 /**
- * A Zstandard frame says how much of its output the decoder has to keep at hand, up to 2 GiB. A one-shot encoder never
- * asks for more than the payload's size; 8 MiB is what every decoder should offer.
+ * A Zstandard frame declares the window that its decoder must keep, up to 2 GiB. A one-shot encoder never needs more
+ * than the payload's size, and every decoder should allow 8 MiB.
  */
 const zstdOptions = (bytes: Uint8Array, uncompressedSize: number) => ({
   ...inflateOptions(bytes, uncompressedSize, zstdMaxRatio),
@@ -250,9 +252,8 @@ const zstdOptions = (bytes: Uint8Array, uncompressedSize: number) => ({
 })
 
 /**
- * Decompresses on this thread what has the number `wire` in its metadata. `uncompressedSize` is what the metadata
- * says, `limit` the most that the caller accepts. A payload with number 0 comes back as it is, unchecked: not every
- * client announces a size for it.
+ * Decompresses on this thread. `wire` and `uncompressedSize` come from the metadata, and `limit` is the largest size
+ * that the caller accepts. An uncompressed payload is returned unchecked, because not every client declares its size.
  */
 export const decompress = (
   wire: number,
@@ -301,13 +302,13 @@ export const decompressAsync = (
             out === undefined ? failed(type, error, uncompressedSize) : sized(out, uncompressedSize)
           )
         )
-      // zlib gives an empty buffer beside an error
+      // zlib passes an empty buffer together with an error.
       const node = (error: Error | null, out: Uint8Array) => done(error, error ? undefined : out)
       try {
         if (type === "zlib") return zlib.inflate(bytes, zlibOptions(bytes, uncompressedSize), node)
         if (type === "zstd") return zlib.zstdDecompress(bytes, zstdOptions(bytes, uncompressedSize), node)
         const codec = nativeWithRoom(type, uncompressedSize)
-        // Plain JavaScript has no other thread to do it on.
+        // The JavaScript fallback has no thread pool, so it decompresses on this thread.
         if (codec === undefined) return resume(Effect.fromResult(decompress(wire, bytes, uncompressedSize, limit)))
         codec.uncompress(type === "lz4" ? lz4WithPrefix(bytes, uncompressedSize) : asBuffer(bytes))
           .then((out) => done(undefined, out), (error: unknown) => done(error, undefined))
@@ -326,7 +327,7 @@ const sizeMismatch = (size: number | string, announced: number) =>
 const sized = (out: Uint8Array, announced: number): Result.Result<Uint8Array, CompressionError> =>
   out.length === announced ? Result.succeed(standalone(out)) : sizeMismatch(out.length, announced)
 
-/** An exception of a codec. A wrong size is told apart from wrong bytes where the codec does. */
+/** Converts a codec's exception to a `CompressionError`. It tells a wrong size from corrupt bytes if the codec does. */
 const failed = (type: CompressionType, cause: unknown, announced: number): Result.Result<never, CompressionError> => {
   const error = cause as Error & { readonly code?: string }
   if (error.code === "ERR_BUFFER_TOO_LARGE" || /output is too small/.test(error.message)) {

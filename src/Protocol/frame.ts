@@ -2,14 +2,14 @@
  * The frame codec: pure functions from bytes to plain data and back. Nothing here opens a socket, keeps a session or
  * reads a clock.
  *
- * A frame is `[total size u32][command size u32][BaseCommand]`; SEND and MESSAGE carry an entry behind the command:
+ * A frame is `[total size u32][command size u32][BaseCommand]`; SEND and MESSAGE carry an entry after the command:
  * `[0x0e02][size u32][BrokerEntryMetadata]` (optional, only from a broker), `[0x0e01][crc32c u32]` (absent only from
- * very old peers), `[metadata size u32][MessageMetadata][payload]`. The checksum covers all that stands behind it.
+ * very old peers), `[metadata size u32][MessageMetadata][payload]`. The checksum covers everything after it.
  *
  * **Lifetime of bytes.** Bodies and payloads are views of their frame; commands and metadata own theirs.
  *
- * No function throws on garbage: a frame that can't be trusted is a {@link FrameError} (the connection is beyond
- * repair), an entry that can't is an {@link EntryError} (only that entry is lost, the connection is fine).
+ * No function throws on garbage. A corrupt frame is a {@link FrameError}, and the connection must close. A corrupt
+ * entry is an {@link EntryError}, and the connection stays usable.
  */
 import * as Data from "effect/Data"
 import * as Result from "effect/Result"
@@ -32,10 +32,10 @@ const proto = pulsar.proto
 /** Command numbers by name, as in `BaseCommand.type`. */
 export const CommandType = proto.BaseCommand.Type
 
-/** The largest entry a broker takes that doesn't say: 5 MiB (PIP-36, brokers before 2.4). */
+/** The maximum message size of a broker that reports none: 5 MiB (PIP-36, brokers before 2.4). */
 export const defaultMaxMessageSize = 5 * 1024 * 1024
 
-/** What a whole frame may be larger than the largest entry: room for the command and the metadata. */
+/** How far a frame may exceed the maximum message size, to allow for the command and the metadata. */
 export const frameOverhead = 10 * 1024
 
 const checksumMagic = 0x0e01
@@ -45,7 +45,7 @@ const brokerMetadataMagic = 0x0e02
 export class FrameError extends Data.TaggedError("FrameError")<{
   readonly kind: "TooLarge" | "Malformed"
   readonly message: string
-  /** Of one that is too large: the size that was announced. */
+  /** The declared size of a frame that is too large. */
   readonly size?: number
 }> {}
 
@@ -55,13 +55,13 @@ export class EntryError extends Data.TaggedError("EntryError")<{
   readonly message: string
 }> {}
 
-/** A decoded frame: the command, and the bytes behind it when there are any. */
+/** A decoded frame: the command, and the bytes after it when there are any. */
 export interface Frame {
   readonly command: BaseCommand
   readonly body: Uint8Array | undefined
 }
 
-/** A decoded entry. `payload` is a view (and no Buffer), compressed and batched as it travelled. */
+/** A decoded entry. `payload` is a view, not a Buffer, and is still compressed and batched. */
 export interface Entry {
   readonly metadata: MessageMetadata
   readonly payload: Uint8Array
@@ -110,7 +110,7 @@ export const decodeFrame = (frame: Uint8Array): Result.Result<Frame, FrameError>
   return Result.succeed({ command, body: frame.length > 4 + size ? frame.subarray(4 + size) : undefined })
 }
 
-/** Decodes the entry behind a SEND or MESSAGE command. Without `verify` the checksum is not looked at. */
+/** Decodes the entry that follows a SEND or MESSAGE command. The checksum is checked only with `verify`. */
 export const decodeEntry = (body: Uint8Array | undefined, verify = true): Result.Result<Entry, EntryError> => {
   if (body === undefined) return malformed("no entry behind the command")
   let at = 0
@@ -167,13 +167,13 @@ export const encodeCommand = (command: BaseCommandInput): Uint8Array => {
 export const encodeMetadata = (metadata: MessageMetadataInput): Uint8Array =>
   proto.MessageMetadata.encode(metadata).finish()
 
-/** An encoded frame with an entry: its parts are written one behind the other. `payload` is not copied. */
+/** An encoded frame with an entry, as parts to write in order. `payload` is not copied. */
 export interface EntryFrame {
   readonly head: Uint8Array
   readonly payload: Uint8Array
 }
 
-/** Encodes a command with an entry behind it; the checksum is computed here. */
+/** Encodes a command followed by an entry, and computes the checksum. */
 export const encodeEntry = (
   command: BaseCommandInput,
   metadata: Uint8Array,

@@ -1,22 +1,28 @@
 /**
- * Cuts a byte stream into frames, however it was split on its way. Each byte is copied once at most.
+ * Splits a byte stream into frames, wherever the reads end. Each byte is copied once at most.
  *
- * Small frames that arrived in one read share a buffer, which can't be transferred. Every other frame has its own buffer.
- * No buffer comes from Node's pool, because the application sees them. A frame's bytes don't change, unless its holder gives
- * it back.
+ * Small frames that arrived in one read share a buffer, which can't be transferred. Every other frame has its own
+ * buffer. No buffer comes from Node's pool, because the application sees them. A frame's bytes don't change, unless its
+ * holder recycles it.
  */
 import { Buffer } from "node:buffer"
 import { forbidTransfer } from "../internal/bytes.ts"
 import { defaultMaxMessageSize, FrameError, frameOverhead } from "./frame.ts"
 import { readU32 } from "./uint32.ts"
 
-/** Frames from this size on get their own buffer. For smaller ones a buffer would cost more than the rest of their way. */
+/**
+ * Frames of at least this size get their own buffer. For a smaller frame, the allocation would cost more than the rest
+ * of its processing.
+ */
 const minOwnSize = 4 * 1024
 /** The size of a shared buffer, and so the most memory that a small message can keep in use. */
 const maxSharedSize = 16 * 1024
-/** Frames from this size on are worth keeping for the next one, and so many of them. */
+/** The buffers of frames of at least this size are kept for reuse. */
 const minRecycledSize = 64 * 1024
-/** As many as a reader of a large message has at a time: with fewer, each read that comes in bursts leaves garbage. */
+/**
+ * The most buffers to keep for reuse: as many as the reader of a large message holds at once. With fewer, each burst of
+ * reads leaves garbage.
+ */
 const maxSpareBuffers = 4
 /** A frame of this size takes several reads anyway, so a read that ends with it costs nothing. */
 const largeFrameSize = 512 * 1024
@@ -33,7 +39,7 @@ export class FrameSplitter {
   private prefixLength = 0
   private partial: Uint8Array | undefined
   private filled = 0
-  /** The buffers that were allocated here and are in somebody's hands. */
+  /** The buffers that this splitter allocated and that callers still hold. */
   private readonly lent = new WeakSet<ArrayBufferLike>()
   private readonly spare: Array<Buffer> = []
   private failed: FrameError | undefined
@@ -42,7 +48,7 @@ export class FrameSplitter {
     this.limit = limit
   }
 
-  /** The missing rest of a large frame. Bytes that are read into its beginning and then pushed are not copied. */
+  /** The unfilled rest of a large frame's buffer. Bytes that are read into its start and then pushed are not copied. */
   get room(): Uint8Array | undefined {
     return this.partial === undefined || this.partial.length < largeFrameSize
       ? undefined
@@ -50,9 +56,8 @@ export class FrameSplitter {
   }
 
   /**
-   * Takes the next bytes and calls `onFrame` for each frame they complete, in order. The frames stay as they are; the bytes
-   * are not looked at again, and their buffer may be used for the next ones. After an error the splitter is
-   * done and only repeats it: the rest of the stream has no frame boundaries any more.
+   * Consumes the next bytes and calls `onFrame` for each frame that they complete, in order. The caller may reuse the
+   * buffer of `chunk` afterwards. After an error every call returns that error, because the frame boundaries are lost.
    */
   push(chunk: Uint8Array, onFrame: (frame: Uint8Array) => void): FrameError | undefined {
     if (this.failed !== undefined) return this.failed
@@ -108,9 +113,8 @@ export class FrameSplitter {
   }
 
   /**
-   * Takes the buffer of a large frame back, to be used for another one. Only whoever knows that nobody looks at any
-   * byte of it any more may call this; a view that isn't of a frame's own buffer is ignored. Fresh pages from the
-   * operating system cost more than copying a chunk into them.
+   * Returns the buffer of a large frame for reuse. Call it only when nothing reads that buffer any more. A view of any
+   * other buffer is ignored. Fresh pages from the operating system cost more than copying a chunk into them.
    */
   recycle(view: Uint8Array): void {
     if (!this.lent.delete(view.buffer) || this.spare.length === maxSpareBuffers) return

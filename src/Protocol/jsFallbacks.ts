@@ -1,11 +1,11 @@
 /**
- * What native packages do for this client, in plain JavaScript: the checksum of every entry, and reading LZ4 and Snappy. It
- * takes over where their binaries aren't installed, so that a message never depends on how its reader was installed.
+ * JavaScript replacements for the native packages: CRC32C, and LZ4 and Snappy decompression. They run where the
+ * binaries are not installed, so that every installation can read every message.
  *
- * It compresses nothing: who sends can choose another codec.
+ * There is no fallback for compression, because a producer can choose another codec.
  */
 
-/** For each of eight bytes that are taken at once, what it does to the checksum. */
+/** The slicing-by-8 tables of CRC32C: one table for each of the eight bytes of a step. */
 const tables = new Int32Array(8 * 256)
 for (let i = 0; i < 256; i++) {
   let crc = i
@@ -29,7 +29,7 @@ export const crc32c = (bytes: Uint8Array, seed: number): number => {
   return ~crc >>> 0
 }
 
-/** Compressed bytes that are read, and the output that grows from them. Whatever doesn't add up throws. */
+/** The compressed input and the growing output of one decompression. Its methods throw on inconsistent input. */
 class Unpacking {
   private readonly from: Uint8Array
   private readonly to: Uint8Array
@@ -49,7 +49,7 @@ class Unpacking {
     return this.to.subarray(0, this.length)
   }
 
-  /** A number of so many bytes, the lowest first. */
+  /** Reads a little-endian number of `bytes` bytes. */
   number(bytes: number): number {
     if (this.at + bytes > this.from.length) throw new Error("it ends in the middle")
     let value = 0
@@ -57,7 +57,7 @@ class Unpacking {
     return value
   }
 
-  /** Bytes that are there as they are. */
+  /** Copies literal bytes from the input to the output. */
   literals(count: number): void {
     if (this.at + count > this.from.length) throw new Error("it ends in the middle")
     this.makeRoom(count)
@@ -66,7 +66,7 @@ class Unpacking {
     this.length += count
   }
 
-  /** Bytes that were there before, so far back. They may reach into what they make. */
+  /** Copies `count` bytes from `back` bytes earlier in the output. Source and destination may overlap. */
   repeat(back: number, count: number): void {
     if (back === 0 || back > this.length) throw new Error("it refers to what isn't there")
     this.makeRoom(count)
@@ -84,7 +84,7 @@ class Unpacking {
   }
 }
 
-/** An LZ4 block that holds at most `size` bytes. */
+/** Decompresses an LZ4 block to at most `size` bytes. */
 export const unpackLz4 = (bytes: Uint8Array, size: number): Uint8Array => {
   const unpacking = new Unpacking(bytes, size)
   const lengthOf = (nibble: number): number => {
@@ -95,17 +95,17 @@ export const unpackLz4 = (bytes: Uint8Array, size: number): Uint8Array => {
   while (true) {
     const token = unpacking.number(1)
     unpacking.literals(lengthOf(token >> 4))
-    // The last sequence has literals only.
+    // The last sequence of an LZ4 block has only literals.
     if (unpacking.isAtEnd) return unpacking.output
     const back = unpacking.number(2)
     unpacking.repeat(back, lengthOf(token & 15) + 4)
   }
 }
 
-/** Raw Snappy that holds at most `size` bytes. */
+/** Decompresses raw Snappy to at most `size` bytes. */
 export const unpackSnappy = (bytes: Uint8Array, size: number): Uint8Array => {
   const unpacking = new Unpacking(bytes, size)
-  // In front stands the size, which the caller has looked at.
+  // Skip the leading size, which the caller has already checked.
   while (unpacking.number(1) >= 0x80);
   while (!unpacking.isAtEnd) {
     const tag = unpacking.number(1)

@@ -1,12 +1,12 @@
 /**
- * Native packages, by name. Each consists of binaries for single platforms, which may not be there: an installation can leave
- * out optional packages, or be copied from another machine.
+ * Loads native packages by name. The binary for this platform may be missing: an installation can omit optional
+ * packages, or be copied from another machine.
  */
 import { createRequire } from "node:module"
 
 const loaded = new Map<string, unknown>()
 
-/** The package; undefined where it can't be used. It is looked for once. */
+/** Loads a package, and caches the result. Undefined if the package is unavailable. */
 export const load = <A>(name: string): A | undefined => {
   if (!loaded.has(name)) {
     let found: unknown
@@ -14,7 +14,8 @@ export const load = <A>(name: string): A | undefined => {
       // A bundle in CommonJS has no `import.meta.url`.
       found = createRequire(import.meta.url ?? __filename)(name)
     } catch {
-      // What it says is about its installer. Whoever needs the package tells the user.
+      // The load error only describes the package's installer. The caller that needs the package reports it to the
+      // user.
     }
     loaded.set(name, found)
   }

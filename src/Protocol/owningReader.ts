@@ -1,9 +1,8 @@
 /**
- * Reads protobuf messages that outlive the buffer they came in.
+ * Reads protobuf messages that outlive their input buffer, by copying each bytes field.
  *
- * The codec gives a field of bytes as a view into what it reads. Metadata is kept for as long as its message isn't settled,
- * and a view of eight bytes (a schema version) would keep a frame of 5 MiB in memory, or show what a later frame has written
- * there. So here such a field is a copy.
+ * The generated codec would return a view. Metadata is kept until its message is settled. An eight-byte view, such as a
+ * schema version, would keep a 5 MiB frame in memory, or be overwritten by a later frame.
  */
 import protobuf from "protobufjs/minimal.js"
 import { asBuffer } from "../internal/bytes.ts"
@@ -12,7 +11,6 @@ import { readShortText } from "../internal/shortText.ts"
 const BufferReader: new(bytes: Uint8Array) => protobuf.Reader = protobuf.BufferReader
 
 export class OwningReader extends BufferReader {
-  /** Begins at `position`. */
   constructor(bytes: Uint8Array, position: number) {
     super(asBuffer(bytes))
     this.pos = position
@@ -27,7 +25,7 @@ export class OwningReader extends BufferReader {
     return short
   }
 
-  /** What every field of bytes is read with. */
+  /** protobufjs reads every bytes field through this method. */
   override raw(start: number, end: number): Uint8Array {
     return new Uint8Array(this.buf.subarray(start, end))
   }

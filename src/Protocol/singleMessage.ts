@@ -1,9 +1,10 @@
 /**
- * The messages inside a batch entry: `[size u32][SingleMessageMetadata][payload]`, one behind the other, compressed as
- * a whole when the batch is.
+ * The messages inside a batch entry: `[size u32][SingleMessageMetadata][payload]`, one after the other, compressed as a
+ * whole when the batch is.
  *
  * A client spends much of its time here, so the usual metadata is written by hand: a sequence id, a short key and short
- * properties. Anything else goes through the generated codec, and a property test compares the two. `batchView.ts` reads batches.
+ * properties. Anything else goes through the generated codec, and a property test compares the two. `batchView.ts`
+ * reads batches.
  */
 import { Buffer } from "node:buffer"
 import { maxShortLength, writeShortText } from "../internal/shortText.ts"
@@ -13,7 +14,7 @@ import { writeU32 } from "./uint32.ts"
 
 const codec = pulsar.proto.SingleMessageMetadata
 
-/** Field number and wire type, as they stand before a field. */
+/** The protobuf tag of each field: its field number and wire type. */
 export const tags = {
   properties: (1 << 3) | 2,
   partitionKey: (2 << 3) | 2,
@@ -26,7 +27,7 @@ export const tags = {
   propertyValue: (2 << 3) | 2
 } as const
 
-/** The bytes a message takes in a batch beside its payload, at most, when its metadata has just the two numbers. */
+/** The largest overhead of a batched message, in bytes, when its metadata has only the payload size and sequence id. */
 export const plainOverhead = 4 + 6 + 11
 
 const writeVarint = (bytes: Uint8Array, at: number, value: number): number => {
@@ -47,19 +48,19 @@ type Pairs = ReadonlyArray<{ readonly key: string; readonly value: string }>
 /** Limits the room that is reserved for properties before their lengths are known. */
 const maxShortProperties = 16
 
-/** Two short texts and their headers stay below 128 bytes, so each length takes one byte. */
+/** Writes a short text field. Two of them with their headers stay below 128 bytes, so each length takes one byte. */
 const writeField = (bytes: Uint8Array, at: number, tag: number, text: string): boolean => {
   bytes[at] = tag
   bytes[at + 1] = text.length
   return writeShortText(bytes, at + 2, text)
 }
 
-/** The size of the buffers that are used again: a full batch of the default size fits. Fresh memory costs more than filling it. */
+/** The size of the pooled batch buffers. A full batch of the default size fits. Allocating costs more than filling. */
 const pooledBytes = 160 * 1024
 const maxPooled = 128
 const pool: Array<ArrayBufferLike> = []
 
-/** Up to this size a batch shares Node's pool. Batches by key are mostly that small, and many. */
+/** A batch up to this size uses Node's buffer pool. Key-based batching makes many such small batches. */
 const sharedBytes = 2048
 
 const allocate = (size: number): Buffer => {
@@ -68,12 +69,14 @@ const allocate = (size: number): Buffer => {
   return pool.length > 0 ? Buffer.from(pool.pop()!) : Buffer.allocUnsafeSlow(pooledBytes)
 }
 
-/** Takes back a batch that `BatchWriter.take` gave, once nobody looks at it any more. */
+/** Returns a buffer from `BatchWriter.take` to the pool. Call it only when nothing reads the batch any more. */
 export const recycleBatchBuffer = ({ buffer }: Uint8Array): void => {
   if (buffer.byteLength === pooledBytes && pool.length < maxPooled) pool.push(buffer)
 }
 
-/** Collects the messages of one batch. Grows as needed; what `take` hands out stays as it is until it is recycled. */
+/**
+ * Collects the messages of one batch, and grows as needed. The result of `take` stays unchanged until it is recycled.
+ */
 export class BatchWriter {
   private bytes: Buffer
   private length = 0
@@ -130,7 +133,7 @@ export class BatchWriter {
     this.length = at + payload.length
   }
 
-  /** Adds a message with metadata, encoded. */
+  /** Adds a message whose metadata is already encoded. */
   add(metadata: Uint8Array, payload: Uint8Array): void {
     this.reserve(4 + metadata.length + payload.length)
     writeU32(this.bytes, this.length, metadata.length)
@@ -139,7 +142,7 @@ export class BatchWriter {
     this.length += 4 + metadata.length + payload.length
   }
 
-  /** The batch as it is now; the writer is done. */
+  /** Returns the finished batch. The writer must not be used afterwards. */
   take(): Uint8Array {
     return this.bytes.subarray(0, this.length)
   }
@@ -149,11 +152,11 @@ export class BatchWriter {
 export const encodeMetadata = (metadata: SingleMessageMetadataInput): Uint8Array => codec.encode(metadata).finish()
 
 /**
- * The most properties that are read of a message. Each is an object here, and an entry has room for nearly a million empty
- * ones; nobody means that.
+ * The most properties to read from one message. Each becomes an object, and an entry could hold nearly a million empty
+ * ones.
  */
 export const maxProperties = 100_000
 
-/** What is wrong with a message of so many properties. */
+/** The error text for a message that has too many properties. */
 export const tooManyProperties = (count: number): string =>
   `${count} properties; no more than ${maxProperties} are read`

@@ -1,8 +1,9 @@
 /**
- * Reads the key or the properties from a batched message's metadata, which `batchView.ts` has checked and found usual.
+ * Reads the key or the properties from a batched message's metadata, which `batchView.ts` has validated and found in
+ * the usual encoding.
  *
- * The generated codec makes an object for each field. Those objects would live as long as the message, and a handler that
- * calls `Effect.gen` keeps its message until the next full garbage collection.
+ * The generated codec makes an object for each field. Those objects would live as long as the message, and a handler
+ * that calls `Effect.gen` keeps its message until the next full garbage collection.
  */
 import { type Properties, setProperty } from "../internal/properties.ts"
 import { readShortText } from "../internal/shortText.ts"
@@ -10,7 +11,10 @@ import { tags } from "./singleMessage.ts"
 
 const lengthDelimited = 2
 
-/** The last short texts at each position of the properties. Most messages repeat them, and V8 has to look up a new name. */
+/**
+ * The most recent short text at each position in the properties. Most messages repeat them, and reusing the string
+ * saves V8 a lookup of the property name.
+ */
 const recentTexts = Array.from({ length: 32 }, () => "")
 
 export class UsualFields {
@@ -24,7 +28,7 @@ export class UsualFields {
     this.end = end
   }
 
-  /** Of two keys the last one counts, as in the generated codec. */
+  /** Reads the key. If the field occurs twice the last one wins, as in the generated codec. */
   readKey(): string | undefined {
     let key: string | undefined
     while (this.skipTo(tags.partitionKey)) key = this.readText(this.readLength())
@@ -40,7 +44,7 @@ export class UsualFields {
     return properties
   }
 
-  /** Moves behind the next field's tag, if there is such a field. */
+  /** Moves past the next tag of the wanted field. Returns false if there is none. */
   private skipTo(wanted: number): boolean {
     while (this.at < this.end) {
       const tag = this.bytes[this.at++]

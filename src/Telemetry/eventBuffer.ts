@@ -1,7 +1,7 @@
 /**
  * The bounded buffer between the client, which never waits, and the fiber that runs a user's telemetry effects.
  *
- * It counts what it drops, and bounds the time that its end takes. It doesn't know what an event is.
+ * It counts what it drops, and limits how long closing takes. It doesn't know what an event is.
  */
 import type * as Cause from "effect/Cause"
 import * as Clock from "effect/Clock"
@@ -31,7 +31,7 @@ const counterOf = (context: Context.Context<never>, reason: "buffer_full" | "clo
 const effectOf = <R>(result: Effect.Effect<unknown, unknown, R>) =>
   Effect.isEffect(result) ? result : Effect.die(new TypeError("the handler returned no Effect"))
 
-/** A reader that runs the handler for one item after the other. A failure costs only its item. */
+/** A reader that runs the handler for each item in turn. A failure loses only that item. */
 export const oneByOne = <A, R>(handler: (item: A) => Effect.Effect<unknown, unknown, R>) =>
   Effect.fnUntraced(function*(items: Stream.Stream<A>) {
     let hasWarned = false
@@ -50,7 +50,10 @@ export const oneByOne = <A, R>(handler: (item: A) => Effect.Effect<unknown, unkn
     )
   })
 
-/** Also passes under a TestClock that nobody moves, where a slow handler would otherwise hang the end of a test. */
+/**
+ * Sleeps until the time has passed on Effect's clock or in real time. Otherwise a slow handler would hang a test whose
+ * TestClock stands still.
+ */
 const sleepOnEitherClock = (time: Duration.Duration) =>
   Effect.raceFirst(
     Effect.sleep(time),
@@ -72,7 +75,7 @@ export const make = Effect.fnUntraced(function*<A, R>(
   // One item for each pull, so that the buffer's size and the count of dropped items are exact.
   const items = Stream.fromPull(Effect.succeed(Effect.map(Queue.take(queue), (item) => [item] as const)))
   const reader = yield* Effect.suspend(() => read(items)).pipe(
-    // Its own scope, so that what it has opened is still there for the last events.
+    // The reader has its own scope, so that its resources stay open for the last events.
     Effect.scoped,
     Effect.catchCause((cause) =>
       Effect.logError("the reader of the telemetry Stream failed, and gets no more events", cause)

@@ -1,7 +1,7 @@
 /**
- * The commands of one transaction to its coordinator: how long each is repeated, and what its answer means.
+ * The commands that a transaction sends to its coordinator: how long each is retried, and what its response means.
  *
- * The commands know nothing of messages. `openTransaction.ts` decides when each is due.
+ * The commands know nothing of messages. `openTransaction.ts` decides when to send each.
  */
 import type * as Clock from "effect/Clock"
 import * as Duration from "effect/Duration"
@@ -32,9 +32,9 @@ export interface Deps {
 
 export type Outcome = "committed" | "aborted" | "unknown"
 
-/** The time between the client's last write in a transaction and the moment at which the broker gives it up. */
+/** The margin between the client's last write in a transaction and the transaction's timeout on the broker. */
 const marginMillis = 5000
-/** The longest pause before a command is repeated. Readers wait for the transaction meanwhile. */
+/** The longest pause before a command is retried. The topic's consumers wait for the transaction meanwhile. */
 const maxPauseMillis = 1000
 
 /** Whether the coordinator says that the transaction is not open any more. */
@@ -42,8 +42,8 @@ export const isEnded = (error: PulsarError.PulsarError): boolean =>
   hasCode(error, "TransactionNotFound") || hasCode(error, "InvalidTxnStatus")
 
 /**
- * The outcome of a commit that has ended with an error after `writes` attempts. A coordinator forgets a transaction at its
- * end. Before the time to live is over, only our own earlier attempt can have ended it.
+ * The outcome of a commit that failed after `writes` attempts. A coordinator forgets a transaction once it has ended.
+ * Before the time to live expires, only our own earlier attempt can have ended it.
  */
 export const outcomeOfCommit = (error: PulsarError.PulsarError, writes: number, isExpired: boolean): Outcome => {
   if (writes === 0) return "aborted"
@@ -57,7 +57,7 @@ export const outcomeOfCommit = (error: PulsarError.PulsarError, writes: number, 
 
 const mayPass = (error: PulsarError.PulsarError): boolean => error.isRetryable && !isEnded(error)
 
-/** Repeats a request for so long. The `TimeoutError` names the last failure, or else `silence`. */
+/** Retries a request for the given time. The `TimeoutError` names the last failure, or else `silence`. */
 const repeatFor = <A>(
   request: Effect.Effect<A, PulsarError.PulsarError>,
   afterMillis: number,
@@ -87,11 +87,15 @@ const repeatFor = <A>(
     })
   })
 
-/** Opens a transaction whose work may take `timeoutMillis`. An attempt whose answer is lost ends by its time to live. */
+/**
+ * Opens a transaction whose work may take `timeoutMillis`. If a response is lost, that transaction expires on the
+ * broker.
+ */
 export const begin = (timeoutMillis: number, deps: Deps): Effect.Effect<Commands, PulsarError.PulsarError> =>
   Effect.suspend(() => {
     const operationMillis = Duration.toMillis(deps.operationTimeout)
-    // An endless operation timeout must not let a crashed client block readers for ever.
+    // The time to live stays finite even if the operation timeout is not. Otherwise a crashed client would block
+    // consumers forever.
     const timeToLive = Math.ceil(timeoutMillis + (Number.isFinite(operationMillis) ? operationMillis : 30_000)) +
       marginMillis
     let writtenAt: number | undefined
@@ -159,7 +163,7 @@ export class Commands {
     }))
   }
 
-  /** Asks for the commit until the coordinator answers or the time to live is over. */
+  /** Requests the commit, and retries until the coordinator responds or the time to live expires. */
   commit(): Effect.Effect<{ readonly outcome: Outcome; readonly error?: PulsarError.PulsarError }> {
     let writes = 0
     return Effect.match(this.end(pulsar.proto.TxnAction.COMMIT, () => writes++), {
@@ -168,7 +172,9 @@ export class Commands {
     })
   }
 
-  /** Asks for the abort in the same way. A failure changes nothing: the time to live aborts, too. */
+  /**
+   * Requests the abort, with retries. A failure is harmless, because the broker aborts when the time to live expires.
+   */
   abort(): Effect.Effect<void> {
     return Effect.ignore(this.end(pulsar.proto.TxnAction.ABORT))
   }
@@ -180,7 +186,7 @@ export class Commands {
     })
     return Effect.suspend(() =>
       repeatFor(ended, this.millisToLive, this.deps, {
-        // Refused credentials, for example, may be renewed in time.
+        // Retry most errors: rejected credentials, for example, may be renewed in time.
         isRepeated: (error) => !isEnded(error) && error.reason._tag !== "AlreadyClosedError"
       })
     )

@@ -1,11 +1,11 @@
 /**
- * One transaction from its beginning to its outcome: who takes part, why it can't commit any more, and the order of its end.
+ * The state of one transaction: its participants, why it can no longer commit, and the steps of commit and abort.
  *
- * A commit waits for the sends at the gate and for the receipts of all sends, then writes the acknowledgements, then asks the coordinator. An abort takes
- * the sends back, waits until no frame is under way, then asks the coordinator. A broker accepts a frame that comes after the
- * end, and that frame blocks the topic's readers.
+ * A commit waits for the sends at the partition gate and for all send receipts, writes the acknowledgements, and then
+ * asks the coordinator. An abort withdraws the sends, waits until no frame is in flight, and then asks the coordinator.
+ * A broker accepts a frame that arrives after the transaction has ended, and that frame blocks the topic's consumers.
  *
- * Producers and consumers are known by two interfaces only.
+ * This file sees producers and consumers only through two interfaces.
  */
 import * as Context from "effect/Context"
 import * as Deferred from "effect/Deferred"
@@ -22,15 +22,15 @@ export type Failure = PulsarError.PulsarError | PulsarError.TransactionError
 type Kind = PulsarError.TransactionAbortedError["kind"]
 
 interface Participant {
-  /** Waits until none of its frames can reach a broker any more. */
+  /** Waits until none of the participant's frames can still reach a broker. */
   readonly quiet: Effect.Effect<void>
 }
 
 /** A transaction's sends on one partition of one producer. */
 export interface SendParticipant extends Participant {
-  /** Waits until every send is settled. Dooms the transaction for an entry whose fate is unknown. */
+  /** Waits until every send is settled. Marks the transaction for abort if an entry may or may not be stored. */
   readonly settle: Effect.Effect<void>
-  /** Fails the sends that are not settled. Nothing of them is written afterwards. */
+  /** Fails the pending sends. None of their frames is written afterwards. */
   withdraw(error: PulsarError.PulsarError): void
 }
 
@@ -38,9 +38,11 @@ export interface SendParticipant extends Participant {
 export interface AckParticipant extends Participant {
   readonly topic: string
   readonly subscription: string
-  /** Fails, or dooms the transaction, when the acknowledgements can't be written. */
+  /** Fails, or marks the transaction for abort, if the acknowledgements can't be written. */
   readonly check: Effect.Effect<void, PulsarError.PulsarError>
-  /** Writes them and waits for the answers. Dooms the transaction unless the broker accepts all. */
+  /**
+   * Writes the acknowledgements and waits for the responses. Marks the transaction for abort unless all are accepted.
+   */
   readonly write: Effect.Effect<void, PulsarError.PulsarError>
   end(outcome: Outcome): void
 }
@@ -63,7 +65,7 @@ export class OpenTransaction implements Closable {
   private readonly client: object
   private readonly commands: Commands
   private state: "Open" | "Committing" | "Aborting" = "Open"
-  /** The first reason why it can't commit. */
+  /** The first reason why the transaction can no longer commit. */
   doomed: Failure | undefined
   private readonly ended = Deferred.makeUnsafe<void>()
 
@@ -85,17 +87,19 @@ export class OpenTransaction implements Closable {
     )
   }
 
-  /** Whether the work may still add to it. */
+  /** Whether sends and acknowledgements may still join the transaction. */
   get isOpen(): boolean {
     return this.state === "Open" && !Deferred.isDoneUnsafe(this.abandoned)
   }
 
-  /** Whether a frame that is written now arrives in time. A blocked event loop may have delayed the timeout. */
+  /**
+   * Whether a frame written now would arrive before the transaction expires. A blocked event loop can delay the timer.
+   */
   get mayWrite(): boolean {
     return this.state !== "Aborting" && !Deferred.isDoneUnsafe(this.abandoned) && this.commands.millisToWrite > 0
   }
 
-  /** Why an operation of this client can't take part. */
+  /** The error for an operation that can't join this transaction, or undefined if it can. */
   refusal(operation: string, client: object, topic?: string): PulsarError.PulsarError | undefined {
     if (!this.isOpen) return this.endedError(operation, topic)
     const message = client !== this.client
@@ -116,19 +120,19 @@ export class OpenTransaction implements Closable {
     return new PulsarError.TransactionError({ reason, transactionId: this.name })
   }
 
-  /** The commit becomes an abort. The work goes on, and hears of it at its end. */
+  /** Marks the transaction for abort. The user's work continues, and gets the error when it tries to commit. */
   doom(kind: Kind, why: string): void {
     this.doomed ??= this.abortedError(kind, why)
   }
 
-  /** Dooms it for a request that has failed. An error that a second try would meet again stays as it is. */
+  /** Marks the transaction for abort because a request failed. A non-retryable error is reported unchanged. */
   doomBy(error: PulsarError.PulsarError): void {
     if (!error.isRetryable) this.doomed ??= error
     else if (isEnded(error)) this.doom("broker", `the broker or an operator has ended it (${error.reason.message})`)
     else this.doom(error.reason._tag === "ServerError" ? "broker" : "disconnected", error.reason.message)
   }
 
-  /** Commits, or aborts and says why. Must not be interrupted. */
+  /** Commits the transaction, or aborts it and fails with the reason. Must not be interrupted. */
   readonly commit: Effect.Effect<void, Failure> = Effect.suspend(() => this.commitOrAbort())
 
   private readonly commitOrAbort = Effect.fnUntraced({ self: this }, function*(this: OpenTransaction) {
@@ -188,7 +192,9 @@ export class OpenTransaction implements Closable {
     })
   }
 
-  /** Aborts. After the operation timeout the caller goes on, and the abort is left to the background. */
+  /**
+   * Aborts the transaction. After the operation timeout the caller continues, and the abort goes on in the background.
+   */
   readonly abort: Effect.Effect<void> = Effect.suspend(() => {
     if (this.state === "Aborting") return Deferred.await(this.ended)
     const { commands } = this
@@ -206,7 +212,7 @@ export class OpenTransaction implements Closable {
     )
   })
 
-  /** The client is closing. */
+  /** Ends the transaction because the client is closing. */
   readonly close: Effect.Effect<void> = Effect.suspend(() => {
     if (this.isOpen) {
       this.doomed = clientClosed()
@@ -220,14 +226,15 @@ export class OpenTransaction implements Closable {
     return Effect.suspend(() => {
       if (this.isOpen) {
         this.abandon(why)
-        // The work may be slow to stop, or be the caller of the switch.
+        // Abort in the background: the user's work may be slow to stop, or may itself have requested the cluster
+        // switch.
         this.commands.deps.coordinators.fork(this.abort)
       }
       return this.untilEnded()
     })
   }
 
-  /** Waits only where the coordinator can be told. */
+  /** Waits for the transaction to end, but only if the coordinator is connected. */
   private untilEnded(): Effect.Effect<void> {
     return this.commands.isConnected ? Deferred.await(this.ended) : Effect.void
   }

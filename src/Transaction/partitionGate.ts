@@ -1,15 +1,14 @@
 /**
- * The gate in front of a transaction's sends: the coordinator must know a partition before its first message is written.
+ * Holds a transaction's sends until their partitions are registered with the coordinator.
  *
- * Sends pass in the order of their calls. They wait here and not in the producer's queue, where they would hold up the
- * sends of everybody else.
+ * Sends pass in call order. They wait here because in the producer's queue they would block all other sends.
  */
 import * as Effect from "effect/Effect"
 import { callUserCode, callUserCodeWith } from "../internal/callUserCode.ts"
 import { Fifo } from "../internal/fifo.ts"
 import type { PulsarError } from "../PulsarError.ts"
 
-/** Called once: without an error when the caller may pass. */
+/** Called once per send: without an error when the send may proceed. */
 type OnTurn = (error?: PulsarError) => void
 
 interface Waiter {
@@ -17,7 +16,7 @@ interface Waiter {
   readonly onTurn: OnTurn
 }
 
-/** Tells the coordinator of partitions, and calls back with the failure or with nothing. */
+/** Registers partitions with the coordinator, then calls `done`, with the error if it failed. */
 type Register = (partitions: ReadonlyArray<string>, done: (error?: PulsarError) => void) => void
 
 export class PartitionGate {
@@ -44,7 +43,7 @@ export class PartitionGate {
     this.pass([], (error) => resume(error === undefined ? Effect.void : Effect.fail(error)))
   )
 
-  /** Fails all callers that wait. */
+  /** Fails all waiting sends. */
   turnAway(errorOf: () => PulsarError): void {
     if (this.waiters.length === 0) return
     const error = errorOf()

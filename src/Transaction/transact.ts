@@ -44,7 +44,7 @@ const outcomeOf = (exit: Exit.Exit<unknown, unknown>): { readonly outcome: strin
     : { outcome: "unknown", reason: "none" }
 }
 
-/** Begins a transaction on the cluster that is in use. A switch of clusters meanwhile makes it begin again. */
+/** Begins a transaction on the current cluster. Starts over if the client switches clusters meanwhile. */
 const open = Effect.fnUntraced(function*(
   client: Internals,
   timeoutMillis: number,
@@ -106,7 +106,7 @@ const run = Effect.fnUntraced(function*<A, E, R>(
   }
   if (Exit.isSuccess(exit)) {
     for (const callback of transaction.afterCommit) {
-      // A caller would take a failure here for an abort, and do the work again.
+      // Only log a failed `afterCommit`. The caller would mistake an error for an abort, and repeat the work.
       yield* Effect.catchCause(
         callback,
         (cause) => Effect.logError(`transaction ${transaction.name}: committed, and afterCommit has failed`, cause)

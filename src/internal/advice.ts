@@ -1,5 +1,5 @@
 /**
- * The advice in error messages that names an option. The command line has flags in their place, and its own words for each.
+ * The advice in error messages that names an option. The command line replaces each text with one that names its flag.
  */
 export const advice = {
   checkAdminUrl: "check adminUrl",

@@ -1,13 +1,15 @@
 /**
- * Buffer and Uint8Array name the same bytes, and differ in one thing that costs data: `slice` of a Buffer copies nothing.
+ * Conversions between Buffer and Uint8Array. They differ in a way that can corrupt data: a Buffer's `slice` doesn't
+ * copy.
  *
- * Whoever is given a Uint8Array can't see which it is. So the application gets plain ones, and in here `slice` of bytes
- * doesn't compile (test/support/byteSlice.d.ts): `subarray` is a view, `new Uint8Array(bytes)` is a copy.
+ * The type Uint8Array doesn't show which of the two a value is. So the application gets plain Uint8Arrays, and `slice`
+ * on bytes doesn't compile in this project (test/support/byteSlice.d.ts). Use `subarray` for a view and `new
+ * Uint8Array(bytes)` for a copy.
  */
 import { Buffer } from "node:buffer"
 import { markAsUntransferable } from "node:worker_threads"
 
-/** A view of the same bytes for what asks for a Buffer. */
+/** A Buffer view of the same bytes, for APIs that require a Buffer. */
 export const asBuffer = (bytes: Uint8Array): Buffer =>
   Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 
@@ -18,7 +20,7 @@ export const asPlain = (bytes: Uint8Array): Uint8Array =>
 /** Whether a view keeps a buffer in memory that is over twice its size. Every view of Node's pool does. */
 export const pinsMore = (bytes: Uint8Array): boolean => bytes.buffer.byteLength > 2 * bytes.length
 
-/** Bytes to be kept or shown to the application: a copy where the view would bring much else with it. */
+/** Bytes that are safe to keep or give to the application. Copies a view that would pin a much larger buffer. */
 export const standalone = (bytes: Uint8Array): Uint8Array => pinsMore(bytes) ? new Uint8Array(bytes) : asPlain(bytes)
 
 let canForbidTransfer = true
@@ -29,7 +31,7 @@ export const forbidTransfer = (buffer: ArrayBufferLike): void => {
   try {
     markAsUntransferable(buffer)
   } catch {
-    // Bun and Deno may lack it. There `isTransferred` finds the emptied messages before they are delivered.
+    // Bun and Deno may be unable to forbid a transfer. There `isTransferred` finds emptied messages before delivery.
     canForbidTransfer = false
   }
 }
@@ -38,7 +40,7 @@ export const forbidTransfer = (buffer: ArrayBufferLike): void => {
 export const isTransferred = (bytes: Uint8Array | null): boolean =>
   bytes !== null && bytes.length === 0 && (bytes.buffer as ArrayBuffer).detached === true
 
-/** Copies neighbouring parts of at most `smallBytes` together. Larger parts stay as they are. */
+/** Concatenates adjacent parts of at most `smallBytes` each. Larger parts are not copied. */
 export const joinSmallParts = (parts: ReadonlyArray<Uint8Array>, smallBytes: number): Array<Uint8Array> => {
   const joined: Array<Uint8Array> = []
   let run: Array<Uint8Array> = []

@@ -1,10 +1,10 @@
 /**
- * Calls code that isn't ours from the middle of a state that is. A fiber that is resumed goes on at once, up to those who
- * observe its end, and these may throw: into a dispatch that has others to tell, or a loop that nobody would start again.
- * What they throw is theirs, and comes up as an uncaught exception, as it does when a timer resumes the fiber.
+ * Calls user code safely while the client is updating its own state. A resumed fiber runs synchronously, including its
+ * observers, and these may throw. That must not break a dispatch to other waiters, or end a loop that nothing restarts.
+ * So the exception is rethrown as an uncaught exception, as when a timer resumes the fiber.
  *
- * A resumed fiber may resume the next one, and so on for thousands. Calls that are nested too deeply wait until the
- * outermost one is done, so no chain can overflow the stack.
+ * A resumed fiber may resume another, thousands deep. Calls that are nested too deeply are deferred until the outermost
+ * call returns, so that the stack can't overflow.
  */
 import type * as Deferred from "effect/Deferred"
 import type * as Effect from "effect/Effect"
@@ -16,7 +16,7 @@ const postponed = new Fifo<() => void>()
 
 export const callUserCode = (f: () => void): void => callUserCodeWith(f, undefined)
 
-/** The same without a closure for each call. */
+/** Like `callUserCode`, but takes an argument, which saves a closure per call. */
 export const callUserCodeWith = <A>(f: (argument: A) => void, argument: A): void => {
   if (depth === maxDepth) return postponed.push(f.bind(undefined, argument))
   depth++
@@ -35,7 +35,7 @@ const callGuarded = <A>(f: (argument: A) => void, argument: A): void => {
   }
 }
 
-/** `Deferred.doneUnsafe` that tells everybody who waits, whatever the first of them throws. */
+/** Like `Deferred.doneUnsafe`, but notifies every waiter even if one of them throws. */
 export const resolve = <A, E>(deferred: Deferred.Deferred<A, E>, effect: Effect.Effect<A, E>): void => {
   if (deferred.effect !== undefined) return
   deferred.effect = effect

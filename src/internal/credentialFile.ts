@@ -6,7 +6,9 @@ import type * as FileSystem from "effect/FileSystem"
 import { fileURLToPath } from "node:url"
 import { unquote } from "./credentialText.ts"
 
-/** A file's name for an error. People give the secret itself by mistake, and then it must not be printed. */
+/**
+ * The file name to show in an error. Users sometimes pass the secret itself as the name, and it must not be printed.
+ */
 export const shownName = (name: string): string =>
   name.length > 255 || /[{\n]|-----BEGIN |(?:^|[\s:"',])(?:eyJ|ewo|ew0K|LS0t)/.test(name)
     ? "(its name looks like a secret, not like a path)"

@@ -1,6 +1,6 @@
 /**
- * Tokens, certificates and keys as editors, shells and web consoles leave them, brought into the form that brokers and
- * OpenSSL read. Pure. No failure quotes its input, because the input may be a secret.
+ * Normalises tokens, certificates and keys that editors, shells or web consoles have altered, so that brokers and
+ * OpenSSL can read them. Pure. No failure quotes its input, because the input may be a secret.
  */
 import * as Result from "effect/Result"
 import { Buffer } from "node:buffer"
@@ -19,16 +19,16 @@ export const unquote = (text: string): string => {
   return /^(".*"|'.*'|“.*”|‘.*’)$/s.test(trimmed) ? trimmed.slice(1, -1).trim() : trimmed
 }
 
-/** The token alone: without the words of an HTTP header, or the `token:` of the Java client's settings. */
+/** Strips the prefix of an HTTP header, or the `token:` of the Java client's settings, from a token. */
 export const cleanToken = (text: string): string => {
   const token = unquote(unquote(text).replace(/^(?:(?:authorization:\s*)?bearer\s+|token:)/i, ""))
-  // A JWT has no white space, so an editor has wrapped the line. Tokens of other kinds may have some.
+  // White space in a JWT means that an editor wrapped the line. Other kinds of token may really contain some.
   const joined = token.replace(/\s+/g, "")
   return /^eyJ[\w-]*\.[\w-]+\.[\w-]*$/.test(joined) ? joined : token
 }
 
 export interface PemBlock {
-  /** The words behind BEGIN, like `CERTIFICATE`. */
+  /** The label after BEGIN in a PEM block, such as `CERTIFICATE`. */
   readonly label: string
   readonly text: string
 }

@@ -1,6 +1,6 @@
 /**
- * How a codec that fetches its value from elsewhere, as a claim check does, tells the consumer the value's size. The limits of
- * bytes would otherwise count only the key.
+ * The hook by which a codec that fetches its value, such as a claim check, reports the value's size to the consumer.
+ * Otherwise the byte limits would count only the key.
  */
 
 export const onFetched = Symbol("onFetched")

@@ -1,6 +1,6 @@
 /**
- * A first-in-first-out queue whose both ends cost the same however long it is. An array's `shift` moves everything
- * that is left, once a queue has grown past a few ten thousand elements.
+ * A FIFO queue with constant-time operations at both ends. An array's `shift` moves all remaining elements once the
+ * array has more than a few ten thousand.
  */
 export class Fifo<A> {
   private items: Array<A | undefined> = []
@@ -24,7 +24,7 @@ export class Fifo<A> {
     const item = this.items[this.head]
     this.items[this.head++] = undefined
     if (this.head === this.tail) {
-      // A queue that is mostly empty keeps its array.
+      // Reuse a small array, so that a queue that often empties doesn't allocate each time.
       if (this.tail > 1024) this.items = []
       this.head = this.tail = 0
     } else if (this.head >= 1024 && this.head * 2 >= this.tail) {

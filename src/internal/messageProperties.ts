@@ -20,7 +20,7 @@ export type MessageProperties =
 export const messagePropertiesRule = O.or(
   O.rule(
     O.properties.allowed,
-    // An Effect is an object too, and its fields are not meant.
+    // Reject an Effect. It is an object too, but its fields are not message properties.
     (value, name, warn) => Effect.isEffect(value) ? undefined : O.properties.read(value, name, warn)
   ),
   "a function that returns an Effect of one",
@@ -29,7 +29,9 @@ export const messagePropertiesRule = O.or(
 
 const resultRule = O.required(O.properties)
 
-/** Whatever the function does, this gives checked properties or a typed error. */
+/**
+ * Evaluates `messageProperties`. Whatever the user's function does, the result is valid properties or a typed error.
+ */
 export const evaluate = (option: MessageProperties, topic: string): Effect.Effect<Properties, EncodeError> => {
   if (typeof option !== "function") return Effect.succeed(option)
   const called = Effect.suspend(() => {

@@ -1,9 +1,9 @@
 /**
- * Shows numbers as metrics for as long as somebody has them. Gauges and counters are read where the numbers are, when
- * somebody takes a snapshot; histograms are updated.
+ * Exports the numbers of producers and consumers as metrics while they are open. Gauges and counters are read from
+ * their owners at each snapshot. Histograms are updated with each value.
  *
- * Attributes are few and stay the same from one run of a program to the next. So several producers or consumers may have the
- * same ones (those of a topic's partitions always do), and are one series: the sum of them.
+ * Attributes are few, and stable across runs of a program. So several producers or consumers may have the same
+ * attributes, as a topic's partitions always do. They then form one series, which shows their sum.
  */
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
@@ -14,9 +14,9 @@ import { byConvention, hasMillis } from "./metricNames.ts"
 export type Attributes = Readonly<Record<string, string>>
 
 interface Series {
-  /** Those who have a part in it. */
+  /** One function per contributor to the series, which reads its current value. */
   readonly parts: Set<() => number>
-  /** What those have counted that are gone. */
+  /** The total counted by contributors that have since closed. */
   before: number
   readonly remove: () => void
 }
@@ -51,7 +51,7 @@ export class Meter {
     registries.set(registry, this.series)
   }
 
-  /** Takes part in a series, which is made by the first who does, and taken away by the last. */
+  /** Contributes to a series. The first contributor creates the series, and the last one to close removes it. */
   private join<State>(
     metric: Metric.Metric<number, State>,
     more: Attributes,
@@ -109,7 +109,7 @@ export class Meter {
     for (const key of Object.keys(counts)) this.counter(metric, () => counts[key], { [attribute]: key })
   }
 
-  /** Returns what takes the values. */
+  /** Returns the function that records a value in the histogram. */
   histogram(metric: Metric.Histogram<number>): (value: number) => void {
     const { context } = this
     const bound = Metric.withAttributes(byConvention(metric, context), this.attributes)
@@ -117,7 +117,7 @@ export class Meter {
     const registry = Context.get(context, Metric.MetricRegistry)
     let key: string | undefined
     return (value) => {
-      // It would be there again, and nobody's.
+      // An update after closing would register the series again, and nothing would remove it.
       if (this.isClosed) return
       const series = registry.get(key ??= registryKeyOf(bound, context))
       if (series === undefined) bound.updateUnsafe(value, context)
@@ -125,7 +125,10 @@ export class Meter {
     }
   }
 
-  /** Returns what takes milliseconds. Where both histograms are shown, a value still costs one update. */
+  /**
+   * Returns the function that records a duration in milliseconds. One update serves both the seconds and the
+   * milliseconds histogram.
+   */
   duration(seconds: Metric.Histogram<number>, millis: Metric.Histogram<number>): (millis: number) => void {
     if (!hasMillis(this.context)) {
       const update = this.histogram(seconds)
@@ -157,7 +160,7 @@ export class Meter {
   }
 }
 
-/** Shows what `show` adds, until the scope closes. */
+/** Exports the metrics that `show` adds, until the scope closes. */
 export const metered = (
   attributes: Attributes,
   show: (meter: Meter) => void

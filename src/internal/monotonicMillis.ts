@@ -1,6 +1,4 @@
-/**
- * The time for measuring how long something takes or may take.
- */
+/** The clock for measuring durations and deadlines. */
 import type * as Clock from "effect/Clock"
 
 /** Milliseconds that only grow, whatever happens to the wall clock. */

@@ -1,6 +1,4 @@
-/**
- * The name that somebody probably meant. Pure.
- */
+/** Suggests the name that the user probably meant by an unknown one. Pure. */
 
 /** Names of the Java and Node clients that share no word with ours. */
 const foreignNames: ReadonlyArray<readonly [theirs: RegExp, ours: string]> = [
@@ -21,7 +19,7 @@ export const plainName = (name: string): string => name.toLowerCase().replace(/[
 
 const wordsOf = (name: string): ReadonlyArray<string> => name.split(/(?=[A-Z])|[_-]/).map(plainName)
 
-/** The number of letters to add, remove or change. */
+/** The edit distance between two names. */
 const distance = (from: string, to: string): number => {
   let row = Array.from({ length: to.length + 1 }, (_, i) => i)
   for (const letter of from) {
@@ -34,7 +32,10 @@ const distance = (from: string, to: string): number => {
   return row[to.length]
 }
 
-/** Tries a typing error, another client's name, and a name whose words are a part of the given one. Then takes the least distant. */
+/**
+ * Looks for a typo, another client's name for the option, or a name whose words are part of the given one. Otherwise
+ * takes the name with the smallest edit distance.
+ */
 export const nearestName = (given: string, names: ReadonlyArray<string>): string | undefined => {
   const plain = plainName(given.slice(0, 100))
   const [closest] = names.map((name) => ({ name, edits: distance(plain, plainName(name)) })).sort((a, b) =>

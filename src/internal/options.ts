@@ -17,7 +17,7 @@ import { type Properties, recordOf } from "./properties.ts"
 type Warn = (warning: string) => void
 
 export interface Rule<out A> {
-  /** Completes the sentence "it must be". */
+  /** The allowed values, as text that completes the sentence "it must be". */
   readonly allowed: string
   /** Throws a {@link Refusal}. */
   readonly read: (value: unknown, name: string, warn: Warn) => A
@@ -35,7 +35,7 @@ const show = (value: unknown): string =>
     ? JSON.stringify(value.length > 100 ? `${value.slice(0, 100)}…` : value)
     : inspect(value, { depth: 0, breakLength: Infinity, maxArrayLength: 5, maxStringLength: 40 })
 
-/** For a place where a secret may stand. */
+/** Describes a value by its type only, for options that may hold a secret. */
 const showKind = (value: unknown): string =>
   typeof value === "string"
     ? "text"
@@ -43,7 +43,7 @@ const showKind = (value: unknown): string =>
     ? Array.isArray(value) ? "a list" : "another object"
     : show(value)
 
-/** The sentence that refuses a value. */
+/** The error text for an invalid option value. */
 export const refusalOf = (name: string, value: unknown, allowed: string, shown = show): string =>
   `${name || "the options argument"} is ${shown(value)}; it must be ${allowed}`
 
@@ -64,7 +64,7 @@ export const rule = <A>(
   }
 })
 
-/** `otherwise` is written as a user would write it. */
+/** Adds a default to a rule. `otherwise` has the form in which a user would write the option. */
 export const withDefault = <A>({ allowed, read }: Rule<A | undefined>, otherwise: {}): Rule<A> => {
   const parsed = read(otherwise, "", () => {})!
   return { allowed, read: (value, name, warn) => read(value, name, warn) ?? parsed }
@@ -86,14 +86,14 @@ export const parsedElsewhere = <A>(): Rule<A> => ({ allowed: "anything", read: (
 export const shaped = <A>(allowed: string, is: (value: Readonly<Record<string, unknown>>) => boolean) =>
   rule(allowed, (value) => is(value) ? value as A : undefined, showKind)
 
-/** A topic whose codec is needed at once. Its name has its own parser. */
+/** The rule for a `Topic` whose codec is needed at once. The topic's name is parsed elsewhere. */
 export const topic = required(
   shaped("a topic with its codec, from Topic.make", ({ codec }) => typeof codec === "object")
 )
 
 export const callback = <F>() => shaped<F>("a function", (value) => typeof value === "function")
 
-/** A value that `special` reads comes first, and any other goes to the rule. */
+/** Extends a rule with further values. `special` is tried first, and then the other rule. */
 export const or = <A, B>(other: Rule<A | undefined>, allowed: string, special: (value: unknown) => B | undefined) => ({
   allowed: `${other.allowed}, or ${allowed}`,
   read(value: unknown, name: string, warn: Warn): A | B | undefined {
@@ -113,7 +113,7 @@ const flagOf = (value: unknown): boolean | undefined => {
 
 export const flag = rule("true or false", flagOf)
 
-/** Only the word is a flag here, because the other rule may have a meaning for 0 and 1. */
+/** Only the words true and false count as booleans here, because the other rule may give 0 and 1 a meaning. */
 const isWord = (word: string, value: unknown) => typeof value !== "object" && String(value).toLowerCase() === word
 
 export const orTrue = <A>(other: Rule<A | undefined>) =>
@@ -140,14 +140,14 @@ export const integer = (least: number, most = Number.MAX_SAFE_INTEGER) =>
       typeof value === "number" && Number.isInteger(value) && value >= least && value <= most ? value : undefined
   )
 
-/** Also takes a number as text. */
+/** The rule for a number within limits. It also accepts a number as text. */
 export const number = (least: number, most = Infinity) =>
   rule(most === Infinity ? `a number of at least ${least}` : `a number from ${least} to ${most}`, (value) => {
     const parsed = typeof value === "number" || (typeof value === "string" && value !== "") ? Number(value) : NaN
     return parsed >= least && parsed <= most ? parsed : undefined
   })
 
-/** Gives bytes. */
+/** The rule for a size. The result is in bytes. */
 export const byteSize = (least: number) =>
   rule(`a whole number of bytes, at least ${least}, or a size like "64 MiB"`, (value) => {
     const bytes = Option.getOrUndefined(Option.flatMap(ByteSize.fromInput(value as ByteSize.Input), ByteSize.toNumber))
@@ -156,7 +156,7 @@ export const byteSize = (least: number) =>
 
 const durationUnits = ["weeks", "days", "hours", "minutes", "seconds", "milliseconds", "microseconds", "nanoseconds"]
 
-/** Undefined for nonsense. `Duration.fromInput` alone reads NaN, and any object that it doesn't know, as zero. */
+/** Parses a duration; undefined if it is invalid. `Duration.fromInput` alone reads NaN and unknown objects as zero. */
 export const durationOf = (value: unknown): Duration.Duration | undefined => {
   if (Duration.isDuration(value)) return value
   const parts: ReadonlyArray<unknown> = typeof value !== "object" || value === null
@@ -222,7 +222,10 @@ const unknownKey = (prefix: string, key: string, names: ReadonlyArray<string>, g
   return `the option ${prefix}${key} is unknown and has no effect; the nearest name is ${prefix}${nearest}`
 }
 
-/** A value that merely fits the type, such as a message or a TestBroker, has further keys by right. */
+/**
+ * Whether an object is a plain options literal. Other values that fit the type, such as a message or a TestBroker, may
+ * have extra keys without a warning.
+ */
 const isWrittenAsOptions = (given: object): boolean =>
   [Object.prototype, null].includes(Object.getPrototypeOf(given)) &&
   !Object.keys(given).some((key) => key.startsWith("~"))
@@ -237,7 +240,7 @@ type KeysOf<T> = T extends unknown ? keyof T : never
 
 export type Fields<R> = { readonly [K in keyof R]: Checked<R[K]> }
 
-/** The table of the options type `T`. As for a single value, `false` from `condition && { ... }` leaves the options out. */
+/** Builds the rule table of the options type `T`. The `false` from `condition && { ... }` counts as no options. */
 export const struct = <T>() => <R extends Readonly<Record<KeysOf<T>, Rule<unknown>>>>(rules: R) => {
   const names = Object.keys(rules) as Array<keyof R & string>
   const whole = rule(`an object with the keys ${names.join(", ")}`, (given, name, warn) => {
@@ -263,7 +266,7 @@ export const struct = <T>() => <R extends Readonly<Record<KeysOf<T>, Rule<unknow
 
 export const defaultsOf = <A>(table: Rule<A | undefined>): A => table.read({}, "", () => {})!
 
-/** The checked value, or the sentence for the user. */
+/** Applies a rule. Returns the checked value, or the error text for the user. */
 export const read = <A>(rule: Rule<A>, value: unknown, name = "", warn: Warn = () => {}): Result.Result<A, string> => {
   try {
     return Result.succeed(rule.read(value, name, warn))
@@ -280,7 +283,7 @@ export interface Call {
   readonly warned?: Set<string> | undefined
 }
 
-/** Enough for any program, and a bound for one that spreads its data into options. */
+/** The most warnings to remember. The limit matters only for a program that spreads its data into options. */
 export const maxWarned = 100
 
 /** Logs a warning about the options of a call, unless it has been logged. */
@@ -291,7 +294,7 @@ const warnOnce = ({ operation, topic, warned }: Call, warning: string): Effect.E
   return Effect.logWarning(line)
 }
 
-/** For a hot path that looks for unknown keys by itself. */
+/** Warns about one unknown option key, for hot paths that find unknown keys themselves. */
 export const warnOfKey = (call: Call, key: string, names: ReadonlyArray<string>, given: object): Effect.Effect<void> =>
   isWrittenAsOptions(given) ? warnOnce(call, unknownKey("", key, names, given)) : Effect.void
 
@@ -310,7 +313,7 @@ export const check = <A>(table: Rule<A | undefined>, given: unknown, call: Call)
     )
   })
 
-/** The same for a constructor that is no effect. `refuse` throws, and the warnings go to the default logger. */
+/** Like `check`, for a synchronous constructor. `refuse` throws, and warnings go to the default logger. */
 export const checkSync = <A>(
   table: Rule<A | undefined>,
   given: unknown,

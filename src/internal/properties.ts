@@ -8,7 +8,7 @@ export const recordOf = (properties: Properties | undefined): Properties =>
     ? Object.fromEntries(properties as Iterable<readonly [string, string]>)
     : properties ?? {}
 
-/** Properties as they travel. */
+/** Converts properties to the key-value pairs of the wire format. */
 export const pairsOf = (
   properties: Properties | undefined
 ): Array<{ readonly key: string; readonly value: string }> => {
@@ -16,7 +16,7 @@ export const pairsOf = (
   return Object.keys(record).map((key) => ({ key, value: record[key] }))
 }
 
-/** A name like `__proto__` becomes a property like any other. */
+/** Sets a property. A name such as `__proto__` becomes an ordinary own property. */
 export const setProperty = (properties: Record<string, string>, name: string, value: string): void => {
   if (!(name in properties)) properties[name] = value
   else Object.defineProperty(properties, name, { value, enumerable: true, writable: true, configurable: true })

@@ -1,13 +1,12 @@
 /**
- * Runs what the user has given where it can hold up nobody: not a time limit, not whoever closes the client.
+ * Runs user code in a detached fiber, so that it can't delay a timeout or the closing of the client.
  *
- * It works in a fiber of its own. When nobody waits for it any more, that fiber is interrupted, and not waited for: it may
- * not let itself be interrupted.
+ * When the caller stops waiting, that fiber is interrupted but not awaited, because it may be uninterruptible.
  */
 import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
 
-/** Starts it, for `use`, which may leave at any moment. */
+/** Forks the effect and passes its fiber to `use`. When `use` ends, the fiber is interrupted without waiting. */
 export const useRunDetached = <A, E, R, B, E2, R2>(
   effect: Effect.Effect<A, E, R>,
   use: (fiber: Fiber.Fiber<A, E>) => Effect.Effect<B, E2, R2>

@@ -6,7 +6,7 @@ export const maxShortLength = 40
 /** A reusable list of character codes for each length. */
 const codesByLength = Array.from({ length: maxShortLength + 1 }, (_, length) => Array.from({ length }, () => 0))
 
-/** Undefined for text that is longer, or not ASCII. The caller has checked the bounds. */
+/** Reads short text. Undefined if it is too long or not ASCII. The caller has checked the bounds. */
 export const readShortText = (bytes: Uint8Array, start: number, length: number): string | undefined => {
   if (length > maxShortLength) return undefined
   const codes = codesByLength[length]
@@ -15,7 +15,10 @@ export const readShortText = (bytes: Uint8Array, start: number, length: number):
   return bits < 0x80 ? String.fromCharCode.apply(null, codes) : undefined
 }
 
-/** False for text that is longer, or not ASCII. Up to `maxShortLength` bytes are overwritten in either case. */
+/**
+ * Writes short text. Returns false if it is too long or not ASCII. Up to `maxShortLength` bytes are overwritten either
+ * way.
+ */
 export const writeShortText = (bytes: Uint8Array, start: number, text: string): boolean => {
   if (text.length > maxShortLength) return false
   let bits = 0

@@ -1,11 +1,9 @@
-/**
- * For what takes something out of a queue, to give it to whoever asked.
- */
+/** Rollback for an effect that takes an item from a queue and must not lose it. */
 import * as Effect from "effect/Effect"
 
 /**
- * Runs `undo` when an effect fails or is interrupted. What it succeeds with is with the caller in the same step: behind
- * `Effect.onError` there is a moment in which an interruption loses it.
+ * Runs `undo` when an effect fails or is interrupted. A success reaches the caller in the same step. After
+ * `Effect.onError`, by contrast, there is a moment in which an interruption loses the value.
  */
 export const undoOnFailure = <A, E, R>(effect: Effect.Effect<A, E, R>, undo: () => void): Effect.Effect<A, E, R> =>
   Effect.uninterruptibleMask((restore) =>

@@ -1,9 +1,9 @@
 /**
- * How a resource shows itself, in logs, JSON and consoles: by a few words instead of all that is behind it, which is large,
- * refers to itself, and holds credentials.
+ * Makes a resource print as a short summary in logs, JSON and consoles. Its internals are large and circular, and hold
+ * credentials.
  */
 import * as Inspectable from "effect/Inspectable"
 
-/** Gives `resource` a `toJSON` and what goes with it. */
+/** Gives `resource` a `toJSON`, and the matching methods for printing and inspection. */
 export const withInspection = <A extends object>(resource: A, toJSON: () => object): A =>
   Object.assign(resource, Inspectable.BaseProto, { toJSON })

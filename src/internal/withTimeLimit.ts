@@ -1,6 +1,4 @@
-/**
- * A time limit for what asks somebody else.
- */
+/** A timeout for operations that wait for a broker or another service. */
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as PulsarError from "../PulsarError.ts"
@@ -12,7 +10,7 @@ export const tooLate = (operation: string, after: Duration.Duration, topic?: str
   return PulsarError.make(operation, reason, topic)
 }
 
-/** Interrupts what takes longer, and fails with a `TimeoutError`. */
+/** Interrupts an effect that exceeds the time limit, and fails with a `TimeoutError`. */
 export const withTimeLimit = <A, E, R>(
   effect: Effect.Effect<A, E, R>,
   after: Duration.Duration,

@@ -34,7 +34,7 @@ export const tagged = (_tag: unknown): Adapter => ({
   toAvro: (box) => box.value
 })
 
-/** The type with a further adapter around its own. */
+/** Wraps a further adapter around the type's own adapter. */
 export const adapted = (type: Type, outer: Adapter): Type => {
   const inner = type.adapter
   return {

@@ -19,7 +19,10 @@ export class Input {
   private readonly bytes: Uint8Array
   private at = 0
   private depth = 0
-  /** Records and nulls take no bytes of their own, so the bytes alone don't limit their memory. */
+  /**
+   * The remaining memory allowance, in words. Records and nulls take no bytes, so the message size alone doesn't limit
+   * their memory.
+   */
   private wordsLeft: number
   private emptyItemsLeft = 1_000_000
 
@@ -33,7 +36,7 @@ export class Input {
     return this.bytes.length - this.at
   }
 
-  /** Reads ahead, and returns to the current place. */
+  /** Reads ahead, and then restores the position. */
   peek<A>(read: (input: Input) => A): A {
     const { at } = this
     const value = read(this)
@@ -55,7 +58,7 @@ export class Input {
     if ((this.emptyItemsLeft -= count) < 0) mismatch("the arrays announce more than a million empty items")
   }
 
-  /** Passes over some bytes, and returns their start. */
+  /** Skips `length` bytes, and returns their start offset. */
   skip(length: number): number {
     if (length < 0) mismatch("a length is negative")
     if (length > this.remaining) endsEarly()
@@ -67,7 +70,7 @@ export class Input {
     return byte > 1 ? mismatch(`${byte} is no boolean`) : byte === 1
   }
 
-  /** A `number` where that is exact, a `bigint` otherwise. */
+  /** Reads an Avro long: as a `number` where that is exact, and otherwise as a `bigint`. */
   readLong(): number | bigint {
     const { at: start, bytes } = this
     if (start >= bytes.length) endsEarly()
@@ -107,7 +110,7 @@ export class Input {
     return size === 4 ? floats.getFloat32(0, true) : floats.getFloat64(0, true)
   }
 
-  /** A view into the message. */
+  /** Reads `length` bytes as a view into the message, without copying. */
   readFixed(length: number): Uint8Array {
     return this.bytes.subarray(this.skip(length), this.at)
   }

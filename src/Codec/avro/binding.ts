@@ -1,8 +1,8 @@
 /**
  * Binds an Avro type to an Effect Schema: the result reads and writes the schema's encoded values.
  *
- * A `long` becomes a number, a `bigint` or a `Date`, and a null becomes an absent field, as the schema wants. A schema
- * whose values the type can't hold is refused, so a definition by hand loses no field.
+ * A `long` becomes a number, a `bigint` or a `Date`, and a null becomes an absent field, as the schema requires. A
+ * schema whose values the type can't hold is refused, so a hand-written definition loses no field.
  */
 import type * as SchemaAST from "effect/SchemaAST"
 import { anyAnnotationOf } from "../avroDefinition.ts"
@@ -37,15 +37,15 @@ import { pairMembers } from "./unionPairing.ts"
 
 export interface BindOptions {
   /**
-   * `"derived"`: the definition was made of the schema. `"given"`: the user gave it. `"read"` and `"write"`: it is a
-   * topic's, for that direction alone.
+   * Where the definition came from. `"derived"`: from the Effect Schema. `"given"`: from the user. `"read"` and
+   * `"write"`: from the topic, for that direction only.
    */
   readonly origin: "derived" | "given" | "read" | "write"
   /** Whether the user has chosen the unit of a derived definition's times. */
   readonly hasUnit?: boolean | undefined
   /**
-   * Whether `DateFromMillis` and its like keep their own unit under a definition of another. Stored messages and running
-   * readers have such counts, and no byte tells them from counts of the definition's unit.
+   * Whether `DateFromMillis` and similar schemas keep their own time unit when the definition names another. Stored
+   * messages and running consumers use such numbers, and the bytes don't show which unit a number has.
    */
   readonly keepsCounts?: boolean | undefined
   readonly doubts: Doubts
@@ -57,7 +57,7 @@ interface Place {
   readonly isDerived: boolean
 }
 
-/** The forms that a type's values can take, the best first. */
+/** The JavaScript forms that an Avro type's values can take, in order of preference. */
 const formsOf = (type: Type): ReadonlyArray<string> => {
   switch (type.kind) {
     case "int":
@@ -86,7 +86,7 @@ const formsOf = (type: Type): ReadonlyArray<string> => {
   }
 }
 
-/** The schema for a type's values, as advice. */
+/** The Effect Schema to suggest for an Avro type, in an error message. */
 export const schemaFor = (type: Type): string => {
   const [branch] = branchesOf(type).filter(({ kind }) => kind !== "null")
   if (branch === undefined) return "Schema.Null"
@@ -104,7 +104,7 @@ export const schemaFor = (type: Type): string => {
   }`
 }
 
-/** The member `{ _tag, value }` whose tag names a branch that is no record. */
+/** Finds the union member `{ _tag, value }` whose tag names the given non-record branch. */
 export const boxFor = (branch: Type, members: ReadonlyArray<Member>): Member | undefined =>
   branch.kind === "record" ? undefined : members.find((member) => {
     const properties = propertiesOf(member)
@@ -114,7 +114,7 @@ export const boxFor = (branch: Type, members: ReadonlyArray<Member>): Member | u
 const nullFormOf = ({ ast, isOptional }: Property): Field["nullAs"] =>
   hasForm(ast, "null") ? undefined : isOptional ? "absent" : hasForm(ast, "undefined") ? "undefined" : undefined
 
-/** The value of a property that the definition lacks, as an entry or none. */
+/** The fixed value of a schema property that the definition lacks, as a list of zero or one object entries. */
 const constantOf = (property: Property, isReading: boolean): ReadonlyArray<readonly [string, unknown]> => {
   const { ast, isOptional, literal, name } = property
   if (literal !== undefined && !(isReading && isOptional)) return [[name, literal]]
@@ -142,12 +142,12 @@ class Binder {
       if (all.some((it) => it !== option && it.form !== "undefined")) mismatch("an Option can't be a member of a union")
       return Adapters.adapted(this.bind(type, itemsOf(option), place, true), Adapters.option)
     }
-    // A tag that names a record is that record's.
+    // A tag that matches a record's name refers to that record, and not to a `{ _tag, value }` wrapper.
     const mayBox = (branch: Type) =>
       type.kind === "union" && !type.branches.some((it) => it.kind === "record" && it.name === nameOf(branch))
     const boxes = branchesOf(type).map((branch) => mayBox(branch) ? boxFor(branch, all) : undefined)
     const members = all.filter((member) => !boxes.includes(member))
-    // A null that a topic's definition doesn't allow fails when it is sent.
+    // With a topic's definition the schema may allow null. A null that the definition forbids fails when it is sent.
     const forms = new Set([
       "undefined",
       ...origin === "read" || origin === "write" ? ["null"] : [],
@@ -200,7 +200,7 @@ class Binder {
       const member = pairing.members.get(record)!
       doubts.raise(place.path, `${advice(member)}; it is taken for ${record.name}`)
     }
-    // A single struct without a tag reads the fields that all cases have.
+    // A single untagged struct may read the fields that all records of the union have in common.
     const isCommon = structs.length === 1 && pairing.guessed.length === 1 && literalsOf(structs[0]).length === 0
     if (!isCommon) return pairing.members
     const names = [...propertiesOf(structs[0]).keys()]
@@ -238,7 +238,7 @@ class Binder {
 
   private bindCount(type: IntegerType, place: Place): IntegerType {
     const [counted, unit] = [type.member!.nanos, unitOf(type)]
-    // The 32 bits of a date can't hold a time in milliseconds.
+    // An Avro date has 32 bits, which can't hold a time in milliseconds.
     const differs = counted !== undefined && unit !== undefined && unit.nanos !== counted && unit.name !== "date"
     if (!differs || this.options.keepsCounts !== true) return type
     this.options.doubts.warn(

@@ -59,7 +59,7 @@ export interface AvroOptions extends FormatOptions {
   readonly envelope?: string | undefined
 }
 
-/** Kafka Connect leaves its header in front of the value. */
+/** The size of the header that Kafka Connect leaves before the Avro value. */
 export const headerSizeOf = ({ properties }: SchemaInfo): number => {
   const offset = properties.__AVRO_READ_OFFSET__ ?? "0"
   return /^\d+$/.test(offset) ? Number(offset) : mismatch(`__AVRO_READ_OFFSET__ of its writer's schema is no number`)
@@ -89,14 +89,14 @@ const valueOf = (result: ReturnType<Parse<unknown>>): unknown => {
   return result.success
 }
 
-/** The steps between the user's values and the encoded side of the schema. */
+/** The conversions between the user's values and the encoded side of the Effect Schema. */
 const conversionsOf = (schema: AnySchema | undefined, doubts: Doubts) => {
   if (schema === undefined) return { toEncoded: Result.succeed, fromEncoded: Result.succeed }
   const exact = Schema.make<AnySchema>(withExactCases(schema.ast, "AVRO", doubts))
   return { toEncoded: makeSchemaEncoder(exact), fromEncoded: makeParser(exact.ast) }
 }
 
-/** Undefined for a codec that takes the topic's definition. */
+/** The codec's own Avro definition. Undefined for a codec that uses the topic's. */
 const ownDefinition = (given: AvroDefinition | undefined, schema: AnySchema | undefined, options: AvroOptions) => {
   if (given === undefined && options.register === false) return undefined
   const text = typeof given === "string"

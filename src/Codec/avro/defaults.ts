@@ -77,11 +77,14 @@ const tryJson = (type: Type, json: unknown, depth: number): Uint8Array | undefin
   return fits ? bytes : undefined
 }
 
-/** Undefined for a field without a default that fits. The default of a union belongs to the first branch that it fits. */
+/**
+ * Encodes a field's default. Undefined if it has no valid default. A union's default uses the first branch that it
+ * fits.
+ */
 export const encodeDefault = ({ default: json, type }: Field): Uint8Array | undefined =>
   json === undefined ? undefined : tryJson(type, json, 0)
 
-/** Brokers store wrong defaults, so only a codec's own definition is checked. */
+/** Checks a field's default. Brokers accept invalid defaults, so only a codec's own definition is checked. */
 export const checkDefault = (field: Field): void => {
   if (field.default === undefined || encodeDefault(field) !== undefined) return
   mismatch(`the default ${formatJson(field.default)} doesn't fit ${nameOf(field.type)}`)

@@ -71,7 +71,7 @@ export interface Decimal {
   readonly scale: number
 }
 
-/** The digits of a longer number take more than linear time. */
+/** The most digits of a decimal. Converting longer numbers takes more than linear time. */
 const maxDigits = 1000
 
 export const decimalOf = ({ logicalType, precision, scale = 0 }: PlainObject): Decimal | undefined =>

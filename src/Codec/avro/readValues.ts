@@ -11,7 +11,7 @@ import type { EnumType, Field, IntegerType, RecordType } from "./type.ts"
 export type Read = (input: Input) => unknown
 export type ReadCount = (input: Input) => number | bigint
 
-/** A reader whose values take memory of their own. */
+/** Wraps a reader so that each value charges `size` bytes to the memory budget. */
 export const costing = (size: number, read: Read): Read => (input) => {
   input.budget.spend(size)
   return read(input)
@@ -31,12 +31,12 @@ export const readCountAs = (read: ReadCount, as: IntegerType["as"]): Read =>
 
 export const readString: Read = (input) => {
   const text = input.readString()
-  // Shorter strings are shared.
+  // V8 shares empty and one-character strings, so they cost no memory.
   if (text.length > 1) input.budget.spend(sizes.text)
   return text
 }
 
-/** `size` is that of a `fixed`. */
+/** Reads Avro `bytes`, or a `fixed` of the given `size`. */
 export const readBytes = (size: number | undefined, decimal: Decimal | undefined): Read => {
   const read = (input: Input) => input.readFixed(size ?? input.readInt())
   return decimal === undefined
@@ -59,19 +59,19 @@ const checkCount = (count: number, bytes: number): void => {
   if (count > bytes) mismatch(`${count} items are announced, and ${bytes} bytes are left`)
 }
 
-/** With `"nothing"` the items are only skipped. */
+/** Reads an Avro array. With `"nothing"` the items are only skipped. */
 export const readArray = (readItem: Read, as: "array" | "Set" | "nothing"): Read => (input) => {
   const items: Array<unknown> | undefined = as === "nothing" ? undefined : []
   input.enter(0)
   for (let count = input.readBlockCount(); count > 0; count = input.readBlockCount()) {
     const before = input.remaining
     const first = readItem(input)
-    // All values of a type take bytes, or none does.
+    // The first item shows whether the items take any bytes: all values of a type do, or none does.
     if (input.remaining === before) input.countEmptyItems(count)
     else checkCount(count, before)
     if (items === undefined) { while (--count > 0) readItem(input) }
     else {
-      // An array that grows begins with 17 slots.
+      // V8 gives a growing array 17 slots at first.
       input.budget.spend((count + (items.length === 0 ? 16 : 0)) * (as === "Set" ? sizes.entry : sizes.slot))
       items.push(first)
       while (--count > 0) items.push(readItem(input))
@@ -111,14 +111,17 @@ export const readUnion = (branches: ReadonlyArray<Read>): Read => (input) => {
   return (branches[index] ?? mismatch(`the union has no branch number ${index}`))(input)
 }
 
-/** One field of a record. Without a `target` the reader has no such field. */
+/** How to read one field of a record. `target` is undefined if the reader's type lacks the field. */
 export interface Step {
   readonly name: string
   readonly read: Read
   readonly target: Field | undefined
 }
 
-/** The steps are planned at the first value: a record may hold itself. Without a `reader` the record is only skipped. */
+/**
+ * Reads a record, or skips it if there is no `reader`. The fields are planned at the first value, because a record may
+ * be recursive.
+ */
 export const readRecord = (plan: () => ReadonlyArray<Step>, writer: RecordType, reader?: RecordType): Read => {
   const constants = reader?.constants
   const count = (reader?.fields.length ?? 0) + Object.keys(constants ?? {}).length

@@ -36,7 +36,9 @@ import { caseFor, isSameWord } from "./unionPairing.ts"
 const withoutUnit = "the writer's number has no unit of time; " +
   `use Schema.DateFromMillis, or annotate the Date with { avro: { type: "long", logicalType: "timestamp-micros" } }`
 
-/** Microseconds from 1973 to 3237. A time of these years in any other unit is outside. */
+/**
+ * Whether a number is a time from 1973 to 3237 in microseconds. In any other unit, such times fall outside this range.
+ */
 const mayBeMicros = (count: number | bigint): boolean =>
   Math.abs(Number(count)) >= 1e14 && Math.abs(Number(count)) < 4e16
 
@@ -44,14 +46,17 @@ const mayBeMicros = (count: number | bigint): boolean =>
 const mayBeMillis = (count: number | bigint): boolean =>
   Math.abs(Number(count)) < 2.54e14 || Math.abs(Number(count)) === 8.64e15
 
-/** Milliseconds from 2001 to 2286. In a finer unit such a count lies before May 1970. */
+/** Whether a number is a time from 2001 to 2286 in milliseconds. In a finer unit it would be before May 1970. */
 const looksLikeMillis = (count: number | bigint): boolean => count >= 1e12 && count < 1e13
 
 const recordsOf = (type: Type): ReadonlyArray<RecordType> => branchesOf(type).filter((it) => it.kind === "record")
 
-/** A time goes to the schema's time and a decimal to its decimal, where Avro's rules would choose a plain type. */
+/**
+ * Matches a written time or decimal to the schema's time or decimal branch, where Avro's rules would choose a plain
+ * type.
+ */
 const branchByMeaning = (writer: Type, wanted: Type): Type | undefined => {
-  // A derived definition makes a record of `{ _tag: "bytes", value }`. No other member may take that member's values.
+  // A derived definition turns `{ _tag: "bytes", value }` into a record. No other union member may take its values.
   const isBoxed = ({ member }: Type) => member !== undefined && boxFor(writer, [member]) !== undefined
   const hasOwnBranch = branchesOf(wanted).some(({ kind }) => kind === writer.kind)
   if (!hasOwnBranch && recordsOf(wanted).some(isBoxed)) return undefined
@@ -65,7 +70,7 @@ const branchByMeaning = (writer: Type, wanted: Type): Type | undefined => {
 const adapted = (read: Read, { adapter }: Type): Read =>
   adapter === undefined ? read : Values.costing(sizes.object, (input) => adapter.fromAvro(read(input)))
 
-/** The mark that tells a schema or a writer the branch of a value, where the value doesn't show it. */
+/** The mark that records a value's union branch for the schema or a writer, when the value alone is ambiguous. */
 const markFor = (branch: Type, union: Type): Mark | undefined => {
   if (union.kind !== "union" || (branch.kind !== "record" && branch.kind !== "map")) return undefined
   if (union.isBound) return union.members?.[union.branches.indexOf(branch)]?.node
@@ -143,7 +148,10 @@ class Resolver {
     return (input) => (this.doubts.raise(path, problem), read(input))
   }
 
-  /** Only a message shows which case a writer's record is. So the cases with other fields are no findings. */
+  /**
+   * Plans the reading of one union case. Only a message shows which case was written, so a case with different fields
+   * is not reported as a finding.
+   */
   private quietly(reader: RecordType, writer: RecordType, readAs: (reader: Type) => Read): Read {
     const { length } = this.plans
     const read = readAs(reader)
@@ -214,7 +222,7 @@ class Resolver {
     let read: ReadCount = writer.kind === "int" ? (input) => input.readInt() : (input) => input.readLong()
     if (written === undefined && reader.isDefaultUnit === true) {
       const [readPlain, refuse] = [read, this.fail(path, withoutUnit)]
-      // A number that can only be microseconds is right in the default unit.
+      // The writer names no unit. Accept a number only if it must be microseconds, the default unit.
       read = (input) => {
         const count = readPlain(input)
         return mayBeMicros(count) ? (this.doubts.raise(path, withoutUnit), count) : refuse()
@@ -288,7 +296,7 @@ class Resolver {
     return this.once(writer, reader, () => (this.plans.push(plan), Values.readRecord(plan, writer, reader)))
   }
 
-  /** The name of the writer's record stands for a tag that the writer lacks. */
+  /** Supplies a tag field that the writer's record lacks, if that record's name matches the tag. */
   private readTag(writer: RecordType, reader: RecordType, { name }: Field): Read | undefined {
     const tag = reader.member && literalsOf(reader.member).find((it) => it.name === name)?.literal
     const isNamed = tag === writer.fullName || isSameWord(tag, writer.name) ||
@@ -340,7 +348,10 @@ class Resolver {
 
 export type MessageReader = (bytes: Uint8Array, budget: Budget) => unknown
 
-/** Reads whole messages, behind `offset` bytes of a foreign header. A wrong schema often shows as bytes left over. */
+/**
+ * Makes the reader of whole messages, which skips a header of `offset` bytes. Leftover bytes often reveal a wrong
+ * schema.
+ */
 export const makeReader = (writer: Type, reader: Type, offset: number, doubts: Doubts): MessageReader => {
   const read = new Resolver(doubts).resolve(writer, reader, "")
   return (bytes, budget) => {
@@ -351,7 +362,7 @@ export const makeReader = (writer: Type, reader: Type, offset: number, doubts: D
   }
 }
 
-/** The places at which messages of the writer's type would fail. */
+/** The fields at which reading messages of the writer's type would fail. */
 export const findingsOf = (writer: Type, reader: Type, doubts: Doubts): ReadonlyArray<Finding> => {
   const resolver = new Resolver(doubts)
   resolver.resolve(writer, reader, "")

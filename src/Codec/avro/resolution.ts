@@ -15,7 +15,7 @@ const promotions: { readonly [kind in Type["kind"]]?: ReadonlyArray<Type["kind"]
 export const hasName = (reader: Named, { name }: Named): boolean =>
   reader.name === name || reader.aliases.includes(name)
 
-/** Compares two types that are no unions, without their parts. Records match whatever their names are. */
+/** Whether one non-union type can be read as another, ignoring nested types. Records match whatever their names are. */
 export const isReadable = (writer: Type, reader: Type): boolean => {
   if (writer.kind === "enum" && reader.kind === "enum") return hasName(reader, writer)
   if (writer.kind === "fixed" && reader.kind === "fixed") return hasName(reader, writer) && writer.size === reader.size
@@ -42,11 +42,11 @@ export const branchFor = (writer: Type, branches: ReadonlyArray<Type>): Type | u
   if (!("name" in writer)) return readable.find(({ kind }) => kind === writer.kind) ?? readable[0]
   const named = readable as ReadonlyArray<Type & Named>
   const byName = named.find(({ fullName }) => fullName === writer.fullName) ?? named.find((it) => hasName(it, writer))
-  // Among several records, one of an unknown name is a new case. Any choice for it would be a guess.
+  // If the reader has several records, an unknown name is a new union case. Choosing a record for it would be a guess.
   return byName ?? (named.length === 1 ? named[0] : undefined)
 }
 
-/** A place that a writer's type and a reader's type have in common. */
+/** A position that exists in both the writer's type and the reader's type. */
 export interface Meeting {
   readonly path: string
   /** One branch of the writer's type; undefined for a field that only the reader has. */
@@ -57,7 +57,10 @@ export interface Meeting {
   readonly wanted: Type
 }
 
-/** All places of two types, as a broker pairs them. A field that only the reader has counts if it has no default. */
+/**
+ * Pairs all positions of two types, as a broker does. A field that only the reader has is included if it has no
+ * default.
+ */
 export const meetingsOf = (writer: Type, reader: Type): ReadonlyArray<Meeting> => {
   const meetings: Array<Meeting> = []
   const seen = new Map<Type, Set<Type>>()
@@ -80,10 +83,10 @@ export const meetingsOf = (writer: Type, reader: Type): ReadonlyArray<Meeting> =
   return meetings
 }
 
-/** The places at which a broker finds two types incompatible. A new enum symbol passes. */
+/** The fields at which a broker finds two types incompatible. A new enum symbol is accepted. */
 export const obstaclesOf = (writer: Type, reader: Type): ReadonlyArray<Meeting> =>
   meetingsOf(writer, reader).filter(({ from, to, wanted }) =>
-    // In a union either the namespace or the symbols of an enum may differ (seen on 4.0.8).
+    // In a union, a broker accepts an enum whose namespace or symbols differ, but not both (seen on 4.0.8).
     from?.kind === "enum" && to?.kind === "enum" && wanted.kind === "union"
       ? from.fullName !== to.fullName && from.symbols.join() !== to.symbols.join()
       : to === undefined

@@ -8,7 +8,7 @@ import { inField, maxDepth, mismatch, tooDeep } from "../mismatch.ts"
 import { isObject, parseJson, type PlainObject, utf8 } from "../plainData.ts"
 import { connectUnitOf, type Decimal, decimalOf, type TimeUnit, timeUnitOf } from "./logicalTypes.ts"
 
-/** The key of a type's or a field's JSON. It is a symbol, so that comments and hints play no part in comparisons. */
+/** The key under which a type or field keeps its JSON. It is a symbol, so that comparisons ignore docs and hints. */
 export const source = Symbol("source")
 
 /** Converts between Avro's values and those of a class such as `Option` or `BigDecimal`. */
@@ -23,7 +23,7 @@ interface Common {
   readonly adapter?: Adapter | undefined
   /** The schema that the type is bound to. */
   readonly member?: Member | undefined
-  /** The type is bound to a schema that has no member for its values. */
+  /** The Effect Schema has no member for this type's values. */
   readonly isUnwanted?: boolean | undefined
 }
 
@@ -40,7 +40,7 @@ export type Type =
 export interface UnionType extends Common {
   readonly kind: "union"
   readonly branches: ReadonlyArray<Type>
-  /** Of a bound union whose values don't show their branch: the member of each branch. */
+  /** The Effect Schema member of each branch, for a bound union whose values don't show their branch. */
   readonly members?: ReadonlyArray<Member | undefined> | undefined
   readonly isBound?: boolean
 }
@@ -48,7 +48,7 @@ export interface UnionType extends Common {
 export interface Named {
   readonly name: string
   readonly fullName: string
-  /** Without their namespaces. */
+  /** The type's aliases, without their namespaces. */
   readonly aliases: ReadonlyArray<string>
 }
 
@@ -56,13 +56,13 @@ export interface IntegerType extends Common {
   readonly kind: "int" | "long"
   readonly unit: TimeUnit | undefined
   readonly as: "number" | "bigint" | "Date"
-  /** The unit is the default of a derived definition, so it says nothing about a writer's plain number. */
+  /** The time unit is only the default of a derived definition, so it says nothing about a writer's plain number. */
   readonly isDefaultUnit?: boolean
-  /** The bytes count the schema's unit, though the definition names another. */
+  /** The encoded number is in the Effect Schema's time unit, although the definition names another. */
   readonly keepsCount?: boolean
 }
 
-/** With `decimal` the value is text. */
+/** Avro's `bytes` and `fixed`. With `decimal` the JavaScript value is a string. */
 export type BytesType =
   | Common & { readonly kind: "bytes"; readonly decimal: Decimal | undefined }
   | Common & Named & { readonly kind: "fixed"; readonly size: number; readonly decimal: Decimal | undefined }
@@ -71,7 +71,7 @@ export interface EnumType extends Common, Named {
   readonly kind: "enum"
   readonly symbols: ReadonlyArray<string>
   readonly default: string | undefined
-  /** The symbols that the schema takes, if it doesn't take any text. */
+  /** The enum symbols that the Effect Schema accepts. Undefined if it accepts any string. */
   readonly wanted?: ReadonlyArray<unknown> | undefined
 }
 
@@ -80,7 +80,7 @@ export interface RecordType extends Common, Named {
   readonly fields: Array<Field>
   /** Properties that every value has and the bytes lack, such as a `_tag`. */
   readonly constants?: PlainObject | undefined
-  /** The name was derived from the record's place, so it doesn't tell one case of a union from another. */
+  /** The record's name was derived from its position, so the name doesn't identify a union case. */
   readonly isAnonymous?: boolean
 }
 
@@ -89,9 +89,9 @@ export interface Field {
   readonly name: string
   readonly aliases: ReadonlyArray<string>
   readonly type: Type
-  /** As JSON; undefined without a default. */
+  /** The field's default as JSON, or undefined if it has none. */
   readonly default: unknown
-  /** The form of a null, where the value can't hold `null`. */
+  /** How an Avro null is represented when the schema's field can't be `null`. */
   readonly nullAs?: "absent" | "undefined" | undefined
   /** The schema tells an absent field from a null, and Avro can't. */
   readonly hasThreeStates?: boolean
@@ -115,7 +115,7 @@ export const isDecimal = (type: Type): boolean =>
   ("decimal" in type && type.decimal !== undefined) ||
   (type.kind === "string" && /^java\.math\.Big(Decimal|Integer)$/.test(String(type[source]?.["java-class"])))
 
-/** A type in the words of its definition, for messages. */
+/** Describes a type in Avro's terms, for error messages. */
 export const describe = (type: Type): string =>
   type.kind === "union"
     ? type.branches.map(describe).join(" or ")
@@ -123,7 +123,7 @@ export const describe = (type: Type): string =>
     ? `the ${type.kind} ${type.name}`
     : unitOf(type)?.name ?? ("decimal" in type && type.decimal ? "decimal" : type.kind)
 
-/** Java takes letters of any script. */
+/** Checks an Avro name. Like Java, it accepts letters of any script. */
 const checkName = (name: unknown): string =>
   typeof name === "string" && /^[\p{L}_][\p{L}\p{Nd}_]*$/u.test(name)
     ? name

@@ -1,14 +1,15 @@
 /**
- * Which record of a union is which case: between a definition and an Effect Schema, and between a writer and a reader.
+ * Matches the records of an Avro union to their cases: between a definition and an Effect Schema, and between a writer
+ * and a reader.
  *
- * Names and tags decide. The order of a union says nothing, because two programs may list its cases differently.
+ * Names and tags decide. The order of a union is ignored, because two programs may list its cases differently.
  */
 import { toAvroName } from "../avroDefinition.ts"
 import { literalsOf, type Member, propertiesOf } from "../members.ts"
 import { hasName } from "./resolution.ts"
 import type { RecordType } from "./type.ts"
 
-/** `order_placed` is the tag of `OrderPlaced`. */
+/** Compares names without case and separators, so that the tag `order_placed` matches `OrderPlaced`. */
 export const isSameWord = (a: unknown, b: string): boolean => {
   const lettersOf = (text: string) => text.replace(/[\s_.-]/g, "").toLowerCase()
   return typeof a === "string" && lettersOf(a) === lettersOf(b)
@@ -19,7 +20,7 @@ type Match = (record: RecordType, member: Member) => boolean
 const hasField = ({ fields }: RecordType, name: string): boolean => fields.some((field) => field.name === name)
 const hasTag = (member: Member, is: (tag: unknown) => boolean) => literalsOf(member).some(({ literal }) => is(literal))
 
-/** The closest match first. */
+/** The ways to match a record to a union member by name, the strictest first. */
 const byName: ReadonlyArray<Match> = [
   ({ fullName }, member) => member.identifier === fullName,
   ({ fullName }, member) => hasTag(member, (tag) => tag === fullName),
@@ -37,7 +38,7 @@ const byFields: ReadonlyArray<Match> = [
   holds
 ]
 
-/** Whether a member's values claim to be of a case that the record's bytes don't confirm. */
+/** Whether a union member names a specific case, by identifier or tag, that no field of the record can confirm. */
 const claimsCase: Match = (record, member) =>
   !literalsOf(member).some(({ name }) => hasField(record, name)) &&
   (member.identifier !== undefined || literalsOf(member).length > 0)
@@ -79,10 +80,10 @@ export const pairMembers = (
   return { members, guessed: [...members.keys()].filter((record) => !certain.has(record)) }
 }
 
-/** How a reader finds its record for a writer's. */
+/** Which of the reader's records reads a writer's record. */
 export type Case =
   | { readonly record: RecordType; readonly isGuess?: boolean }
-  /** The value of a field decides. */
+  /** The value of a field selects the record. */
   | { readonly field: string; readonly records: ReadonlyMap<unknown, RecordType> }
 
 const literalsIn = (writer: RecordType, { member }: RecordType) =>
@@ -98,7 +99,7 @@ const byLiteral = (writer: RecordType, readers: ReadonlyArray<RecordType>): Case
   return undefined
 }
 
-/** Among records that are named by their places, the one that has the writer's fields. */
+/** Among records with generated names, finds the one whose fields best match the writer's. */
 const byShape = (writer: RecordType, readers: ReadonlyArray<RecordType>): RecordType | undefined => {
   const stemOf = ({ name }: RecordType) => name.replace(/\d+$/, "")
   const scoreOf = ({ fields }: RecordType) => {
@@ -124,14 +125,14 @@ export const caseFor = (
   if (decided !== undefined) return decided
   const tagsOf = (reader: RecordType) =>
     reader.member === undefined ? [] : literalsOf(reader.member).map((it) => it.literal)
-  /** The closest match first. */
+  /** The ways to match a reader's record to a writer's, the strictest first. */
   const matches: ReadonlyArray<(reader: RecordType, written: RecordType) => boolean> = [
     (reader, { fullName, name }) => fullName !== name && tagsOf(reader).includes(fullName),
     (reader, { fullName }) => !reader.isAnonymous && reader.fullName === fullName,
     (reader, written) => !reader.isAnonymous && hasName(reader, written),
     (reader, { name }) => tagsOf(reader).some((tag) => isSameWord(tag, name))
   ]
-  /** The writer's cases that a reader's record has the name of. */
+  /** The writer's records whose names match a reader's record. */
   const namesakesOf = (reader: RecordType) =>
     matches.map((match) => cases.filter((it) => match(reader, it))).find((found) => found.length > 0) ?? []
   const named = readers.filter((reader) => {
@@ -144,6 +145,6 @@ export const caseFor = (
   if (record !== undefined) return { record }
   const [only] = readers
   if (readers.length > 1 || namesakesOf(only).length > 0 || only.constants !== undefined) return undefined
-  // The schema checks a literal that is in the bytes.
+  // The match is no guess if the bytes contain a literal, because the schema then checks it.
   return { record: only, isGuess: literalsIn(writer, only).length === 0 }
 }

@@ -24,19 +24,19 @@ const timesOf = (own: Type, topic: Type) =>
     from !== undefined && to !== undefined && "unit" in from && nanosOf(from) !== undefined ? { from, path, to } : []
   )
 
-/** Whether nobody chose a time's unit, and another holds all its values. */
+/** Whether a time may adopt the topic's unit: the user chose no unit, and the topic's holds all its values. */
 const mayTake = (time: IntegerType, unit: TimeUnit): boolean =>
   (time.isDefaultUnit === true || unitOf(time) === undefined) && unit.kind === time.kind &&
   unit.since === (time.member?.meaning === "Duration" ? "midnight" : "1970") &&
   unit.nanos <= (time.member?.nanos ?? nanosPerMilli)
 
-/** The units to take from the topic, by the JSON of the codec's types. */
+/** The time units to adopt from the topic, keyed by the JSON of the codec's types. */
 const unitsToTake = (own: Type, topic: Type): ReadonlyMap<unknown, TimeUnit | undefined> => {
   const units = new Map<unknown, TimeUnit | undefined>()
-  // A count that took a unit would not be converted either.
+  // A codec that writes numbers in the schema's own unit adopts none, because it would not convert them.
   for (const { from, to } of keepsCounts(own) ? [] : timesOf(own, topic)) {
     const unit = unitOf(to)
-    // A record that is used in several places may meet several units.
+    // A record that is used in several fields may be paired with different units.
     const isAgreed = !units.has(from[source]) || units.get(from[source]) === unit
     const takes = unit !== undefined && isAgreed && unit.nanos !== nanosOf(from) && mayTake(from, unit)
     units.set(from[source], takes ? unit : undefined)
@@ -54,7 +54,7 @@ export const definitionInUnitsOf = (definition: unknown, parsed: Type, own: Type
     if (!isObject(json)) return json
     if (type.kind === "array") return { ...json, items: change(json.items, type.items) }
     if (type.kind === "map") return { ...json, values: change(json.values, type.values) }
-    // Without fields the JSON only names a record.
+    // JSON without `fields` only refers to a record by name.
     if (type.kind !== "record" || !Array.isArray(json.fields)) return json
     const fields = json.fields.map((it: PlainObject, i) => ({ ...it, type: change(it.type, type.fields[i].type) }))
     return { ...json, fields }

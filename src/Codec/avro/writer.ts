@@ -69,7 +69,7 @@ const fits = (type: Type, value: unknown, levels: number): boolean => {
       if (!hasFields(value) || levels === 0) return hasFields(value)
       const { fields, isUnwanted, member } = type
       if (isUnwanted) return false
-      // The schema has checked the rest.
+      // The Effect Schema has already validated the value, so only the tags need comparing.
       if (member !== undefined) return literalsOf(member).every(({ literal, name }) => value[name] === literal)
       return Object.keys(value).every((key) => fields.some(({ name }) => name === key)) && fields.every((field) => {
         const part = ownField(value, field.name)
@@ -133,7 +133,7 @@ const writeString: Write = (output, value) =>
 
 const isKeyed = ({ kind }: Type): boolean => kind === "record" || kind === "map"
 
-/** The place of the branch for a value that is not null. */
+/** The index of the union branch for a non-null value. */
 const branchOf = (union: UnionType, value: unknown, onGuess: (problem: string) => void): number => {
   const { branches, isBound, members } = union
   const mark = markOf(value)
@@ -180,7 +180,7 @@ const threeStates = "the field is absent, and readers will get null; make it opt
 
 const writeRecord = (type: RecordType, scope: Scope, path: string): Write => {
   const { doubts } = scope
-  // An Effect Schema has dropped other keys already.
+  // Look for unknown keys only without an Effect Schema, which has already dropped them.
   const names = type.member === undefined ? new Set(type.fields.map(({ name }) => name)) : undefined
   const write: Write = (output, record) => {
     if (!hasFields(record)) return expected(`a record ${type.name}`, record)
@@ -213,7 +213,7 @@ const writeRecord = (type: RecordType, scope: Scope, path: string): Write => {
         name,
         isInherited: name in Object.prototype,
         isAmbiguous: field.hasThreeStates === true && field.default == null,
-        // An absent value that stands for null must not come back as the default.
+        // Write an absent value that means null as null. It must not be read back as the default.
         fallback: field.nullAs === undefined ? encodeDefault(field) : undefined,
         write: compile(field.type, scope, pathTo(path, name))
       }
@@ -294,7 +294,7 @@ const compilePlain = (type: Type, scope: Scope, path: string): Write => {
   }
 }
 
-/** With `checksDefaults` it throws for a type with a wrong default. */
+/** Makes the writer of a type. With `checksDefaults` it throws if the type has an invalid default. */
 export const makeWriter = (type: Type, doubts: Doubts, checksDefaults: boolean): (value: unknown) => Uint8Array => {
   const write = compile(type, { records: new Map(), doubts, checksDefaults }, "")
   return (value) => {

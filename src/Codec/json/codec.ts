@@ -1,7 +1,7 @@
 /**
  * The JSON codec. It writes Effect's JSON, or Java's forms, and reads both.
  *
- * `JSON.parse` and the schema take most messages as they are. The others are parsed again with their digits.
+ * Most messages need only `JSON.parse` and the schema. The others are parsed again by a parser that keeps every digit.
  */
 import * as Effect from "effect/Effect"
 import * as Result from "effect/Result"
@@ -73,7 +73,7 @@ const derivedDefinition = (schema: Schema.Top, options: JsonOptions, doubts: Dou
     definition = definitionOf(schema.ast, "JSON", { ...options, onIgnored: (path) => ignored.push(path) })
   } catch (thrown) {
     if (!(thrown instanceof Mismatch) && !isStackOverflow(thrown)) throw thrown
-    // Only a struct can have a definition, so nobody expects one of a list or a text.
+    // Only a struct can have a definition, so a top-level list or string without one gets no warning.
     if (thrown instanceof Mismatch && thrown.path === "" && options.javaForms !== true) return undefined
     raise(doubts, {
       path: "",
@@ -110,7 +110,7 @@ const riskyNumber = /(?:[:,[]\s*-?\d{16,}|\.0{9})\s*[,}\]]/
 /** A quick first test for `riskyNumber`. V8 skips through a text only for a pattern without counted repetitions. */
 const manyDigits = new RegExp(`${"\\d".repeat(16)}|\\.${"0".repeat(9)}`)
 
-/** Undefined for a value that has no JSON. */
+/** Like `JSON.stringify`, but returns undefined for a value that has no JSON form. */
 const stringify = (json: unknown): string | undefined => {
   try {
     return JSON.stringify(json)
@@ -119,7 +119,7 @@ const stringify = (json: unknown): string | undefined => {
   }
 }
 
-/** Undefined for a text that is no JSON. */
+/** Like `JSON.parse`, but returns undefined for invalid JSON. */
 const parse = (text: string): unknown => {
   try {
     return JSON.parse(text)
@@ -136,7 +136,7 @@ export const makeJson = <A, I>(schema: Schema.Codec<A, I>, options: JsonOptions)
   const own = schemaInfo && typeOf(schemaInfo)
   const takesDefinition = options.register === false && options.definition === undefined
   const needsSchema = options.register === false && options.definition !== false
-  // Kafka Connect's decimals can look like a decimal's text.
+  // Always use the exact parser for Kafka Connect, whose base64 decimals can look like a decimal's digits.
   const isAlwaysExact = needsSchema || javaForms ||
     (schemaInfo !== undefined && utf8.decode(schemaInfo.data).includes("connect.name"))
 
@@ -151,11 +151,12 @@ export const makeJson = <A, I>(schema: Schema.Codec<A, I>, options: JsonOptions)
       fromText: makeParser<A>(text.ast)
     }
   }
-  // A suspended schema may name a constant that is defined after the codec. Only a strict codec has to look at once.
+  // A suspended schema may refer to a constant that is defined after the codec. So only a strict codec inspects it at
+  // once.
   let prepared = doubts.isStrict ? prepare() : undefined
   const steps = () => prepared ??= prepare()
 
-  /** Effect's own step from JSON to text starts a fiber, so it only words the failures. */
+  /** Effect's own step from JSON to text starts a fiber, so it is used only to describe failures. */
   const toText = (value: A): Result.Result<string, Issue> => {
     const json = steps().toJson(value)
     const text = Result.isSuccess(json) ? stringify(json.success) : undefined
@@ -177,7 +178,7 @@ export const makeJson = <A, I>(schema: Schema.Codec<A, I>, options: JsonOptions)
       }
     })
 
-  /** Each attempt has a budget of its own, because it leaves only garbage when it fails. */
+  /** Each decoding attempt gets its own memory budget, because a failed attempt leaves only garbage. */
   const attempt = (bytes: Uint8Array, toJson: (budget: Budget) => unknown) => {
     const budget = new Budget(bytes, maxSize)
     const isMeasured = Budget.measures(bytes, maxSize)
@@ -203,7 +204,7 @@ export const makeJson = <A, I>(schema: Schema.Codec<A, I>, options: JsonOptions)
         exact = parseExactly(text, budget)
       } catch (thrown) {
         if (budget.isSpent) throw thrown
-        // Effect has the words for broken JSON, and takes deeper nesting.
+        // Fall back to the standard parser. It allows deeper nesting, and Effect then describes invalid JSON.
         return parse(text)
       }
       return new ForeignReader(doubts, budget, javaForms).read(exact, schema.ast, written, own)
@@ -253,7 +254,7 @@ export const makeJson = <A, I>(schema: Schema.Codec<A, I>, options: JsonOptions)
       if (finding !== undefined) throw inField(finding.path, new Mismatch(finding.message))
       return { encode: encodeBy(typeOf(stored)) }
     },
-    // A given definition is compared with the schema anyway.
+    // Only a derived definition needs this check. One that the user gave is compared with the schema anyway.
     unitConflicts: !javaForms && own !== undefined && options.definition === undefined && hasCounts(schema.ast)
       ? unitConflicts
       : undefined

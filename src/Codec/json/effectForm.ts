@@ -1,9 +1,9 @@
 /**
- * How the values of an Effect Schema travel as JSON.
+ * The JSON form of an Effect Schema's values.
  *
- * It is Effect's own way, `Schema.toCodecJson`: a Date is text, bytes are base64, NaN is "NaN", a Map is a list of pairs,
- * and what has no JSON is refused. But an optional field that is `undefined` is left out, as `JSON.stringify` does it:
- * `null` in its place would be another value, to readers in other languages and to a field that may be `null` as well.
+ * It follows `Schema.toCodecJson`: a Date is text, bytes are base64, NaN is "NaN", a Map is a list of pairs, and a
+ * value without a JSON form is refused. The exception is an optional field that is `undefined`, which is omitted as by
+ * `JSON.stringify`. A `null` there would be a different value to other languages, and to a nullable field.
  *
  * Pure.
  */
@@ -14,7 +14,7 @@ import { copy, mapChildren, oncePerNode } from "../schemaNodes.ts"
 const takesUndefined = (node: SchemaAST.AST): boolean =>
   node._tag === "Undefined" || (node._tag === "Union" && node.types.some(takesUndefined))
 
-/** The same JSON, with `undefined` left out where it may be. */
+/** Changes a schema so that an optional field that is `undefined` is omitted from the JSON. */
 const leavingOut = oncePerNode((node): SchemaAST.AST => {
   if (node.encoding !== undefined) {
     const last = node.encoding[node.encoding.length - 1]

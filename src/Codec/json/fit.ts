@@ -1,5 +1,6 @@
 /**
- * Compares an Effect Schema with the definition of a JSON topic. Nothing else does: a broker looks at no message.
+ * Compares an Effect Schema with the definition of a JSON topic. This is the only check, because brokers don't validate
+ * messages.
  */
 import type * as SchemaAST from "effect/SchemaAST"
 import { schemaFor } from "../avro/binding.ts"
@@ -13,7 +14,7 @@ const numberKinds = ["int", "long", "float", "double"]
 
 export const plainCount = "the schema has a plain number, and Java has other JSON for this time; set register: false"
 
-/** Whether a schema has a time that travels as a plain number. */
+/** Whether a schema has a time that is encoded as a plain number. */
 export const hasCounts = (ast: SchemaAST.AST, seen = new Set<Member>()): boolean =>
   membersOf(ast).some((member) => {
     if (seen.has(member) || member.nanos !== undefined) return !seen.has(member)
@@ -53,7 +54,7 @@ const fits = (member: Member, type: Type): boolean => {
 }
 
 export interface Comparison {
-  /** `"own"`: only what is wrong for readers and for writers alike. */
+  /** The direction to check. `"own"` reports only problems that affect both reading and writing. */
   readonly use: "read" | "write" | "own"
   readonly javaForms: boolean
   /** The codec's own type, whose defaults stand in for fields that a writer lacks. */

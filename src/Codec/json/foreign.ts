@@ -1,8 +1,8 @@
 /**
- * Between the JSON of other clients and the JSON that an Effect Schema takes.
+ * Converts between the JSON of other clients and the JSON that an Effect Schema expects.
  *
- * Effect has a `bigint`, a decimal and a time as text, and tells an absent field from a null. Other clients write numbers,
- * and leave a null out or not. The schema says what a field is for, and the definition gives the unit of a time.
+ * Effect writes a `bigint`, a decimal and a time as text, and distinguishes an absent field from null. Other clients
+ * write numbers, and may omit nulls. The schema gives a field's meaning, and the definition gives the unit of a time.
  */
 import type * as SchemaAST from "effect/SchemaAST"
 import { Buffer } from "node:buffer"
@@ -46,7 +46,7 @@ const schemaAt = (member: Member | undefined, key: string): SchemaAST.AST | unde
 
 const itemTypeOf = (type: Type | undefined): Type | undefined => type?.kind === "array" ? type.items : undefined
 
-/** A default as a message would have it: a definition gives bytes as text of their code points. */
+/** Converts a field's default to its form in a JSON message. A definition writes bytes as a string of code points. */
 const jsonOfDefault = (json: unknown, declared: Type | undefined): unknown => {
   const type = Forms.onlyBranchOf(declared)
   if (typeof json === "bigint") return new JsonNumber(String(json))
@@ -58,11 +58,13 @@ const jsonOfDefault = (json: unknown, declared: Type | undefined): unknown => {
 
 const withoutUnit = "the number has no known unit of time; set register: false to use the topic's definition"
 
-/** Changes the result of `parseExactly` in place. */
+/**
+ * Converts other clients' JSON to the form that the schema expects. It changes the result of `parseExactly` in place.
+ */
 export class ForeignReader {
   private readonly doubts: Doubts
   private readonly budget: Budget
-  /** Without Java's forms the codec itself writes a count of the schema's unit, whatever the definition says. */
+  /** Without `javaForms`, this codec writes a numeric time in the schema's unit, whatever the definition says. */
   private readonly javaForms: boolean
 
   constructor(doubts: Doubts, budget: Budget, javaForms: boolean) {
@@ -123,7 +125,7 @@ export class ForeignReader {
     if (isInteger && (isRounded || !takesNumbers) && members.some((it) => Forms.isTextOf(it, "bigint"))) return digits
     if (!takesNumbers && members.some((it) => isDecimalText(it, type))) return digits
     if (!takesNumbers && members.some(Forms.isTime)) mismatch(`${withoutUnit}, or use Schema.DateFromMillis`)
-    // These are the seconds of an Instant.
+    // Java writes an `Instant` as seconds with nine decimals.
     if (/\.0{9}$/.test(digits) && members.some(({ meaning, nanos }) => nanos !== undefined && meaning !== "Duration")) {
       mismatch(withoutUnit)
     }

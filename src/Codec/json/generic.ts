@@ -1,7 +1,8 @@
 /**
  * Reads a JSON message by its Avro definition, so that its values have the types of an Avro message's values.
  *
- * Nobody checks JSON against its definition. A value that doesn't fit its type therefore stays as JSON has it.
+ * Neither brokers nor producers check JSON against its definition. A value that doesn't fit its type therefore is left
+ * unconverted.
  */
 import { branchesOf, isDecimal, parseType, type Type } from "../avro/type.ts"
 import { type Budget, sizes } from "../budget.ts"
@@ -27,7 +28,7 @@ const textOf = (text: string, type: Type | undefined): unknown => {
   return (type.kind === "float" || type.kind === "double") && /^(NaN|-?Infinity)$/.test(text) ? Number(text) : text
 }
 
-/** Changes lists and objects in place. */
+/** Converts JSON to the values of its Avro type. Lists and objects are changed in place. */
 const convert = (json: unknown, declared: Type | undefined, budget: Budget): unknown => {
   const type = onlyBranchOf(declared)
   if (typeof json === "string" || typeof json === "number" || json instanceof JsonNumber) {
@@ -53,7 +54,10 @@ const convert = (json: unknown, declared: Type | undefined, budget: Budget): unk
   return json
 }
 
-/** Undefined for the JSON Schema that early clients registered, which brokers still take. */
+/**
+ * Parses a JSON topic's definition. Undefined for the JSON Schema that early clients registered, which brokers still
+ * accept.
+ */
 export const jsonTypeOf = (definition: Uint8Array): Type | undefined => {
   try {
     return parseType(definition)

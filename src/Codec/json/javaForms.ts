@@ -22,7 +22,7 @@ import { digitsOf } from "./text.ts"
 
 const nanosPerSecond = 1000n * nanosPerMilli
 
-/** JSON doesn't say which branch a value has. So a type counts only if it is the one branch beside null. */
+/** The only non-null branch of a type, if there is just one. JSON doesn't say which union branch a value has. */
 export const onlyBranchOf = (type: Type | undefined): Type | undefined => {
   if (type?.kind !== "union") return type
   const others = branchesOf(type).filter(({ kind }) => kind !== "null")
@@ -46,7 +46,7 @@ const isOfConnect = (type: Type): boolean => type[source]?.["connect.name"] !== 
 export const jsonUnitOf = (type: Type | undefined): TimeUnit | undefined =>
   type && (isLegacyDate(type) ? timeUnitOf("long", "timestamp-millis") : unitOf(type))
 
-/** Whether a member's JSON is the text of a value of one of these forms. */
+/** Whether a schema member is encoded as a string that stands for one of the given forms. */
 export const isTextOf = ({ form, meaning }: Member, ...forms: ReadonlyArray<string>): boolean =>
   forms.includes(form) || (form === "string" && forms.includes(meaning))
 
@@ -72,14 +72,14 @@ const readParts = (list: ReadonlyArray<unknown>, unit: TimeUnit): bigint => {
 const readSeconds = (digits: string): bigint => {
   const [, sign, whole, fraction = "", exponent = "0"] = decimalPattern.exec(digits) ??
     mismatch("the number is no time")
-  // Before 1970 Java writes the second before the time, and then the nanoseconds since that second.
+  // For a time before 1970, Java writes the preceding whole second, and then the nanoseconds since that second.
   if (fraction.length === 9 && exponent === "0") return BigInt(sign + whole) * nanosPerSecond + BigInt(fraction)
   const shift = 9 - fraction.length + Number(exponent)
   const unscaled = BigInt(sign + whole + fraction)
   return shift >= 0 ? unscaled * 10n ** BigInt(shift) : countOf(unscaled, 10n ** BigInt(-shift))
 }
 
-/** The nanoseconds of a number or a list. */
+/** Reads a time that was written as a number or a list, in nanoseconds. */
 export const readTime = (json: unknown, unit: TimeUnit): bigint => {
   if (Array.isArray(json)) return readParts(json, unit)
   const digits = digitsOf(json)!
@@ -105,7 +105,7 @@ export const bytesOfBase64 = (text: string): Uint8Array | undefined => {
   return bytes.toString("base64") === text ? new Uint8Array(bytes) : undefined
 }
 
-/** The digits of a decimal that came as text. `1234` is base64 too, so the writer's kind decides. */
+/** The digits of a decimal that was written as a string. `1234` is also valid base64, so the writer's type decides. */
 export const decimalOfText = (text: string, type: Type): string => {
   if (!("decimal" in type) || type.decimal === undefined) return text
   const bytes = isOfConnect(type) || !decimalPattern.test(text) ? bytesOfBase64(text) : undefined

@@ -1,5 +1,5 @@
 /**
- * The text of a JSON message: what parsing it will cost, and a parser that keeps the digits of numbers.
+ * Estimates the memory that parsing a JSON message takes, and parses it without losing the digits of numbers.
  *
  * `JSON.parse` shows digits only to a reviver, which is ten times slower than this parser.
  */
@@ -10,7 +10,7 @@ import { type PlainObject, setOwn } from "../plainData.ts"
 /** Leaves out a byte order mark, which .NET programs write. */
 export const jsonText = new TextDecoder("utf-8", { fatal: true })
 
-/** A number whose digits a JavaScript number doesn't give back, such as `9007199254740993` or `12.30`. */
+/** A number whose digits a JavaScript number would not preserve, such as `9007199254740993` or `12.30`. */
 export class JsonNumber {
   readonly digits: string
 
@@ -24,7 +24,7 @@ export const digitsOf = (json: unknown): string | undefined =>
 
 const [quote, backslash, comma, colon, point, openList, openObject] = Array.from(`"\\,:.[{`, (it) => it.charCodeAt(0))
 
-/** Spends what the values of a text will take, before any is built. */
+/** Charges the memory budget for the values in a JSON text, before any is built. */
 export const spendOnJson = (budget: Budget, bytes: Uint8Array): void => {
   let size = 0
   for (let at = 0; at < bytes.length; at++) {
@@ -107,7 +107,7 @@ class Parser {
       if (this.take("]")) return items
       do items.push(this.value(depth + 1))
       while (this.take(","))
-      // The copy has no spare slots.
+      // Copy the array to drop its spare capacity.
       return this.take("]") ? items.slice() : this.fail()
     }
     number.lastIndex = this.at

@@ -73,14 +73,14 @@ const protobufjsSerializer = (type: Type, doubts: Doubts): Serializer => ({
     return problem === null ? asPlain(type.encode(message).finish()) : mismatch(problem)
   },
   read: (bytes) => {
-    // A message that is sent on keeps the fields of a newer version.
+    // Keep unknown fields, so that a forwarded message retains the fields of a newer schema version.
     const reader = protobuf.Reader.create(bytes)
     reader.discardUnknown = false
     return type.decode(reader)
   }
 })
 
-/** A file behind all files that it imports. */
+/** A file and all of its imports, with each file after the files that it imports. */
 const withImports = (file: Bufbuild.DescFile, files = new Set<FileDescriptor>()): Set<FileDescriptor> => {
   const descriptor = file.proto as FileDescriptor
   if (!files.has(descriptor)) { for (const imported of file.dependencies) withImports(imported, files) }
@@ -92,7 +92,7 @@ const schemaInfoOf = (
   files: ReadonlyArray<FileDescriptor>,
   typeName: string
 ): SchemaInfo => {
-  // The way through bytes drops the defaults that a library's objects inherit.
+  // Encoding and decoding the descriptors drops the defaults that a library's objects inherit.
   const declarations = declarationsOf(decodeFiles(encodeFiles(files)))
   const definition = type === "PROTOBUF"
     ? avroDefinitionOf(declarations, typeName)

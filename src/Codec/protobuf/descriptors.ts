@@ -47,7 +47,7 @@ export interface EnumDescriptor {
   readonly options?: Options | undefined
 }
 
-/** The options that change a schema. Others are carried along. */
+/** The Protobuf options that affect a schema. Other options are passed through. */
 export interface Options {
   readonly javaPackage?: string
   readonly javaOuterClassname?: string
@@ -58,7 +58,7 @@ export interface Options {
 
 export const labels = { optional: 1, required: 2, repeated: 3 } as const
 
-/** The type number n of a descriptor is at n - 1. */
+/** The names of the field types. A descriptor's type number n is at index n - 1. */
 export const fieldTypes = Object.keys(wireTypes) as ReadonlyArray<FieldType>
 
 export const camelCase = (name: string): string => name.replace(/_+(.?)/g, (_, next: string) => next.toUpperCase())
@@ -105,8 +105,8 @@ interface UnknownField {
 }
 
 /**
- * The descriptors in Java's generated classes have no source positions. They have a JSON name that follows from the field's
- * name only in Protobuf's own files.
+ * Whether to omit a descriptor field, to match Java's generated classes. They have no source positions. They omit a
+ * default JSON name, except in Protobuf's own files.
  */
 const isOmitted = (descriptor: PlainObject, name: string, isWellKnown: boolean): boolean =>
   !Object.hasOwn(descriptor, name) || descriptor[name] === undefined || name === "sourceCodeInfo" ||
@@ -140,7 +140,7 @@ export const encodeFiles = (files: ReadonlyArray<FileDescriptor>): Uint8Array =>
 export const decodeFiles = (bytes: Uint8Array): ReadonlyArray<FileDescriptor> =>
   readMessage(setShape(), bytes).file as ReadonlyArray<FileDescriptor>
 
-/** A message or an enum, and its place. */
+/** A Protobuf message or enum, and where it is declared. */
 export interface Declared<D> {
   readonly descriptor: D
   readonly file: FileDescriptor

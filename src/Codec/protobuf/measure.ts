@@ -1,7 +1,7 @@
 /**
  * Estimates the memory of a decoded Protobuf message from its bytes, before a library builds it.
  *
- * Bytes that are no message end the estimate. The decoder that follows has the words for them.
+ * Invalid bytes end the estimate. The decoder reports them afterwards.
  */
 import protobuf from "protobufjs/minimal.js"
 import { type Budget, sizes } from "../budget.ts"
@@ -10,7 +10,7 @@ import { endGroup, type FieldShape, lengthDelimited, type Shape, wireTypes } fro
 
 const emptySizes = new WeakMap<Shape, number>()
 
-/** An empty message has its lists, its maps and its zero values. */
+/** The memory of an empty message: its lists, maps and zero values. */
 const emptySizeOf = (shape: Shape): number => {
   if (!emptySizes.has(shape)) {
     const slot = shape.fields.size > 16 ? sizes.entry : sizes.slot
@@ -26,7 +26,7 @@ const scalarSizeOf = ({ type }: FieldShape): number =>
 
 export const spendOnMessage = (budget: Budget, root: Shape, bytes: Uint8Array, keepsUnknown = false): void => {
   const reader = new protobuf.Reader(bytes)
-  /** The key of the map entry that begins here, where writers put it. */
+  /** Peeks at the key of the map entry that starts here. Writers put the key first. */
   const peekKey = (entry: Shape): string => {
     const { pos } = reader
     const type = entry.fields.get(1)?.type
@@ -45,7 +45,7 @@ export const spendOnMessage = (budget: Budget, root: Shape, bytes: Uint8Array, k
       const wireType = tag & 7
       if (wireType === endGroup) return
       const field = shape.fields.get(tag >>> 3)
-      // A list that grows begins with 17 slots.
+      // V8 gives a growing array 17 slots at first.
       if (field?.isRepeated && field !== last) budget.spend(16 * sizes.slot)
       if (field?.message?.isMapEntry && wireType === lengthDelimited) {
         reach = budget.spendOnKey(peekKey(field.message), field === last ? reach : 0)

@@ -16,7 +16,7 @@ import {
 } from "./descriptors.ts"
 import type { Shape } from "./wire.ts"
 
-/** Java takes the files out of a `HashMap` by name, and a broker compares the bytes. */
+/** Sorts files in the order of Java's `HashMap` by name, because a broker compares the schema's bytes. */
 const inJavaOrder = (files: ReadonlyArray<FileDescriptor>): ReadonlyArray<FileDescriptor> => {
   let buckets = 16
   while (files.length > 0.75 * buckets) buckets *= 2
@@ -27,7 +27,9 @@ const inJavaOrder = (files: ReadonlyArray<FileDescriptor>): ReadonlyArray<FileDe
   return files.toSorted((a, b) => bucketOf(a) - bucketOf(b))
 }
 
-/** Each of the files stands behind its imports, so the root message's file is the last. */
+/**
+ * Builds the PROTOBUF_NATIVE schema data. Each file comes after its imports, so the root message's file is the last.
+ */
 export const nativeDefinitionOf = (files: ReadonlyArray<FileDescriptor>, typeName: string): object => ({
   fileDescriptorSet: asBuffer(encodeFiles(inJavaOrder(files))).toString("base64"),
   rootMessageTypeName: typeName,
@@ -64,7 +66,7 @@ export const shapeOf = (files: ReadonlyArray<FileDescriptor>, typeName: string):
   }
   const symbols = new Map<string, ReadonlyMap<number, string>>()
   for (const [fullName, { descriptor }] of enums) {
-    // Of several names for a number the first counts.
+    // If several enum names share a number, the first one wins.
     symbols.set(fullName, new Map(descriptor.value.toReversed().map(({ name, number }) => [number, name])))
   }
   for (const [fullName, { descriptor, file }] of messages) {

@@ -60,7 +60,9 @@ const describeEntry = (field: Field): MessageDescriptor => ({
   options: { mapEntry: true }
 })
 
-/** The parser rounds a default to a double, so the largest and the smallest of 64 bits leave their range. */
+/**
+ * A field's default as text. The parser rounds it to a double, so 64-bit extremes are clamped back into their range.
+ */
 const defaultOf = ({ options, type }: Field): string | undefined => {
   const value: unknown = options?.default
   if (typeof value !== "number" || !type.endsWith("64")) return value?.toString()
@@ -98,7 +100,7 @@ const describeMessage = (type: Type, used: Set<ReflectionObject>): MessageDescri
   }
 }
 
-/** The type's file behind all files that it needs. Types without a file name get one file for each package. */
+/** The type's file, after all the files that it needs. Types without a file name get one file per package. */
 export const filesOfType = (root: Type): ReadonlyArray<FileDescriptor> => {
   const files: Array<FileDescriptor> = []
   const names = new Map<string, string>()

@@ -35,7 +35,7 @@ const checkedField = (field: Field, value: unknown, doubts: Doubts, depth: numbe
   const { keyType } = field as unknown as { readonly keyType: string }
   return Object.fromEntries(
     Object.entries(value).map(([key, item]) => {
-      // A key of 64 bits that was read has eight characters, which are its bytes.
+      // protobufjs decodes a 64-bit map key as eight characters, one per byte.
       if (Object.hasOwn(integerRanges, keyType) && /^-?\d+$/.test(key)) checkRange(keyType, BigInt(key))
       return [key, checked(item)]
     })
@@ -45,12 +45,12 @@ const checkedField = (field: Field, value: unknown, doubts: Doubts, depth: numbe
 const zeroFields = new WeakMap<Type, ReadonlyArray<readonly [field: Field, bytes: Uint8Array]>>()
 
 /**
- * The descriptors describe an edition as proto2, where an absent field has no value. So a zero that the edition leaves out
- * is written all the same.
+ * The fields whose zero value must be written explicitly. The descriptors present a Protobuf edition as proto2, where
+ * an absent field has no value.
  */
 const zerosOf = (type: Type) => {
   if (!zeroFields.has(type)) {
-    // The library knows the features of its fields only afterwards.
+    // protobufjs resolves the features of a type's fields only in `setup`.
     type.setup()
     let outermost = type
     while (outermost.parent !== null && "fieldsArray" in outermost.parent) outermost = outermost.parent as Type
@@ -98,7 +98,7 @@ export const checkedMessage = (type: Type, value: unknown, doubts: Doubts, depth
     // `toObject` names the chosen member of a oneof.
     if (!Object.hasOwn(type.oneofs ?? {}, key)) doubts.raise("", `${type.name} has no field ${key}`)
   }
-  // The library also takes these from a prototype, such as the getters of a class.
+  // protobufjs also reads inherited fields, such as the getters of a class.
   for (const field of type.fieldsArray) {
     if (!(field.repeated || field.required) || Object.hasOwn(value, field.name) || value[field.name] == null) continue
     setOwn(message, field.name, checkedField(field.resolve(), value[field.name], doubts, depth))

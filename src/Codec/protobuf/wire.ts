@@ -33,7 +33,7 @@ export const integerRanges: Readonly<Record<string, readonly [least: bigint, mos
 export interface Shape {
   readonly fullName: string
   readonly isMapEntry: boolean
-  /** By their numbers. */
+  /** The message's fields, by field number. */
   readonly fields: Map<number, FieldShape>
 }
 
@@ -59,7 +59,10 @@ const zeroOf = ({ symbols, type }: FieldShape): unknown => {
 
 class MessageReader {
   private readonly reader: protobuf.Reader
-  /** Two bytes make a message of any number of fields, so the bytes alone don't limit the memory. */
+  /**
+   * The most fields still to allocate. Two bytes can encode a message with any number of fields, so the size alone
+   * doesn't limit memory.
+   */
   private fieldsLeft: number
 
   constructor(bytes: Uint8Array) {
