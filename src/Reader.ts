@@ -401,8 +401,11 @@ const open = Effect.fnUntraced(function*<A>(
         targets = TopicEnds.remainingEnds(targets, now)
       })
 
+      // A message that waits for its codec has left the queue, and the Stream must not end without it.
+      let isDecoding = false
+      const onDecoding = (isSo: boolean) => void (isDecoding = isSo)
       // Store the messages in the same step that takes them, so that none is lost if `take` loses a race.
-      const take = Effect.map(messageDelivery.take(messageDelivery.most, (deliveries) => deliveries), (deliveries) => {
+      const take = Effect.map(messageDelivery.take(messageDelivery.most, (it) => it, { onDecoding }), (deliveries) => {
         taken = deliveries
         at = 0
       })
@@ -411,7 +414,7 @@ const open = Effect.fnUntraced(function*<A>(
         : Effect.suspend(() => {
           const end = Deferred.makeUnsafe<void>()
           const checkEnd = () => {
-            if (isDone()) resolve(end, Effect.void)
+            if (!isDecoding && isDone()) resolve(end, Effect.void)
           }
           const refresh = Effect.map(updateTargets, checkEnd)
           endChecks.add(checkEnd)

@@ -32,6 +32,8 @@ interface Settings extends Pick<Checked, "receiverQueueSize" | "maxUncompressedS
 }
 
 interface TakeOptions {
+  /** Called with true when a taken message waits for its value, and with false when it has one. */
+  readonly onDecoding?: ((isDecoding: boolean) => void) | undefined
   /** Whether a message must be taken from the queue alone. */
   readonly isApart?: ((message: Envelope) => boolean) | undefined
   /** Whether the receiver should end, instead of wait, when the queue is empty. */
@@ -114,7 +116,7 @@ export class MessageDelivery<A> implements MessageHolder {
   take<B>(
     max: number,
     keep: (deliveries: Array<Delivery<A>>) => B | undefined,
-    { isApart, isOver }: TakeOptions = {}
+    { isApart, isOver, onDecoding }: TakeOptions = {}
   ): Taking<B> {
     const { queue } = this.deps
     return Effect.suspend(() => {
@@ -128,7 +130,10 @@ export class MessageDelivery<A> implements MessageHolder {
         taken = []
         if (queue.isEmpty) return queue.ending ?? (isOver?.() === true ? Cause.done() : this.afterChange(look))
         const waiting = this.takeInto(taken, max, isApart)
-        return waiting === undefined ? finish() : Effect.flatMap(waiting, (delivery) => {
+        if (waiting === undefined) return finish()
+        onDecoding?.(true)
+        return Effect.flatMap(waiting, (delivery) => {
+          onDecoding?.(false)
           taken.pop()
           if (delivery !== undefined) taken.push(delivery)
           return finish()

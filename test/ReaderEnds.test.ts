@@ -1,0 +1,33 @@
+import { assert, it } from "@effect/vitest"
+import { Effect, Fiber, Stream } from "effect"
+import { TestClock } from "effect/testing"
+import { Codec, Producer, PulsarAdmin, Reader, Topic } from "../src/index.ts"
+import * as TestBroker from "../src/testing/TestBroker.ts"
+
+it.effect("a reader goes back when the broker skips its backlog right after a subscribe", () =>
+  Effect.gen(function*() {
+    const broker = yield* TestBroker.TestBroker
+    const topic = Topic.make("skipped", { codec: Codec.string })
+    yield* (yield* Producer.make({ topic, batching: false })).sendAll(["a", "b", "c"])
+    const reader = yield* Reader.make({ topic, start: "earliest" })
+    assert.strictEqual((yield* reader.readNext).value, "a")
+    broker.on("GET_LAST_MESSAGE_ID", 1, TestBroker.delay("2 seconds"))
+    broker.unload(topic.name)
+    yield* TestClock.adjust("1 second")
+    yield* (yield* PulsarAdmin.PulsarAdmin).subscriptions.skipAll(topic.name, reader.subscription)
+    yield* TestClock.adjust("5 seconds")
+    assert.deepStrictEqual((yield* Stream.runCollect(reader.messagesToEnd)).map(({ value }) => value), ["b", "c"])
+  }).pipe(Effect.provide(TestBroker.layer())), 10_000)
+
+it.effect("messagesToEnd waits for a slow codec on the last message, and decodes it once", () =>
+  Effect.gen(function*() {
+    const broker = yield* TestBroker.TestBroker
+    broker.publishRaw("slow", {}, "last")
+    let calls = 0
+    const decode = (bytes: Uint8Array | null) => Effect.delay(Codec.string.decode(bytes), ++calls < 3 ? "1 minute" : 0)
+    const topic = Topic.make("slow", { codec: { ...Codec.string, decode } })
+    const reader = yield* Reader.make({ topic, start: "earliest" })
+    const reading = yield* Effect.forkChild(Stream.runCollect(reader.messagesToEnd))
+    yield* TestClock.adjust("5 minutes")
+    assert.deepStrictEqual([(yield* Fiber.join(reading)).map(({ value }) => value), calls], [["last"], 1])
+  }).pipe(Effect.provide(TestBroker.layer())))
