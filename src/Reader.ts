@@ -259,7 +259,10 @@ const open = Effect.fnUntraced(function*<A>(
   /** Fetches the last message id of each partition that has messages. */
   const lastIds = Effect.suspend(() => TopicEnds.askForEnds(sessions, limit))
 
-  const confirmEnd = Effect.suspend(() => requireNotMigrated(sessions[0], internals))
+  const confirmEnd = Effect.suspend(() => {
+    const oneOfEachTopic = new Map(sessions.map((session) => [session.settings.baseTopic, session])).values()
+    return Effect.forEach(oneOfEachTopic, (session) => requireNotMigrated(session, internals), { discard: true })
+  })
   const finish = Effect.andThen(confirmEnd, Cause.done())
 
   /**

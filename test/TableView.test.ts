@@ -1,8 +1,9 @@
 import { assert, describe, it } from "@effect/vitest"
-import { Effect, Exit, Fiber, Schema, Scope, Stream } from "effect"
+import { Effect, Exit, Fiber, Latch, Schema, Scope, Stream } from "effect"
 import { TestClock } from "effect/testing"
 import * as Codec from "../src/Codec.ts"
 import * as Producer from "../src/Producer.ts"
+import * as PulsarAdmin from "../src/PulsarAdmin.ts"
 import type { PulsarError } from "../src/PulsarError.ts"
 import * as TableView from "../src/TableView.ts"
 import * as TestBroker from "../src/testing/TestBroker.ts"
@@ -88,10 +89,56 @@ describe("TableView", () => {
       broker.publishRaw("prices", { partitionKey: "b" }, "2")
       yield* TestClock.adjust("1 second")
       assert.deepStrictEqual(yield* Fiber.join(changes), [
-        { key: "a", value: 1 },
-        { key: "a", value: undefined },
-        { key: "b", value: 2 }
+        { _tag: "Snapshot", entries: new Map([["a", 1]]) },
+        { _tag: "Delete", key: "a" },
+        { _tag: "Set", key: "b", value: 2 }
       ])
+    }).pipe(Effect.provide(TestBroker.layer())))
+
+  it.effect("gets the keys that are sent, compacted and trimmed during its first read", () =>
+    Effect.gen(function*() {
+      const broker = yield* TestBroker.TestBroker
+      const admin = yield* PulsarAdmin.PulsarAdmin
+      broker.publishRaw("prices", { partitionKey: "a" }, "1")
+      const [hasBegun, gate] = [yield* Latch.make(), yield* Latch.make()]
+      const decode = (bytes: Uint8Array | null) =>
+        Effect.andThen(hasBegun.open, gate.whenOpen(prices.codec.decode(bytes)))
+      const topic = Topic.make("prices", { codec: { ...prices.codec, decode } })
+      const making = yield* Effect.forkChild(TableView.make({ topic, receiverQueueSize: 1 }))
+      yield* Effect.andThen(hasBegun.await, settled)
+      for (const key of ["b", "c", "d"]) broker.publishRaw("prices", { partitionKey: key }, "2")
+      yield* admin.topics.compact("prices")
+      yield* admin.request("POST", "persistent/public/default/prices/trim")
+      yield* gate.open
+      assert.deepStrictEqual(yield* entriesOf(yield* Fiber.join(making)), { a: 1, b: 2, c: 2, d: 2 })
+    }).pipe(Effect.provide(TestBroker.layer({ maxEntriesPerLedger: 2 }))), 10_000)
+
+  it.effect("gives a slow Stream the newest change of each key, and none for a key that came and went", () =>
+    Effect.gen(function*() {
+      const broker = yield* TestBroker.TestBroker
+      const put = (partitionKey: string, value: string) => broker.publishRaw("prices", { partitionKey }, value)
+      put("old", "1")
+      const view = yield* TableView.make({ topic: prices })
+      const pull = yield* Stream.toPull(view.changes)
+      yield* pull
+      for (const value of ["1", "2", "3"]) put("a", value)
+      for (const key of ["brief", "old"]) for (const value of ["4", ""]) put(key, value)
+      yield* view.refresh
+      assert.deepStrictEqual(yield* pull, [{ _tag: "Set", key: "a", value: 3 }, { _tag: "Delete", key: "old" }])
+    }).pipe(Effect.provide(TestBroker.layer())))
+
+  it.effect("lets a Stream of changes call refresh, and ends that Stream when it closes", () =>
+    Effect.gen(function*() {
+      const broker = yield* TestBroker.TestBroker
+      const scope = yield* Scope.make()
+      const view = yield* Scope.provide(TableView.make({ topic: prices }), scope)
+      const refreshed = Stream.mapEffect(view.changes, ({ _tag }) => Effect.as(view.refresh, _tag))
+      const tags = yield* Effect.forkChild(Stream.runCollect(refreshed))
+      yield* settled
+      broker.publishRaw("prices", { partitionKey: "a" }, "1")
+      yield* TestClock.adjust("1 second")
+      yield* Scope.close(scope, Exit.void)
+      assert.deepStrictEqual(yield* Fiber.join(tags), ["Snapshot", "Set"])
     }).pipe(Effect.provide(TestBroker.layer())))
 
   it.effect("equals a new view when the topic is created again during its first read", () =>

@@ -113,6 +113,8 @@ export interface Options {
    * Whether the broker keeps acknowledgements of individual messages in a batch. Default false, as on a real broker.
    */
   readonly batchIndexAcks?: boolean | undefined
+  /** The number of entries after which a topic continues in a new ledger. Default: only an unload starts a ledger. */
+  readonly maxEntriesPerLedger?: number | undefined
   /** The number of transaction coordinators; 0 is a cluster without transactions. Default 1. */
   readonly transactionCoordinators?: number | undefined
   /** The limit on open transactions per coordinator. At the limit, a new one gets no response. Default: no limit. */
@@ -279,6 +281,7 @@ export const make = Effect.fnUntraced(function*(
     autoCreateTopics: options.autoCreateTopics ?? true,
     deduplication: options.deduplication ?? false,
     batchIndexAcks: options.batchIndexAcks ?? false,
+    maxEntriesPerLedger: options.maxEntriesPerLedger ?? Infinity,
     transactionCoordinators: options.transactionCoordinators ?? 1,
     maxOpenTransactions: options.maxOpenTransactions ?? Infinity,
     failoverDelayMillis: millis(options.failoverDelay, 1000),

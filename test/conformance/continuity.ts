@@ -208,8 +208,8 @@ export const continuity = (name: string, getBroker: () => Broker, getAdmin: () =
 
     // ---- another cluster -----------------------------------------------------------------------------------------
 
-    /** The broker under test has five messages. The address leads to a cluster with higher ledger ids and one message. */
-    const twoClusters = Effect.fnUntraced(function*() {
+    /** The broker under test has five messages. The address leads to a cluster with higher ledger ids and these messages. */
+    const twoClusters = Effect.fnUntraced(function*(old = ["old"]) {
       const topic = textTopic()
       const producer = yield* Producer.make({ topic, batching: false })
       const send = (values: ReadonlyArray<string>) => producer.sendAll(values, (key) => ({ key }))
@@ -218,7 +218,7 @@ export const continuity = (name: string, getBroker: () => Broker, getAdmin: () =
       const first = yield* TestBroker.make()
       first.createTopic(topic.name)
       for (let i = 0n; i < ledgerId + 1000n; i++) first.unload(topic.name)
-      first.publishRaw(topic.name, { partitionKey: "old" }, "old")
+      for (const key of old) first.publishRaw(topic.name, { partitionKey: key }, key)
       const { pointTo, use } = yield* behindAddress(first.serviceUrl)
       return { topic, send, use, moveAddress: pointTo(getBroker().serviceUrl) }
     })
@@ -246,6 +246,37 @@ export const continuity = (name: string, getBroker: () => Broker, getAdmin: () =
         assert.deepStrictEqual(yield* readAll(reader), numbers(8))
         yield* viewBecomes(view, Object.fromEntries(numbers(8).map((key) => [key, key])))
       }))
+
+    test("behind a changed address a reader and a table view go on, also if they began on an empty topic", () =>
+      Effect.gen(function*() {
+        const { moveAddress, topic, use } = yield* twoClusters([])
+        const reader = yield* use(Reader.make({ topic, start: "earliest" }))
+        const view = yield* use(TableView.make({ topic }))
+        yield* across(reader, moveAddress)
+        assert.deepStrictEqual(yield* readAll(reader), numbers(5))
+        yield* viewBecomes(view, Object.fromEntries(numbers(5).map((key) => [key, key])))
+      }))
+
+    test("behind a changed address a subscription that is missing there begins at the earliest message", () =>
+      Effect.gen(function*() {
+        const { moveAddress, topic, use } = yield* twoClusters()
+        const consumer = yield* use(Consumer.make({ topic, subscription: "missing", initialPosition: "latest" }))
+        yield* across(consumer, moveAddress)
+        assert.deepStrictEqual(values(yield* receiveN(consumer, 5)), numbers(5))
+      }))
+
+    for (const entryId of [5n, 0n]) {
+      test(`a reader that starts at entry ${entryId} of another cluster's ledger warns, and reads the whole topic`, () =>
+        Effect.gen(function*() {
+          const { send, topic } = yield* twoClusters()
+          const log = logs()
+          const start = new MessageId.MessageId(2n ** 40n, entryId)
+          const reader = yield* log.within(Reader.make({ topic, start, inclusive: true }))
+          yield* send(["5"])
+          assert.deepStrictEqual(yield* readN(reader, 6), numbers(6))
+          assert.match(log.lines.join("\n"), /the broker lacks messages that this topic had/)
+        }))
+    }
 
     test("behind an address that leads to higher ids nobody misses a message, and a view equals a new one", (broker) =>
       Effect.gen(function*() {
@@ -313,6 +344,23 @@ export const continuity = (name: string, getBroker: () => Broker, getAdmin: () =
         }))
     }
 
+    test("a reader that an operator resets back repeats nothing, and warns of no loss", () =>
+      Effect.gen(function*() {
+        const topic = textTopic()
+        const producer = yield* Producer.make({ topic, batching: false })
+        yield* Effect.promise(() => getAdmin().createSubscription(topic.name, "keeper", "earliest"))
+        yield* producer.sendAll(numbers(3))
+        const log = logs()
+        const reader = yield* log.within(Reader.make({ topic, start: "earliest" }))
+        assert.deepStrictEqual(yield* readN(reader, 3), numbers(3))
+        const reset = () =>
+          getAdmin().run((api) => api.subscriptions.reset(topic.name, reader.subscription, "earliest"))
+        yield* across(reader, Effect.promise(reset))
+        yield* producer.sendAll(numbers(3, 3))
+        assert.deepStrictEqual(yield* readAll(reader), numbers(3, 3))
+        assert.notMatch(log.lines.join("\n"), /raise the retention/)
+      }))
+
     test("a reader goes back each time that the broker skips its backlog", () =>
       Effect.gen(function*() {
         const topic = textTopic()
@@ -341,15 +389,15 @@ export const continuity = (name: string, getBroker: () => Broker, getAdmin: () =
         const scope = yield* Scope.fork(yield* Effect.scope)
         const view = yield* Scope.provide(use(TableView.make({ topic })), scope)
         const pull = yield* Stream.toPull(Stream.rechunk(view.changes, 1))
-        assert.deepStrictEqual(yield* pull, [{ key: "a", value: "1" }])
+        assert.deepStrictEqual(yield* pull, [{ _tag: "Snapshot", entries: new Map([["a", "1"]]) }])
 
         yield* pointTo(undefined)
         yield* producer.sendAll([null, null, "2"], (_, i) => ({ key: ["unknown", "a", "b"][i] }))
         yield* pointTo(broker.serviceUrl)
         yield* view.refresh
         assert.deepStrictEqual([...yield* view.entries], [["b", "2"]])
-        assert.deepStrictEqual(yield* pull, [{ key: "a", value: undefined }])
-        assert.deepStrictEqual(yield* pull, [{ key: "b", value: "2" }])
+        assert.deepStrictEqual(yield* pull, [{ _tag: "Delete", key: "a" }])
+        assert.deepStrictEqual(yield* pull, [{ _tag: "Set", key: "b", value: "2" }])
 
         for (const value of numbers(20)) {
           yield* Effect.andThen(producer.send(value, { key: "b" }), view.refresh)
@@ -377,8 +425,12 @@ export const continuity = (name: string, getBroker: () => Broker, getAdmin: () =
           if (Number(value) % 20 === 10) {
             const cache = new Map<string, string>()
             caches.push(cache)
-            yield* Effect.forkScoped(Stream.runForEach(view.changes, ({ key, value }) =>
-              Effect.sync(() => value === undefined ? cache.delete(key) : cache.set(key, value))))
+            yield* Effect.forkScoped(Stream.runForEach(view.changes, (change) =>
+              Effect.sync(() => {
+                if (change._tag === "Snapshot") change.entries.forEach((value, key) => cache.set(key, value))
+                else if (change._tag === "Set") cache.set(change.key, change.value)
+                else cache.delete(change.key)
+              })))
           }
           const key = `own-${Number(value) % 7}`
           yield* Effect.andThen(producer.send(value, { key }), view.refresh)
@@ -387,8 +439,7 @@ export const continuity = (name: string, getBroker: () => Broker, getAdmin: () =
         yield* Fiber.interrupt(writer)
         yield* Effect.andThen(producer.flush, view.refresh)
         const all = Array.from({ length: 10 }).fill(yield* view.entries)
-        yield* eventually("the caches", () =>
-          Promise.resolve(caches), (caches) => isDeepStrictEqual(caches, all))
+        yield* eventually("the caches", () => Promise.resolve(caches), (caches) => isDeepStrictEqual(caches, all))
       }))
 
     // ---- resuming among chunks -----------------------------------------------------------------------------------

@@ -2,8 +2,9 @@
  * Readers and table views on topics that are compacted, trimmed or expired.
  */
 import { assert, describe } from "@effect/vitest"
-import { Effect, Stream } from "effect"
-import { Codec, Consumer, Producer, Reader, TableView, Topic } from "../../src/index.ts"
+import { Context, Effect, Latch, Layer, Stream } from "effect"
+import { Codec, Consumer, NodeTransport, Producer, PulsarClient, Reader, TableView, Topic } from "../../src/index.ts"
+import * as TestBroker from "../../src/testing/TestBroker.ts"
 import type { Admin } from "../pulsar/admin.ts"
 import { logs } from "../support/logs.ts"
 import type { Broker } from "./broker.ts"
@@ -180,6 +181,54 @@ export const oldTopics = (name: string, getBroker: () => Broker, getAdmin: () =>
         yield* put(["d"])
         yield* pointTo(getBroker().serviceUrl)
         yield* viewBecomes(view, asEntries(["d"]))
+      }))
+
+    test("a table view that has seen its whole topic trimmed keeps the keys over unloads", () =>
+      Effect.gen(function*() {
+        yield* needs("3.0", "a topic can't be trimmed on request")
+        const { put, remove, topic, trimClosed } = yield* table([])
+        const view = yield* TableView.make({ topic })
+        const unload = across(view, Effect.promise(() => getAdmin().unload(topic.name)))
+        yield* Effect.promise(() => getAdmin().createSubscription(topic.name, "keeper", "earliest"))
+        yield* Effect.all([put(["a", "b"]), view.refresh, unload])
+        yield* Effect.promise(() => getAdmin().deleteSubscription(topic.name, "keeper"))
+        yield* Effect.andThen(trimClosed, view.refresh)
+        for (let i = 0; i < 3; i++) yield* Effect.all([unload, trimClosed, view.refresh])
+        assert.deepStrictEqual(Object.fromEntries(yield* view.entries), asEntries(["a", "b"]))
+        yield* Effect.andThen(remove("a"), view.refresh)
+        assert.deepStrictEqual(Object.fromEntries(yield* view.entries), asEntries(["b"]))
+      }))
+
+    test("a table view that lags while its topic is compacted and wholly trimmed gets every key", () =>
+      Effect.gen(function*() {
+        yield* needs("3.0", "a topic can't be trimmed on request")
+        const { compact, put, topic, trimClosed } = yield* table(["a"])
+        yield* Effect.promise(() => getAdmin().createSubscription(topic.name, "keeper", "earliest"))
+        const gate = yield* Latch.make(true)
+        const decode = (bytes: Uint8Array | null) => gate.whenOpen(topic.codec.decode(bytes))
+        const slow = Topic.make(topic.name, { codec: { ...topic.codec, decode } })
+        const view = yield* TableView.make({ topic: slow, receiverQueueSize: 2 })
+        yield* Effect.andThen(gate.close, put(numbers(30)))
+        yield* across(view, Effect.promise(() => getAdmin().unload(topic.name)))
+        yield* Effect.andThen(compact, Effect.promise(() => getAdmin().deleteSubscription(topic.name, "keeper")))
+        yield* Effect.all([trimClosed, gate.open, view.refresh])
+        assert.deepStrictEqual(Object.fromEntries(yield* view.entries), asEntries(["a", ...numbers(30)]))
+      }))
+
+    test("a reader of the compacted topic gets the new cluster's compacted messages after a switch", (broker) =>
+      Effect.gen(function*() {
+        yield* needs("3.0", "a topic can't be trimmed on request")
+        const { compact, topic, trim } = yield* table(["a", "b"])
+        yield* Effect.andThen(compact, trim)
+        const first = yield* TestBroker.make()
+        first.publishRaw(topic.name, { partitionKey: "a", publishTime: Date.now() }, "a")
+        const client = yield* Layer.build(
+          Layer.fresh(Layer.provide(PulsarClient.layer({ serviceUrl: first.serviceUrl }), NodeTransport.layer))
+        )
+        const reader = yield* Effect.provide(Reader.make({ topic, start: "earliest", readCompacted: true }), client)
+        assert.deepStrictEqual(yield* readAll(reader), ["a"])
+        yield* Context.get(client, PulsarClient.PulsarClient).switchTo({ serviceUrl: broker.serviceUrl })
+        assert.deepStrictEqual(yield* readAll(reader), ["a", "b"])
       }))
 
     test("the last chunks that compaction leaves hold up neither a table view nor a reader", () =>

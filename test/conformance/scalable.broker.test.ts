@@ -48,6 +48,14 @@ describe.skipIf("missing" in given)("scalable topics", () => {
     return { topic, producer }
   })
 
+  test("a reader of two topics fails at its end when the second one is migrated", (broker) =>
+    Effect.gen(function*() {
+      const [classic, { topic }] = [yield* filled(broker), yield* filled(broker)]
+      yield* migrate(topic)
+      const reader = yield* Reader.make({ topic: [classic.topic, topic], start: "earliest" })
+      yield* fails(topic, "NotAllowedError", Stream.runDrain(reader.messagesToEnd))
+    }))
+
   for (const partitions of [0, 3]) {
     test(`a migration fails a producer, and a consumer after the old messages: ${partitions} partitions`, (broker) =>
       Effect.gen(function*() {

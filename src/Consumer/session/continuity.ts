@@ -29,6 +29,8 @@ export type Verdict =
   | "reset"
   /** The broker may have deleted the entries at which a non-durable session wanted to resume. */
   | "trimmed"
+  /** As `trimmed`, but the session had seen before that the broker had trimmed every message of the topic. */
+  | "stillTrimmed"
   /** The topic lacks entries that it had, so ids mean other messages now. */
   | "otherTopic"
 
@@ -47,6 +49,10 @@ export interface Subscribed {
 const isBefore = (a: EntryId, b: EntryId): boolean => comparePositions(a, b) < 0
 const later = (a: EntryId | undefined, b: EntryId): EntryId => a === undefined || isBefore(a, b) ? b : a
 
+/** Whether a start position follows an entry of a ledger that the topic has not reached, as an id of another cluster may. */
+const startsBeyond = (end: EntryId, from: EntryId | undefined): boolean =>
+  from !== undefined && !isEnd(from) && from.entryId > 0n && !isEnd(end) && end.ledgerId < from.ledgerId
+
 export class Continuity {
   private readonly durable: boolean
   private readonly isReader: boolean
@@ -58,6 +64,11 @@ export class Continuity {
    * The broker that closed the consumer. A subscription reset closes consumers and leaves the topic on the same broker.
    */
   private closedOn: string | undefined
+  /** Whether the topic had no message at the last answer, and none has arrived since. */
+  private isEmpty = false
+  /** Set when a non-durable session starts in a later ledger than the topic's end. No new entry can lie between the two. */
+  private unreached: { readonly end: EntryId; readonly ledgerId: bigint } | undefined
+  private isContradicted = false
 
   constructor({ durable, isReader }: { readonly durable: boolean; readonly isReader: boolean }) {
     this.durable = durable
@@ -66,16 +77,34 @@ export class Continuity {
 
   /** Forgets the known positions, because the session itself seeks or switches clusters. */
   forget(): void {
-    this.reach = this.mark = this.closedOn = undefined
+    this.reach =
+      this.mark =
+      this.closedOn =
+      this.unreached =
+        undefined
+    this.isEmpty = this.isContradicted = false
   }
 
   onReached(entry: EntryId | undefined): void {
-    if (entry !== undefined && isEntry(entry)) this.reach = later(this.reach, entry)
+    if (entry === undefined || !isEntry(entry) || (this.reach !== undefined && !isBefore(this.reach, entry))) return
+    this.reach = entry
+    this.isEmpty = false
   }
 
   onAnswer({ last, mark }: Last): void {
     this.onReached(last)
-    if (this.durable && mark !== undefined) this.mark = later(this.mark, mark)
+    this.isEmpty = !isEntry(last)
+    if (mark === undefined) return
+    if (this.durable) this.mark = later(this.mark, mark)
+    // An empty topic shows only its current ledger.
+    if (this.isEmpty && !isEntry(mark) && !isEnd(mark)) this.reach = later(this.reach, mark)
+  }
+
+  /** Whether an entry that has arrived proves that the session's position is not of this topic. */
+  contradicts(entry: EntryId): boolean {
+    const { unreached } = this
+    if (unreached === undefined || entry.ledgerId >= unreached.ledgerId || !isBefore(unreached.end, entry)) return false
+    return this.isContradicted = true
   }
 
   /**
@@ -96,27 +125,34 @@ export class Continuity {
 
   /** Judges a new subscription, and remembers its position for the next one. */
   onSubscribed(subscribed: Subscribed): Verdict {
-    const verdict = this.judge(subscribed)
+    const { answer, from } = subscribed
+    const verdict = this.isContradicted ? "otherTopic" : this.judge(subscribed)
     this.closedOn = undefined
-    this.mark = subscribed.answer?.mark
-    this.onReached(subscribed.answer?.last)
+    this.mark = answer?.mark
+    if (answer !== undefined) this.onAnswer(answer)
+    const end = answer?.mark && later(answer.last, answer.mark)
+    this.unreached = end !== undefined && from !== undefined && !isEnd(from) && end.ledgerId < from.ledgerId
+      ? { end, ledgerId: from.ledgerId }
+      : undefined
     return verdict
   }
 
   private judge(subscribed: Subscribed): Verdict {
     const { answer, broker, from } = subscribed
     const known = this.mark
-    if (answer?.mark === undefined) return this.durable ? "maybeReset" : known === undefined ? "same" : "trimmed"
+    const trimmed = this.isEmpty ? "stillTrimmed" : "trimmed"
+    if (answer?.mark === undefined) return this.durable ? "maybeReset" : known === undefined ? "same" : trimmed
     const { last, mark } = answer
     // A trimmed topic has no last message, but the mark-delete position shows where it ends.
     const end = later(last, mark)
     const endsEarly = this.reach !== undefined && !isEnd(end) && isBefore(end, this.reach)
     if ((endsEarly && !this.mayHideEnd(last, mark, subscribed)) || this.lacksPosition(mark, from)) return "otherTopic"
+    if (known === undefined && startsBeyond(end, from)) return "otherTopic"
     if (this.durable) {
       if (known !== undefined && isEntry(known) && isBefore(mark, known)) return "reset"
       return endsEarly || this.closedOn === broker ? "maybeReset" : "same"
     }
-    return known !== undefined && from !== undefined && isBefore(later(known, before(from)), mark) ? "trimmed" : "same"
+    return known !== undefined && from !== undefined && isBefore(later(known, before(from)), mark) ? trimmed : "same"
   }
 
   /** Whether compaction or a reset can explain why the topic seems to end before an entry that it had. */

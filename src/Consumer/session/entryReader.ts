@@ -30,6 +30,7 @@ import type { LetterWriter } from "../deadLetter/writer.ts"
 import type { PublishTime, TopicPosition } from "../position.ts"
 import type { Settings } from "../settings.ts"
 import type { Acknowledgements } from "./acknowledgements.ts"
+import type { Continuity } from "./continuity.ts"
 import type { CumulativeAckGuard } from "./cumulativeAck.ts"
 import type { Cursor } from "./cursor.ts"
 import { type Arrived, Decryption, failureMillis } from "./decryption.ts"
@@ -109,6 +110,7 @@ interface Deps {
   readonly redelivery: Redelivery
   readonly buffer: SessionBuffer
   readonly silence: SilenceWatch
+  readonly continuity: Continuity
   readonly skips: SkipWatch | undefined
   readonly assembler: ChunkAssembler.ChunkAssembler<MessageMetadata>
   readonly timers: Timers
@@ -180,6 +182,10 @@ export class EntryReader {
     const { acks, buffer, cursor, subscription } = this.deps
     if (subscription.isOutdated(command)) return this.skipEntry(command, body)
     const entry = MessageId.entryFromProto(command.messageId)
+    if (this.deps.continuity.contradicts(entry)) {
+      this.skipEntry(command, body)
+      return subscription.connection && subscription.resubscribe(subscription.connection)
+    }
     this.deps.skips?.onArrived(entry)
     cursor.onArrived(entry)
     if (acks.duplicates.mayRepeat(entry) && acks.duplicates.isDone(entry)) {

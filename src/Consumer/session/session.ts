@@ -85,6 +85,10 @@ export class ConsumerSession implements Receiver, ReadingSession {
   readonly history = new ClusterHistory()
   /** How often the broker had deleted the entries at which a non-durable session wanted to resume. */
   trims = 0
+  /** How many of the `trims` came after the session had seen the whole topic trimmed. */
+  knownTrims = 0
+  /** The mark-delete position at the last of the `trims`. Only the compacted topic has messages up to it. */
+  trimmedUpTo: MessageId.EntryId | undefined
   /** Called when the session has subscribed and is at its position. */
   afterSubscribe: (() => void) | undefined
   private readonly resumeTime = new ResumeTime()
@@ -149,7 +153,15 @@ export class ConsumerSession implements Receiver, ReadingSession {
         goBack: () => this.redeliverByResubscribing(undefined)
       })
       : undefined
-    this.reader = new EntryReader(settings, { ...parts, acks, buffer, redelivery, silence, skips })
+    this.reader = new EntryReader(settings, {
+      ...parts,
+      acks,
+      buffer,
+      continuity: this.continuity,
+      redelivery,
+      silence,
+      skips
+    })
   }
 
   private get connection(): Connection | undefined {
@@ -511,7 +523,11 @@ export class ConsumerSession implements Receiver, ReadingSession {
 
   onLocated(verdict: Verdict, from: MessageId.EntryId | undefined): boolean {
     if (verdict === "reset" || verdict === "maybeReset") this.onReset(verdict === "reset")
-    if (verdict === "trimmed") this.trims++
+    if (verdict === "trimmed" || verdict === "stillTrimmed") {
+      this.trims++
+      this.trimmedUpTo = this.subscription.markAtStart
+    }
+    if (verdict === "stillTrimmed") this.knownTrims++
     if (verdict !== "otherTopic") {
       return this.skips?.onSubscribed(this.subscription.markAtStart, from) ?? true
     }
@@ -525,6 +541,7 @@ export class ConsumerSession implements Receiver, ReadingSession {
   }
 
   onAnswer(answer: Last): void {
+    this.continuity.onReached(this.cursor.furthest)
     this.continuity.onAnswer(answer)
     this.skips?.onAnswer(answer)
   }
@@ -658,7 +675,9 @@ export class ConsumerSession implements Receiver, ReadingSession {
   /** Forgets everything that names an entry of the old cluster. */
   private forgetIds(from: string, to: string): void {
     const { durable, topic } = this.settings
-    this.resumeAt = durable ? undefined : this.resumeTime.onSwitch()
+    const time = durable ? undefined : this.resumeTime.onSwitch()
+    // A broker doesn't search compacted messages for a time, so a seek would skip them.
+    this.resumeAt = this.subscription.readsCompacted && this.cursor.isFromEarliest ? undefined : time
     this.movedAt = this.epoch + 1
     this.history.onSwitch(from, to, this.movedAt)
     this.forgetPosition(undefined)

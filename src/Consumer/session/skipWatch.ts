@@ -8,7 +8,7 @@
  * remains after that is natural.
  */
 import * as Effect from "effect/Effect"
-import { comparePositions, type EntryId, isEntry, keyOf } from "../../MessageId.ts"
+import { before, comparePositions, type EntryId, isEntry, keyOf } from "../../MessageId.ts"
 import { isEnd } from "../position.ts"
 import type { Last } from "./continuity.ts"
 import type { Cursor, Gap } from "./cursor.ts"
@@ -83,7 +83,11 @@ export class SkipWatch {
         `${this.deps.topic}: the broker has deleted messages that the reader may not have read; raise the retention`
       ))
     }
-    this.previous = mark && { ledgerId: mark.ledgerId, entryId: BigInt.asIntN(64, mark.entryId) }
+    // After an operator's reset the mark-delete position is further back than the reader, whose acknowledgements move it on.
+    const start = mark !== undefined && from !== undefined && !isEnd(from) && isBefore(mark, before(from))
+      ? before(from)
+      : mark
+    this.previous = start && { ledgerId: start.ledgerId, entryId: BigInt.asIntN(64, start.entryId) }
     this.next = this.leaving = undefined
     return true
   }
@@ -107,8 +111,10 @@ export class SkipWatch {
   onAnswer({ last, mark }: Last): void {
     const { previous } = this
     if (previous === undefined || mark === undefined || this.deps.cursor.gap !== undefined) return
-    if (isBefore(previous, last) && !isBefore(mark, last) && !this.isOwnGap(previous, last)) {
-      this.goBack(previous, last, mark)
+    // A wholly trimmed topic has no last message, but the mark-delete position shows where it ended.
+    const end = isEntry(last) ? last : mark
+    if (isEntry(end) && isBefore(previous, end) && !isBefore(mark, end) && !this.isOwnGap(previous, end)) {
+      this.goBack(previous, end, mark)
     }
   }
 

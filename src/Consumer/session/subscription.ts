@@ -126,7 +126,8 @@ export class Subscription implements ConsumerHandler {
   private readonly deps: Deps
   /** Whether the topic is in use without a schema, so that the broker refuses a subscribe with one. */
   private isSchemaless = false
-  private hasSwitched = false
+  /** The connection of the last subscribe that succeeded. */
+  private subscribedOn: Connection | undefined
   /**
    * The protocol's consumer epoch. The broker repeats it on every message, which identifies messages sent before a
    * resubscribe.
@@ -252,6 +253,7 @@ export class Subscription implements ConsumerHandler {
   ): Effect.Effect<boolean, PulsarError.PulsarError> {
     const { receiver } = this.deps
     const { consumerId, subscribe, topic } = this.settings
+    const isNewConnection = this.subscribedOn !== undefined && this.subscribedOn !== connection
     const from = receiver.begin()
     const startMessageId = from && TopicPosition.toStart(from)
     const subscribed = connection.request("subscribe", topic, (requestId) => ({
@@ -264,9 +266,9 @@ export class Subscription implements ConsumerHandler {
         requestId,
         consumerEpoch: this.epoch,
         ...(subscribe.readCompacted === true ? { readCompacted: this.readsCompacted } : undefined),
-        // Producers may have reached the new cluster first. A subscription that is made there must not skip their
-        // messages.
-        ...(this.hasSwitched ? { initialPosition: earliestPosition } : undefined),
+        // A new connection may lead to another cluster, which producers have reached first. A subscription that is
+        // created there must not skip their messages.
+        ...(isNewConnection && this.settings.durable ? { initialPosition: earliestPosition } : undefined),
         // With a start id, always ask for Latest. A start past the topic's end then means the end, whatever the option
         // says.
         ...(startMessageId === undefined ? undefined : { startMessageId, initialPosition: latestPosition })
@@ -274,6 +276,7 @@ export class Subscription implements ConsumerHandler {
     }))
     const located = Effect.andThen(subscribed, () => this.locate(connection, from))
     return this.sessionState.open(connection, located, () => {
+      this.subscribedOn = connection
       receiver.onSubscribed(connection)
       this.reportActive()
     })
@@ -319,7 +322,6 @@ export class Subscription implements ConsumerHandler {
   }
 
   onSwitch(): void {
-    this.hasSwitched = true
     this.isSchemaless = false
   }
 

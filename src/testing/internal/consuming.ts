@@ -281,7 +281,8 @@ export const consuming: { readonly [Name in CommandName]?: Handler } = {
       return connection.sendError(requestId, "UnknownError", "Failed to recover Transaction Buffer.")
     }
     const last = topic.lastMessage(place.consumer.readsCompacted)
-    const mark = topic.log.position(subscription.cursor.mark)
+    const { cursor, trimmedTo } = subscription
+    const mark = cursor.mark === trimmedTo?.index ? trimmedTo.position : topic.log.position(cursor.mark)
     connection.send({
       type: CommandType.GET_LAST_MESSAGE_ID_RESPONSE,
       getLastMessageIdResponse: {

@@ -115,6 +115,11 @@ export class EntryLog {
     this.ledgers.push({ id: ledgerId, first: this.end, count: 0 })
   }
 
+  /** The first index that stays after `trim(index)`. */
+  firstKeptBy(index: number): number {
+    return (this.ledgers.findLast(({ first }) => first <= index) ?? this.ledgers[0]).first
+  }
+
   /** Deletes the closed ledgers that lie wholly before an index. */
   trim(index: number): void {
     while (this.ledgers.length > 1 && this.ledgers[1].first <= index) this.trimmed.push(this.ledgers.shift()!)

@@ -9,7 +9,7 @@ import { type BoundedLog, makeLog } from "./boundedLog.ts"
 import type { Consumer, SubType } from "./consumer.ts"
 import { type AckSet, Cursor } from "./cursor.ts"
 import { type Dispatcher, type DispatcherContext, SingleActiveDispatcher } from "./dispatcher.ts"
-import { positionOf } from "./entryLog.ts"
+import { type Position, positionOf } from "./entryLog.ts"
 import { PendingAcks } from "./pendingAcks.ts"
 import { type Refusal, refusal } from "./refusal.ts"
 import { type KeyPolicy, SharedDispatcher } from "./sharedDispatcher.ts"
@@ -46,6 +46,8 @@ export class Subscription {
   dispatcher: Dispatcher | undefined
   lastJoinedAt = 0
   lastAckedAt = 0
+  /** The deleted entry to which trimming has moved the cursor. */
+  trimmedTo: { readonly index: number; readonly position: Position } | undefined
   private readonly batchIndexAcks: boolean
   private readonly context: DispatcherContext
 

@@ -18,6 +18,7 @@ export interface TopicContext {
   readonly nextLedgerId: () => number
   readonly failoverDelayMillis: number
   readonly batchIndexAcks: boolean
+  readonly maxEntriesPerLedger: number
   readonly logLimit: number
 }
 
@@ -197,7 +198,9 @@ export class Topic {
   append(metadata: MessageMetadata, body: Uint8Array, payloadSize: number): Entry {
     const messages = Math.max(1, metadata.numMessagesInBatch)
     this.messagesIn += messages
-    return this.log.append(metadata, body, payloadSize, messages, this.context.now())
+    const entry = this.log.append(metadata, body, payloadSize, messages, this.context.now())
+    if (entry.entryId + 1 >= this.context.maxEntriesPerLedger) this.log.roll(this.context.nextLedgerId())
+    return entry
   }
 
   dispatch(): void {
@@ -322,7 +325,16 @@ export class Topic {
   /** Deletes the closed ledgers that the durable subscriptions and the compaction are done with. Retention is ignored. */
   trim(): void {
     const marks = [...this.subscriptions.values()].filter(({ durable }) => durable).map(({ cursor }) => cursor.mark + 1)
-    this.log.trim(Math.min(this.log.compacted?.horizon ?? Infinity, ...marks))
+    const { log } = this
+    const firstKept = log.firstKeptBy(Math.min(log.compacted?.horizon ?? Infinity, ...marks))
+    const position = log.position(firstKept - 1)
+    // Pulsar 4.0.8 moves the cursor of a non-durable subscription that lags to the last trimmed entry.
+    for (const subscription of this.subscriptions.values()) {
+      if (subscription.cursor.mark >= firstKept - 1 || subscription.consumers.some((it) => it.readsCompacted)) continue
+      subscription.cursor.ackUpTo(firstKept - 1, undefined, 1)
+      subscription.trimmedTo = { index: firstKept - 1, position }
+    }
+    log.trim(firstKept)
   }
 }
 

@@ -1,0 +1,116 @@
+/**
+ * Holds a table view's values, and feeds its `changes` Streams.
+ */
+import * as Arr from "effect/Array"
+import * as Cause from "effect/Cause"
+import * as Effect from "effect/Effect"
+import * as Latch from "effect/Latch"
+import * as Stream from "effect/Stream"
+import type { PulsarError } from "../PulsarError.ts"
+
+export type Change<A> =
+  | { readonly _tag: "Snapshot"; readonly entries: ReadonlyMap<string, A> }
+  | { readonly _tag: "Set"; readonly key: string; readonly value: A }
+  | { readonly _tag: "Delete"; readonly key: string }
+
+/** One run of `changes`. It keeps at most one change of each key, so a slow Stream can't fill the memory. */
+class Listener<A> {
+  /** `isKnown` says whether the Stream has the key. */
+  private pending = new Map<string, { readonly change: Change<A>; readonly isKnown: boolean }>()
+  private readonly changed = Latch.makeUnsafe()
+  private ending: Effect.Effect<never, PulsarError | Cause.Done> | undefined
+
+  add(key: string, change: Change<A>, existed: boolean): void {
+    // Wake the Stream later, so that its code never sees a reload half applied.
+    if (this.pending.size === 0) queueMicrotask(() => this.changed.openUnsafe())
+    const isKnown = this.pending.get(key)?.isKnown ?? existed
+    this.pending.delete(key)
+    if (isKnown || change._tag === "Set") this.pending.set(key, { change, isKnown })
+  }
+
+  end(ending: Effect.Effect<never, PulsarError | Cause.Done>): void {
+    this.ending = ending
+    this.changed.openUnsafe()
+  }
+
+  readonly pull: Effect.Effect<Arr.NonEmptyReadonlyArray<Change<A>>, PulsarError | Cause.Done> = Effect.suspend(() => {
+    const changes = Array.from(this.pending.values(), ({ change }) => change)
+    if (Arr.isArrayNonEmpty(changes)) {
+      this.pending = new Map()
+      return Effect.succeed(changes)
+    }
+    this.changed.closeUnsafe()
+    return this.ending ?? Effect.andThen(this.changed.await, this.pull)
+  })
+}
+
+export class Table<A> {
+  private readonly values = new Map<string, A>()
+  private readonly listeners = new Set<Listener<A>>()
+  private failure: PulsarError | undefined
+
+  get size(): number {
+    return this.values.size
+  }
+
+  has(key: string): boolean {
+    return this.values.has(key)
+  }
+
+  read<B>(look: (values: ReadonlyMap<string, A>) => B): Effect.Effect<B, PulsarError> {
+    return Effect.suspend(() =>
+      this.failure === undefined ? Effect.succeed(look(this.values)) : Effect.fail(this.failure)
+    )
+  }
+
+  /** Takes the snapshot and registers the listener in one step, so no change falls between them. */
+  private readonly listen = this.read((values) => {
+    const listener = new Listener<A>()
+    this.listeners.add(listener)
+    const snapshot: Change<A> = { _tag: "Snapshot", entries: new Map(values) }
+    return { listener, snapshot }
+  })
+
+  readonly changes: Stream.Stream<Change<A>, PulsarError> = Effect.acquireRelease(
+    this.listen,
+    ({ listener }) => Effect.sync(() => this.listeners.delete(listener))
+  ).pipe(
+    Effect.map(({ listener, snapshot }) =>
+      Stream.concat(Stream.succeed(snapshot), Stream.fromPull(Effect.succeed(listener.pull)))
+    ),
+    Stream.unwrap
+  )
+
+  /** `null` deletes the key. */
+  set(key: string, value: A | null): void {
+    const existed = this.values.has(key)
+    if (value !== null) this.values.set(key, value)
+    else if (!this.values.delete(key)) return
+    if (this.listeners.size === 0) return
+    const change: Change<A> = value === null ? { _tag: "Delete", key } : { _tag: "Set", key, value }
+    for (const listener of this.listeners) listener.add(key, change, existed)
+  }
+
+  /** Deletes the keys that a new read of the topic has not found, and returns their number. */
+  retain(found: ReadonlyMap<string, unknown>): number {
+    const gone = [...this.values.keys()].filter((key) => !found.has(key))
+    for (const key of gone) this.set(key, null)
+    return gone.length
+  }
+
+  /** Fails all later reads, and the running Streams. */
+  fail(error: PulsarError): void {
+    this.end(error, Effect.fail(error))
+  }
+
+  /** Fails all later reads, and ends the running Streams. */
+  close(error: PulsarError): void {
+    this.end(error, Cause.done())
+  }
+
+  private end(failure: PulsarError, ending: Effect.Effect<never, PulsarError | Cause.Done>): void {
+    if (this.failure !== undefined) return
+    this.failure = failure
+    for (const listener of [...this.listeners]) listener.end(ending)
+  }
+}
