@@ -6,6 +6,7 @@ import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { randomBytes } from "node:crypto"
 import { Codec, Consumer, Producer, Topic } from "../../src/index.ts"
+import { runOk } from "../cli/runCli.ts"
 import { admin } from "../pulsar/admin.ts"
 import { adminUrl, missing, newTopic, serviceUrl, sha256, withClient } from "./interop.ts"
 import { javaPeer } from "./peers.ts"
@@ -90,6 +91,39 @@ describe.skipIf(missing)("letters, with Java 4.2.4", () => {
       120_000
     )
   }
+
+  it.live("the command line resends a letter of Java to the retry topic alone", () =>
+    withClient(Effect.gen(function*() {
+      const topic = newTopic("resend")
+      const [dlq, retry] = [`${topic.name}-java-DLQ`, `${topic.name}-java-RETRY`]
+      const api = admin(adminUrl)
+      for (const [name, subscription] of [[topic.name, "java"], [topic.name, "other"], [dlq, "dead"]]) {
+        yield* Effect.promise(() => api.createSubscription(name, subscription, "earliest"))
+      }
+      const again = yield* Consumer.make({ topic: bytesOf(retry), subscription: "java", type: "shared" })
+      yield* (yield* Producer.make({ topic })).send(Buffer.from("a"), { key: "k", properties: { a: "b" } })
+      yield* javaConsume(topic.name, "java", [
+        "--count",
+        "2",
+        "--max-redeliver",
+        "1",
+        "--nack-all",
+        "--linger-ms",
+        "3000"
+      ])
+      const env = { PULSAR_URL: serviceUrl, PULSAR_ADMIN_URL: adminUrl }
+      assert.strictEqual(
+        `${yield* runOk(["letters", "resend", dlq, "--to-retry", "-y", "-q"], { env })}`,
+        "resent 1 letter\n"
+      )
+      const { key, properties, value } = yield* again.receive
+      assert.deepStrictEqual([key, `${Buffer.from(value)}`], ["k", "a"])
+      assert.include(properties, { a: "b", REAL_TOPIC: topic.name, RECONSUMETIMES: "0" })
+      assert.deepStrictEqual(
+        yield* Effect.promise(() => Promise.all([api.backlog(dlq, "dead"), api.backlog(topic.name, "other")])),
+        [0, 1]
+      )
+    })))
 
   it.live(
     "put off by Java, then by us, then by Java: the third time it is dead, and knows where it came from",
