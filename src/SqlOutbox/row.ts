@@ -47,7 +47,7 @@ export const rowOf = ({ options: { key, orderingKey, ...rest }, payload, schema 
   payload
 })
 
-/** Gives the messages, or why a row can't be read. Equal schemas become one object, which the producer looks at once. */
+/** Gives the messages, or why a row can't be read. Neighbours share their schema, so it is checked once. */
 export const messagesOf = (rows: ReadonlyArray<Row>): Result.Result<ReadonlyArray<EncodedMessage>, Error> => {
   const unknown = rows.find((row) => row.format !== format)
   if (unknown !== undefined) {
@@ -55,22 +55,30 @@ export const messagesOf = (rows: ReadonlyArray<Row>): Result.Result<ReadonlyArra
       new Error(`the row has format ${unknown.format}, and this relay knows format ${format}; update the relay`)
     )
   }
-  const schemas = new Map<string, SchemaInfo>()
+  let last: { readonly text: string; readonly schema: SchemaInfo } | undefined
   const schemaOf = (text: string): SchemaInfo => {
-    if (!schemas.has(text)) {
+    if (text !== last?.text) {
       const stored = JSON.parse(text)
-      schemas.set(text, { ...stored, data: fromBase64(stored.data) })
+      last = { text, schema: { ...stored, data: fromBase64(stored.data) } }
     }
-    return schemas.get(text)!
+    return last.schema
   }
   return Result.try({
     try: () =>
       rows.map(({ options, payload, schema }) => {
-        const { key, keyBytes, orderingKey, ...rest } = JSON.parse(options)
+        const stored = JSON.parse(options)
         return {
           payload,
           schema: schema === null ? undefined : schemaOf(schema),
-          options: { ...rest, key: key ?? fromBase64(keyBytes), orderingKey: fromBase64(orderingKey) }
+          options: {
+key: stored.key ?? fromBase64(stored.keyBytes),
+nullKey: stored.nullKey,
+orderingKey: fromBase64(stored.orderingKey),
+properties: stored.properties,
+eventTime: stored.eventTime,
+deliverAt: stored.deliverAt,
+replicateTo: stored.replicateTo
+}
         }
       }),
     catch: (cause) => new Error(`the row is damaged: ${cause}`)

@@ -68,13 +68,13 @@ export const makeRows = (sql: SqlClient.SqlClient, table: string, topic: string)
         sql<StoredRow & { size: number }>`
           SELECT id::text, format, options, schema, size, CASE WHEN size <= ${pieceBytes}::int THEN payload END AS payload
           FROM (
-            SELECT *, row_number() OVER byId AS place, sum(size + octet_length(options)) OVER byId AS total
+            SELECT *, sum(size + octet_length(options)) OVER (ORDER BY id ROWS UNBOUNDED PRECEDING) AS total
             FROM (
               SELECT id, format, options, schema, payload, coalesce(octet_length(payload), 0) AS size
               FROM ${from} WHERE topic = ${topic} ORDER BY id LIMIT ${limit}::int
-            ) AS lowest WINDOW byId AS (ORDER BY id)
+            ) AS lowest
           ) AS counted
-          WHERE place = 1 OR total <= ${bytesPerRound}::int ORDER BY place`,
+          WHERE total <= ${bytesPerRound}::int OR total = size + octet_length(options) ORDER BY counted.id`,
         (rows) =>
           rows.every(({ size }) => size <= pieceBytes)
             ? Effect.succeed<ReadonlyArray<StoredRow>>(rows)

@@ -64,11 +64,12 @@ export const startSeaweed = async (): Promise<Seaweed> => {
       ...[`-master.port=${master}`, `-volume.port=${volume}`, `-filer.port=${filer}`, `-s3.port=${s3}`],
       ...["-s3", "-s3.port.iceberg=0", `-s3.config=${config}`, "-master.volumeSizeLimitMB=1024", "-volume.max=40"]
     ],
-    // A new master pauses for 10 seconds before it adds a second volume.
-    { cwd: folder, stopSignal: "SIGKILL", env: { ...process.env, WEED_MASTER_VOLUME_GROWTH_COPY_1: "1" } },
-    // An administrator's put creates the bucket, and shows that a volume is ready.
+    { cwd: folder, stopSignal: "SIGKILL" },
+    // An administrator's put creates the bucket.
     () => request("PUT", "/ready", "yes").then(() => true, () => false)
   )
+  // A new server holds its second put for about 15 seconds.
+  await request("PUT", "/ready", "yes")
   return {
     endpoint,
     bucketUrl,
