@@ -71,14 +71,14 @@ export const messagesOf = (rows: ReadonlyArray<Row>): Result.Result<ReadonlyArra
           payload,
           schema: schema === null ? undefined : schemaOf(schema),
           options: {
-key: stored.key ?? fromBase64(stored.keyBytes),
-nullKey: stored.nullKey,
-orderingKey: fromBase64(stored.orderingKey),
-properties: stored.properties,
-eventTime: stored.eventTime,
-deliverAt: stored.deliverAt,
-replicateTo: stored.replicateTo
-}
+            key: stored.key ?? fromBase64(stored.keyBytes),
+            nullKey: stored.nullKey,
+            orderingKey: fromBase64(stored.orderingKey),
+            properties: stored.properties,
+            eventTime: stored.eventTime,
+            deliverAt: stored.deliverAt,
+            replicateTo: stored.replicateTo
+          }
         }
       }),
     catch: (cause) => new Error(`the row is damaged: ${cause}`)

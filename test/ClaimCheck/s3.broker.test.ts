@@ -99,7 +99,9 @@ describe.skipIf("missing" in broker || isMissing(weedProgram, noSeaweed))("the S
       let faults: Array<string> = []
       const bucketUrl = yield* proxy((incoming, outgoing, pass) => {
         // Amazon S3 refuses a request without a length, and SeaweedFS doesn't.
-        if (/PUT|POST/.test(incoming.method!) && !("content-length" in incoming.headers)) return outgoing.writeHead(411).end()
+        if (/PUT|POST/.test(incoming.method!) && !("content-length" in incoming.headers)) {
+          return outgoing.writeHead(411).end()
+        }
         const isCopy = incoming.headers["x-amz-copy-source"] !== undefined
         const fault = faults[0] === "error in 200" && !isCopy ? undefined : faults.shift()
         if (fault === "reset") return outgoing.destroy()

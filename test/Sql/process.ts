@@ -26,7 +26,8 @@ const relay = Effect.gen(function*() {
   const outbox = yield* SqlOutbox.make({ topic })
   writeSync(1, "ready\n")
   return yield* outbox.relay({
-    pollInterval: 50,
+    // A relay that is to die must get the lock early.
+    pollInterval: fault === "die" ? 5 : 50,
     ...(freezes && {
       lockTimeout: "2 seconds",
       producer: {
