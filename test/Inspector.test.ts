@@ -21,8 +21,8 @@ const publishChunks = (broker: TestBroker.TestBroker, topic: string, uuid: strin
   }
 }
 
-describe("the numbers", () => {
-  it.effect("chunked messages are counted while they wait, when they are whole, and when they are given up", () =>
+describe("the inspector's counters", () => {
+  it.effect("chunked messages are counted while pending, when complete, and when dropped", () =>
     Effect.gen(function*() {
       const broker = yield* TestBroker.TestBroker
       broker.createPartitionedTopic("t", 2)
@@ -51,7 +51,7 @@ describe("the numbers", () => {
       assert.strictEqual(yield* numberOf("pulsar_consumer_assembling_bytes"), 0)
     }).pipe(Effect.scoped, Effect.provide(TestBroker.layer()), ownRegistry))
 
-  it.effect("the rest of a message that began before a reader's start is no incident", () =>
+  it.effect("the tail of a chunked message that began before a reader's start is not an incident", () =>
     Effect.gen(function*() {
       const broker = yield* TestBroker.TestBroker
       const reader = yield* Reader.make({ topic: texts("t"), start: "latest" })
@@ -66,7 +66,7 @@ describe("the numbers", () => {
       assert.strictEqual(yield* incidentsAfter("has a gap", [0, 1, 7]), 1)
     }).pipe(Effect.scoped, Effect.provide(TestBroker.layer())))
 
-  it.effect("the counters of failures begin at zero, and end with their owner", () =>
+  it.effect("failure counters start at zero, and disappear when their owner closes", () =>
     Effect.gen(function*() {
       const names = ["pulsar_consumer_letters", "pulsar_consumer_handler_failures", "pulsar_producer_failures"]
       const counts = Effect.forEach(names, (name) =>
@@ -173,7 +173,7 @@ if (isSkipped) {
 }
 
 it.live.skipIf(isSkipped)(
-  "the page is live, keeps text as text, and works with a keyboard and on a phone",
+  "the inspector page updates live, escapes text, and works by keyboard and on a phone",
   () =>
     Effect.gen(function*() {
       assert.isDefined(executablePath, "CI has to install Chromium")

@@ -19,7 +19,7 @@ const chunked = (...entries: ReadonlyArray<readonly [bigint, bigint]>) => {
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex")
 
 describe("MessageId", () => {
-  it("order is by ledger, entry, partition, batch index", () => {
+  it("message ids are ordered by ledger, entry, partition and batch index", () => {
     const sorted = [
       id(1n, 1n),
       id(1n, 2n),
@@ -39,7 +39,7 @@ describe("MessageId", () => {
     }
   })
 
-  it("earliest is before and latest behind every message", () => {
+  it("earliest sorts before and latest after every message id", () => {
     for (const it of [id(0n, 0n), id(1n, 1n, 3), id(2n ** 62n, 5n)]) {
       assert.strictEqual(MessageId.Order(MessageId.earliest, it), -1)
       assert.strictEqual(MessageId.Order(MessageId.latest, it), 1)
@@ -51,12 +51,12 @@ describe("MessageId", () => {
     assert.strictEqual(MessageId.Order(id(7n, 2n ** 64n - 1n), id(7n, 0n)), -1)
   })
 
-  it("with and without a batch index are two messages", () => {
+  it("ids with and without a batch index are different", () => {
     assert.isFalse(Equal.equals(id(1n, 1n), id(1n, 1n, -1, 0, 2)))
     assert.strictEqual(HashSet.size(HashSet.make(id(1n, 1n), id(1n, 1n, -1, 0, 2))), 2)
   })
 
-  it("a chunked id goes by its last chunk", () => {
+  it("a chunked id is ordered by its last chunk", () => {
     const whole = chunked([1n, 1n], [1n, 2n], [1n, 5n])
     const otherFirst = chunked([1n, 3n], [1n, 5n])
     const plain = id(1n, 5n)
@@ -68,7 +68,7 @@ describe("MessageId", () => {
     assert.strictEqual(MessageId.Order(chunked([9n, 0n], [1n, 4n]), plain), -1)
   })
 
-  it("equal ids have equal hashes: one entry in a set", () => {
+  it("equal ids have equal hashes, so a set holds them once", () => {
     const whole = chunked([1n, 1n], [1n, 5n])
     assert.strictEqual(Hash.hash(whole), Hash.hash(id(1n, 5n)))
     assert.strictEqual(HashSet.size(HashSet.make(whole, id(1n, 5n), chunked([1n, 3n], [1n, 5n]))), 1)
@@ -77,7 +77,7 @@ describe("MessageId", () => {
     assert.strictEqual(Hash.hash(id(-1n, -1n)), Hash.hash(MessageId.earliest))
   })
 
-  it("knows its chunks, the first and the last", () => {
+  it("a chunked id exposes its chunks, and the first and the last one", () => {
     const whole = chunked([1n, 1n], [1n, 2n], [2n, 0n])
     assert.deepStrictEqual(whole.firstChunk, { ledgerId: 1n, entryId: 1n })
     assert.strictEqual(whole.chunks?.length, 3)
@@ -85,7 +85,7 @@ describe("MessageId", () => {
     assert.isUndefined(id(1n, 1n).firstChunk)
   })
 
-  it("as text", () => {
+  it("a message id prints as ledger:entry:partition, also in JSON", () => {
     assert.strictEqual(String(id(1n, 2n)), "1:2:-1")
     assert.strictEqual(String(id(1n, 2n, 3)), "1:2:3")
     assert.strictEqual(String(id(1n, 2n, 3, 4, 5)), "1:2:3:4")
@@ -94,7 +94,7 @@ describe("MessageId", () => {
     assert.strictEqual(JSON.stringify({ id: id(1n, 2n) }), `{"id":"1:2:-1"}`)
   })
 
-  it("as bytes, like the Java client, which writes a batch size in any case", () => {
+  it("toBytes matches the Java client, which always writes a batch size", () => {
     assert.strictEqual(hex(MessageId.toBytes(id(1n, 2n))), "080110023000")
     assert.strictEqual(hex(MessageId.toBytes(id(1n, 2n, 0))), "0801100218003000")
     assert.strictEqual(hex(MessageId.toBytes(id(1n, 2n, -1, 0, 3))), "0801100220003003")
@@ -102,14 +102,14 @@ describe("MessageId", () => {
     assert.strictEqual(hex(MessageId.toBytes(chunked([1n, 1n], [1n, 5n]))), "0801100530003a06080110013000")
   })
 
-  it("of a chunked id the bytes keep the first and the last chunk", () => {
+  it("toBytes keeps the first and the last chunk of a chunked id", () => {
     const read = Result.getOrThrow(MessageId.fromBytes(MessageId.toBytes(chunked([1n, 1n], [1n, 2n], [1n, 5n]))))
     assert.isTrue(Equal.equals(read, id(1n, 5n)))
     assert.deepStrictEqual(read.firstChunk, { ledgerId: 1n, entryId: 1n })
     assert.isUndefined(read.chunks)
   })
 
-  it("bytes that are no id are a failure", () => {
+  it("fromBytes fails for bytes that are not a message id", () => {
     for (const bytes of [[], [0x08], [0x08, 0x01], [0xff, 0xff, 0xff], [0x08, 0x01, 0x10, 0x02, 0x3a, 0x7f]]) {
       assert.isTrue(Result.isFailure(MessageId.fromBytes(Uint8Array.from(bytes))), String(bytes))
     }
@@ -119,7 +119,7 @@ describe("MessageId", () => {
   const Index = Schema.Int.check(Schema.isBetween({ minimum: -1, maximum: 1000 }))
 
   it.prop(
-    "a round trip through bytes changes nothing",
+    "a message id round-trips through toBytes and fromBytes",
     { ledgerId: Word, entryId: Word, partition: Index, batchIndex: Index, first: Schema.Option(Word) },
     ({ batchIndex, entryId, first, ledgerId, partition }) => {
       const firstChunk = first._tag === "Some" ? { ledgerId, entryId: first.value } : undefined
@@ -132,7 +132,7 @@ describe("MessageId", () => {
     }
   )
 
-  it("a broker's id takes the partition from the topic", () => {
+  it("an id from the broker takes its partition from the topic", () => {
     const { MessageIdData } = pulsar.proto
     const data = MessageIdData.decode(MessageIdData.encode({ ledgerId: 1, entryId: 2 }).finish())
     assert.strictEqual(MessageId.fromProto(data, 4).partition, 4)

@@ -29,7 +29,7 @@ const eventually = Effect.fnUntraced(function*(what: string, holds: () => boolea
 })
 
 describe("NodeTransport", () => {
-  it.live("a peer that reads nothing can't keep a closed connection's socket, nor the process, alive", () =>
+  it.live("a peer that stops reading can't keep a closed socket or the process alive", () =>
     Effect.gen(function*() {
       const broker = yield* TestBroker.make()
       const scope = yield* Scope.make()
@@ -47,7 +47,7 @@ describe("NodeTransport", () => {
       yield* eventually("the socket is gone", () => sockets() <= before + 1)
     }))
 
-  it.live("a read goes into its owner's buffer only if the owner was waiting when it was chosen", () =>
+  it.live("a socket never reads into a target buffer that has become outdated", () =>
     Effect.gen(function*() {
       const broker = yield* TestBroker.make()
       const socket = yield* (yield* Transport).connect({ host: broker.host, port: broker.port, tls: undefined })
@@ -63,7 +63,7 @@ describe("NodeTransport", () => {
       assert.deepStrictEqual(outdated, new Uint8Array(1000))
     }).pipe(Effect.provide(NodeTransport.layer)))
 
-  it.live("what was queued before a close arrives", () =>
+  it.live("bytes that were queued before a close reach the peer", () =>
     Effect.gen(function*() {
       const broker = yield* TestBroker.make()
       const scope = yield* Scope.make()
@@ -79,7 +79,7 @@ describe("NodeTransport", () => {
       yield* eventually("the broker sees the end", () => broker.connections.length === 0)
     }))
 
-  it.live("a dial that is given up leaves no socket behind", () =>
+  it.live("an abandoned connection attempt leaves no socket behind", () =>
     Effect.gen(function*() {
       const broker = yield* TestBroker.make()
       broker.on("CONNECT", "always", TestBroker.drop)
@@ -94,7 +94,7 @@ describe("NodeTransport", () => {
       yield* eventually("the broker sees the end", () => broker.connections.length === 0)
     }))
 
-  it.live("the transport is a service that can be asked for sockets alone", () =>
+  it.live("Transport.connect returns a socket without dialling yet", () =>
     Effect.gen(function*() {
       const broker = yield* TestBroker.make()
       const transport = yield* Transport

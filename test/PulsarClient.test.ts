@@ -56,7 +56,7 @@ describe("PulsarClient: options", () => {
       })
   )
 
-  it.effect("a Node.js without Zstandard is refused: messages that it can't read would be discarded as damaged", () =>
+  it.effect("a Node.js without Zstandard is refused, since it would discard valid messages as corrupt", () =>
     Effect.gen(function*() {
       const own = zlib.zstdDecompressSync
       const set = (value: typeof own | undefined) =>
@@ -97,7 +97,7 @@ describe("PulsarClient: options", () => {
       assert.strictEqual(dialled.count, 0, "making a client dials nothing")
     }))
 
-  it.effect("durations are taken in every form, also infinite ones", () =>
+  it.effect("duration options accept every input form, including infinity", () =>
     Effect.gen(function*() {
       const { layer } = counting()
       yield* PulsarClient.make({

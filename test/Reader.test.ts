@@ -68,7 +68,7 @@ const startsOf = (broker: TestBroker.TestBroker) =>
   )
 
 describe("a reader that reconnects", () => {
-  it.effect("begins behind what was read, at the first chunk of what is half there", () =>
+  it.effect("a reader resumes after its last message, at the first chunk of a partial one", () =>
     Effect.gen(function*() {
       const { broker, chunk, plain, read } = yield* start()
       const reader = yield* read()
@@ -88,7 +88,7 @@ describe("a reader that reconnects", () => {
       assert.isFalse(yield* reader.hasNext)
     }))
 
-  it.effect("from the latest, nothing read yet: what is published while it is away is not missed", () =>
+  it.effect("a reader at latest that has read nothing misses no message while it reconnects", () =>
     Effect.gen(function*() {
       const { broker, plain, read } = yield* start()
       plain("before")
@@ -101,7 +101,7 @@ describe("a reader that reconnects", () => {
       assert.deepStrictEqual(yield* rest(reader), numbers(3))
     }))
 
-  it.effect("in the middle of a stream, with messages taken and not emitted: each comes once", () =>
+  it.effect("a reconnect during a Stream delivers its prefetched messages exactly once", () =>
     Effect.gen(function*() {
       const { broker, plain, read } = yield* start()
       for (const value of numbers(10)) plain(value)
@@ -121,7 +121,7 @@ describe("a reader that reconnects", () => {
       assert.deepStrictEqual(seen, numbers(10))
     }))
 
-  it.effect("a stream that is left after a reconnect leaves what it hadn't emitted, once each", () =>
+  it.effect("a Stream that ends after a reconnect puts back each unemitted message once", () =>
     Effect.gen(function*() {
       const { broker, plain, read } = yield* start()
       for (const value of numbers(6)) plain(value)
@@ -145,7 +145,7 @@ describe("a reader that reconnects", () => {
       assert.deepStrictEqual(yield* rest(reader), [])
     }))
 
-  it.effect("hasNext waits for the connection, and fails in the end", () =>
+  it.effect("hasNext waits for the connection, and eventually fails", () =>
     Effect.gen(function*() {
       const { broker, plain, read } = yield* start()
       const reader = yield* read()
@@ -160,7 +160,7 @@ describe("a reader that reconnects", () => {
 })
 
 describe("the end of a topic", () => {
-  it.effect("damaged at its end: the stream ends all the same, and hasNext says there is nothing", () =>
+  it.effect("a corrupt last entry still ends the Stream, and hasNext is false", () =>
     Effect.gen(function*() {
       const { broker, plain, read } = yield* start()
       const reader = yield* read()
@@ -173,7 +173,7 @@ describe("the end of a topic", () => {
       assert.isFalse(yield* reader.hasNext)
     }))
 
-  it.effect("a chunked message that nobody finishes: passed over when it expires, and the stream ends then", () =>
+  it.effect("an unfinished chunked message is skipped when it expires, and the Stream then ends", () =>
     Effect.gen(function*() {
       const { chunk, plain, read } = yield* start()
       const reader = yield* read()
@@ -193,7 +193,7 @@ describe("the end of a topic", () => {
       assert.isFalse(yield* reader.hasNext)
     }))
 
-  it.effect("a chunked message that is larger than any may be: passed over, and not asked for again for ever", () =>
+  it.effect("an oversized chunked message is skipped, and is not redelivered forever", () =>
     Effect.gen(function*() {
       const { chunk, plain, read } = yield* start()
       const reader = yield* read({ chunks: { maxChunkedMessageSize: 2 } })
@@ -209,7 +209,7 @@ describe("the end of a topic", () => {
       assert.deepStrictEqual(yield* Fiber.join(reading), ["a", "b"])
     }))
 
-  it.effect("messages that come while it is read to its end are not part of it, on one partition", () =>
+  it.effect("reading one partition to its end excludes messages that are published meanwhile", () =>
     Effect.gen(function*() {
       const { plain, read } = yield* start()
       for (const value of numbers(3)) plain(value)
@@ -219,7 +219,7 @@ describe("the end of a topic", () => {
       assert.deepStrictEqual(yield* rest(reader), ["more", "more", "more"])
     }))
 
-  it.effect("an empty topic and a partition without messages end at once", () =>
+  it.effect("reading an empty topic or partition to its end finishes at once", () =>
     Effect.gen(function*() {
       const { broker, read } = yield* start()
       broker.createPartitionedTopic(topicName, 3)
@@ -230,10 +230,10 @@ describe("the end of a topic", () => {
     }))
 })
 
-describe("what can't be read", () => {
+describe("unreadable messages", () => {
   const numeric = { topic: Topic.make(topicName, { codec: Codec.json(Schema.Number) }) }
 
-  it.effect("a message that doesn't decode fails the read, and the reader goes on behind it", () =>
+  it.effect("an undecodable message fails the read, and the reader continues after it", () =>
     Effect.gen(function*() {
       const { plain, readAs } = yield* start()
       const reader = yield* readAs(Codec.json(Schema.Number), numeric)
@@ -250,7 +250,7 @@ describe("what can't be read", () => {
       assert.strictEqual((yield* reader.readNext).value, 5)
     }))
 
-  it.effect("or is passed over, or handed out, if that is wanted", () =>
+  it.effect("a reader can be set to skip or to deliver an undecodable message", () =>
     Effect.gen(function*() {
       const { plain, readAs } = yield* start()
       for (const value of ["1", "no", "3"]) plain(value)
@@ -261,7 +261,7 @@ describe("what can't be read", () => {
       assert.deepStrictEqual(deliveries.map(({ _tag }) => _tag), ["Message", "Undecodable", "Message"])
     }))
 
-  it.effect("chunked messages for which there was no room come later, once; nothing else comes again", () =>
+  it.effect("evicted chunked messages arrive once after a reconnect, and no others repeat", () =>
     Effect.gen(function*() {
       const { broker, chunk, plain, read } = yield* start()
       const reader = yield* read({ chunks: { maxPendingChunkedMessages: 1 } })
@@ -283,7 +283,7 @@ describe("what can't be read", () => {
       assert.deepStrictEqual(yield* rest(reader), [])
     }))
 
-  it.effect("the same without a reconnect: they are asked for again after a while", () =>
+  it.effect("without a reconnect, evicted chunked messages are redelivered after a while", () =>
     Effect.gen(function*() {
       const { broker, chunk, plain, read } = yield* start()
       const reader = yield* read({ chunks: { maxPendingChunkedMessages: 1 } })
@@ -302,7 +302,7 @@ describe("what can't be read", () => {
 })
 
 describe("making a reader", () => {
-  it.effect("arguments that can't be right are refused before anything is asked of a broker", () =>
+  it.effect("Reader.make refuses invalid options before it contacts a broker", () =>
     Effect.gen(function*() {
       const { broker, read } = yield* start()
       const wrong: ReadonlyArray<readonly [Partial<Record<keyof Reader.Options<string>, unknown>>, RegExp]> = [
@@ -325,7 +325,7 @@ describe("making a reader", () => {
       assert.strictEqual(commandsOf(broker, "SUBSCRIBE").length, 0)
     }))
 
-  it.effect("at a time: moved there before anything is asked for; refused there, nothing stays", () =>
+  it.effect("a reader with a start time seeks before FLOW, and a failed seek leaves no subscription", () =>
     Effect.gen(function*() {
       const { broker, plain, read } = yield* start()
       yield* TestClock.setTime(10 * 3_600_000)
@@ -354,7 +354,7 @@ describe("making a reader", () => {
       assert.deepStrictEqual(broker.violations, [])
     }))
 
-  it.effect("closed: whoever reads learns it", () =>
+  it.effect("reading from a closed reader fails", () =>
     Effect.gen(function*() {
       const { read } = yield* start()
       let reader: Reader.Reader<string> | undefined
@@ -377,7 +377,7 @@ describe("making a reader", () => {
       }
     }))
 
-  it.effect("a seek in the middle of a stream: nothing from before is emitted afterwards", () =>
+  it.effect("after a seek, a running Stream emits no message from before it", () =>
     Effect.gen(function*() {
       const { plain, read } = yield* start()
       for (const value of numbers(10)) plain(value)
@@ -401,7 +401,7 @@ describe("making a reader", () => {
 })
 
 describe("readNext", () => {
-  it.effect("skips nothing, at whichever step it is interrupted", () =>
+  it.effect("readNext loses no message, at whichever step it is interrupted", () =>
     Effect.gen(function*() {
       const { batch, plain, read } = yield* start()
       const reader = yield* read()

@@ -17,7 +17,7 @@ describe.skipIf("missing" in given)("a table view on a real broker", () => {
   const api = admin(adminUrl)
   const client = PulsarClient.layer({ serviceUrl }).pipe(Layer.provide(NodeTransport.layer))
 
-  it.live("has what compaction has left, and what came since", () =>
+  it.live("a table view has the compacted values and all later ones", () =>
     Effect.gen(function*() {
       const topic = Topic.make(`persistent://public/default/table-${randomUUID()}`, {
         codec: Codec.nullable(Codec.string)

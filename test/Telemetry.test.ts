@@ -48,7 +48,7 @@ describe("Telemetry.layer", () => {
   it.effect("a handler that needs a service records a chunked message in order, under TestClock", () =>
     Effect.provide(recordsChunkEvents, TestBroker.layer()))
 
-  it("has the handler's requirements in its type", () => {
+  it("Telemetry.layer has the handler's requirements in its type", () => {
     class Pager extends Context.Service<Pager, Effect.Effect<void>>()("test/Pager") {}
     const layer: Layer.Layer<never, PulsarError.PulsarError, Pager> = Telemetry.layer(() => Effect.flatten(Pager))
     // @ts-expect-error Pager is missing.
@@ -56,7 +56,7 @@ describe("Telemetry.layer", () => {
     assert.isTrue(Layer.isLayer(without))
   })
 
-  it.effect("a handler that hangs holds up no message and no end, and every event is counted", () =>
+  it.effect("a hung handler blocks neither messages nor shutdown, and dropped events are counted", () =>
     Effect.gen(function*() {
       const { length } = yield* allTags
       let calls = 0
@@ -69,13 +69,13 @@ describe("Telemetry.layer", () => {
       assert.include(lines[1], "events left: 5")
     }))
 
-  it.effect("an uninterruptible handler doesn't hold up the end either", () =>
+  it.effect("an uninterruptible handler doesn't block shutdown", () =>
     Effect.map(
       observe(Telemetry.layer(() => Effect.uninterruptible(Effect.never), { drainTimeout: 0 })),
       ({ lines }) => assert.include(lines[0], "did not finish")
     ))
 
-  it.effect("the end waits for a slow handler", () =>
+  it.effect("shutdown waits for a slow telemetry handler", () =>
     Effect.gen(function*() {
       const expected = yield* allTags
       const tags: Array<string> = []
@@ -125,7 +125,7 @@ describe("Telemetry.layer", () => {
       assert.deepStrictEqual(ofListener, ofStream.filter((tag) => tag !== "ConsumerPermitsGranted"))
     }))
 
-  it.effect("a reader's own resources outlive its last events", () =>
+  it.effect("the resources of an event Stream's reader stay open for its last events", () =>
     Effect.gen(function*() {
       const seen: Array<string> = []
       yield* observe(Telemetry.layerStream(Effect.fnUntraced(function*(events) {
@@ -137,7 +137,7 @@ describe("Telemetry.layer", () => {
       assert.deepStrictEqual(seen, ["drained", "closed"])
     }))
 
-  it.effect("a reader that fails is an error in the log, and the rest is counted", () =>
+  it.effect("a failing reader of events is logged, and the remaining events count as dropped", () =>
     Effect.gen(function*() {
       const { dropped, lines } = yield* observe(Telemetry.layerStream(Stream.runForEach(() => Effect.fail("no"))))
       assert.deepStrictEqual(dropped, { closed: (yield* allTags).length - 1 })
@@ -146,7 +146,7 @@ describe("Telemetry.layer", () => {
 })
 
 describe("a plain listener", () => {
-  it.effect("an Effect that it returns is run", () =>
+  it.effect("an Effect that a listener returns is run", () =>
     Effect.gen(function*() {
       const sent: Array<number> = []
       yield* observe(Layer.succeed(Telemetry.Telemetry, (event) =>
@@ -155,7 +155,7 @@ describe("a plain listener", () => {
       assert.deepStrictEqual(sent, [0, 1, 2, 3, 4, 5, 6, 7, 8, 9])
     }))
 
-  it.effect("slow effects delay the end once, however many producers and consumers there are", () =>
+  it.effect("slow listener effects delay shutdown once, not per producer or consumer", () =>
     Effect.map(
       observe(Layer.succeed(Telemetry.Telemetry, () => Effect.never)),
       ({ lines }) => assert.lengthOf(lines, 1)

@@ -16,7 +16,7 @@ const partition = (text: string): number | undefined => {
 }
 
 describe("TopicName", () => {
-  it("reads the full and the short forms", () => {
+  it("TopicName parses full and short topic names", () => {
     assert.strictEqual(full("orders"), "persistent://public/default/orders")
     assert.strictEqual(full("shop/eu/orders"), "persistent://shop/eu/orders")
     assert.strictEqual(full("persistent://shop/eu/orders"), "persistent://shop/eu/orders")
@@ -24,14 +24,14 @@ describe("TopicName", () => {
     assert.strictEqual(full("größe ☃"), "persistent://public/default/größe ☃")
   })
 
-  it("says that a scalable topic is not supported", () => {
+  it("TopicName reports that a scalable topic is not supported", () => {
     for (const text of ["topic://public/default/x", "segment://public/default/x/0000-7fff-1"]) {
       const result = TopicName.parse(text)
       assert.include(result._tag === "Failure" ? result.failure : "", "scalable topics are not supported")
     }
   })
 
-  it("turns down what is no name", () => {
+  it("TopicName refuses an invalid name", () => {
     for (
       const text of [
         "",
@@ -56,7 +56,7 @@ describe("TopicName", () => {
     }
   })
 
-  it("tells a partition by its suffix", () => {
+  it("TopicName recognises a partition by its suffix", () => {
     assert.strictEqual(partition("orders"), -1)
     assert.strictEqual(partition("orders-partition-0"), 0)
     assert.strictEqual(partition("orders-partition-17"), 17)
@@ -66,7 +66,7 @@ describe("TopicName", () => {
     assert.strictEqual(partition(TopicName.partitionOf("orders", 3)), 3)
   })
 
-  it.prop("a name that was read is read again as the same", [Schema.String], ([text]) => {
+  it.prop("parsing a parsed topic name again gives the same name", [Schema.String], ([text]) => {
     const once = full(text)
     if (once !== undefined) assert.strictEqual(full(once), once)
   })

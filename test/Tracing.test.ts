@@ -69,7 +69,7 @@ describe("tracing", () => {
       }
     }))
 
-  it.effect("a handler is a child of the send, by the context in the properties, and what it sends is its child", () =>
+  it.effect("a handler's span is a child of the send, and the parent of the handler's own sends", () =>
     Effect.gen(function*() {
       const { spans, within } = recorder()
       const { broker, propertiesOn, use } = yield* stage(true)
@@ -118,7 +118,7 @@ describe("tracing", () => {
       assert.strictEqual(broker.backlog("t", "s"), 0)
     }))
 
-  it.effect("what was there before goes on: the state of other tracers, and the context of a message that is sent on", () =>
+  it.effect("other tracers' state and a forwarded message's trace context are preserved", () =>
     Effect.gen(function*() {
       const { spans, within } = recorder()
       const { broker, propertiesOn, use } = yield* stage(true)
@@ -151,7 +151,7 @@ describe("tracing", () => {
       assert.deepStrictEqual(same, parent)
     }))
 
-  it.effect("sendAll is one span, a failure has its kind, and letters keep the context of their message", () =>
+  it.effect("sendAll is one span, a failure records its kind, and dead letters keep their context", () =>
     Effect.gen(function*() {
       const { spans, within } = recorder()
       const { broker, propertiesOn, use } = yield* stage()
@@ -182,7 +182,7 @@ describe("tracing", () => {
       assert.strictEqual(spans.at(-1)!.attributes.get("error.type"), "TopicTerminatedError")
     }))
 
-  it.effect("by default, and where tracing is switched off, nothing is made and nothing is sent along", () =>
+  it.effect("with tracing off, the default, no span is created and no context is sent", () =>
     Effect.gen(function*() {
       const { spans, within } = recorder()
       for (const tracing of [undefined, true]) {
@@ -198,7 +198,7 @@ describe("tracing", () => {
       assert.deepStrictEqual(spans, [])
     }))
 
-  it.effect("a message that is not handled by run names its parent", () =>
+  it.effect("Tracing.parentOf gives the send span of a message that is received outside run", () =>
     Effect.gen(function*() {
       const { spans, within } = recorder()
       const { use } = yield* stage(true)
@@ -213,7 +213,7 @@ describe("tracing", () => {
     }))
 })
 
-describe("tracing groups", () => {
+describe("tracing groups of messages", () => {
   for (const loop of ["runBatches", "runTransactions"] as const) {
     it.effect(`${loop} handles a group in one span that links to each send`, () =>
       Effect.gen(function*() {

@@ -64,7 +64,7 @@ const undescribed = (file: string, only?: string): Array<string> => {
 }
 
 describe("the public API", () => {
-  it("has a description for every export and every member of an exported interface", () => {
+  it("every export and every member of an exported interface has a description", () => {
     assert.include(publicModules, "src/Producer.ts")
     const missing = new Set(publicModules.flatMap((file) => undescribed(file)))
     assert.deepStrictEqual([...missing], [])

@@ -40,13 +40,13 @@ mkdirSync(folder, { recursive: true })
 for (const { code, name } of blocks) writeFileSync(join(folder, name), code)
 
 describe("the documentation", () => {
-  it("has examples", () => {
+  it("the documentation has code examples", () => {
     assert.isAtLeast(blocks.length, 6)
     assert.isTrue(blocks.some(({ kind }) => kind === "run"))
     assert.isTrue(blocks.some(({ name }) => name.startsWith("src_")))
   })
 
-  it("compiles under the strictest settings", { timeout: 60_000 }, () => {
+  it("the documentation's examples compile under the strictest settings", { timeout: 60_000 }, () => {
     writeFileSync(
       join(folder, "tsconfig.json"),
       JSON.stringify({
@@ -66,7 +66,7 @@ describe("the documentation", () => {
     assert.isNotNull(run.status)
   })
 
-  it.each(blocks.filter(({ kind }) => kind === "run"))("runs $name", { timeout: 30_000 }, ({ name }) => {
+  it.each(blocks.filter(({ kind }) => kind === "run"))("runs the example $name", { timeout: 30_000 }, ({ name }) => {
     const run = spawnSync(process.execPath, [join(folder, name)], { encoding: "utf8", timeout: 25_000 })
     assert.strictEqual(run.stderr, "")
     assert.strictEqual(run.status, 0)

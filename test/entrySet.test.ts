@@ -17,31 +17,36 @@ describe("entrySet", () => {
     entryId: BigInt(entry)
   })
 
-  it.prop("is a sorted set", { first: Entries, second: Entries, probe: Entries }, ({ first, probe, second }) => {
-    const all = [...first, ...second].map(entry)
-    const expected = [...new Set(all.map(id))].sort()
-    const added = all.reduce(EntrySet.add, EntrySet.empty)
-    const joined = EntrySet.addAll(EntrySet.fromEntries(first.map(entry)), second.map(entry))
-    for (const set of [added, joined]) {
-      const entries = EntrySet.toArray(set)
-      assert.deepStrictEqual(entries.map(id).sort(), expected)
-      assert.strictEqual(set.size, expected.length)
-      assert.deepStrictEqual(entries, [...entries].sort(EntrySet.compare))
-      for (const other of probe.map(entry)) {
-        assert.strictEqual(EntrySet.has(set, other), expected.includes(id(other)))
-        assert.strictEqual(EntrySet.isBehind(set, other), entries.every((e) => EntrySet.compare(e, other) < 0))
+  it.prop(
+    "an entry set behaves as a sorted set",
+    { first: Entries, second: Entries, probe: Entries },
+    ({ first, probe, second }) => {
+      const all = [...first, ...second].map(entry)
+      const expected = [...new Set(all.map(id))].sort()
+      const added = all.reduce(EntrySet.add, EntrySet.empty)
+      const joined = EntrySet.addAll(EntrySet.fromEntries(first.map(entry)), second.map(entry))
+      for (const set of [added, joined]) {
+        const entries = EntrySet.toArray(set)
+        assert.deepStrictEqual(entries.map(id).sort(), expected)
+        assert.strictEqual(set.size, expected.length)
+        assert.deepStrictEqual(entries, [...entries].sort(EntrySet.compare))
+        for (const other of probe.map(entry)) {
+          assert.strictEqual(EntrySet.has(set, other), expected.includes(id(other)))
+          assert.strictEqual(EntrySet.isBehind(set, other), entries.every((e) => EntrySet.compare(e, other) < 0))
+        }
+        // Neighbours are one run.
+        for (let i = 1; i < set.runs.length; i++) {
+          const [a, b] = [set.runs[i - 1], set.runs[i]]
+          assert.isTrue(a.ledgerId < b.ledgerId || a.last + 1n < b.first)
+        }
       }
-      // Neighbours are one run.
-      for (let i = 1; i < set.runs.length; i++) {
-        const [a, b] = [set.runs[i - 1], set.runs[i]]
-        assert.isTrue(a.ledgerId < b.ledgerId || a.last + 1n < b.first)
-      }
-    }
-    assert.deepStrictEqual(added, joined)
-  }, options)
+      assert.deepStrictEqual(added, joined)
+    },
+    options
+  )
 
   it.prop(
-    "union, difference and the part up to an entry are those of sets",
+    "union, without and upTo agree with ordinary sets",
     { first: Entries, second: Entries, at: Entries },
     ({ at, first, second }) => {
       const [a, b] = [first, second].map((entries) => EntrySet.fromEntries(entries.map(entry)))
@@ -60,7 +65,7 @@ describe("entrySet", () => {
     options
   )
 
-  it("is small for a message whose chunks are neighbours, and exact for any 64-bit id", () => {
+  it("an entry set is compact for consecutive chunks, and exact for any 64-bit id", () => {
     const last = 0xffff_ffff_ffff_ffffn
     const set = EntrySet.fromEntries(
       Array.from({ length: 5000 }, (_, i) => ({ ledgerId: last, entryId: last - BigInt(i) }))

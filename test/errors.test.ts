@@ -29,11 +29,11 @@ const conditions: Record<string, { readonly met: ReadonlyArray<object>; readonly
 const noFields = new Proxy({}, { get: (_, field) => assert.fail(`isRetryable depends on ${String(field)}`) })
 
 describe("docs/errors.md", () => {
-  it("has every reason, in alphabetical order", () => {
+  it("docs/errors.md lists every error reason, in alphabetical order", () => {
     assert.deepStrictEqual([...rows.keys()], reasons.map(({ tag }) => tag).sort())
   })
 
-  it.each(reasons)("describes $tag", ({ reason, tag }) => {
+  it.each(reasons)("docs/errors.md describes $tag", ({ reason, tag }) => {
     const [retryable, fields, cause, cure] = rows.get(tag) ?? []
     assert.sameMembers(
       fields.match(/\w+/g) ?? [],

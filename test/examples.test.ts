@@ -24,7 +24,7 @@ const run = (example: string, ...args: ReadonlyArray<string>): string => {
 }
 
 describe("examples", () => {
-  it("incomplete.ts: asked for again once, then let go, and the good one arrives", { timeout: 60_000 }, () => {
+  it("incomplete.ts: retries an incomplete message once, drops it, and gets the whole one", { timeout: 60_000 }, () => {
     assert.deepStrictEqual(run("incomplete.ts").trim().split("\n"), [
       "not sent: the disk is gone",
       "good.bin: whole, 3000 bytes",
@@ -45,7 +45,7 @@ describe("examples", () => {
     assert.deepStrictEqual(lines.filter((line) => line.startsWith("granted")).map((line) => line.at(-1)), [..."2111"])
   })
 
-  it("file-drop.ts: an empty file, a small one and one of 12 MB, byte by byte", { timeout: 60_000 }, () => {
+  it("file-drop.ts: an empty file, a small one and one of 12 MB arrive intact", { timeout: 60_000 }, () => {
     const folder = mkdtempSync(join(tmpdir(), "file-drop-"))
     try {
       const [from, to] = [join(folder, "from"), join(folder, "to")]

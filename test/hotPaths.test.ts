@@ -64,7 +64,7 @@ const paths: ReadonlyArray<readonly [name: string, maxSteps: number, path: Path]
 
 describe("the cost of a message", () => {
   for (const [name, maxSteps, path] of paths) {
-    it.live(`${name}: no fiber, at most ${maxSteps} steps`, () =>
+    it.live(`${name}: forks no fiber, and takes at most ${maxSteps} Effect steps`, () =>
       Effect.gen(function*() {
         const producer = yield* Producer.make({ topic })
         const consumer = yield* Consumer.make({ topic, subscription: "s" })
@@ -96,14 +96,14 @@ describe("the heap that a message takes", () => {
     }
   )
 
-  it.live("nothing of a sent message waits for a full collection", () =>
+  it.live("a sent message leaves no garbage that needs a full collection", () =>
     Effect.gen(function*() {
       const producer = yield* Producer.make({ topic })
       const send = Effect.replicateEffect(producer.sendAll(values.slice(0, 1000)), count / 1000, { discard: true })
       assert.isBelow(yield* bytesLeftBy(send, "minor"), 50)
     }).pipe(Effect.provide(TestBroker.layer())), 60_000)
 
-  it.live("a queued message of a batch is no object", () =>
+  it.live("a queued message of a batch has no object of its own", () =>
     Effect.gen(function*() {
       yield* (yield* Producer.make({ topic })).sendAll(values)
       let subscriptions = 0

@@ -45,7 +45,7 @@ const moduleOf = (file: string) => {
 const depthOf = (file: string) => layers.findIndex((layer) => layer.includes(moduleOf(file)))
 
 describe("imports", () => {
-  it("point down between modules", () => {
+  it("imports between modules point only to lower layers", () => {
     const upwards = [...imports].flatMap(([file, targets]) =>
       targets.filter((target) => moduleOf(target) !== moduleOf(file) && depthOf(target) <= depthOf(file))
         .map((target) => `${file} -> ${target}`)
@@ -53,7 +53,7 @@ describe("imports", () => {
     assert.deepStrictEqual(upwards, [])
   })
 
-  it("form no circle, also through type imports", () => {
+  it("imports form no cycle, not even through type imports", () => {
     const inCircle = [...imports.keys()].filter((file) => {
       const reached = new Set(imports.get(file))
       for (const next of reached) for (const target of imports.get(next) ?? []) reached.add(target)
@@ -64,14 +64,14 @@ describe("imports", () => {
 })
 
 describe("file names", () => {
-  it("begin with a capital letter only for modules that users can import", () => {
+  it("only modules that users can import have a capitalised file name", () => {
     const capitalized = [...imports.keys()].filter((file) => /\/[A-Z][^/]*$/.test(file) && !file.includes("Generated"))
     assert.deepStrictEqual(capitalized, ["testing/TestBroker.ts"])
   })
 })
 
 describe("metrics", () => {
-  it("are all updated under the naming convention", () => {
+  it("every metric update follows the naming convention", () => {
     const direct = [...imports.keys()].filter((file) =>
       readFileSync(`${src}/${file}`, "utf8").includes("Metric.update(")
     )

@@ -23,16 +23,16 @@ const linksOf = (page: URL) =>
 const isBroken = (link: URL) => !existsSync(link) || (link.hash !== "" && !anchorsOf(link).includes(link.hash))
 
 describe("links", () => {
-  it.each(pages)("of %s lead somewhere", (page) => {
+  it.each(pages)("every link in %s resolves", (page) => {
     assert.deepStrictEqual(linksOf(new URL(page, root)).filter(isBroken).map(String), [])
   })
 
-  it("of the README lead to every page", () => {
+  it("the README links to every page", () => {
     const linked = linksOf(new URL("README.md", root)).map(({ pathname }) => pathname)
     assert.deepStrictEqual(docs.filter((page) => !linked.includes(new URL(page, root).pathname)), [])
   })
 
-  it("in the sources lead somewhere", () => {
+  it("every link in the sources resolves", () => {
     const named = readdirSync(new URL("src", root), { recursive: true, encoding: "utf8" })
       .filter((name) => name.endsWith(".ts"))
       .flatMap((name) =>

@@ -19,19 +19,19 @@ const rowsOf = (section: string) =>
     .flatMap(([, cell]) => [...cell.matchAll(/`([^`]+)`/g)].map(([, code]) => code))
 
 describe("docs/observing.md", () => {
-  it("has every metric", () => {
+  it("docs/observing.md lists every metric", () => {
     const metrics = [...source.matchAll(/Metric\.\w+\("(pulsar_\w+)"/g)].map(([, name]) => name)
     assert.deepStrictEqual(rowsOf("Metrics").sort(), metrics.sort())
   })
 
-  it("has every event", () => {
+  it("docs/observing.md lists every event", () => {
     const members = [...source.matchAll(/export type (?:\w+Event =|Event = TelemetryEvent)([^;]*?)\n\n/g)].flatMap((
       [, union]
     ) => union.match(/\w+/g) ?? [])
     assert.deepStrictEqual(rowsOf("Events").sort(), members.filter((name) => !name.endsWith("Event")).sort())
   })
 
-  it("has the words of every warning and error", () => {
+  it("docs/observing.md has the text of every warning and error", () => {
     const rows = rowsOf("Log")
     for (const words of rows) assert.include(source, words)
     // Where a line has words of its own. Others are put together, and listed for what is always in them.

@@ -443,7 +443,7 @@ const refusalOf = (use: Use, options: object) =>
 
 describe("a wrong value is refused, with the option's name", () => {
   for (const { path, rows, title, use } of tables) {
-    it.effect(`${title} ${path}`, () =>
+    it.effect(`an invalid value is refused: ${title} ${path}`, () =>
       inWorld(Effect.gen(function*() {
         const unclear: Array<unknown> = []
         for (const [key, values] of Object.entries<ReadonlyArray<unknown>>(rows)) {
@@ -504,7 +504,7 @@ describe("an unknown key", () => {
       [client, "operationTimeoutSeconds", "operationTimeout"]
     ] as ReadonlyArray<readonly [Use, string, string]>
   )(
-    "%#: gets one warning with the nearest name",
+    "an unknown option gets one warning with the nearest name (%#)",
     ([use, key, nearest]) =>
       Effect.map(warningsOf(use({ [key]: 1, other: undefined, type: undefined })), (lines) => {
         assert.lengthOf(lines, 1)
@@ -512,7 +512,7 @@ describe("an unknown key", () => {
       })
   )
 
-  it.effect("is named once in nested options, through a reader, and in calls that repeat", () =>
+  it.effect("an unknown key is reported once in nested options, in a reader and in repeated calls", () =>
     Effect.gen(function*() {
       const lines = yield* warningsOf(Effect.gen(function*() {
         yield* Reader.make({ topic, start: "latest", chunks: { maxChunk: 5 } as never })
@@ -532,7 +532,7 @@ describe("an unknown key", () => {
 })
 
 describe("other spellings", () => {
-  it("compile as arguments, and leave the types that programs read as they were", () => {
+  it("alternative spellings compile as arguments, and don't widen the options types", () => {
     const made = [
       PulsarClient.make({ serviceUrl, memoryLimit: "64 MiB", backoff: { min: 5, max: 50 } }),
       Producer.make({ topic, sending: "auto", maxMessageSize: "1 MiB", batching: { maxBytes: "64 KiB" } }),
@@ -544,7 +544,7 @@ describe("other spellings", () => {
     assert.deepStrictEqual([made.length, read({ serviceUrl, memoryLimit: 1, backoff: { initial: 2, max: 3 } })], [4, 3])
   })
 
-  it.effect("a flag as text is a flag, also where a name or an object may stand", () =>
+  it.effect("true and false as text count as booleans, even where a name or an object is allowed", () =>
     inWorld(Effect.gen(function*() {
       const broker = yield* TestBroker.TestBroker
       const { permits } = yield* consumer({
@@ -561,7 +561,7 @@ describe("other spellings", () => {
       assert.lengthOf(broker.entries("t"), 4)
     })))
 
-  it.effect("reach the broker as what they mean", () =>
+  it.effect("alternative option spellings reach the broker with their intended meaning", () =>
     inWorld(Effect.gen(function*() {
       const broker = yield* TestBroker.TestBroker
       yield* consumer({
@@ -598,7 +598,7 @@ describe("other spellings", () => {
       [onConsumer((it, options) => it.receiveBatch(options)), { maxWait: -5 }]
     ] as ReadonlyArray<readonly [Use, object]>
   )(
-    "%#: are accepted",
+    "an alternative option spelling is accepted (%#)",
     ([use, options]) =>
       inWorld(Effect.map(refusalOf(use, options), (refusal) => assert.strictEqual(refusal, "accepted")))
   )

@@ -71,13 +71,13 @@ describe("the package", () => {
     for (const name of ["library", "programs"]) mkdirSync(join(folder, name))
   }, 120_000)
 
-  it("has a module for each of the sources' public ones", () => {
+  it("the package exports every public module of the sources", () => {
     const sources = globSync(["*.ts", "testing/*.ts"], { cwd: join(root, "src") })
     const names = sources.filter((name) => name !== "index.ts").map((name) => `./${name.replace(".ts", "")}`)
     assert.deepStrictEqual([...modules].sort(), names.sort())
   })
 
-  it("has types that declarations of a library can name, and tells mistakes in words that help", {
+  it("a library's declarations can name the package's types, and type errors are helpful", {
     timeout: 120_000
   }, () => {
     writeFileSync(join(folder, "library/library.ts"), program("library.ts"))
@@ -97,7 +97,7 @@ describe("the package", () => {
     assert.notInclude(told, "node_modules")
   })
 
-  it("needs no native package but to write LZ4 and Snappy", { timeout: 30_000 }, () => {
+  it("the package needs native packages only to compress with LZ4 and Snappy", { timeout: 30_000 }, () => {
     writeFileSync(join(folder, "programs/plain.ts"), program("plain.ts"))
     const natives = `import { registerHooks } from "node:module"
       registerHooks({
@@ -123,7 +123,7 @@ describe("the package", () => {
     return run.stdout
   }
 
-  it("loads few modules, and no HTTP client, command line or TestBroker", { timeout: 30_000 }, () => {
+  it("the package loads few modules, and no HTTP client, command line or TestBroker", { timeout: 30_000 }, () => {
     const files = filesLoadedBy("effect-pulsar")
     assert.include(files, "dist/bundled/client.js")
     assert.notMatch(
@@ -133,7 +133,7 @@ describe("the package", () => {
     assert.isBelow(files.split("\n").length, 90, files)
   })
 
-  it("loads the consumer and the claim check only for a program that imports them", { timeout: 30_000 }, () => {
+  it("the consumer and the claim check are loaded only by a program that imports them", { timeout: 30_000 }, () => {
     const bundlesOf = (...names: ReadonlyArray<string>) =>
       filesLoadedBy(...names.map((name) => `effect-pulsar/${name}`)).match(/(?<=bundled\/)\w+(?=\.js)/g)?.toSorted()
     assert.deepStrictEqual(bundlesOf("Auth", "Codec", "NodeTransport", "Producer", "PulsarClient", "Topic"), ["client"])
@@ -141,14 +141,14 @@ describe("the package", () => {
     assert.deepStrictEqual(bundlesOf("ClaimCheck"), ["client", "extras"])
   })
 
-  it("has what its pages link to", () => {
+  it("the package contains every file that its pages link to", () => {
     for (const page of globSync(["*.md", "*/*.md"], { cwd: installed })) {
       const links = readFileSync(join(installed, page), "utf8").matchAll(/\]\((?!https?:)([^)#]+)/g)
       for (const [, link] of links) assert.isTrue(existsSync(join(installed, dirname(page), link)), `${page}: ${link}`)
     }
   })
 
-  it("has a command line", { timeout: 30_000 }, () => {
+  it("the package includes the command line", { timeout: 30_000 }, () => {
     const run = node("node_modules/effect-pulsar/dist/cli/main.js", "--help")
     assert.strictEqual(run.stderr, "")
     assert.include(run.stdout, "effect-pulsar")

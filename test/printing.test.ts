@@ -31,7 +31,7 @@ const json = (value: unknown): unknown => {
 }
 
 describe("what is logged", () => {
-  it.effect("messages say what they are, where they are from, and how large", () =>
+  it.effect("a logged message shows its kind, origin and size", () =>
     Effect.gen(function*() {
       const consumer = yield* Consumer.make({ topic, subscription: "s" })
       const producer = yield* Producer.make({ topic, name: "shop" })
@@ -54,7 +54,7 @@ describe("what is logged", () => {
       assert.strictEqual(json(message.messageId), `${id}`)
     }).pipe(Effect.provide(printed)))
 
-  it.effect("what can't be decoded or isn't whole says why", () =>
+  it.effect("a logged undecodable or incomplete message shows the reason", () =>
     Effect.gen(function*() {
       const broker = yield* TestBroker.TestBroker
       const consumer = yield* Consumer.make({ topic, subscription: "s", type: "shared", deliverIncomplete: true })
@@ -73,7 +73,7 @@ describe("what is logged", () => {
       })
     }).pipe(Effect.provide(printed)))
 
-  it.effect("resources say what they are for, and whether they are connected", () =>
+  it.effect("a logged resource shows its purpose, and whether it is connected", () =>
     Effect.gen(function*() {
       const client = yield* PulsarClient
       const { serviceUrl } = client

@@ -30,7 +30,7 @@ export interface DataKey {
 /** Quotes a key name for an error message, and truncates a long one. */
 const shown = (name: string): string => JSON.stringify(name.length > 100 ? `${name.slice(0, 100)}...` : name)
 
-/** Requests a key from the key source. Any misbehaviour of the source becomes an `EncryptionError`. */
+/** Requests a key from the key source. A failure or defect of the source becomes an `EncryptionError`. */
 const ask = <A>(
   kind: "private" | "public",
   keyName: string,

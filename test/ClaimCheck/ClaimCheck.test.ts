@@ -29,7 +29,7 @@ const causeOf = (error: PulsarError.EncodeError | PulsarError.DecodeError): Clai
 const claimOf = (key: string) => new Uint8Array([0xac, 0x01, 0x01, ...text(key)])
 
 describe("ClaimCheck", () => {
-  it.effect("golden: AC 01 00 and the delegate's bytes, AC 01 01 and the key", () =>
+  it.effect("golden: an inline frame is AC 01 00 and the bytes, a claim is AC 01 01 and the key", () =>
     withStore((store) =>
       Effect.gen(function*() {
         const codec = ClaimCheck.wrap(Codec.string, { threshold: 5 })
@@ -43,7 +43,7 @@ describe("ClaimCheck", () => {
       })
     ))
 
-  it.effect("what is as large as the threshold is stored, the default is 65536, and 0 stores everything", () =>
+  it.effect("stores values of at least the threshold, which defaults to 65536; 0 stores all", () =>
     withStore((store) =>
       Effect.gen(function*() {
         const isStored = (codec: Codec.Codec<Uint8Array>, size: number) =>
@@ -64,7 +64,7 @@ describe("ClaimCheck", () => {
       })
     ))
 
-  it.effect("readers need no threshold: what others wrote with another one is read", () =>
+  it.effect("decodes messages that were written with another threshold", () =>
     withStore(() =>
       Effect.gen(function*() {
         const value = filled(1000)
@@ -75,7 +75,7 @@ describe("ClaimCheck", () => {
       })
     ))
 
-  it("keyOf fetches nothing, and finds no key in what is inline, foreign, cut or empty", () => {
+  it("keyOf fetches nothing, and finds no key in inline, foreign, truncated or empty bytes", () => {
     assert.strictEqual(ClaimCheck.keyOf(claimOf("a/b")), "a/b")
     assert.strictEqual(ClaimCheck.keyOf(claimOf("ключ")), "ключ")
     const none = [
@@ -95,7 +95,7 @@ describe("ClaimCheck", () => {
     assert.isUndefined(ClaimCheck.keyOf(null))
   })
 
-  it("says in a line what a payload is, and shows itself", () => {
+  it("describe summarises a payload, and the codec prints its type and threshold", () => {
     assert.strictEqual(ClaimCheck.describe(new Uint8Array([0xac, 1, 0, 9])), "inline, 1 bytes")
     assert.strictEqual(
       ClaimCheck.describe(claimOf(keyFor(filled(3)))),
@@ -110,7 +110,7 @@ describe("ClaimCheck", () => {
     assert.strictEqual(JSON.parse(JSON.stringify(codec)).threshold, 10)
   })
 
-  it("content type, schema and canDecode are the delegate's", () => {
+  it("contentType, schemaInfo and canDecode are those of the wrapped codec", () => {
     const delegate = Codec.json(Schema.Struct({ id: Schema.String }))
     const codec = ClaimCheck.wrap(delegate)
     assert.strictEqual(codec.delegate, delegate)
@@ -120,7 +120,7 @@ describe("ClaimCheck", () => {
     assert.isFalse(codec.canDecode("text/plain"))
   })
 
-  it.effect("a tombstone stays one", () =>
+  it.effect("a tombstone passes through a claim check unchanged", () =>
     withStore((store) =>
       Effect.gen(function*() {
         const codec = ClaimCheck.wrap(Codec.nullable(Codec.string), { threshold: 0 })
@@ -131,7 +131,7 @@ describe("ClaimCheck", () => {
       })
     ))
 
-  it.effect("inline values are answered at once, without a store", () =>
+  it.effect("inline values are encoded and decoded synchronously, without a store", () =>
     Effect.gen(function*() {
       const codec = ClaimCheck.wrap(Codec.string)
       const encoded = codec.encode("small")
@@ -140,7 +140,7 @@ describe("ClaimCheck", () => {
       assert.strictEqual(yield* codec.decode(yield* encoded), "small")
     }))
 
-  it.effect("equal values are one object; with unique keys each is its own", () =>
+  it.effect("equal values share one stored object, unless keys are unique", () =>
     withStore((store) =>
       Effect.gen(function*() {
         const shared = ClaimCheck.wrap(Codec.bytes, { threshold: 0 })
@@ -158,7 +158,7 @@ describe("ClaimCheck", () => {
     const codec = ClaimCheck.wrap(Codec.json(Schema.Struct({ id: Schema.String })), { threshold: 0 })
     const key = keyFor(text("x"))
 
-    it.effect("no store: nothing is encoded, nothing is fetched", () =>
+    it.effect("without a store, storing or fetching a value fails", () =>
       Effect.gen(function*() {
         const decoding = yield* Effect.flip(codec.decode(claimOf(key)))
         assert.strictEqual(causeOf(decoding)._tag, "ClaimNoStoreError")
@@ -170,7 +170,7 @@ describe("ClaimCheck", () => {
         assert.include(encoding.message, keyFor(text(`{"id":"1"}`)))
       }))
 
-    it.effect("not found, and it may come", () =>
+    it.effect("a missing object is a retryable ClaimNotFoundError", () =>
       withStore(() =>
         Effect.gen(function*() {
           const error = yield* Effect.flip(codec.decode(claimOf(key)))
@@ -180,7 +180,7 @@ describe("ClaimCheck", () => {
         })
       ))
 
-    it.effect("length and digest: the object is not handed to the delegate", () =>
+    it.effect("an object with a wrong length or digest never reaches the wrapped codec", () =>
       withStore((store) =>
         Effect.gen(function*() {
           const value = text(`{"id":"1"}`)
@@ -197,7 +197,7 @@ describe("ClaimCheck", () => {
         })
       ))
 
-    it.effect("keys of others are fetched, and only the delegate can tell whether they are right", () =>
+    it.effect("an object under a foreign key is fetched, and only the wrapped codec validates it", () =>
       withStore((store) =>
         Effect.gen(function*() {
           yield* store.put("theirs/1", text(`{"id":"1"}`))
@@ -207,14 +207,14 @@ describe("ClaimCheck", () => {
         })
       ))
 
-    it.effect("bytes without the mark go to the delegate, with no store", () =>
+    it.effect("bytes without the claim-check prefix go to the wrapped codec, and need no store", () =>
       Effect.gen(function*() {
         for (const bytes of [[], [0xac], [0xac, 2, 0], [1, 0xac, 1, 0], [0x7b, 0x7d]]) {
           assert.deepStrictEqual([...yield* ClaimCheck.wrap(Codec.bytes).decode(new Uint8Array(bytes))], bytes)
         }
       }))
 
-    it.effect("a damaged frame is no parser error of the delegate", () =>
+    it.effect("a damaged claim-check frame is not reported as the wrapped codec's error", () =>
       withStore(() =>
         Effect.gen(function*() {
           for (
@@ -232,7 +232,7 @@ describe("ClaimCheck", () => {
         })
       ))
 
-    it.effect("a store that fails, dies, throws or hangs, whatever it thinks of being interrupted, is a failure of the store", () =>
+    it.effect("a store that fails, dies, throws or hangs uninterruptibly gives a store error", () =>
       Effect.gen(function*() {
         const hung = Effect.uninterruptible(Effect.never)
         const stores: ReadonlyArray<Partial<ClaimCheckStore.Store>> = [
@@ -268,7 +268,7 @@ describe("ClaimCheck", () => {
       }))
   })
 
-  it.effect("an object is removed again only when it is nobody else's and its message was surely not sent", () =>
+  it.effect("an object is removed only if it is not shared and its message was certainly not sent", () =>
     withStore((store) =>
       Effect.gen(function*() {
         const refused = PulsarError.make("send", new PulsarError.QueueFullError({ message: "", bound: "memoryLimit" }))
@@ -289,7 +289,7 @@ describe("ClaimCheck", () => {
       })
     ))
 
-  it.effect("a codec inside hears of its own bytes, whether they were to travel in the message or not", () =>
+  it.effect("onUnsent of the wrapped codec gets its own bytes, whether inline or stored", () =>
     withStore(() =>
       Effect.gen(function*() {
         const told: Array<ReadonlyArray<number>> = []
@@ -305,7 +305,7 @@ describe("ClaimCheck", () => {
       })
     ))
 
-  it("options that can't be right are refused at once", () => {
+  it("ClaimCheck.wrap refuses invalid options at once", () => {
     for (const threshold of [-1, 1.5, NaN, Infinity]) {
       assert.throws(() => ClaimCheck.wrap(Codec.bytes, { threshold }), /threshold/)
     }
@@ -315,7 +315,7 @@ describe("ClaimCheck", () => {
     const pieces = Stream.fromIterable([filled(10, 1), filled(20, 2), filled(0), filled(5, 3)])
     const whole = Buffer.concat([filled(10, 1), filled(20, 2), filled(5, 3)])
 
-    it.effect("a stream's claim is that of its bytes, and comes back as a stream", () =>
+    it.effect("a stream gets the same claim as its bytes, and can be fetched as a stream", () =>
       withStore((store) =>
         Effect.gen(function*() {
           const claim = yield* ClaimCheck.putStream(pieces)
@@ -336,7 +336,7 @@ describe("ClaimCheck", () => {
         }).pipe(Effect.provideService(ClaimCheckStore.ClaimCheckStore, store))
       ))
 
-    it.effect("the payload may be a stream as well, cut anywhere", () =>
+    it.effect("a claim-check payload can be read from a stream that is split anywhere", () =>
       withStore((store) =>
         Effect.gen(function*() {
           const claim = yield* ClaimCheck.putStream(pieces)
@@ -367,7 +367,7 @@ describe("ClaimCheck", () => {
         }).pipe(Effect.provideService(ClaimCheckStore.ClaimCheckStore, store))
       ))
 
-    it.effect("a store that dies or hangs is its failure, at any piece and at the end; a slow stream is none", () =>
+    it.effect("a store that dies or hangs during a stream is a store error, but a slow source is not", () =>
       Effect.gen(function*() {
         const memory = yield* ClaimCheckStore.makeMemory
         const hung = Effect.uninterruptible(Effect.never)
@@ -449,7 +449,7 @@ describe("ClaimCheck", () => {
       )
   )
 
-  it.effect("the fetch of a value that nobody waits for any more is given up", () =>
+  it.effect("interrupting a decode cancels its fetch from the store", () =>
     Effect.gen(function*() {
       const started = yield* Deferred.make<void>()
       let gone = false

@@ -35,7 +35,7 @@ const stage = Effect.gen(function*() {
 })
 
 describe("consuming claims", () => {
-  it.effect("an object is fetched when its turn comes: never two of them for an application that handles one", () =>
+  it.effect("a consumer that handles one message at a time fetches one object at a time", () =>
     Effect.gen(function*() {
       const { consumer, fetched, values } = yield* stage
       const seen: Array<string> = []
@@ -49,7 +49,7 @@ describe("consuming claims", () => {
       assert.deepStrictEqual(seen, values)
     }))
 
-  it.effect("a stream that ends early leaves the rest, in order, to whoever comes next", () =>
+  it.effect("a Stream that ends early leaves the remaining claims, in order, to the next receiver", () =>
     Effect.gen(function*() {
       const { consumer, values } = yield* stage
       const first = yield* Stream.runCollect(Stream.take(consumer.messages, 5))
@@ -58,7 +58,7 @@ describe("consuming claims", () => {
       assert.deepStrictEqual([...first, ...rest].map(({ value }) => value), values)
     }))
 
-  it.effect("batches of messages are filled although each is fetched alone", () =>
+  it.effect("receiving in batches fills each batch, although claims are fetched one by one", () =>
     Effect.gen(function*() {
       const { consumer, values } = yield* stage
       const batch = yield* consumer.receiveBatch({ maxMessages: values.length })

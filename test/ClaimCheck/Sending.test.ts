@@ -50,7 +50,7 @@ const inTime = <A, E, R>(effect: Effect.Effect<A, E, R>) =>
 const streamOf = (bytes: Uint8Array) => Stream.make(bytes.subarray(0, 10), bytes.subarray(10))
 
 describe("sending with a claim check", () => {
-  it.effect("a stream is framed or stored as a value is, by its length, and received as one", () =>
+  it.effect("sendStream inlines or stores a stream by its length, and it is received as one value", () =>
     Effect.gen(function*() {
       const { consumer: make, memory, producer: producerOf, topic } = yield* stage()
       const consumer = yield* make(Consumer.make({ topic, subscription: "s" }))
@@ -65,7 +65,7 @@ describe("sending with a claim check", () => {
       assert.strictEqual((yield* Stream.runCollect(memory.list)).length, 2)
     }))
 
-  it.effect("who reads messages as streams gets the value of both kinds, in chunks or claimed", () =>
+  it.effect("with assembly: stream, getStream reads both chunked and claimed values", () =>
     Effect.gen(function*() {
       const { broker, consumer: make, memory, producer: producerOf } = yield* stage({}, { threshold: 100_000 })
       const bytes = Topic.make("t", { codec: Codec.bytes })
@@ -84,7 +84,7 @@ describe("sending with a claim check", () => {
       assert.isAbove(broker.entries("t").length, 5)
     }))
 
-  it.effect("a stream that fails, or has another length, is neither stored nor sent", () =>
+  it.effect("a stream that fails or has the wrong length is neither stored nor sent", () =>
     Effect.gen(function*() {
       const { broker, memory, producer: producerOf } = yield* stage()
       const producer = yield* producerOf()
@@ -125,7 +125,7 @@ describe("sending with a claim check", () => {
       assert.include(logged[0], keyFor(value))
     }))
 
-  it.effect("a store that hangs fails the send that needs it, by key, and the producer goes on", () =>
+  it.effect("a store that hangs fails only the send that needs it, and the error names the key", () =>
     Effect.gen(function*() {
       const { broker, producer: producerOf } = yield* stage({ put: () => Effect.uninterruptible(Effect.never) })
       const producer = yield* producerOf()
@@ -140,7 +140,7 @@ describe("sending with a claim check", () => {
       assert.deepStrictEqual([...broker.entries("t").at(-1)!.payload], [0xac, 1, 0, 7, 7])
     }))
 
-  it.effect("a codec inside that never answers has the time that the store has, unless it has a limit of its own", () =>
+  it.effect("the store's timeout also limits the wrapped codec, unless that has hasOwnTimeout", () =>
     Effect.gen(function*() {
       const never = { ...Codec.bytes, encode: () => Effect.uninterruptible(Effect.never) }
       const limited = {
@@ -155,7 +155,7 @@ describe("sending with a claim check", () => {
       assert.strictEqual((yield* Fiber.join(late))!.length, 4)
     }))
 
-  it.effect("a store that doesn't take a stream is an EncodeError with its failure; other sends go on meanwhile", () =>
+  it.effect("a store that doesn't accept a stream gives an EncodeError, and other sends continue", () =>
     Effect.gen(function*() {
       const { broker, producer: producerOf } = yield* stage({ putStream: () => Effect.uninterruptible(Effect.never) })
       const producer = yield* producerOf()

@@ -91,7 +91,7 @@ contract("a KeyValueStore of files", (body) =>
     )
   ))
 
-it.effect("what else is in a KeyValueStore is no object, whatever key a message names", () =>
+it.effect("no claim key can read the unrelated entries of a KeyValueStore", () =>
   Effect.gen(function*() {
     const whole = yield* KeyValueStore.KeyValueStore
     const store = yield* ClaimCheckStore.ClaimCheckStore
@@ -108,7 +108,7 @@ it.effect("what else is in a KeyValueStore is no object, whatever key a message 
   }).pipe(Effect.provide(Layer.provideMerge(ClaimCheckStore.layerKeyValueStore, KeyValueStore.layerMemory))))
 
 describe("files of a store", () => {
-  it.live("are in subfolders by their digest, and nothing is left of writing them", () =>
+  it.live("the file store puts objects in subfolders by digest, and leaves no temporary files", () =>
     inFolder((folder) =>
       Effect.gen(function*() {
         const store = yield* storeIn(folder)
@@ -120,7 +120,7 @@ describe("files of a store", () => {
       })
     ))
 
-  it.live("an object that was damaged is whole again when its value is sent again", () =>
+  it.live("sending a value again repairs its damaged object", () =>
     inFolder((folder) =>
       Effect.gen(function*() {
         const store = yield* storeIn(folder)
@@ -136,7 +136,7 @@ describe("files of a store", () => {
       })
     ))
 
-  it.live("no half of an object is ever seen, whole or as a stream, when its write stops in the middle", () =>
+  it.live("a write that stops halfway never exposes a partial object, whole or as a stream", () =>
     inFolder((folder) =>
       Effect.gen(function*() {
         const half = yield* Queue.unbounded<void>()
@@ -175,7 +175,7 @@ describe("files of a store", () => {
       })
     ))
 
-  it.live("an object of another user, who alone may set its time, is written anew", () =>
+  it.live("put rewrites another user's object when it may not update the file's time", () =>
     inFolder((folder) =>
       Effect.gen(function*() {
         const theirs = yield* storeIn(folder)
@@ -196,7 +196,7 @@ describe("files of a store", () => {
       })
     ))
 
-  it.live("one that is put again counts as put now, and is not taken for unused", () =>
+  it.live("putting an object again refreshes its time, so removeUnused keeps it", () =>
     inFolder((folder) =>
       Effect.gen(function*() {
         const store = yield* storeIn(folder)
@@ -231,7 +231,7 @@ describe("files of a store", () => {
       })
     ))
 
-  it.live("no key leads out of the folder: not up, not to the root, not to what is written", () =>
+  it.live("no key can reach a path outside the store's folder, or its temporary files", () =>
     inFolder((folder) =>
       Effect.gen(function*() {
         writeFileSync(join(folder, "secret"), "secret")
@@ -291,9 +291,9 @@ describe("files of a store", () => {
     ))
 })
 
-describe("processes at one folder", () => {
+describe("several processes on one store folder", () => {
   it.live(
-    "two that store the same values at the same time: nobody ever reads half of one, and each is one object",
+    "two processes that store the same values at once leave one whole object for each",
     () =>
       inFolder((folder) =>
         Effect.gen(function*() {
@@ -317,7 +317,7 @@ describe("processes at one folder", () => {
   )
 
   it.live(
-    "one that is killed in mid-write leaves no half object, and the next put succeeds",
+    "a process killed in mid-write leaves no partial object, and the next put succeeds",
     () =>
       inFolder((folder) =>
         Effect.gen(function*() {
@@ -346,7 +346,7 @@ describe("processes at one folder", () => {
     60_000
   )
 
-  it.live("who puts while another removes what is unused never relies on an object that goes", () =>
+  it.live("a put that races with removeUnused in another process never loses its object", () =>
     inFolder((folder) =>
       Effect.gen(function*() {
         const store = yield* storeIn(folder)

@@ -54,7 +54,7 @@ const receiveAll = <A>(consumer: Consumer.Consumer<A>, n: number) =>
 
 describe.skipIf("missing" in given)("claim check on Pulsar", () => {
   it.live(
-    "values of 40 MB and of 300 bytes on one topic, in order; a reader without the store leaves the large ones alone",
+    "40 MB and 300-byte values arrive in order; a reader without the store skips fetching",
     () =>
       onBroker((folder, store) =>
         Effect.gen(function*() {
@@ -96,7 +96,7 @@ describe.skipIf("missing" in given)("claim check on Pulsar", () => {
   )
 
   it.live(
-    "a consumer without the store goes on: it logs the key, and only what it could read is acknowledged",
+    "a consumer without the store logs the key, continues, and acknowledges only readable messages",
     () =>
       onBroker((_, store) =>
         Effect.gen(function*() {
@@ -122,7 +122,7 @@ describe.skipIf("missing" in given)("claim check on Pulsar", () => {
   )
 
   it.live(
-    "the threshold changes while both sides run; a batch of keys, compression and chunks don't mind",
+    "the threshold can change while running, also with batches, compression and chunks",
     () =>
       onBroker((folder, store) =>
         Effect.gen(function*() {
@@ -192,7 +192,7 @@ describe.skipIf("missing" in given)("claim check on Pulsar", () => {
   )
 
   it.live(
-    "dead letter and retry topics: the key travels, the object stays",
+    "dead letter and retry topics get the claim key, and the stored object stays",
     () =>
       onBroker((folder, store) =>
         Effect.gen(function*() {
@@ -249,7 +249,7 @@ describe.skipIf("missing" in given)("claim check on Pulsar", () => {
   )
 
   it.live(
-    "a send that fails leaves its object with a warning that names the key, or takes it back",
+    "a failed send keeps its object and logs the key, or removes it with onSendFailed",
     () =>
       onBroker((folder, store) =>
         Effect.gen(function*() {
@@ -277,7 +277,7 @@ describe.skipIf("missing" in given)("claim check on Pulsar", () => {
   )
 
   it.live(
-    "a key that leads out of the store, from whoever may write to the topic, is that message's failure only",
+    "a key that points outside the store fails only its own message",
     () =>
       onBroker((folder, store) =>
         Effect.gen(function*() {

@@ -14,7 +14,7 @@ export const contract = (
   ) => Effect.Effect<A, unknown>
 ) =>
   describe(name, () => {
-    it.live("puts, gets, has and removes, whole and as streams", () =>
+    it.live("the store puts, gets, checks and removes objects, whole and as streams", () =>
       withStore((store) =>
         Effect.gen(function*() {
           const bytes = randomBytes(300_000)

@@ -21,7 +21,7 @@ const fromSources = new URL("../../scripts/from-sources.ts", import.meta.url).hr
 const main = fileURLToPath(new URL("../../examples/document-intake/main.ts", import.meta.url))
 
 it.live(
-  "document-intake: large files by way of the store, small ones in the message, each with its digest",
+  "the document-intake example stores large files, inlines small ones and keeps their digests",
   () =>
     Effect.gen(function*() {
       const folder = yield* Effect.acquireRelease(

@@ -95,7 +95,7 @@ describe.skipIf("missing" in broker || isMissing(weedProgram, noSeaweed))("the S
         )
     )
 
-    test(`repeats a request three times, and resumes a download (${name})`, function*(prefix) {
+    test(`the S3 store retries a request three times, and resumes a download (${name})`, function*(prefix) {
       let faults: Array<string> = []
       const bucketUrl = yield* proxy((incoming, outgoing, pass) => {
         // Amazon S3 refuses a request without a length, and SeaweedFS doesn't.
@@ -125,7 +125,7 @@ describe.skipIf("missing" in broker || isMissing(weedProgram, noSeaweed))("the S
       assert.deepStrictEqual(faults, ["left"])
     }, http)
 
-    test(`closes the response of a stream that is not read to its end (${name})`, function*(prefix) {
+    test(`the S3 store closes the response of a partly read stream (${name})`, function*(prefix) {
       const closed = yield* Deferred.make<void>()
       const bucketUrl = yield* proxy((_, outgoing) => {
         outgoing.on("close", () => Deferred.doneUnsafe(closed, Effect.void)).write("the beginning")
@@ -136,7 +136,7 @@ describe.skipIf("missing" in broker || isMissing(weedProgram, noSeaweed))("the S
     }, http)
   }
 
-  test("keeps odd prefixes, and reads an object that is named prefix and key", function*(own) {
+  test("the S3 store keeps unusual prefixes, and names an object by prefix plus key", function*(own) {
     for (const odd of ["env=prod/", "r&d/", "a (b)/", `it's "--" <+%41?#>ü-`]) {
       const prefix = own + odd
       const store = yield* storeOf({ prefix })
@@ -151,7 +151,7 @@ describe.skipIf("missing" in broker || isMissing(weedProgram, noSeaweed))("the S
     }
   })
 
-  test("lists page by page, and leaves out what is no key", function*(prefix) {
+  test("the S3 store lists page by page, and skips names that are not keys", function*(prefix) {
     const keys = Array.from({ length: 1003 }, (_, i) => `k${String(i).padStart(4, "0")}`)
     const put = (key: string) => Effect.promise(() => seaweed.request("PUT", `/${prefix}${key}`))
     yield* Effect.forEach([...keys, ".incoming/x", "other/y"], put, { concurrency: 8 })
@@ -161,7 +161,7 @@ describe.skipIf("missing" in broker || isMissing(weedProgram, noSeaweed))("the S
     assert.strictEqual(yield* store.size(keys[0]), 0)
   })
 
-  test("stores sizes around a part, and copies a large object in parts", function*(prefix) {
+  test("the S3 store handles sizes around the part size, and copies large objects in parts", function*(prefix) {
     const store = yield* limitedStore(prefix, { partBytes: 5 * MiB, copyBytes: 6 * MiB, maxParts: 3 })
     const keys = []
     for (const size of [0, 5 * MiB, 5 * MiB + 1, 15 * MiB]) {
@@ -205,22 +205,25 @@ describe.skipIf("missing" in broker || isMissing(weedProgram, noSeaweed))("the S
     })
   }
 
-  test("deletes the temporary object after a refused copy, and gives up a clean-up that hangs", function*(prefix) {
-    let hangs = false
-    const bucketUrl = yield* proxy(({ headers, method }, outgoing) =>
-      headers["x-amz-copy-source"] === undefined ? hangs && method === "DELETE" : outgoing.writeHead(403).end()
-    )
-    const store = yield* limitedStore(prefix, { cleanupTimeout: Duration.seconds(2) }, bucketUrl)
-    const put = Effect.flip(store.putStream(Stream.make(Buffer.alloc(9 * MiB)), keyOf))
-    assert.include((yield* put).message, "status 403")
-    assert.deepStrictEqual(yield* names(prefix), [])
-    hangs = true
-    const log = logs()
-    yield* log.within(put)
-    assert.match(log.lines.join(), /stays in the bucket, as .*\.incoming.*no answer within/)
-  })
+  test(
+    "the S3 store deletes its temporary object after a refused copy, and abandons a hung clean-up",
+    function*(prefix) {
+      let hangs = false
+      const bucketUrl = yield* proxy(({ headers, method }, outgoing) =>
+        headers["x-amz-copy-source"] === undefined ? hangs && method === "DELETE" : outgoing.writeHead(403).end()
+      )
+      const store = yield* limitedStore(prefix, { cleanupTimeout: Duration.seconds(2) }, bucketUrl)
+      const put = Effect.flip(store.putStream(Stream.make(Buffer.alloc(9 * MiB)), keyOf))
+      assert.include((yield* put).message, "status 403")
+      assert.deepStrictEqual(yield* names(prefix), [])
+      hangs = true
+      const log = logs()
+      yield* log.within(put)
+      assert.match(log.lines.join(), /stays in the bucket, as .*\.incoming.*no answer within/)
+    }
+  )
 
-  test("tells a wrong bucket, a wrong secret and an absent key apart, and shows no secret", function*() {
+  test("the S3 store tells a wrong bucket, secret and key apart, and never shows the secret", function*() {
     const calls = ({ get, getStream, has, list, put }: Effect.Success<ReturnType<typeof storeOf>>) =>
       Effect.forEach([
         get("a"),
@@ -261,7 +264,7 @@ describe.skipIf("missing" in broker || isMissing(weedProgram, noSeaweed))("the S
     assert.notMatch(inspect(errors, { depth: 10 }), /hidden|Signature=/)
   })
 
-  it("holds no stream in memory", async () => {
+  it("the S3 store doesn't buffer a whole stream in memory", async () => {
     const program = join(import.meta.dirname, "bigStream.ts")
     const { stdout } = await run(process.execPath, [program, seaweed.bucketUrl, broker.serviceUrl, "200e6"])
     const { growthMiB, isEqual } = JSON.parse(stdout)
@@ -269,7 +272,7 @@ describe.skipIf("missing" in broker || isMissing(weedProgram, noSeaweed))("the S
     assert.isBelow(growthMiB, 170)
   })
 
-  test("is the command line's --store", function*(prefix) {
+  test("the command line's --store accepts an S3 store", function*(prefix) {
     const store = yield* storeOf({ prefix })
     const topic = Topic.make(`s3-${randomUUID()}`, { codec: ClaimCheck.wrap(Codec.string, { store, threshold: 0 }) })
     yield* Consumer.make({ topic, subscription: "keeps" })

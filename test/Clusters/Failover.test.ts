@@ -46,7 +46,7 @@ describe("automatic failover", () => {
       }))
   }
 
-  it.effect("returns after a minute without a break, also a break between two probes", () =>
+  it.effect("failover switches back after a minute without any outage, even between probes", () =>
     Effect.gen(function*() {
       const { a, after, reasons } = yield* startFailover(2)
       assert.strictEqual(yield* Effect.andThen(a.stop, after("40 seconds")), "b")
@@ -57,14 +57,14 @@ describe("automatic failover", () => {
       assert.deepStrictEqual(reasons, ["start", "failover", "switchBack"])
     }))
 
-  it.effect("takes the first cluster that is up, and climbs back one by one", () =>
+  it.effect("failover picks the first healthy cluster, and moves back as earlier ones recover", () =>
     Effect.gen(function*() {
       const { a, after, b } = yield* startFailover(3)
       const steps = [Effect.andThen(a.stop, b.stop), b.start, b.stop, a.start]
       assert.deepStrictEqual(yield* Effect.forEach(steps, Effect.andThen(after("80 seconds"))), ["c", "b", "c", "a"])
     }))
 
-  it.effect("switches nothing while all are down, and then takes the first that is back", () =>
+  it.effect("failover stays put while all clusters are down, then picks the first that recovers", () =>
     Effect.gen(function*() {
       const { a, after, b, reasons, use } = yield* startFailover(2)
       const producer = yield* use(Producer.make({ topic, batching: false }))
@@ -78,7 +78,7 @@ describe("automatic failover", () => {
       assert.deepStrictEqual(reasons, ["start", "failover"])
     }))
 
-  it.effect("lets a client start while the first cluster is down", () =>
+  it.effect("a client with failover starts while its first cluster is down", () =>
     Effect.gen(function*() {
       const [a, b] = yield* startClusters({}, {})
       yield* a.stop
@@ -97,7 +97,7 @@ describe("automatic failover", () => {
   ] as const
   for (const [outage, command, action] of outages) {
     it.effect.each([[30, 13], [6, 3]])(
-      `makes everything on the standby when the first cluster ${outage}: %j seconds`,
+      `producers and consumers open on the standby when the first cluster ${outage}: %j seconds`,
       ([operationTimeout, seconds]) =>
         Effect.gen(function*() {
           const [a, b] = yield* startClusters({}, {})
@@ -120,7 +120,7 @@ describe("automatic failover", () => {
     )
   }
 
-  it.effect("reports wrong credentials without waiting when no other cluster is up", () =>
+  it.effect("wrong credentials are reported at once when no other cluster is up", () =>
     Effect.gen(function*() {
       const brokers = yield* startClusters({ token: "a" }, { token: "b" })
       const { use } = yield* connect(brokers, { clusters: Clusters.failover(brokers) })
@@ -129,7 +129,7 @@ describe("automatic failover", () => {
       assert.strictEqual((yield* Fiber.join(making)).reason._tag, "AuthenticationError")
     }))
 
-  it.effect("leaves after failoverDelay, also when checkInterval is longer", () =>
+  it.effect("failover happens after failoverDelay, even if checkInterval is longer", () =>
     Effect.gen(function*() {
       const [a, b] = yield* startClusters({}, {})
       const { client } = yield* connect([a, b], { clusters: Clusters.failover([a, b], { failoverDelay: "2 seconds" }) })
@@ -138,7 +138,7 @@ describe("automatic failover", () => {
       assert.deepStrictEqual([yield* after("2900 millis"), yield* after("100 millis")], [a.serviceUrl, b.serviceUrl])
     }))
 
-  it.effect("passes over a standby that lacks the client's listener", () =>
+  it.effect("failover skips a standby that lacks the client's listener", () =>
     Effect.gen(function*() {
       const brokers = yield* startClusters({ listeners: ["outside"] }, {}, { listeners: ["outside"] })
       const { client } = yield* connect(brokers, { clusters: Clusters.failover(brokers), listenerName: "outside" })
@@ -146,7 +146,7 @@ describe("automatic failover", () => {
       assert.strictEqual(client.serviceUrl, brokers[2].serviceUrl)
     }))
 
-  it.effect("returns from a cluster that was chosen by hand", () =>
+  it.effect("failover switches back from a cluster that was chosen with switchTo", () =>
     Effect.gen(function*() {
       const { after, c, client } = yield* startFailover(2)
       yield* Effect.andThen(after("5 minutes"), client.switchTo(c))
@@ -154,7 +154,7 @@ describe("automatic failover", () => {
       assert.isEmpty(c.connections)
     }))
 
-  it.effect("needs one good host, keeps one connection, and ends with the client", () =>
+  it.effect("a probe needs one healthy host, keeps one connection, and ends with the client", () =>
     Effect.gen(function*() {
       const brokers = yield* startClusters({}, {}, {})
       const [silent, a, b] = brokers
@@ -168,12 +168,12 @@ describe("automatic failover", () => {
       assert.deepStrictEqual(yield* open, [0, 0, 0])
     }))
 
-  it.effect("doesn't probe a single cluster", () =>
+  it.effect("a client with a single cluster sends no probes", () =>
     Effect.map(startFailover(1), ({ a }) => assert.strictEqual(a.connectionCount, 0)))
 
   const time = Schema.Literals([0, 40, 41, 70, 71, 100])
   it.prop(
-    "only chooses a cluster that is up, and stays there",
+    "chooseCluster switches only to a healthy cluster, and then stays there",
     [Schema.NonEmptyArray(Schema.Struct({ isUp: Schema.Boolean, since: time })), time],
     ([health, usedSince]) => {
       const delays = { failoverMillis: 30, switchBackMillis: 60 }
@@ -207,7 +207,7 @@ describe("the credentials of a listed cluster", () => {
     return { a, b, client, after }
   })
 
-  it.effect("serve a switchTo that gives only the URL", () =>
+  it.effect("switchTo with only a URL uses the listed cluster's credentials", () =>
     Effect.gen(function*() {
       const { a, after, b, client } = yield* startWithTokens
       yield* client.switchTo({ serviceUrl: b.serviceUrl })
@@ -216,7 +216,7 @@ describe("the credentials of a listed cluster", () => {
       assert.strictEqual(yield* after("1 second"), "Connected on a")
     }))
 
-  it.effect("are replaced by switchTo for the probes too, also after a failover", () =>
+  it.effect("credentials from switchTo are also used for probes, and after a failover", () =>
     Effect.gen(function*() {
       const { a, after, client } = yield* startWithTokens
       a.setToken("renewed")
@@ -226,7 +226,7 @@ describe("the credentials of a listed cluster", () => {
       assert.strictEqual(yield* Effect.andThen(a.start, after("2 minutes")), "Connected on a")
     }))
 
-  it.effect("make the cluster count as down when switchTo has given wrong ones", () =>
+  it.effect("wrong credentials from switchTo make the cluster count as down", () =>
     Effect.gen(function*() {
       const { after, b, client } = yield* startWithTokens
       const error = yield* Effect.flip(client.switchTo(withToken(b, "wrong")))
@@ -235,8 +235,8 @@ describe("the credentials of a listed cluster", () => {
     }))
 })
 
-describe("clusters from outside", () => {
-  it.effect("a Stream switches once for each change, and its faults leave the cluster as it is", () => {
+describe("switching clusters from the application", () => {
+  it.effect("a Stream of clusters switches once per change, and its failures cause no switch", () => {
     const { lines, within } = logs()
     return within(Effect.gen(function*() {
       const [a, b] = yield* startClusters({}, {})
@@ -256,7 +256,7 @@ describe("clusters from outside", () => {
     })).pipe(Effect.provideService(Metric.MetricRegistry, new Map()))
   })
 
-  it.effect("new credentials for the same URL close nothing, and serve the next connection", () =>
+  it.effect("new credentials for the same URL close nothing, and apply to the next connection", () =>
     Effect.gen(function*() {
       const [a] = yield* startClusters({ token: "old" })
       const tokens = yield* Effect.tap(Queue.unbounded<string>(), (queue) => Queue.offer(queue, "old"))
@@ -272,7 +272,7 @@ describe("clusters from outside", () => {
       assert.deepStrictEqual([(yield* producer.connection.state)._tag, a.connectionCount], ["Connected", 2])
     }))
 
-  it.effect("poll goes on after a failure and after silence", () =>
+  it.effect("polling for the cluster continues after a failure and after a hang", () =>
     Effect.gen(function*() {
       const [a, b] = yield* startClusters({}, {})
       const answers: Array<Effect.Effect<Clusters.Cluster, string>> = [
@@ -289,7 +289,7 @@ describe("clusters from outside", () => {
       }
     }))
 
-  it.effect("switchTo switches nothing for a wrong URL, and reports a cluster that refuses or is away", () =>
+  it.effect("switchTo ignores an invalid URL, and reports a cluster that refuses or is down", () =>
     Effect.gen(function*() {
       const { a, b, client } = yield* startPair({ token: "secret" })
       const outcomeOf = (to: Clusters.Cluster) =>
@@ -315,7 +315,7 @@ describe("clusters from outside", () => {
     ["was silent", { clusters: Stream.never, operationTimeout: 1 }]
   ]
   for (const [words, options] of wrong) {
-    it.live(`wrong options are refused: ${words}`, () =>
+    it.live(`invalid failover options are refused: ${words}`, () =>
       Effect.map(Effect.flip(connect([], options as PulsarClient.Options)), ({ reason }) => {
         assert.strictEqual(reason._tag, "InvalidConfigError")
         assert.include(reason.message, words)

@@ -27,8 +27,8 @@ const valuesOf = (messages: ReadonlyArray<{ readonly value: string }>) => messag
 const storedOn = (broker: TestBroker.TestBroker) =>
   broker.entries("t").map(({ payload }) => Buffer.from(payload).toString())
 
-describe("a producer in a switch", () => {
-  it.effect("sends what had no receipt to the new cluster, in order, with one warning", () => {
+describe("a producer during a cluster switch", () => {
+  it.effect("pending sends go to the new cluster in order, with one warning", () => {
     const { lines, within } = logs()
     return within(Effect.gen(function*() {
       const { a, b, client, use } = yield* startPair()
@@ -47,7 +47,7 @@ describe("a producer in a switch", () => {
     }))
   })
 
-  it.effect("fails those sends with onSwitch: fail, and goes on", () =>
+  it.effect("onSwitch: fail fails the pending sends, and the producer continues", () =>
     Effect.gen(function*() {
       const { a, b, client, use } = yield* startPair()
       const producer = yield* use(Producer.make({ ...plain, onSwitch: "fail" }))
@@ -60,7 +60,7 @@ describe("a producer in a switch", () => {
     }))
 
   for (const how of ["send", "sendStream"] as const) {
-    it.effect(`never splits a chunked message over two clusters: ${how}`, () =>
+    it.effect(`a chunked message is never split over two clusters: ${how}`, () =>
       Effect.gen(function*() {
         const { a, b, client, use } = yield* startPair()
         const bytes = Topic.make("t", { codec: Codec.bytes })
@@ -81,7 +81,7 @@ describe("a producer in a switch", () => {
       }))
   }
 
-  it.effect("is not taken for a duplicate where its name has counted further", () =>
+  it.effect("a send is not deduplicated by a new cluster that has a higher sequence id", () =>
     Effect.gen(function*() {
       const { a, b, client, use } = yield* startPair({ deduplication: true })
       const make = Producer.make({ ...plain, name: "p" })
@@ -95,7 +95,7 @@ describe("a producer in a switch", () => {
       assert.deepStrictEqual(storedOn(b), ["x", "y", "z", "1"])
     }))
 
-  it.effect("asks for exclusive access without the old cluster's epoch", () =>
+  it.effect("an exclusive producer doesn't send the old cluster's topic epoch to the new one", () =>
     Effect.gen(function*() {
       const { b, client, use } = yield* startPair()
       const make = Producer.make({ ...plain, accessMode: "exclusive" })
@@ -106,7 +106,7 @@ describe("a producer in a switch", () => {
       assert.deepStrictEqual(storedOn(b), ["1"])
     }))
 
-  it.effect("writes the new cluster's schema version into the sends that wait", () =>
+  it.effect("pending sends get the new cluster's schema version", () =>
     Effect.gen(function*() {
       const { a, b, client, use } = yield* startPair()
       const make = (schema: Schema.Codec<{ readonly id: string }>) =>
@@ -122,7 +122,7 @@ describe("a producer in a switch", () => {
     }))
 
   for (const step of ["CONNECT", "PARTITIONED_METADATA", "LOOKUP", "PRODUCER"] as const) {
-    it.live(`is made on the new cluster when the switch comes during ${step}`, () =>
+    it.live(`a producer is created on the new cluster if the switch comes during ${step}`, () =>
       Effect.gen(function*() {
         const { a, b, client, use } = yield* startPair()
         a.on(step, "always", TestBroker.drop)
@@ -134,7 +134,7 @@ describe("a producer in a switch", () => {
       }))
   }
 
-  it.effect("waits for a namespace and for partitions that the new cluster lacks", () =>
+  it.effect("a producer waits for a namespace and partitions that the new cluster lacks", () =>
     Effect.gen(function*() {
       const [a, b] = yield* startClusters({}, { namespaces: [] })
       a.createPartitionedTopic("t", 1)
@@ -153,7 +153,7 @@ describe("a producer in a switch", () => {
       assert.lengthOf(b.entries("t-partition-0"), 1)
     }))
 
-  it.effect("forgets where a topic has migrated, and shows each cluster its own token only", () =>
+  it.effect("a switch forgets topic migrations, and sends each cluster only its own token", () =>
     Effect.gen(function*() {
       const [a, moved, b] = yield* startClusters({ token: "a" }, { token: "a" }, { token: "b" })
       const { client, use } = yield* connect([a, moved, b], {
@@ -177,8 +177,8 @@ describe("a producer in a switch", () => {
     }))
 })
 
-describe("a consumer in a switch", () => {
-  it.effect("tells the new cluster nothing old, and completes no message with its chunks", () =>
+describe("a consumer during a cluster switch", () => {
+  it.effect("old acks and nacks don't reach the new cluster, and chunks of the two never combine", () =>
     Effect.gen(function*() {
       const { a, b, client, use } = yield* startPair()
       const consumer = yield* use(Consumer.make({ ...subscription, ackReceipt: true, nackDelay: "5 seconds" }))
@@ -201,7 +201,7 @@ describe("a consumer in a switch", () => {
       assert.strictEqual((yield* consumer.receive).value, "z")
     }))
 
-  it.effect("refuses an old message and its id, and takes the same id of the new cluster", () =>
+  it.effect("a message of the old cluster can't be settled, but the same id on the new one can", () =>
     Effect.gen(function*() {
       const { a, b, client, use } = yield* startPair()
       const consumer = yield* use(Consumer.make(subscription))
@@ -228,7 +228,7 @@ describe("a consumer in a switch", () => {
       assert.strictEqual(b.backlog("t", "s"), 0)
     }))
 
-  it.effect("goes on with run, whose old handler acknowledges nothing", () =>
+  it.effect("run continues after a switch, and a handler from before it acknowledges nothing", () =>
     Effect.gen(function*() {
       const { a, b, client, use } = yield* startPair()
       const consumer = yield* use(Consumer.make({ ...subscription, type: "shared" }))
@@ -251,7 +251,7 @@ describe("a consumer in a switch", () => {
       }
     }))
 
-  it.effect("doesn't repeat a seek by id on the new cluster", () =>
+  it.effect("a seek by id is not repeated on the new cluster", () =>
     Effect.gen(function*() {
       const { a, b, client, use } = yield* startPair()
       const consumer = yield* use(Consumer.make(subscription))
@@ -266,7 +266,7 @@ describe("a consumer in a switch", () => {
       assert.notInclude(typesOf(b), "SEEK")
     }))
 
-  it.live("doesn't take a new message for the copy of an old one whose letter is under way", () =>
+  it.live("a new cluster's message is dead-lettered while an old one with its id is in flight", () =>
     Effect.gen(function*() {
       const { a, b, client, use } = yield* startPair()
       const consumer = yield* use(
@@ -284,7 +284,7 @@ describe("a consumer in a switch", () => {
       assert.match(b.entries("dead").map(({ payload }) => Buffer.from(payload)).join(), /old.*new/s)
     }))
 
-  it.live("finds the new cluster's topics for its pattern", () =>
+  it.live("a pattern consumer finds the new cluster's topics", () =>
     Effect.gen(function*() {
       const { a, b, client, use } = yield* startPair()
       a.createTopic("t-a")
@@ -297,7 +297,7 @@ describe("a consumer in a switch", () => {
     }))
 })
 
-describe("a reader in a switch", () => {
+describe("a reader during a cluster switch", () => {
   /** Both clusters have the messages 0 to 19, six seconds apart. Their ids differ. */
   const startReplicated = Effect.tap(startPair(), ({ a, b }) =>
     Effect.sync(() => {
@@ -310,7 +310,7 @@ describe("a reader in a switch", () => {
     }))
   const range = (from: number, to: number) => Array.from({ length: to - from }, (_, i) => `${from + i}`)
 
-  it.live("goes on ten seconds before its next message, up to the new cluster's end", () =>
+  it.live("a reader resumes ten seconds before its next message, and reads to the new end", () =>
     Effect.gen(function*() {
       const { b, client, use } = yield* startReplicated
       const reader = yield* use(Reader.make({ topic, start: "earliest" }))
@@ -323,7 +323,7 @@ describe("a reader in a switch", () => {
       assert.isFalse(yield* reader.hasNext)
     }))
 
-  it.effect("keeps its start when it has read nothing", () =>
+  it.effect("a reader that has read nothing keeps its start position", () =>
     Effect.gen(function*() {
       const { b, client, use } = yield* startReplicated
       yield* TestClock.setTime(1_000_000)
@@ -341,7 +341,7 @@ describe("a reader in a switch", () => {
       assert.deepStrictEqual(valuesOf(firsts), ["0", "9", "during the outage", "during the outage"])
     }))
 
-  it.live("loads a table view anew that was still loading", () =>
+  it.live("a table view that was still loading reloads from the new cluster", () =>
     Effect.gen(function*() {
       const { b, client, use } = yield* startPair().pipe(Effect.tap(({ a }) =>
         Effect.sync(() =>
@@ -356,7 +356,7 @@ describe("a reader in a switch", () => {
       assert.deepStrictEqual([...yield* table.entries], [["old", "old"]])
     }))
 
-  it.effect("gives a table view the new cluster's values, however old they are", () =>
+  it.effect("a table view takes the new cluster's values, however old they are", () =>
     Effect.gen(function*() {
       const { a, b, client, use } = yield* startPair()
       a.publishRaw("t", { publishTime: 100_000, partitionKey: "price" }, "old")
@@ -367,7 +367,7 @@ describe("a reader in a switch", () => {
       assert.deepStrictEqual([...yield* table.entries], [["price", "new"]])
     }))
 
-  it.effect("keeps a table view up to date", () =>
+  it.effect("a table view keeps updating after a switch", () =>
     Effect.gen(function*() {
       const { b, client, use } = yield* startReplicated
       const table = yield* use(TableView.make({ topic }))
@@ -378,7 +378,7 @@ describe("a reader in a switch", () => {
     }))
 })
 
-describe("a transaction in a switch", () => {
+describe("a transaction during a cluster switch", () => {
   /** Lets the time pass that an old cluster gets to end its transactions. */
   const switchAfterWaiting = (client: PulsarClient.PulsarClient, to: TestBroker.TestBroker) =>
     Effect.flatMap(
@@ -386,7 +386,7 @@ describe("a transaction in a switch", () => {
       (switching) => Effect.andThen(TestClock.adjust("3 seconds"), Fiber.join(switching))
     )
 
-  it.effect("is aborted on the old cluster, after the receipts of its sends", () =>
+  it.effect("a switch aborts an open transaction on the old cluster, after its send receipts", () =>
     Effect.gen(function*() {
       const { a, b, client, use } = yield* startPair()
       const producer = yield* use(Producer.make(plain))
@@ -403,7 +403,7 @@ describe("a transaction in a switch", () => {
       assert.lengthOf(a.commands.filter(({ type }) => type === "NEW_TXN"), 1, "the second try waits for the switch")
     }))
 
-  it.effect("finishes a commit that has begun", () =>
+  it.effect("a switch lets a commit that has begun finish", () =>
     Effect.gen(function*() {
       const { a, b, client, use } = yield* startPair()
       const producer = yield* use(Producer.make(plain))
@@ -414,7 +414,7 @@ describe("a transaction in a switch", () => {
       assert.deepStrictEqual([a.openTransactions(), storedOn(b)], [[], []])
     }))
 
-  it.effect("is aborted when its own work calls switchTo", () =>
+  it.effect("a transaction is aborted when its own work calls switchTo", () =>
     Effect.gen(function*() {
       const { a, b, client, use } = yield* startPair()
       const producer = yield* use(Producer.make(plain))
@@ -424,7 +424,7 @@ describe("a transaction in a switch", () => {
       assert.deepStrictEqual([a.openTransactions(), client.serviceUrl], [[], b.serviceUrl])
     }))
 
-  it.effect("doesn't hold up a client that closes during the switch", () =>
+  it.effect("an open transaction doesn't block a client that closes during the switch", () =>
     Effect.gen(function*() {
       const [a, b] = yield* startClusters({}, {})
       const scope = yield* Scope.fork(yield* Effect.scope)
@@ -439,7 +439,7 @@ describe("a transaction in a switch", () => {
       assert.deepStrictEqual([a.connections, b.connections], [[], []])
     }))
 
-  it.effect("doesn't delay the switch from a cluster that is gone", () =>
+  it.effect("an open transaction doesn't delay the switch from a cluster that is down", () =>
     Effect.gen(function*() {
       const { a, b, client, use } = yield* startPair()
       const producer = yield* use(Producer.make(plain))
@@ -456,31 +456,35 @@ describe("a transaction in a switch", () => {
     ["ACK", "TransactionAbortedError"],
     ["END_TXN", "TransactionUnknownError"]
   ] as const
-  it.effect.each(cases)("ends, and the new cluster sees nothing of it: %s", ([step, tag]) =>
-    Effect.gen(function*() {
-      const { a, b, client, use } = yield* startPair()
-      const producer = yield* use(Producer.make(plain))
-      const consumer = yield* use(Consumer.make(subscription))
-      yield* producer.send("input")
-      const input = yield* consumer.receive
-      a.clearLog()
-      a.on(step, "always", TestBroker.drop)
-      const outcome = use(Transaction.withTransaction(Effect.andThen(producer.send("lost"), consumer.ack(input)))).pipe(
-        Effect.flip,
-        Effect.map((error) => PulsarError.isTransactionError(error) ? error.reason._tag : error.message)
-      )
-      const working = yield* fork(outcome)
-      yield* a.received(step)
-      yield* switchAfterWaiting(client, b)
-      assert.strictEqual(yield* Fiber.join(working), tag)
-      yield* producer.send("plain")
-      assert.deepStrictEqual([storedOn(b), typesOf(b).filter((type) => /TXN|ACK/.test(type))], [["plain"], []])
-      assert.strictEqual(yield* outcome, "TransactionAbortedError", "a second try can't acknowledge the old input")
-      yield* use(Transaction.withTransaction(producer.send("committed")))
-      assert.deepStrictEqual(valuesOf(yield* Effect.replicateEffect(consumer.receive, 2)), ["plain", "committed"])
-    }))
+  it.effect.each(cases)(
+    "a switch ends the transaction, and the new cluster sees none of it: %s",
+    ([step, tag]) =>
+      Effect.gen(function*() {
+        const { a, b, client, use } = yield* startPair()
+        const producer = yield* use(Producer.make(plain))
+        const consumer = yield* use(Consumer.make(subscription))
+        yield* producer.send("input")
+        const input = yield* consumer.receive
+        a.clearLog()
+        a.on(step, "always", TestBroker.drop)
+        const outcome = use(Transaction.withTransaction(Effect.andThen(producer.send("lost"), consumer.ack(input))))
+          .pipe(
+            Effect.flip,
+            Effect.map((error) => PulsarError.isTransactionError(error) ? error.reason._tag : error.message)
+          )
+        const working = yield* fork(outcome)
+        yield* a.received(step)
+        yield* switchAfterWaiting(client, b)
+        assert.strictEqual(yield* Fiber.join(working), tag)
+        yield* producer.send("plain")
+        assert.deepStrictEqual([storedOn(b), typesOf(b).filter((type) => /TXN|ACK/.test(type))], [["plain"], []])
+        assert.strictEqual(yield* outcome, "TransactionAbortedError", "a second try can't acknowledge the old input")
+        yield* use(Transaction.withTransaction(producer.send("committed")))
+        assert.deepStrictEqual(valuesOf(yield* Effect.replicateEffect(consumer.receive, 2)), ["plain", "committed"])
+      })
+  )
 
-  it.live("doesn't end runTransactions", () =>
+  it.live("runTransactions continues after a switch", () =>
     Effect.gen(function*() {
       const { a, b, client, use } = yield* startPair()
       const output = Topic.make("output", { codec: Codec.string })
@@ -497,7 +501,7 @@ describe("a transaction in a switch", () => {
       assert.deepStrictEqual([b.entries("output").length, b.backlog("t", "s")], [1, 0])
     }))
 
-  it.live("begins on the new cluster when the old one has not opened it", () =>
+  it.live("a transaction begins on the new cluster if the old one has not opened it", () =>
     Effect.gen(function*() {
       const { a, b, client, use } = yield* startPair()
       const producer = yield* use(Producer.make(plain))
@@ -509,7 +513,7 @@ describe("a transaction in a switch", () => {
     }))
 })
 
-describe("schemas in a switch", () => {
+describe("schemas during a cluster switch", () => {
   const transfer = { from: "ann", to: "bob" }
   const codecs = [["from", "to"], ["to", "from"]].map((names) =>
     Codec.avro(Schema.Struct({ from: Schema.String, to: Schema.String }), {
@@ -536,7 +540,7 @@ describe("schemas in a switch", () => {
     return { ...pair, consumer }
   })
 
-  it.effect("a letter has the schema of its own cluster, although the versions have the same number", () =>
+  it.effect("a dead letter has its own cluster's schema, although the version numbers are equal", () =>
     Effect.gen(function*() {
       const { b, client, consumer, use } = yield* startTransfers
       yield* consumer.deadLetter(yield* consumer.receive)

@@ -96,7 +96,7 @@ describe.skipIf("missing" in inject("broker"))("two real clusters", { timeout: 4
 
   const clusterOf = (index: number) => ({ serviceUrl: brokers[index].serviceUrl })
 
-  it.live("by hand and back, without replication: every send is answered and every message is handled", () =>
+  it.live("switchTo and back, without replication: every send settles and every message is handled", () =>
     Effect.gen(function*() {
       const client = yield* PulsarClient.PulsarClient
       const load = yield* startLoad("by-hand")
@@ -106,7 +106,7 @@ describe.skipIf("missing" in inject("broker"))("two real clusters", { timeout: 4
       yield* Effect.andThen(client.switchTo(clusterOf(1)), load.balance)
     }).pipe(Effect.scoped, clientOf(clusterOf(0))))
 
-  it.live("automatically and back, with replication: every send is answered and every message is handled", () =>
+  it.live("automatic failover and back, with replication: every send settles and every message is handled", () =>
     Effect.gen(function*() {
       const door = yield* Effect.acquireRelease(
         Effect.promise(() => startDoor(brokers[0].port)),
@@ -133,7 +133,7 @@ describe.skipIf("missing" in inject("broker"))("two real clusters", { timeout: 4
       }).pipe(Effect.scoped, clientOf({ clusters }))
     }))
 
-  it.live("no schema of the old cluster serves the new one", () =>
+  it.live("the old cluster's cached schemas are not used on the new one", () =>
     Effect.gen(function*() {
       const transfer = { from: "ann", to: "bob" }
       // Version 0 has its fields in another order on each cluster.
@@ -191,7 +191,7 @@ describe.skipIf("missing" in inject("broker"))("two real clusters", { timeout: 4
         [...all].join() === "price,new")
     }).pipe(Effect.scoped, clientOf(clusterOf(0))))
 
-  it.live("a reader goes on by publish time", () =>
+  it.live("a reader resumes on the new cluster by publish time", () =>
     Effect.gen(function*() {
       const client = yield* PulsarClient.PulsarClient
       const topic = Topic.make("persistent://geo/both/read", { codec: Codec.string })

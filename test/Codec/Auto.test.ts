@@ -15,7 +15,7 @@ const schemaOf = (definition: unknown, type: Codec.SchemaType = "AVRO"): Codec.S
 })
 
 describe("Codec.auto", () => {
-  it("gives Avro and JSON the same values", () => {
+  it("Codec.auto decodes Avro and JSON to the same values", () => {
     for (const format of ["avro", "json"]) {
       assert.deepStrictEqual(valueOf(`${format}-order`), {
         ...caseOf("avro-order").messages[0].value,
@@ -26,12 +26,13 @@ describe("Codec.auto", () => {
     assert.deepInclude(valueOf("avro-logical"), { date: 19782, tus: 36930123456n, us: instants.at, dec: "-12.34" })
   })
 
-  it("reads text in the writer's charset", () => {
+  it("Codec.auto reads text in the writer's charset", () => {
     const schema = { ...Codec.string.schemaInfo!, properties: { __charset: "UTF-16" } }
     assert.strictEqual(decode(Codec.auto, "feff00fc", schema).value, "ü")
   })
 
-  it("doesn't send", () => assert.include(whyNotEncoded(Codec.auto, 1), "Codec.encodedAs"))
+  it("Codec.auto can't encode, and its error suggests Codec.encodedAs", () =>
+    assert.include(whyNotEncoded(Codec.auto, 1), "Codec.encodedAs"))
 })
 
 describe("damaged input", () => {
@@ -56,11 +57,11 @@ describe("damaged input", () => {
     ["deeper than 1000", recordOf({ self: "R" }), ""],
     ["deeper than 1000", recordOf({ next: ["null", "R"] }), "02".repeat(100_000)],
     ["deeper than 1000", nested(1001, (items) => ({ type: "array", items }), "int"), "00"]
-  ])("is refused as Avro: %s", (words, definition, hex) => {
+  ])("damaged Avro is refused: %s", (words, definition, hex) => {
     assert.include(whyNotDecoded(Codec.auto, hex, schemaOf(definition)), words)
   })
 
-  it("touches no prototype", () => {
+  it("decoding never changes an object's prototype", () => {
     const definition = recordOf({ ["__proto__"]: { type: "map", values: recordOf({ x: "int" }) } }, "__proto__")
     const json = `{"__proto__":{"__proto__":{"x":1}}}`
     assert.strictEqual(
@@ -73,19 +74,22 @@ describe("damaged input", () => {
     )
   })
 
-  it.each(["", "00000000", "7fffffff00000000", "fffffffe00000000", "000000000000000000"])("is no pair: %j", (hex) => {
-    assert.include(whyNotDecoded(Codec.keyValue(Codec.bytes, Codec.bytes), hex), "don't add up")
-  })
+  it.each(["", "00000000", "7fffffff00000000", "fffffffe00000000", "000000000000000000"])(
+    "Codec.keyValue refuses bytes whose lengths don't add up: %j",
+    (hex) => {
+      assert.include(whyNotDecoded(Codec.keyValue(Codec.bytes, Codec.bytes), hex), "don't add up")
+    }
+  )
 
   it.each([
     ["not base64", { fileDescriptorSet: "?" }],
     ["lacks the type shop.Order", { fileDescriptorSet: "", rootMessageTypeName: "shop.Order" }],
     ["lacks the type .common.Money", nativeDefinitionOf([OrderSchema.file.proto as never], "shop.Order")]
-  ])("is no descriptor set: %s", (words, definition) => {
+  ])("an invalid Protobuf descriptor set is refused: %s", (words, definition) => {
     assert.include(whyNotDecoded(Codec.auto, "", schemaOf(definition, "PROTOBUF_NATIVE")), words)
   })
 
-  it("gives a value or a DecodeError for any mutation of a message or its schema", { timeout: 120_000 }, () => {
+  it("any mutation of a message or its schema gives a value or a DecodeError", { timeout: 120_000 }, () => {
     let state = 1
     const below = (limit: number) => (state = state * 48271 % 0x7fffffff) % limit
     const mutate = (original: Uint8Array) => {

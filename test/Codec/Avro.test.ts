@@ -36,7 +36,7 @@ const Two = Schema.Struct({ a: Point, b: Schema.NullOr(Point), c: Schema.NullOr(
 const roundTrip = <A>(codec: Codec.Codec<A>, value: A) =>
   assert.deepStrictEqual(decode(codec, encode(codec, value)), value)
 
-describe("Avro beside Java", () => {
+describe("Avro compared with Java", () => {
   it.each<[string, Codec.Codec<any>]>([
     ["avro-order", Codec.avro(Order, { namespace })],
     ["avro-order-jsr310", Codec.avro(Order, { namespace, jsr310: true })],
@@ -45,7 +45,7 @@ describe("Avro beside Java", () => {
     ["avro-two", Codec.avro(Two, { namespace, name: "Two" })],
     ["avro-string", Codec.avro(Schema.String)],
     ["avro-long", Codec.avro(Schema.Int)]
-  ])("has the definition, the bytes and the values of %s", (name, codec) => {
+  ])("Codec.avro matches Java's definition, bytes and values for %s", (name, codec) => {
     const { messages, schema } = caseOf(name)
     assert.strictEqual(definitionText(codec.schemaInfo), definitionText(schema))
     assert.deepStrictEqual(codec.schemaInfo, schema)
@@ -56,7 +56,7 @@ describe("Avro beside Java", () => {
   })
 
   it.each(cases.filter(({ schema }) => schema.type === "AVRO"))(
-    "writes what it read of $name",
+    "Codec.avro re-encodes Java's $name to the same bytes",
     ({ messages, schema }) => {
       const codec = Codec.avro(definitionText(schema))
       assert.deepStrictEqual(codec.schemaInfo!.data, schema.data)
@@ -66,7 +66,7 @@ describe("Avro beside Java", () => {
     }
   )
 
-  it.each([false, true])("reads times of both units with jsr310: %s", (jsr310) => {
+  it.each([false, true])("Codec.avro reads both millisecond and microsecond times with jsr310: %s", (jsr310) => {
     const codec = Codec.avro(Instants, { namespace, jsr310 })
     const both = [caseOf("avro-instants"), caseOf("avro-instants-jsr310")]
     assert.deepStrictEqual(codec.schemaInfo, both[Number(jsr310)].schema)
@@ -98,7 +98,7 @@ describe("Avro beside Java", () => {
     "decimal of another scale": { d: "0.04" }
   }
   it.each(parseJson(readFileSync(`${fixtures}/avro-resolution.json`, "utf8")) as Array<any>)(
-    "resolves: $case",
+    "Avro schema resolution: $case",
     (given) => {
       const [writer, reader] = [given.writer, given.reader].map((it: Codec.AvroDefinition) => Codec.avro(it))
       assert.strictEqual(encode(writer, generic(parseType(writer.schemaInfo!.data), given.written)), given.hex)
@@ -135,7 +135,7 @@ describe("Codec.avro", () => {
   const wide = Codec.avro(Schema.Struct(fields))
 
   it.prop(
-    "gives any value back, and any of its fields to a reader of fewer",
+    "any value round-trips, and a reader with fewer fields gets its subset",
     [Schema.Struct(fields), Schema.Int],
     ([value, mask]) => {
       roundTrip(wide, value)
@@ -146,7 +146,7 @@ describe("Codec.avro", () => {
     }
   )
 
-  it("rounds no long", () => {
+  it("an Avro long is never rounded", () => {
     const [big, small] = [Codec.avro(Schema.BigInt), Codec.avro(Schema.Int)]
     for (let bits = 0n; bits < 64n; bits++) {
       for (const value of [2n ** bits - 1n, -(2n ** bits), 2n ** bits / 2n + 1n]) {
@@ -158,14 +158,14 @@ describe("Codec.avro", () => {
     assert.include(whyNotEncoded(big, 2n ** 63n), "64 bits")
   })
 
-  it("leaves the bytes of earlier messages alone", () => {
+  it("encoding doesn't overwrite the bytes of earlier messages", () => {
     const codec = Codec.avro(Schema.String)
     const texts = Array.from({ length: 300 }, (_, i) => (i % 2 ? "ü" : "x").repeat(i * i % 9001))
     const all = texts.map((text) => Effect.runSync(codec.encode(text)))
     assert.deepStrictEqual(all.map((bytes) => Effect.runSync(codec.decode(bytes, { schema: codec.schemaInfo }))), texts)
   })
 
-  it("runs classes, transformations and defaults", () => {
+  it("Codec.avro applies the schema's classes, transformations and defaults", () => {
     class User extends Schema.Class<User>("User")({
       seen: Schema.DateTimeUtcFromDate,
       age: Schema.OptionFromNullOr(Int32.check(Schema.isGreaterThan(0))),
@@ -180,7 +180,7 @@ describe("Codec.avro", () => {
     assert.deepStrictEqual(decode(next, encode(codec, user), codec.schemaInfo), { score: 7 })
   })
 
-  it("gives the records of a definition their tags, and takes no new record for a known one", () => {
+  it("union records decode to their tagged classes, and an unknown record is refused", () => {
     class Card extends Schema.TaggedClass<Card>()("Card", { n: Int32 }) {}
     class Cash extends Schema.TaggedClass<Cash>()("Cash", { n: Int32 }) {}
     const definitionOf = (...names: Array<string>) =>
@@ -196,7 +196,7 @@ describe("Codec.avro", () => {
     )
   })
 
-  it("keeps decimals exact", () => {
+  it("Codec.avro keeps decimals exact", () => {
     for (const type of [{ type: "bytes" }, { type: "fixed", name: "F", size: 4 }]) {
       const codec = Codec.avro({ ...type, logicalType: "decimal", precision: 6, scale: 2 })
       for (const text of ["0.00", "-0.01", "1.27", "1.28", "-1.28", "-1.29", "9999.99"]) roundTrip(codec, text)
@@ -205,7 +205,7 @@ describe("Codec.avro", () => {
     }
   })
 
-  it("reads blocks with a size, and skips a foreign header", () => {
+  it("Codec.avro reads blocks that have a byte size, and skips a foreign header", () => {
     const codec = Codec.avro(Schema.Array(Int32))
     assert.deepStrictEqual(decode(codec, "03040204020600"), [1, 2, 3])
     assert.deepStrictEqual(
@@ -214,7 +214,7 @@ describe("Codec.avro", () => {
     )
   })
 
-  it("guesses no writer's schema unless it is told to", () => {
+  it("Codec.avro doesn't guess the writer's schema without assumeOwnSchema", () => {
     const bytes = fromHex("0204")
     assert.include(Effect.runSync(Effect.flip(Codec.avro(Point).decode(bytes, {}))).message, "no schema version")
     assert.include(Effect.runSync(Effect.flip(Codec.avro(Point).decode(bytes))).message, "decode(bytes, { schema })")
@@ -233,7 +233,7 @@ describe("Codec.avro", () => {
     [{ type: "fixed", name: "F", size: 2 }, new Uint8Array(3), "2 bytes"],
     [{ type: "long", logicalType: "timestamp-millis" }, new Date(NaN), "valid Date"],
     [["int", "string"], true, "one of"]
-  ])("refuses to write a wrong %j", (type, value, words) => {
+  ])("Codec.avro refuses to encode an invalid %j", (type, value, words) => {
     const codec = Codec.avro(recordOf({ a: recordOf({ b: type }, "Inner") }))
     assert.match(whyNotEncoded(codec, { a: { b: value } }), new RegExp(`a\\.b: .*${words}`))
   })
@@ -265,7 +265,7 @@ describe("Codec.avro", () => {
     ],
     ["the definition lacks y", () => Codec.avro(Point, { definition: recordOf({ x: "int" }) })],
     ["y: the schema has number", () => Codec.avro(Point, { definition: recordOf({ x: "int", y: "string" }) })]
-  ])("can't be made: %s", (words, make) => {
+  ])("Codec.avro throws an InvalidConfigError: %s", (words, make) => {
     const error = assert.throws(make, PulsarError, words) as unknown as PulsarError
     assert.strictEqual(error.reason._tag, "InvalidConfigError")
   })

@@ -24,11 +24,14 @@ const x = <S extends Schema.Codec<any, any>>(x: S) => Schema.Struct({ x })
 const writing = (type: unknown) => writerOf(recordOf({ x: type }))
 
 describe("a writer's plain number", () => {
-  it.each([millis, 1_700_000_000, 1_700_000_000_123_456_789n, 0])("is no Date: %s", (count) => {
-    assert.match(whyNotDecoded(Codec.avro(x(Schema.Date)), long(count), writing("long")), /x: .*DateFromMillis/)
-  })
+  it.each([millis, 1_700_000_000, 1_700_000_000_123_456_789n, 0])(
+    "a long without a time unit is not decoded as a Date: %s",
+    (count) => {
+      assert.match(whyNotDecoded(Codec.avro(x(Schema.Date)), long(count), writing("long")), /x: .*DateFromMillis/)
+    }
+  )
 
-  it("is still read where it can only be microseconds, with a warning", () => {
+  it("a long that can only be microseconds is decoded as a Date, with a warning", () => {
     const codec = Codec.avro(x(Schema.Date))
     assert.lengthOf(warningsOf(() => codec.decode(fromHex(long(1000 * millis)), { schema: writing("long") })), 1)
     assert.deepStrictEqual(decode(codec, long(1000 * millis), writing("long")), { x: new Date(millis) })
@@ -38,7 +41,7 @@ describe("a writer's plain number", () => {
     )
   })
 
-  it("is a Date in a unit that the user or Debezium names", () => {
+  it("a long is decoded as a Date in the unit that the user or Debezium names", () => {
     const named = [
       Codec.avro(x(Schema.DateFromMillis)),
       Codec.avro(x(Schema.Date.annotate({ avro: timestamp("millis") }))),
@@ -53,7 +56,7 @@ describe("a writer's plain number", () => {
   })
 })
 
-it("a writer's date is the Date of a union, and not its number", () => {
+it("an Avro date decodes to the Date member of a union, not to its number member", () => {
   const codec = Codec.avro(x(Schema.Union([Schema.Number, Schema.Date])))
   assert.deepStrictEqual(decode(codec, "02", writing({ type: "int", logicalType: "date" })), {
     x: new Date("1970-01-02")
@@ -72,7 +75,7 @@ describe("a schema that counts milliseconds", () => {
     ["another key", Schema.Struct({ at: Schema.DateFromMillis }).pipe(Schema.encodeKeys({ at: "x" })), {
       at: new Date(millis)
     }]
-  ])("reads and writes microseconds: %s", (_, schema, value) => {
+  ])("a strict codec converts milliseconds to and from timestamp-micros: %s", (_, schema, value) => {
     assert.deepStrictEqual(decode(Codec.avro(schema), long(1000 * millis), writerOf(definition)), value)
     for (const options of [{ strict: true }, { register: false }, { register: false, strict: false }]) {
       const codec = Codec.avro(schema, { definition, ...options })
@@ -85,7 +88,7 @@ describe("a schema that counts milliseconds", () => {
     Codec.avro(x(Schema.DateFromMillis), { definition }),
     Codec.avro(x(Schema.DateFromMillis.annotate({ avro: timestamp("micros") }))),
     Codec.avro(x(Schema.DateFromMillis.pipe(Schema.annotateEncoded({ avro: timestamp("micros") }))))
-  ])("keeps its milliseconds without strict, warns, and refuses real microseconds: %#", (codec) => {
+  ])("without strict, DateFromMillis stays in milliseconds, warns, and refuses microseconds: %#", (codec) => {
     const value = { x: new Date(millis) }
     assert.match(warningsOf(() => codec.encode(value)).join(), /x: .*timestamp-micros.*strict/)
     assert.deepStrictEqual(decode(codec, encode(codec, value)), value)
@@ -96,7 +99,7 @@ describe("a schema that counts milliseconds", () => {
     assert.isFalse(TopicSchema.checkDefinitions(codec, [definition]).canWrite)
   })
 
-  it("doesn't take another codec's unconverted milliseconds for a time of 1970, unless it is strict", () => {
+  it("unconverted milliseconds are refused, and only a strict codec reads them as 1970", () => {
     const writer = writerOf(definition)
     assert.match(whyNotDecoded(Codec.avro(x(Schema.DateFromMillis)), long(millis), writer), /x: .*definition.*strict/)
     assert.deepStrictEqual(decode(Codec.avro(x(Schema.DateFromMillis), { strict: true }), long(millis), writer), {
@@ -104,7 +107,7 @@ describe("a schema that counts milliseconds", () => {
     })
   })
 
-  it("reads a time of the day as a Duration", () => {
+  it("an Avro time of day decodes to a Duration", () => {
     const codec = Codec.avro(x(Schema.DurationFromMillis), {
       definition: recordOf({ x: { type: "long", logicalType: "time-micros" } }),
       strict: true
@@ -116,24 +119,27 @@ describe("a schema that counts milliseconds", () => {
 describe("a decimal", () => {
   const decimal = (precision: number, scale: number) => ({ type: "bytes", logicalType: "decimal", precision, scale })
 
-  it.each([decimal(4, -2), "bytes"])("without a valid scale is not read as its characters: %j", (type) => {
+  it.each([decimal(4, -2), "bytes"])("a decimal without a valid scale is not decoded as text: %j", (type) => {
     assert.match(
       whyNotDecoded(Codec.avro(x(Schema.BigDecimalFromString)), "0231", writing(type)),
       /x: .*no valid scale/
     )
   })
 
-  it.each(["1.000000000000000001", "-0.000000000000000001", "100000000000000000", "12.30"])("is sent: %s", (text) => {
-    for (const schema of [Schema.BigDecimalFromString, Schema.BigDecimal]) {
-      const codec = Codec.avro(x(schema), { definition: recordOf({ x: decimal(38, 18) }) })
-      const value = BigDecimal.fromStringUnsafe(text)
-      assert.isTrue(BigDecimal.equals(decode(codec, encode(codec, { x: value })).x, value))
+  it.each(["1.000000000000000001", "-0.000000000000000001", "100000000000000000", "12.30"])(
+    "a BigDecimal round-trips as an Avro decimal: %s",
+    (text) => {
+      for (const schema of [Schema.BigDecimalFromString, Schema.BigDecimal]) {
+        const codec = Codec.avro(x(schema), { definition: recordOf({ x: decimal(38, 18) }) })
+        const value = BigDecimal.fromStringUnsafe(text)
+        assert.isTrue(BigDecimal.equals(decode(codec, encode(codec, { x: value })).x, value))
+      }
     }
-  })
+  )
 })
 
 describe("Codec.avro", () => {
-  it("takes DateTimeUtc, Option and BigDecimal, in Java's forms", () => {
+  it("Codec.avro encodes DateTimeUtc, Option and BigDecimal in Java's forms", () => {
     const codec = Codec.avro(Schema.Struct({ at: Schema.DateTimeUtc, n: Schema.Option(Int32), sum: Schema.BigDecimal }))
     for (const n of [Option.some(1), Option.none()]) {
       const value = { at: DateTime.makeUnsafe(millis), n, sum: BigDecimal.make(1230n, 2) }
@@ -146,7 +152,7 @@ describe("Codec.avro", () => {
     }
   })
 
-  it("says once that a key is not written, and fails if it is strict", () => {
+  it("a key that the definition lacks gives one warning, or fails if strict", () => {
     const definition = recordOf({ email: ["null", "string"] })
     const codec = Codec.avro(definition)
     const send = () => codec.encode({ emial: "a" })
@@ -154,7 +160,7 @@ describe("Codec.avro", () => {
     assert.include(whyNotEncoded(Codec.avro(definition, { strict: true }), { emial: "a" }), "R has no field emial")
   })
 
-  it("says that a float loses digits of a whole number, and fails if it is strict", () => {
+  it("a whole number that loses digits as a float gives a warning, or fails if strict", () => {
     const definition = recordOf({ x: ["null", "float"] })
     const value = { x: 2 ** 24 + 1 }
     assert.match(warningsOf(() => Codec.avro(x(Schema.Int), { definition }).encode(value)).join(), /x: .*digits/)
@@ -164,7 +170,7 @@ describe("Codec.avro", () => {
     assert.isString(encode(Codec.avro(x(Schema.Finite), { definition, strict: true }), { x: 0.1 }))
   })
 
-  it("says that an absent field will be read as null", () => {
+  it("Codec.avro warns that an absent field will be read as null", () => {
     const schema = Schema.Struct({ x: Schema.optionalKey(Schema.NullOr(Schema.String)) })
     const codec = Codec.avro(schema)
     assert.isEmpty(warningsOf(() => codec.encode({ x: null })))
@@ -172,7 +178,7 @@ describe("Codec.avro", () => {
     assert.include(whyNotEncoded(Codec.avro(schema, { strict: true }), {}), "x: the field is absent")
   })
 
-  it("gives a default to the first branch that it fits", () => {
+  it("a union's default belongs to the first branch that it fits", () => {
     const fields = [{ name: "a", type: ["float", "null"], default: null }, {
       name: "b",
       type: ["null", "int"],
@@ -183,25 +189,25 @@ describe("Codec.avro", () => {
     assert.deepStrictEqual(decode(codec, "", writerOf(recordOf({}))), { a: null, b: 5 })
   })
 
-  it("skips a field that the schema lacks, whatever it holds", () => {
+  it("Codec.avro skips a field that the schema lacks, whatever it holds", () => {
     const codec = Codec.avro(x(Int32), { definition: recordOf({ until: timestamp("millis"), x: "int" }) })
     assert.deepStrictEqual(decode(codec, `${long(2n ** 63n - 1n)}02`), { x: 1 })
   })
 
-  it("reads a definition with comments", () => {
+  it("Codec.avro reads a definition with comments", () => {
     const writer = writerOf(`/* a comment */ {"type": "record", "name": "R", "doc": "http://a /* b", // more
       "fields": [{"name": "x", "type": "int"}]}`)
     assert.deepStrictEqual(decode(Codec.auto, "02", writer).value, { x: 1 })
   })
 
-  it("writes an undefined item as null where the definition has one, and says what to use otherwise", () => {
+  it("an undefined item is written as null if the definition allows it, or else gives advice", () => {
     const schema = x(Schema.Array(Schema.UndefinedOr(Schema.Int)))
     const codec = Codec.avro(schema, { definition: recordOf({ x: { type: "array", items: ["null", "long"] } }) })
     assert.deepStrictEqual(decode(codec, encode(codec, { x: [undefined, 1] })), { x: [undefined, 1] })
     assert.match(whyNotEncoded(Codec.avro(schema), { x: [undefined] }), /x: an item is undefined.*Schema.NullOr/)
   })
 
-  it("names the field that holds itself without a struct, and says when a value is too deep", () => {
+  it("errors name a field that is recursive without a struct, and report too deep a value", () => {
     const Nested: Schema.Codec<any> = Schema.Union([Schema.String, Schema.Array(Schema.suspend(() => Nested))])
     assert.throws(() => Codec.avro(x(Nested)), /x: .*holds itself without a struct/)
     const Chain: Schema.Codec<any> = Schema.Struct({ x: Schema.NullOr(Schema.suspend(() => Chain)) })
@@ -209,7 +215,7 @@ describe("Codec.avro", () => {
     assert.include(whyNotEncoded(Codec.avro(Chain), deep), "the nesting is too deep")
   })
 
-  it("gives bytes that can be transferred", () => {
+  it("Codec.avro returns bytes that can be transferred to a worker", () => {
     const avro = Codec.avro(Int32)
     for (const [codec, value] of [[avro, 1], [Codec.keyValue(avro, avro), { key: 1, value: 1 }]] as const) {
       const bytes = Effect.runSync((codec as Codec.Codec<unknown>).encode(value))!

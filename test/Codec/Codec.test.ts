@@ -11,7 +11,7 @@ const text = (value: string) => new TextEncoder().encode(value)
 
 describe("Codec", () => {
   it.effect.prop(
-    "string brings back any text that is well formed",
+    "Codec.string round-trips any well-formed text",
     [Schema.String],
     ([value]) =>
       Effect.gen(function*() {
@@ -20,14 +20,14 @@ describe("Codec", () => {
       })
   )
 
-  it.effect("string keeps a byte order mark, and refuses what is not UTF-8", () =>
+  it.effect("Codec.string keeps a byte order mark, and refuses invalid UTF-8", () =>
     Effect.gen(function*() {
       assert.strictEqual(yield* Codec.string.decode(text("\ufeffx")), "\ufeffx")
       const error = yield* Effect.flip(Codec.string.decode(new Uint8Array([0xff, 0xfe])))
       assert.strictEqual(error._tag, "DecodeError")
     }))
 
-  it.effect("json brings a class back as a class", () =>
+  it.effect("Codec.json decodes a class to an instance", () =>
     Effect.gen(function*() {
       const codec = Codec.json(Order)
       const order = new Order({ id: "1", total: 2.5, at: new Date(0) })
@@ -38,7 +38,7 @@ describe("Codec", () => {
       assert.deepStrictEqual(back, order)
     }))
 
-  it.effect("a value that does not fit is a typed error, both ways", () =>
+  it.effect("a value that doesn't fit the schema is a typed error in encode and decode", () =>
     Effect.gen(function*() {
       const codec = Codec.json(Order)
       assert.strictEqual((yield* Effect.flip(codec.encode({ id: 1 } as never)))._tag, "EncodeError")

@@ -67,7 +67,7 @@ afterEach(() => vi.unstubAllGlobals())
 
 describe("a compiled schema", () => {
   it.effect.prop(
-    "decodes and encodes any value, and any damaged value, as the interpreted schema does",
+    "a compiled schema treats any valid or damaged value as the interpreted schema does",
     {
       given: Arbitrary.flatMap(
         schemas,
@@ -88,7 +88,7 @@ describe("a compiled schema", () => {
   )
 
   it.each(Object.keys(programs).filter((name) => !name.startsWith("Protobuf")))(
-    "changes no bytes, value or error of the codec %s",
+    "compiling changes no bytes, value or error of the codec %s",
     async (name) => {
       const { make, values } = programs[name]
       // Nothing is compiled before the first await.
@@ -99,19 +99,22 @@ describe("a compiled schema", () => {
     }
   )
 
-  it.each(["json", "avro"] as const)("is made once Codec.%s is used often, and only for the codec", async (format) => {
-    const generate = vi.fn(Function)
-    vi.stubGlobal("Function", generate)
-    const codec = itemCodecs[format]()
-    await warmUp(codec, item)
-    generate.mockClear()
-    Schema.encodeSync(Item)(Schema.decodeSync(Item)({ sku: "b", count: 2 }))
-    assert.strictEqual(generate.mock.calls.length, 0)
-    Effect.runSync(codec.encode(item))
-    assert.isAbove(generate.mock.calls.length, 0)
-  })
+  it.each(["json", "avro"] as const)(
+    "Codec.%s compiles a private copy of its schema once it is used often",
+    async (format) => {
+      const generate = vi.fn(Function)
+      vi.stubGlobal("Function", generate)
+      const codec = itemCodecs[format]()
+      await warmUp(codec, item)
+      generate.mockClear()
+      Schema.encodeSync(Item)(Schema.decodeSync(Item)({ sku: "b", count: 2 }))
+      assert.strictEqual(generate.mock.calls.length, 0)
+      Effect.runSync(codec.encode(item))
+      assert.isAbove(generate.mock.calls.length, 0)
+    }
+  )
 
-  it.each(["json", "avro"] as const)("is not needed by Codec.%s where code generation is forbidden", async (format) => {
+  it.each(["json", "avro"] as const)("Codec.%s works where code generation is forbidden", async (format) => {
     vi.stubGlobal("Function", () => {
       throw new EvalError("code generation from strings is disallowed")
     })

@@ -32,7 +32,7 @@ const javaDecimal = { type: "string", "java-class": "java.math.BigDecimal" }
 const decimal = { type: "bytes", logicalType: "decimal", precision: 9, scale: 2 }
 
 describe("numbers", () => {
-  it("keep their digits in a BigInt and a BigDecimal", () => {
+  it("JSON numbers keep all digits in a BigInt and a BigDecimal", () => {
     assert.deepStrictEqual(decode(Codec.json(x(Schema.Array(Schema.BigInt))), `{"x":[9007199254740993,-1,"2"]}`), {
       x: [9007199254740993n, -1n, 2n]
     })
@@ -43,13 +43,13 @@ describe("numbers", () => {
     assert.strictEqual(auto(javaDecimal, "12345678901234567.890"), "12345678901234567.890")
   })
 
-  it("are not rounded without a word", () => {
+  it("JSON numbers are never rounded silently", () => {
     const text = hexOf(`{"x":9007199254740993}`)
     assert.match(warningsOf(() => Codec.json(x(Schema.Number)).decode(fromHex(text)))[0], /x: .*use Schema.BigInt/)
     assert.match(whyNotDecoded(Codec.json(x(Schema.Number), { strict: true }), text), /x: .*use Schema.BigInt/)
   })
 
-  it("are read from the base64 of Kafka Connect, which can look like digits", () => {
+  it("decimals are read from Kafka Connect's base64, even when it looks like digits", () => {
     const ofConnect = { ...decimal, "connect.name": "org.apache.kafka.connect.data.Decimal" }
     assert.deepStrictEqual([auto(decimal, `"BNI="`), auto(decimal, `"1234"`)], ["12.34", "1234"])
     assert.strictEqual(auto(ofConnect, `"1234"`), "-26588.24")
@@ -57,7 +57,7 @@ describe("numbers", () => {
     assert.strictEqual(BigDecimal.format(decode(codec, `{"x":"1234"}`).x), "-26588.24")
   })
 
-  it("are defined and written as Java's with javaForms", () => {
+  it("with javaForms, numbers are defined and written as Java does", () => {
     const codec = Codec.json(Schema.Struct({ id: Schema.BigInt, sum: Schema.BigDecimal, at: Schema.Date }), {
       javaForms: true
     })
@@ -90,7 +90,7 @@ describe("times", () => {
       "1700000000123000",
       "2023-11-14T22:13:20.123Z"
     ]
-  ])("of %j are %s", (type, json, iso) => {
+  ])("a JSON time of type %j is read and written as %s", (type, json, iso) => {
     const definition = recordOf({ x: type })
     const value = { x: new Date(iso) }
     assert.deepStrictEqual(decode(Codec.json(x(Schema.Date), { definition }), `{"x":${json}}`), value)
@@ -100,11 +100,11 @@ describe("times", () => {
     }
   })
 
-  it("before 1970 are Java's for Codec.auto", () => {
+  it("Codec.auto reads Java's JSON times before 1970", () => {
     assert.deepStrictEqual([auto(instant, "-2.250000000"), auto(instant, "1E-9")], [new Date(-1750), new Date(0)])
   })
 
-  it("are not guessed without a definition, nor mended", () => {
+  it("a JSON time without a known unit, or an impossible date, is refused", () => {
     assert.match(whyNotDecoded(Codec.json(x(Schema.Date)), hexOf(`{"x":1700000000123}`)), /x: .*no known unit/)
     assert.match(
       whyNotDecoded(Codec.json(x(Schema.DateFromMillis)), hexOf(`{"x":1700000000.000000000}`)),
@@ -116,19 +116,19 @@ describe("times", () => {
 })
 
 describe("Codec.json", () => {
-  it("takes a null for an absent field, and the reverse", () => {
+  it("Codec.json reads null as an absent field, and an absent field as null", () => {
     const codec = Codec.json(Schema.Struct({ a: Schema.NullOr(Schema.String), b: Schema.optionalKey(Schema.String) }))
     for (const text of [`{}`, `{"a":null,"b":null}`]) assert.deepStrictEqual(decode(codec, text), { a: null })
     assert.include(whyNotDecoded(Codec.json(x(Schema.String)), hexOf("{}")), "Missing key")
   })
 
-  it("gives an older version's messages the defaults of its definition", () => {
+  it("Codec.json fills an older version's messages with its definition's defaults", () => {
     const definition = { ...recordOf({}), fields: [{ name: "x", type: "long", default: 7 }] }
     const codec = Codec.json(x(Schema.BigInt), { definition, register: false })
     assert.deepStrictEqual(decode(codec, "{}", writerOf(recordOf({}), "JSON")), { x: 7n })
   })
 
-  it("reads behind a byte order mark", () => {
+  it("Codec.json skips a byte order mark", () => {
     assert.deepStrictEqual(decode(Codec.json(x(Int32)), `\ufeff{"x":1}`), { x: 1 })
     assert.deepStrictEqual(decode(Codec.auto, `\ufeff{"x":1}`, writerOf(recordOf({ x: "int" }), "JSON")).value, {
       x: 1
@@ -148,7 +148,7 @@ describe("Codec.json", () => {
     ["x: the annotation avro is ignored", Int32.check(Schema.isGreaterThan(0)), {}, 1],
     ["no schema is registered: x: Avro has no type for a tuple", Schema.NonEmptyArray(Int32), {}, [1]],
     ["no schema is registered: x: Avro has no type for a schema that holds itself", Nested, {}, ["a"]]
-  ])("warns once, and is refused if strict: %s", (words, schema, options, value) => {
+  ])("a doubtful JSON schema gives one warning, or is refused if strict: %s", (words, schema, options, value) => {
     const codec = Codec.json(x(schema), options)
     const send = () => codec.encode({ x: value })
     const warnings = warningsOf(send, send)
@@ -157,7 +157,7 @@ describe("Codec.json", () => {
     assert.throws(() => Codec.json(x(schema), { ...options, strict: true }), words)
   })
 
-  it("looks at a suspended schema only when it is used", () => {
+  it("Codec.json evaluates a suspended schema only on first use", () => {
     const codec = Codec.json(Schema.Union([x(Int32), Schema.suspend((): Schema.Codec<any> => Later)]), {
       definition: false
     })
@@ -165,7 +165,7 @@ describe("Codec.json", () => {
     assert.deepStrictEqual(decode(codec, `{"y":1}`), { y: 1 })
   })
 
-  it("says when a message is too deep", () => {
+  it("Codec.json reports a message that is nested too deeply", () => {
     const text = `${"[".repeat(100_000)}${"]".repeat(100_000)}`
     assert.include(whyNotDecoded(Codec.json(Nested), hexOf(text)), "the nesting is too deep")
     assert.include(whyNotDecoded(Codec.auto, hexOf(text), writerOf(recordOf({}), "JSON")), "nesting is deeper")
@@ -182,7 +182,7 @@ describe("the exact parser", () => {
   }
 
   it.prop(
-    "agrees with JSON.parse on any text, also a damaged one",
+    "parseExactly agrees with JSON.parse on any text, valid or damaged",
     [Schema.Json, Schema.Natural, Schema.Natural],
     ([json, at, pick]) => {
       const whole = JSON.stringify(json, undefined, pick % 2)

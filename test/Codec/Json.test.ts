@@ -29,7 +29,7 @@ const plain = (value: unknown): unknown => {
 
 describe("Codec.json", () => {
   it.effect.prop(
-    "property: what a schema takes comes back",
+    "property: any value of a schema round-trips through Codec.json",
     [cases],
     ([{ codecOf, value }]) =>
       Effect.gen(function*() {
@@ -40,7 +40,7 @@ describe("Codec.json", () => {
     { arbitrary: { runs: 300 } }
   )
 
-  it.effect("golden: the text of what JSON has no word for, and of what is not there", () =>
+  it.effect("golden: the JSON text of absent values, and of types that JSON lacks", () =>
     Effect.gen(function*() {
       const maybe = Schema.optional(Schema.NullOr(Schema.String))
       const golden: ReadonlyArray<readonly [Schema.Codec<any, any>, unknown, string]> = [
@@ -57,7 +57,7 @@ describe("Codec.json", () => {
       }
     }))
 
-  it.effect("what has no JSON isn't sent", () =>
+  it.effect("a value without a JSON form is not encoded", () =>
     Effect.gen(function*() {
       const refused: ReadonlyArray<readonly [Schema.Codec<any, any>, unknown]> = [
         [Schema.Struct({ a: Schema.Unknown }), { a: new Date(0) }],

@@ -10,7 +10,7 @@ describe.each(["inline", "separated"] as const)("%s pairs", (encoding) => {
     ["avro-avro", Codec.avro(Key, { namespace }), Codec.avro(Point, { namespace })],
     ["json-avro", Codec.json(Key, { namespace }), Codec.avro(Point, { namespace })],
     ["bytes", Codec.bytes, Codec.bytes]
-  ])("of %s have Java's schema and bytes, and are read under either encoding", (name, keys, values) => {
+  ])("pairs of %s match Java's schema and bytes, and are read under either encoding", (name, keys, values) => {
     const { messages, schema } = caseOf(`kv-${name}-${encoding}`)
     const codec = Codec.keyValue(keys, values, { encoding })
     const other = Codec.keyValue(keys, values, { encoding: encoding === "inline" ? "separated" : "inline" })
@@ -43,18 +43,18 @@ describe("a pair", () => {
   )
   const pair = { key: "k", value: "v" }
 
-  it("that fits both encodings is read by the stored one", () => {
+  it("a pair that fits both encodings is decoded by the schema's stored one", () => {
     const context = { schema: inline.schemaInfo, key: fromHex("6f") }
     assert.deepStrictEqual(Effect.runSync(separated.decode(fromHex(encode(inline, pair)), context)), pair)
   })
 
-  it("is read by the codec's encoding where the stored one gives no value", () => {
+  it("a pair is decoded by the codec's encoding when the stored one fails", () => {
     const numbers = Codec.keyValue(Codec.string, Codec.int64, { encoding: "separated" })
     const context = { schema: Codec.keyValue(Codec.string, Codec.int64).schemaInfo, key: fromHex("6b") }
     assert.deepStrictEqual(Effect.runSync(numbers.decode(new Uint8Array(8), context)), { key: "k", value: 0n })
   })
 
-  it("may have a separated key that is sent as text", () => {
+  it("a separated pair's key may be sent as text", () => {
     assert.deepStrictEqual(Effect.runSync(separated.decode(fromHex("76"), { key: "k" })), pair)
     assert.deepStrictEqual(Effect.runSync(separated.decode(fromHex(encode(inline, pair)), { key: "other" })), pair)
     assert.include(Effect.runSync(Effect.flip(inline.decode(fromHex("76"), { key: "k" }))).message, "don't add up")

@@ -9,7 +9,7 @@ import * as Codec from "../../src/Codec.ts"
 import { decode, encode, whyNotDecoded } from "./golden.ts"
 
 describe("the memory of a decoded message", () => {
-  it("ends no process with a heap of 256 MB, and usual messages of 5 MB are read", { timeout: 240_000 }, () => {
+  it("decoding never exhausts a 256 MB heap, and ordinary 5 MB messages are read", { timeout: 240_000 }, () => {
     const program = `${import.meta.dirname}/largeValues.ts`
     const run = spawnSync(process.execPath, ["--max-old-space-size=256", program], { encoding: "utf8" })
     const lines = run.stdout.trim().split("\n")
@@ -25,7 +25,7 @@ describe("the memory of a decoded message", () => {
     ["Avro", (options) => Codec.avro(Lists, options)],
     ["JSON", (options) => Codec.json(Lists, options)],
     ["Protobuf", (options) => Codec.protobufNative(type, options)]
-  ])("has a limit that can be set for %s", (_, make) => {
+  ])("maxDecodedSize limits the decoding of %s", (_, make) => {
     const { schemaInfo } = make({})
     const hex = encode(make({}), { lists: Array.from({ length: 100 }, () => ({})) })
     for (const limited of [make, Codec.autoWith]) {

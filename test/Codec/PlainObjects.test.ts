@@ -27,7 +27,7 @@ const jsonOf = <A, I>(schema: Schema.Codec<A, I>, value: A) =>
   Effect.map(Codec.json(schema).encode(value), (bytes): unknown => JSON.parse(new TextDecoder().decode(bytes!)))
 
 describe.each([["json", Codec.json(Order)], ["avro", Codec.avro(Order)]])("Codec.%s of a class", (_, codec) => {
-  it.effect("gives a plain object the bytes of an instance, at every depth", () =>
+  it.effect("a plain object encodes to the same bytes as a class instance, at every depth", () =>
     Effect.gen(function*() {
       const withMore = { ...order, secret: "not in the schema" }
       for (const plain of [{ ...order }, fields({ ...line }), withMore]) {
@@ -35,7 +35,7 @@ describe.each([["json", Codec.json(Order)], ["avro", Codec.avro(Order)]])("Codec
       }
     }))
 
-  it.effect("names the wrong field of a plain object", () =>
+  it.effect("the error names the invalid field of a plain object", () =>
     Effect.gen(function*() {
       const error = yield* Effect.flip(codec.encode({ ...order, lines: [{ count: 0 }] }))
       assert.match(error.message, /greater than 0.*lines.*count/s)
@@ -44,7 +44,7 @@ describe.each([["json", Codec.json(Order)], ["avro", Codec.avro(Order)]])("Codec
 })
 
 describe("a plain object", () => {
-  it.effect("keeps its fields in a union of classes", () =>
+  it.effect("a plain object keeps its fields in a union of classes", () =>
     Effect.gen(function*() {
       class Noted extends Schema.Class<Noted>("Noted")({ count: Schema.Int, note: Schema.String }) {}
       class Gone extends Schema.TaggedClass<Gone>()("Gone", {}) {}
@@ -53,7 +53,7 @@ describe("a plain object", () => {
       }
     }))
 
-  it.effect("fits a recursive class", () =>
+  it.effect("a plain object encodes as a recursive class", () =>
     Effect.gen(function*() {
       class Tree extends Schema.Class<Tree>("Tree")({
         children: Schema.Array(Schema.suspend((): Schema.Codec<Tree> => Tree))
@@ -62,7 +62,7 @@ describe("a plain object", () => {
       assert.deepStrictEqual(yield* jsonOf(Tree, tree), tree)
     }))
 
-  it.effect("does not escape the checks of the class", () =>
+  it.effect("a plain object must pass the checks of its class", () =>
     Effect.gen(function*() {
       const Small = Line.check(Schema.makeFilter(({ count }) => count < 10 || "too many"))
       assert.include((yield* Effect.flip(jsonOf(Small, { count: 10 }))).message, "too many")

@@ -30,7 +30,7 @@ describe.each<[string, DescMessage]>([
   ["protobuf-native-money", MoneySchema]
 ])("the case %s", (name, type) => {
   it.each([["@bufbuild/protobuf", type], ["protobufjs", root.lookupType(type.typeName)]] as const)(
-    "has Java's schema and bytes with %s",
+    "the Protobuf codec matches Java's schema and bytes with %s",
     async (_, type) => {
       const { messages: [{ hex }], schema } = caseOf(name)
       const codec = (name.includes("native") ? Codec.protobufNative : Codec.protobuf)(type)
@@ -44,12 +44,12 @@ describe.each<[string, DescMessage]>([
 })
 
 describe("Protobuf", () => {
-  it("takes its value type from the generated schema, and refuses a type without descriptors", () => {
+  it("the value type comes from the generated schema, and a type without descriptors is refused", () => {
     expectTypeOf(Codec.protobufNative(OrderSchema)).toEqualTypeOf<Codec.Codec<Order>>()
     assert.throws(() => Codec.protobuf(Date as never), "no descriptors")
   })
 
-  it("is read by Codec.auto without generated code", () => {
+  it("Codec.auto reads Protobuf without generated code", () => {
     const { messages: [{ hex, value }], schema } = caseOf("protobuf-native")
     assert.deepStrictEqual(decode(Codec.auto, hex, schema).value, {
       ...value,
@@ -71,7 +71,7 @@ describe("Protobuf", () => {
 
   const schema = Codec.protobufNative(AllSchema).schemaInfo
   it.prop(
-    "gives Codec.auto the scalars that @bufbuild/protobuf wrote",
+    "Codec.auto reads the scalars that @bufbuild/protobuf wrote",
     [Schema.BigInt, Schema.Uint8Array],
     ([seed, raw]) => {
       const n = seed * 0x9e3779b97f4a7c15n
@@ -105,23 +105,23 @@ describe("a protobufjs type", () => {
     [{ big: 1e19 }, "big: 10000000000000000000 is out of the range"],
     [{ counts: { "-1": 1 } }, "counts: -1 is out of the range"],
     [{ counts: new Map([[1, 1]]) }, "counts: expected a plain object"]
-  ])("refuses %o", (value, words) => assert.include(whyNotEncoded(codec, value), words))
+  ])("a protobufjs codec refuses to encode %o", (value, words) => assert.include(whyNotEncoded(codec, value), words))
 
-  it("warns of another unknown key, and refuses it if strict", () => {
+  it("a protobufjs codec warns of an unknown key, and refuses it if strict", () => {
     assert.include(warningsOf(() => codec.encode({ n: 1, note: "a" }))[0], "M has no field note")
     assert.include(whyNotEncoded(Codec.protobufNative(type, { strict: true }), { note: "a" }), "M has no field note")
   })
 
-  it("takes a bigint", () => {
+  it("a protobufjs codec accepts a bigint", () => {
     const value = { big: -(2n ** 63n), counts: { 1: 2n ** 64n - 1n } }
     assert.deepInclude(decode(Codec.auto, encode(codec, value), codec.schemaInfo).value, value)
   })
 
-  it("sends on the fields that it doesn't know", () => {
+  it("a protobufjs codec keeps unknown fields when it re-encodes a message", () => {
     assert.strictEqual(encode(codec, decode(codec, "1001f80105")), "1001f80105")
   })
 
-  it("sends the zero of an edition's implicit field", () => {
+  it("a protobufjs codec writes the zero value of an edition's implicit field", () => {
     const implicit = Codec.protobufNative(
       typeOf("int32 n = 1; double d = 2; string s = 3;", `edition = "2023"; option features.field_presence = IMPLICIT;`)
     )
@@ -132,7 +132,7 @@ describe("a protobufjs type", () => {
     })
   })
 
-  it("describes the largest default of 64 bits", () => {
+  it("a protobufjs descriptor keeps the largest 64-bit default", () => {
     const { schemaInfo } = Codec.protobufNative(
       typeOf("optional int64 n = 1 [default = 9223372036854775807];", `syntax = "proto2";`)
     )

@@ -10,7 +10,7 @@ describe.each(stored())("$name, as written by $commit", ({ commit, messages, nam
   const { make, values } = programs[name]
   const codec = make(Codec)
 
-  it("is read, and written the same", () => {
+  it("an earlier release's message is decoded, and re-encoded to the same bytes", () => {
     const read = messages.map((hex) => decode(codec, hex, schema))
     // Encoding a BigDecimal leaves a cache in it, so both sides are encoded before they are compared.
     for (const all of [values, read]) assert.deepStrictEqual(all.map((value) => encode(codec, value)), messages)
@@ -18,5 +18,8 @@ describe.each(stored())("$name, as written by $commit", ({ commit, messages, nam
   })
 
   // The first release had no hints for Java in its definitions. A producer finds those by their meaning.
-  if (commit !== "5104725") it("has the same schema", () => assert.deepStrictEqual(codec.schemaInfo, schema))
+  if (commit !== "5104725") {
+    it("the codec registers the same schema as the earlier release", () =>
+      assert.deepStrictEqual(codec.schemaInfo, schema))
+  }
 })

@@ -40,7 +40,7 @@ describe("schemas", () => {
       })
   )
 
-  it.effect.prop("property: any day and time of the day comes back", [
+  it.effect.prop("property: any local date and time round-trips", [
     Schema.Int.check(Schema.isBetween({ minimum: -365_243_219_162, maximum: 365_241_780_471 })),
     Schema.Int.check(Schema.isBetween({ minimum: 0, maximum: 86_399_999_999_999 }))
   ], ([day, nanos]) =>
@@ -59,7 +59,7 @@ describe("schemas", () => {
     }))
 
   it.effect.prop(
-    "property: any bytes are a value or a typed error",
+    "property: a primitive codec decodes any bytes to a value or a typed error",
     [Schema.Uint8Array],
     ([bytes]) =>
       Effect.gen(function*() {
@@ -70,7 +70,7 @@ describe("schemas", () => {
       })
   )
 
-  it.effect("what does not fit is an EncodeError", () =>
+  it.effect("a value that doesn't fit a primitive codec is an EncodeError", () =>
     Effect.gen(function*() {
       const wrong: ReadonlyArray<readonly [Codec.Codec<never>, unknown]> = [
         [Codec.int8, 128],
@@ -103,7 +103,7 @@ describe("schemas", () => {
     }))
 })
 
-describe("definitions of JSON", () => {
+describe("the definitions of JSON schemas", () => {
   it("golden: a class has the definition that Java makes of the same class", () => {
     assert.deepStrictEqual(definitionOf(orders.schemaInfo), {
       type: "record",
@@ -136,7 +136,7 @@ describe("definitions of JSON", () => {
     })
   })
 
-  it("is about what travels: dates as text, renamed and defaulted fields, what may be null", () => {
+  it("a JSON definition describes the encoded side: dates as text, renamed and nullable fields", () => {
     const fields = fieldsOf(Schema.Struct({
       at: Schema.DateFromString,
       day: Schema.Date,
@@ -161,7 +161,7 @@ describe("definitions of JSON", () => {
     })
   })
 
-  it("names a record once, and a type that holds itself", () => {
+  it("a definition declares each record once, also a recursive one", () => {
     interface Tree {
       readonly children: ReadonlyArray<Tree>
     }
@@ -184,7 +184,7 @@ describe("definitions of JSON", () => {
     assert.strictEqual(twice.fields[2].type[1].name, "Record_c")
   })
 
-  it("an enum that is given by hand is defined once, and a class is one record, optional or not", () => {
+  it("a hand-written enum is defined once, and a class is one record, optional or not", () => {
     const Color = Schema.Literals(["RED", "GREEN"]).annotate({
       avro: { type: "enum", name: "Color", symbols: ["RED", "GREEN"] }
     })
@@ -210,7 +210,7 @@ describe("definitions of JSON", () => {
     })
   })
 
-  it("what Avro has no word for registers nothing; a definition of one's own is taken as it is", () => {
+  it("a schema without an Avro form registers nothing, and a given definition is used as is", () => {
     for (
       const schema of [
         Schema.String,
@@ -243,7 +243,7 @@ describe("codecs and the client", () => {
     assert.isTrue(byHand.canDecode("a"))
   })
 
-  it("canDecode goes by the media type", () => {
+  it("canDecode compares the media type", () => {
     assert.isTrue(Codec.string.canDecode("TEXT/plain"))
     assert.isTrue(orders.canDecode("application/json;charset=utf-8"))
     assert.isFalse(orders.canDecode("application/jsonl"))
@@ -254,7 +254,7 @@ describe("codecs and the client", () => {
     assert.isFalse(Codec.int8.canDecode("text/csv"))
   })
 
-  it("encoded passes bytes on under another codec's schema", () => {
+  it("Codec.encoded passes bytes through under another codec's schema", () => {
     const codec = Codec.encoded(orders)
     assert.strictEqual(codec.schemaInfo, orders.schemaInfo)
     assert.strictEqual(codec.contentType, "application/json")
@@ -296,7 +296,7 @@ describe("codecs and the client", () => {
       )
     }))
 
-  it.effect("an encoder that throws, dies or fails is a typed error, takes no place, and the producer goes on", () =>
+  it.effect("an encoder that throws, dies or fails gives a typed error and leaks no queue slot", () =>
     Effect.gen(function*() {
       const wild = Codec.make<string>({
         contentType: "text/plain",

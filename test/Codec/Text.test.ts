@@ -15,7 +15,7 @@ const codecs: Record<string, Codec.Codec<string>> = {
 
 describe.each(Object.entries(codecs))("text by %s", (_, codec) => {
   it.live.each([{}, false as const])(
-    "travels as encode gives it, with batching %j",
+    "the sent payload equals the result of encode, with batching %j",
     (batching) =>
       Effect.gen(function*() {
         const topic = Topic.make("t", { codec })
@@ -25,6 +25,6 @@ describe.each(Object.entries(codecs))("text by %s", (_, codec) => {
       }).pipe(Effect.provide(TestBroker.layer()))
   )
 
-  it.effect("has a buffer of its own for a caller of encode", () =>
+  it.effect("a direct caller of encode gets a buffer of its own", () =>
     Effect.map(codec.encode("plain"), (bytes) => assert.strictEqual(bytes!.buffer.byteLength, bytes!.length)))
 })

@@ -30,23 +30,26 @@ class Withdrawal extends Schema.Class<Withdrawal>("Withdrawal")(amount) {}
 describe("tagged structs", () => {
   const tagged = (tag: string) => Schema.TaggedStruct(tag, amount)
 
-  it.each(bothOrders("Deposit", "Withdrawal"))("are paired with a definition by tag, %s", (_, ...tags) => {
-    const codec = Codec.avro(eventOf(...tags.map(tagged)), { definition })
-    assert.deepStrictEqual(decode(codec, deposit), { op: { _tag: "Deposit", amount: 5 } })
-    assert.strictEqual(encode(codec, { op: { _tag: "Withdrawal", amount: 7 } }), withdrawal)
-  })
+  it.each(bothOrders("Deposit", "Withdrawal"))(
+    "tagged structs are matched to a definition's records by tag, %s",
+    (_, ...tags) => {
+      const codec = Codec.avro(eventOf(...tags.map(tagged)), { definition })
+      assert.deepStrictEqual(decode(codec, deposit), { op: { _tag: "Deposit", amount: 5 } })
+      assert.strictEqual(encode(codec, { op: { _tag: "Withdrawal", amount: 7 } }), withdrawal)
+    }
+  )
 
-  it("are paired by a literal in another spelling", () => {
+  it("a tag matches a record name that is spelled differently", () => {
     const kinds = ["withdrawal", "DEPOSIT"].map((kind) => Schema.Struct({ kind: Schema.Literal(kind), ...amount }))
     assert.deepStrictEqual(decode(Codec.avro(eventOf(...kinds), { definition }), deposit).op.kind, "DEPOSIT")
   })
 
-  it("get their tags from the names of a writer's records", () => {
+  it("tagged structs get their tags from the names of the writer's records", () => {
     const codec = Codec.avro(eventOf(tagged("Withdrawal"), tagged("Deposit")))
     assert.deepStrictEqual(decode(codec, deposit, writer), { op: { _tag: "Deposit", amount: 5 } })
   })
 
-  it("tell two records of one name apart by their full names", () => {
+  it("two records with the same name are told apart by their full names", () => {
     const twins = writerOf(recordOf({ op: ["a.Paid", "b.Paid"].map((name) => recordOf({ amount: "int" }, name)) }))
     assert.strictEqual(
       decode(Codec.avro(eventOf(tagged("b.Paid"), tagged("a.Paid"))), deposit, twins).op._tag,
@@ -55,7 +58,7 @@ describe("tagged structs", () => {
     assert.include(whyNotDecoded(Codec.avro(eventOf(tagged("Paid"), Schema.String)), deposit, twins), "can't be read")
   })
 
-  it("with tags that name no record cost one warning, and are refused by a strict codec", () => {
+  it("tags that name no record give one warning, or are refused by a strict codec", () => {
     const schema = eventOf(tagged("in"), tagged("out"))
     const codec = Codec.avro(schema, { definition })
     const read = () => codec.decode(fromHex(deposit), { schema: writer })
@@ -66,13 +69,16 @@ describe("tagged structs", () => {
     assert.throws(() => Codec.avro(schema, { definition, strict: true }), /op: no record .* name of in/)
   })
 
-  it.each([{}, { definition }, { register: false }])("read no case as another with %j", (options) => {
-    for (const only of [tagged("Deposit"), Deposit]) {
-      const codec = Codec.avro(Schema.Struct({ op: only }), options)
-      assert.strictEqual(decode(codec, deposit, writer).op.amount, 5)
-      assert.match(whyNotDecoded(codec, withdrawal, writer), /op: the writer's Withdrawal can't be read/)
+  it.each([{}, { definition }, { register: false }])(
+    "one union case is never decoded as another, with %j",
+    (options) => {
+      for (const only of [tagged("Deposit"), Deposit]) {
+        const codec = Codec.avro(Schema.Struct({ op: only }), options)
+        assert.strictEqual(decode(codec, deposit, writer).op.amount, 5)
+        assert.match(whyNotDecoded(codec, withdrawal, writer), /op: the writer's Withdrawal can't be read/)
+      }
     }
-  })
+  )
 })
 
 describe("classes with the same fields", () => {
@@ -86,22 +92,25 @@ describe("classes with the same fields", () => {
       (op) => ({ op })
     ]
   ]
-  describe.each(wrappers)("in %s", (_, schemaOf, valueOf) => {
-    it.each(bothOrders<Schema.Codec<any>>(Deposit, Withdrawal))("follow the branch, %s", (_, ...members) => {
-      const values = [new Deposit({ amount: 5 }), new Withdrawal({ amount: 7 })].map(valueOf)
-      const nullable = recordOf({ op: [...definition.fields[0].type as Array<unknown>, "null"] }, "E")
-      const given = Codec.avro(schemaOf(Schema.Union(members)), { definition: nullable, strict: true })
-      assert.deepStrictEqual(values.map((value) => encode(given, value)), [deposit, withdrawal])
-      for (const codec of [given, Codec.avro(schemaOf(Schema.Union(members)), { strict: true })]) {
-        const classOf = (value: any) => Object.values(value).map((it: any) => (it.value ?? it).constructor.name)
-        assert.deepStrictEqual(values.map((it) => classOf(decode(codec, encode(codec, it)))), [["Deposit"], [
-          "Withdrawal"
-        ]])
+  describe.each(wrappers)("a union in %s", (_, schemaOf, valueOf) => {
+    it.each(bothOrders<Schema.Codec<any>>(Deposit, Withdrawal))(
+      "classes with the same fields keep their Avro union branch, %s",
+      (_, ...members) => {
+        const values = [new Deposit({ amount: 5 }), new Withdrawal({ amount: 7 })].map(valueOf)
+        const nullable = recordOf({ op: [...definition.fields[0].type as Array<unknown>, "null"] }, "E")
+        const given = Codec.avro(schemaOf(Schema.Union(members)), { definition: nullable, strict: true })
+        assert.deepStrictEqual(values.map((value) => encode(given, value)), [deposit, withdrawal])
+        for (const codec of [given, Codec.avro(schemaOf(Schema.Union(members)), { strict: true })]) {
+          const classOf = (value: any) => Object.values(value).map((it: any) => (it.value ?? it).constructor.name)
+          assert.deepStrictEqual(values.map((it) => classOf(decode(codec, encode(codec, it)))), [["Deposit"], [
+            "Withdrawal"
+          ]])
+        }
       }
-    })
+    )
   })
 
-  it("are not told apart in a plain object, or in JSON", () => {
+  it("classes with the same fields can't be told apart in a plain object or in JSON", () => {
     const schema = eventOf(Deposit, Withdrawal)
     assert.include(
       whyNotEncoded(Codec.avro(schema, { strict: true }), { op: { amount: 1 } }),
@@ -120,7 +129,7 @@ describe.each(["avro", "json"] as const)("Codec.%s", (format) => {
   class Base extends Schema.Class<Base>("Base")({ id: Schema.String }) {}
   class Sub extends Base.extend<Sub>("Sub")({ more: Schema.String }) {}
 
-  it.each(bothOrders<Schema.Codec<any>>(Base, Sub))("keeps the fields of a subclass, %s", (_, ...members) => {
+  it.each(bothOrders<Schema.Codec<any>>(Base, Sub))("a union keeps the fields of a subclass, %s", (_, ...members) => {
     const codec = codecOf(eventOf(...members))
     for (const op of [new Base({ id: "a" }), new Sub({ id: "a", more: "b" })]) {
       const back = decode(codec, encode(codec, { op })).op
@@ -128,7 +137,7 @@ describe.each(["avro", "json"] as const)("Codec.%s", (format) => {
     }
   })
 
-  it("keeps the fields of the larger struct", () => {
+  it("a union of structs keeps the fields of the larger one", () => {
     const codec = codecOf(eventOf(Schema.Struct(Base.fields), Schema.Struct(Sub.fields)))
     assert.deepStrictEqual(decode(codec, encode(codec, { op: { id: "a", more: "b" } })), { op: { id: "a", more: "b" } })
   })
@@ -144,17 +153,17 @@ describe("structs without names", () => {
       x: 5
     }],
     ["their fields", Schema.Struct({ x: maybe }), Schema.Struct({ y: maybe }), { x: 5 }]
-  ])("are found in another order by %s", (_, a, b, op) => {
+  ])("unnamed structs of a reordered union are matched by %s", (_, a, b, op) => {
     const first = Codec.avro(eventOf(a, b))
     assert.deepStrictEqual(decode(Codec.avro(eventOf(b, a)), encode(first, { op }), first.schemaInfo), { op })
   })
 
-  it("don't swallow a map or a time", () => {
+  it("an unnamed struct in a union doesn't capture a map or a time", () => {
     const codec = Codec.avro(eventOf(Schema.Struct({ x: maybe }), Schema.Record(Schema.String, Int32), Schema.Date))
     for (const op of [{ x: 1, y: 2 }, new Date(5)]) assert.deepStrictEqual(decode(codec, encode(codec, { op })), { op })
   })
 
-  it("read the common fields of all cases, with a warning", () => {
+  it("a single struct reads the common fields of all union cases, with a warning", () => {
     const schema = Schema.Struct({ op: Schema.Struct(amount) })
     for (const codec of [Codec.avro(schema), Codec.avro(schema, { definition })]) {
       assert.lengthOf(warningsOf(() => codec.decode(fromHex(withdrawal), { schema: writer })), 1)
@@ -166,14 +175,14 @@ describe("structs without names", () => {
 describe("plain values", () => {
   const codec = Codec.avro<{ op: object }>(definition)
 
-  it("tell their branch, and keep it when they are written again", () => {
+  it("Codec.branchOf gives a decoded value's branch, and re-encoding keeps it", () => {
     for (const value of [decode(codec, withdrawal), decode(Codec.auto, withdrawal, writer).value as { op: object }]) {
       assert.deepStrictEqual([value, Codec.branchOf(value.op)], [{ op: { amount: 7 } }, "Withdrawal"])
       assert.strictEqual(encode(codec, value), withdrawal)
     }
   })
 
-  it("are given a branch, or cost a warning", () => {
+  it("Codec.asBranch selects a branch, and an ambiguous value gives a warning", () => {
     assert.strictEqual(encode(codec, { op: Codec.asBranch("Withdrawal", { amount: 7 }) }), withdrawal)
     assert.include(
       whyNotEncoded(codec, { op: Codec.asBranch("Gift", { amount: 7 }) }),
@@ -185,7 +194,7 @@ describe("plain values", () => {
 })
 
 describe("other unions", () => {
-  it("tell two numbers apart by a tag that names the branch", () => {
+  it("a tag that names the branch tells int from double in a union", () => {
     const boxes = [
       Schema.TaggedStruct("double", { value: Schema.Number }),
       Schema.TaggedStruct("int", { value: Int32 })
@@ -195,7 +204,7 @@ describe("other unions", () => {
     assert.deepStrictEqual(decode(codec, "0002"), { op: { _tag: "int", value: 1 } })
   })
 
-  it("keep a struct whose tag is the name of a type", () => {
+  it("a struct whose tag is the name of an Avro type stays a struct", () => {
     const codec = Codec.avro(eventOf(Schema.String, Schema.TaggedStruct("string", { value: Int32 })), {
       namespace: "n"
     })
@@ -204,7 +213,7 @@ describe("other unions", () => {
     }
   })
 
-  it("of events at the top go into an envelope", () => {
+  it("the envelope option wraps a top-level union of events", () => {
     class Opened extends Schema.TaggedClass<Opened>()("Opened", {}) {}
     class Closed extends Schema.TaggedClass<Closed>()("Closed", amount) {}
     assert.throws(() => Codec.avro(Schema.Union([Opened, Closed])), "envelope")

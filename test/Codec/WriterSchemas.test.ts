@@ -36,7 +36,7 @@ const inTime = <A, E, R>(effect: Effect.Effect<A, E, R>) =>
 
 describe("the writer's schema", () => {
   test(
-    "is asked for once a version over all partitions, and only on demand for other codecs",
+    "a schema version is fetched once for all partitions, and only when a codec needs it",
     Effect.fnUntraced(function*(broker) {
       broker.createPartitionedTopic("t", 4)
       for (let n = 0; n < 8; n++) yield* write(`t-partition-${n >> 1}`, n % 2 ? v2 : v1, { n })
@@ -55,7 +55,7 @@ describe("the writer's schema", () => {
     ], ["silence", TestBroker.drop]] as const
   ) {
     test(
-      `is waited for through ${what}, and the order stays`,
+      `messages wait in order for their schema through ${what}`,
       Effect.fnUntraced(function*(broker) {
         const values = Array.from({ length: 20 }, (_, n) => ({ n }))
         for (const value of values) yield* write("t", value.n % 2 ? v2 : v1, value)
@@ -68,7 +68,7 @@ describe("the writer's schema", () => {
   }
 
   test(
-    "holds up no other topic, and the log says what waits",
+    "waiting for a schema blocks no other topic, and is logged",
     Effect.fnUntraced(function*(broker) {
       yield* write("slow", v1, { n: 1 })
       const relent = broker.on("GET_SCHEMA", "always", TestBroker.replyError("TooManyRequests"), {
@@ -88,7 +88,7 @@ describe("the writer's schema", () => {
   )
 
   test(
-    "is waited for across a seek, which drops the messages that waited",
+    "a seek drops the messages that wait for their schema, and later ones arrive",
     Effect.fnUntraced(function*(broker) {
       yield* write("t", v1, { n: 1 })
       broker.on("GET_SCHEMA", 1, TestBroker.delay("5 seconds"))
@@ -115,7 +115,7 @@ describe("the writer's schema", () => {
     ], ["is withheld", TestBroker.replyError("AuthorizationError")]] as const
   ) {
     test(
-      `that ${words} makes messages undecodable for 30 seconds, and the connection stays`,
+      `a schema that ${words} makes messages undecodable for 30 s, and keeps the connection`,
       Effect.fnUntraced(function*(broker) {
         const [producer, consumer] = [yield* produce("t", v1), yield* subscribe("t", v1)]
         broker.on("GET_SCHEMA", 1, action)
@@ -136,7 +136,7 @@ describe("the writer's schema", () => {
   }
 
   test(
-    "is doubted once for many damaged messages",
+    "many damaged messages cause only one refetch of their schema",
     Effect.fnUntraced(function*(broker) {
       yield* write("t", Codec.encoded(v1), ...Array.from({ length: 10 }, () => fromHex("ff")))
       for (const outcome of yield* read("t", v1, 10)) assert.include(outcome, "end too early")
@@ -145,7 +145,7 @@ describe("the writer's schema", () => {
   )
 
   test(
-    "is forgotten with the subscription, because the version may mean something else",
+    "cached schemas are dropped on resubscribing, because a version may have changed",
     Effect.fnUntraced(function*(broker) {
       const consumer = yield* subscribe("t", Codec.auto, { ackReceipt: true })
       yield* write("t", v1, { n: 1 })
@@ -158,7 +158,7 @@ describe("the writer's schema", () => {
   )
 
   test(
-    "is not asked for when it is in an outside registry, or the message is incomplete",
+    "no schema is fetched for an external registry's version or an incomplete message",
     Effect.fnUntraced(function*(broker) {
       const consumer = yield* subscribe("t", Codec.auto, {
         deliverIncomplete: true,
@@ -190,7 +190,7 @@ describe("a producer's schema", () => {
     ]] as const
   ) {
     test(
-      `${what}: entries that are sent again carry the new connection's version`,
+      `${what}: resent entries carry the new connection's schema version`,
       Effect.fnUntraced(function*(broker) {
         const producer = yield* Producer.make({
           topic: Topic.make<any>("t", { codec }),
@@ -213,7 +213,7 @@ describe("a producer's schema", () => {
   }
 
   test(
-    "that a message brings and the topic refuses fails that send alone",
+    "a per-message schema that the topic refuses fails only that send",
     Effect.fnUntraced(function*() {
       const producer = yield* produce("t", Codec.encodedAs("message"))
       yield* producer.send(asEncoded[0])
@@ -225,7 +225,7 @@ describe("a producer's schema", () => {
   )
 
   test(
-    "is checked before it goes out, and a separated pair takes no second key",
+    "a producer's schema is validated first, and a separated pair refuses a second key",
     Effect.fnUntraced(function*() {
       for (const type of ["KEY_VALUE", "PROTOBUF_NATIVE"] as const) {
         const broken = { ...Codec.bytes, schemaInfo: { type, name: "", data: fromHex("01"), properties: {} } }

@@ -142,9 +142,9 @@ const putBatch = (put: (payload: Uint8Array, metadata: Partial<MessageMetadataIn
   })
 }
 
-describe("what a consumer decrypts", () => {
+describe("decryption in a consumer", () => {
   for (const type of ["exclusive", "shared"] as const) {
-    it.effect(`messages, batches, chunks and plain text, in order, ${type} subscription`, () =>
+    it.effect(`decrypts messages, batches and chunks in order with plain ones, ${type} subscription`, () =>
       Effect.gen(function*() {
         const { broker, consume, events, plain, sealed } = yield* begin()
         const { source, state } = moody()
@@ -173,7 +173,7 @@ describe("what a consumer decrypts", () => {
       }))
   }
 
-  it.effect("what comes while a key is fetched waits behind it; order and window are kept", () =>
+  it.effect("entries that arrive during a key fetch wait for it, keeping order and flow control", () =>
     Effect.gen(function*() {
       const { broker, consume, plain, sealed } = yield* begin()
       const source: Encryption.PrivateKeys = {
@@ -194,7 +194,7 @@ describe("what a consumer decrypts", () => {
       yield* done(consumer, broker)
     }))
 
-  it.effect("a lost connection while a key is fetched: everything comes once", () =>
+  it.effect("each message arrives once when the connection is lost during a key fetch", () =>
     Effect.gen(function*() {
       const { broker, consume, plain, sealed } = yield* begin()
       const { source, state } = moody("hangs")
@@ -215,7 +215,7 @@ describe("what a consumer decrypts", () => {
       yield* done(consumer, broker)
     }))
 
-  it.effect("one message at a time, with a queue of zero", () =>
+  it.effect("encrypted messages arrive one at a time with a receiver queue of zero", () =>
     Effect.gen(function*() {
       const { broker, consume, sealed } = yield* begin()
       const { source, state } = moody("bad")
@@ -234,7 +234,7 @@ describe("what a consumer decrypts", () => {
       assertAllAcked(broker)
     }))
 
-  it.effect("bytes that wait for a key are counted, and given back: a small budget never stalls", () =>
+  it.effect("bytes that wait for a key are counted and released, so a small limit never stalls", () =>
     Effect.gen(function*() {
       const { broker, consume, sealed } = yield* begin()
       const source: Encryption.PrivateKeys = {
@@ -257,7 +257,7 @@ describe("what a consumer decrypts", () => {
       assertAllAcked(broker)
     }))
 
-  it.effect("a reader that loses its connection while a key is fetched goes on at the right place", () =>
+  it.effect("a reader that reconnects during a key fetch resumes at the right position", () =>
     Effect.gen(function*() {
       const { broker, client, plain, sealed } = yield* begin()
       const { source, state } = moody("hangs")
@@ -281,7 +281,7 @@ describe("what a consumer decrypts", () => {
       assert.sameMembers([...new Set(values)], ["2", "3"])
     }))
 
-  it.effect("chunks are read as they come", () =>
+  it.effect("encrypted chunks are decrypted as they arrive", () =>
     Effect.gen(function*() {
       const { broker, client, sealed } = yield* begin()
       const consumer = yield* Consumer.make({
@@ -328,9 +328,9 @@ describe("what a consumer decrypts", () => {
     }))
 })
 
-describe("what can't be decrypted", () => {
+describe("messages that can't be decrypted", () => {
   for (const type of ["exclusive", "shared"] as const) {
-    it.effect(`"fail", ${type}: not handed over, not acknowledged, told; with the key all of it arrives`, () =>
+    it.effect(`"fail", ${type}: reported, not delivered or acknowledged, and all arrives with the key`, () =>
       Effect.gen(function*() {
         const { broker, consume, events, plain, sealed } = yield* begin()
         const { source, state } = moody("bad")
@@ -367,7 +367,7 @@ describe("what can't be decrypted", () => {
       }))
   }
 
-  it.effect("\"discard\": acknowledged as undecryptable, permits right, what is behind it goes on", () =>
+  it.effect("\"discard\": acknowledged as undecryptable, permits are returned, later messages arrive", () =>
     Effect.gen(function*() {
       const { broker, consume, events, plain, sealed } = yield* begin()
       const consumer = yield* consume({ encryption: { keys: sourceOf({}), onFailure: "discard" } })
@@ -385,7 +385,7 @@ describe("what can't be decrypted", () => {
       assert.isTrue(complaintsOf(broker).every(([, error]) => error === DecryptionError))
     }))
 
-  it.effect("\"consume\": handed over with all that is needed to decrypt it elsewhere", () =>
+  it.effect("\"consume\": delivered encrypted, with the context needed to decrypt it elsewhere", () =>
     Effect.gen(function*() {
       const { broker, consume, sealed } = yield* begin()
       const consumer = yield* consume({ encryption: { keys: sourceOf({}), onFailure: "consume" } })
@@ -426,7 +426,7 @@ describe("what can't be decrypted", () => {
       yield* done(consumer, broker)
     }))
 
-  it.effect("without the option it stays undecodable, and says which option is missing", () =>
+  it.effect("without the encryption option a message is undecodable, and the error names the option", () =>
     Effect.gen(function*() {
       const { broker, consume, events, sealed } = yield* begin()
       const consumer = yield* consume({ onUndecodable: "ack" })
@@ -443,7 +443,7 @@ describe("what can't be decrypted", () => {
       yield* done(consumer, broker)
     }))
 
-  it.effect("a key source that hangs, or dies, holds up nobody for longer than its time", () =>
+  it.effect("a key source that hangs or dies blocks no message beyond its timeout", () =>
     Effect.gen(function*() {
       for (const mood of ["hangs", "dies"] as const) {
         const { consume, events, plain, sealed } = yield* begin()
@@ -464,7 +464,7 @@ describe("what can't be decrypted", () => {
       }
     }))
 
-  it.effect("with one of its keys a message is decrypted, whatever happens to the other", () =>
+  it.effect("one usable key decrypts a message, even if the other key fails", () =>
     Effect.gen(function*() {
       const { broker, consume, sealed } = yield* begin()
       const nonsense = { privateKey: () => Effect.succeed(Redacted.make("nonsense")) }
@@ -479,7 +479,7 @@ describe("what can't be decrypted", () => {
       assert.deepStrictEqual(broker.violations, [])
     }))
 
-  it.effect("changed bytes: that message is told and asked for again, never handed over; others arrive", () =>
+  it.effect("a tampered message is reported and nacked, never delivered, and others arrive", () =>
     Effect.gen(function*() {
       const { consume, events, sealed } = yield* begin()
       const consumer = yield* consume({ type: "shared", encryption: { keys } })
@@ -498,7 +498,7 @@ describe("what can't be decrypted", () => {
       assert.deepStrictEqual(yield* rest(consumer), [])
     }))
 
-  it.effect("a key that comes between the chunks of a message: it arrives as one, or stays encrypted as one", () =>
+  it.effect("if the key appears between chunks, the message is wholly decrypted or wholly encrypted", () =>
     Effect.gen(function*() {
       for (const onFailure of ["fail", "consume"] as const) {
         const { broker, consume, sealed } = yield* begin()
@@ -534,7 +534,7 @@ describe("what can't be decrypted", () => {
       }
     }))
 
-  it.effect("\"consume\" and \"discard\" with a changed chunk: never one half decrypted and one not", () =>
+  it.effect("\"consume\" and \"discard\" never give a half-decrypted message for a tampered chunk", () =>
     Effect.gen(function*() {
       for (const onFailure of ["discard", "consume"] as const) {
         for (const changed of [0, 1]) {
@@ -572,7 +572,7 @@ describe("what can't be decrypted", () => {
       }
     }))
 
-  it.effect("a source that gives nonsense, and a message for a thousand recipients: failures like others", () =>
+  it.effect("an invalid key source result and a message with 1000 recipients are ordinary failures", () =>
     Effect.gen(function*() {
       const { consume, events, plain, sealed } = yield* begin()
       let asked = 0
@@ -595,7 +595,7 @@ describe("what can't be decrypted", () => {
       assert.strictEqual(events.length, 2)
     }))
 
-  it.effect("options that can't be right", () =>
+  it.effect("a consumer refuses invalid encryption options", () =>
     Effect.gen(function*() {
       const { consume } = yield* begin()
       for (
@@ -614,7 +614,7 @@ describe("what can't be decrypted", () => {
 })
 
 describe("dead letters of encrypted messages", () => {
-  it.effect("never in plain text by surprise: without keys of their own they are not written", () =>
+  it.effect("dead letters of encrypted messages are not written unless they have their own keys", () =>
     Effect.gen(function*() {
       const { broker, consume, sealed } = yield* begin()
       const consumer = yield* consume({
@@ -633,7 +633,7 @@ describe("dead letters of encrypted messages", () => {
       assert.deepStrictEqual(acksOf(broker), [])
     }))
 
-  it.effect("with keys they are encrypted, chunked ones too", () =>
+  it.effect("dead letters with their own keys are encrypted, also chunked ones", () =>
     Effect.gen(function*() {
       const { broker, consume, sealed } = yield* begin()
       const consumer = yield* consume({

@@ -41,10 +41,11 @@ const pairs = Object.fromEntries(kinds.map((kind) => {
 >
 
 describe("what the Java client 4.2.4 has written", () => {
-  it("has every kind of key", () => assert.deepStrictEqual(entries.map(({ kind }) => kind), [...kinds]))
+  it("the Java fixtures cover every kind of key", () =>
+    assert.deepStrictEqual(entries.map(({ kind }) => kind), [...kinds]))
 
   for (const { iv, kind, payload, privateKey, value } of entries) {
-    it(`${kind}: the data key is found, and the payload opened`, () => {
+    it(`${kind}: Java's data key and payload are decrypted`, () => {
       const dataKey = ok(KeyWrap.unwrap(ok(KeyWrap.privateKey(privateKey)), Buffer.from(value, "hex")))
       const plain = ok(Cipher.open(Cipher.toKey(dataKey), Buffer.from(iv, "hex"), Buffer.from(payload, "hex")))
       assert.isTrue(peerPayload(1, 0, 32).equals(plain))
@@ -54,7 +55,7 @@ describe("what the Java client 4.2.4 has written", () => {
 
 describe("data keys", () => {
   for (const kind of kinds) {
-    it(`${kind}: wrapped each time in another way, always found again`, () => {
+    it(`${kind}: a data key encrypts differently each time, and always decrypts`, () => {
       const seen = new Set<string>()
       for (let i = 0; i < 20; i++) {
         const dataKey = Cipher.randomDataKey()
@@ -69,7 +70,7 @@ describe("data keys", () => {
       assert.strictEqual(seen.size, 20)
     })
 
-    it(`${kind}: with any byte changed, or cut off, or for another key: a failure, and no key in it`, () => {
+    it(`${kind}: a changed, truncated or foreign data key fails without leaking key bytes`, () => {
       const dataKey = Cipher.randomDataKey()
       const wrapped = ok(KeyWrap.wrap(pairs[kind].publicKey, dataKey))
       for (let at = 0; at < wrapped.length; at++) {
@@ -86,12 +87,12 @@ describe("data keys", () => {
     })
   }
 
-  it("a data key of another length is not taken", () => {
+  it("a data key of the wrong length is refused", () => {
     const wrapped = ok(KeyWrap.wrap(pairs.rsa.publicKey, randomBytes(16)))
     assert.include(failure(KeyWrap.unwrap(pairs.rsa.privateKey, wrapped)), "16 bytes, not 32")
   })
 
-  it("keys that are none, or of a kind that nobody can use, are told apart", () => {
+  it("invalid keys and keys of an unsupported type give different errors", () => {
     assert.include(failure(KeyWrap.publicKey("nonsense")), "not a public key")
     assert.include(failure(KeyWrap.privateKey("nonsense")), "not a private key")
     assert.include(failure(KeyWrap.privateKey(makePair("rsa").publicPem)), "not a private key")
@@ -105,7 +106,7 @@ describe("data keys", () => {
     )
   })
 
-  it("EC keys that spell their curve out, as Pulsar's documentation makes them, are taken for what they are", () => {
+  it("EC keys with explicit curve parameters, as in Pulsar's documentation, are accepted", () => {
     const { privateKey } = generateKeyPairSync("ec", { namedCurve: "P-521", paramEncoding: "explicit" })
     const publicKey = createPublicKey(privateKey)
     const parsed = {
@@ -122,7 +123,7 @@ describe("payloads", () => {
   const key = Cipher.toKey(Cipher.randomDataKey())
 
   it.prop(
-    "what is sealed is opened, is 16 bytes longer, and never looks the same twice",
+    "a payload round-trips, grows by 16 bytes, and never encrypts the same way twice",
     [Schema.Uint8Array],
     ([plain]) => {
       const one = Cipher.seal(key, plain)
@@ -135,7 +136,7 @@ describe("payloads", () => {
   )
 
   it.prop(
-    "with any bit of it changed nothing of it is given out",
+    "a ciphertext with any bit changed gives no plaintext",
     [
       Schema.Uint8Array,
       Schema.Int.check(Schema.isBetween({ minimum: 0, maximum: 10_000 })),
@@ -149,7 +150,7 @@ describe("payloads", () => {
     }
   )
 
-  it("another key, a short payload, an IV of another length: failures", () => {
+  it("decryption fails for a wrong key, a short payload or an IV of the wrong length", () => {
     const { iv, payload } = Cipher.seal(key, randomBytes(100))
     assert.include(failure(Cipher.open(Cipher.toKey(Cipher.randomDataKey()), iv, payload)), "tag does not fit")
     assert.include(failure(Cipher.open(key, iv, payload.subarray(0, 15))), "shorter than its tag")

@@ -87,7 +87,7 @@ const moody = () => {
   return { state, source }
 }
 
-describe("what a producer encrypts", () => {
+describe("encryption in a producer", () => {
   const ways: ReadonlyArray<readonly [string, Producer.SendingOptions & { compression?: "lz4" }]> = [
     ["in a batch", { batching: { maxDelay: 0 } }],
     ["in a compressed batch", { batching: { maxDelay: 0 }, compression: "lz4" }],
@@ -121,7 +121,7 @@ describe("what a producer encrypts", () => {
       }))
   }
 
-  it.effect("a tombstone stays one", () =>
+  it.effect("an encrypted tombstone is still a tombstone", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       const codec = { ...bytesTopic.codec, encode: () => Effect.succeed(null) }
@@ -132,7 +132,7 @@ describe("what a producer encrypts", () => {
       assert.strictEqual(opened(metadata, payload).length, 0)
     }))
 
-  it.effect("three recipients take room, and no entry gets larger than the broker takes", () =>
+  it.effect("with three recipients no entry exceeds the broker's maximum message size", () =>
     Effect.gen(function*() {
       const limit = 10_000
       // More than what is left free for metadata anyway.
@@ -162,7 +162,7 @@ describe("what a producer encrypts", () => {
       assert.deepStrictEqual(broker.violations, [])
     }))
 
-  it.effect("what a smaller broker can't take is cut and encrypted anew; no IV comes twice", () =>
+  it.effect("a broker with a smaller limit gets re-split, re-encrypted chunks, and no IV repeats", () =>
     Effect.gen(function*() {
       const { big, move, next, producer } = yield* takeover(100_000, 3000)
       const it = yield* producer({ topic: bytesTopic, encryption: both, sending: "auto", batching: { maxDelay: 0 } })
@@ -185,7 +185,7 @@ describe("what a producer encrypts", () => {
 })
 
 describe("streams", () => {
-  it.effect("a stream is encrypted chunk by chunk, and put back into its plain form for a smaller broker", () =>
+  it.effect("a stream is encrypted chunk by chunk, and re-split for a broker with a smaller limit", () =>
     Effect.gen(function*() {
       const { big, move, next, producer } = yield* takeover(10_000, 4000)
       const it = yield* producer({ topic: bytesTopic, encryption: both, sending: "chunk" })
@@ -206,8 +206,8 @@ describe("streams", () => {
     }))
 })
 
-describe("keys that can't be had", () => {
-  it.effect("a producer without one of its public keys is not made, and the error names the key", () =>
+describe("unavailable public keys", () => {
+  it.effect("creating a producer fails if a public key is missing, and the error names the key", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       for (
@@ -240,7 +240,7 @@ describe("keys that can't be had", () => {
       assert.deepStrictEqual(broker.topics(), [])
     }))
 
-  it.effect("a key source that hangs ends with an error, in time", () =>
+  it.effect("a key source that hangs fails with a timeout", () =>
     Effect.gen(function*() {
       const { producer } = yield* start()
       const encryption = {
@@ -259,7 +259,7 @@ describe("keys that can't be had", () => {
       assert.isTrue(reason.isRetryable)
     }))
 
-  it.effect("options that can't be right", () =>
+  it.effect("a producer refuses invalid encryption options", () =>
     Effect.gen(function*() {
       const { producer } = yield* start()
       for (
@@ -285,7 +285,7 @@ describe("renewing the data key", () => {
   const wrappedOf = (broker: TestBroker.TestBroker) =>
     broker.entries(topic).map(({ metadata }) => Buffer.from(metadata.encryptionKeys[0]?.value ?? []).toString("hex"))
 
-  it.effect("it is used for as long as it may be, then there is another one", () =>
+  it.effect("a data key is used until it expires, and is then replaced", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       const { source, state } = moody()
@@ -310,7 +310,7 @@ describe("renewing the data key", () => {
       assert.strictEqual(decrypted(broker).length, 6)
     }))
 
-  it.effect("a key source that fails when a batch is built: all of it fails, once; the next one is fine", () =>
+  it.effect("a failed key renewal fails the whole batch once, and the next batch succeeds", () =>
     Effect.gen(function*() {
       const { broker, client, producer } = yield* start()
       const { source, state } = moody()
@@ -358,7 +358,7 @@ describe("renewing the data key", () => {
       yield* it.flush
     }))
 
-  it.effect("one that hangs fails what waits in time, and a send that is interrupted meanwhile is gone", () =>
+  it.effect("a hung key renewal times out the waiting sends, and an interrupted send is dropped", () =>
     Effect.gen(function*() {
       const { broker, client, producer } = yield* start()
       const { source, state } = moody()
@@ -385,7 +385,7 @@ describe("renewing the data key", () => {
       assert.strictEqual(broker.entries(topic)[0].metadata.sequenceId.low, 0)
     }))
 
-  it.effect("while a key is fetched the send timeout counts, and a producer that closes doesn't wait for ever", () =>
+  it.effect("sendTimeout runs during a key fetch, and closing the producer doesn't wait forever", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       const { source, state } = moody()
@@ -413,7 +413,7 @@ describe("renewing the data key", () => {
       assert.deepStrictEqual(broker.entries(topic), [])
     }))
 
-  it.effect("with onFailure \"send\" what waits goes in plain text, told each time, until a key can be had again", () =>
+  it.effect("onFailure \"send\" sends plain text and reports it each time, until a key is available", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       const { source, state } = moody()
@@ -455,7 +455,7 @@ describe("renewing the data key", () => {
       assert.isFalse(broker.commands.find(({ type }) => type === "PRODUCER")!.command.producer!.encrypted)
     }))
 
-  it.effect("what was admitted under a key is encrypted with it, and plain text says that it is, whatever comes next", () =>
+  it.effect("a message is encrypted or plain as decided when it was queued, whatever happens later", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       broker.createPartitionedTopic(topic, 2)
@@ -500,7 +500,7 @@ describe("renewing the data key", () => {
       ])
     }))
 
-  it.effect("the recipients' own words about their keys travel along", () =>
+  it.effect("the metadata of each recipient's key is sent with the message", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()
       const source: Encryption.PublicKeys = {

@@ -17,7 +17,7 @@ const failureOf = <A>(effect: Effect.Effect<A, unknown>) =>
   })
 
 describe("key sources", () => {
-  it.effect("PEM texts: only names of its own, whatever objects inherit", () =>
+  it.effect("fromPem ignores inherited property names such as constructor", () =>
     Effect.gen(function*() {
       const source = Encryption.fromPem({
         publicKeys: { a: pair.publicPem },
@@ -34,7 +34,7 @@ describe("key sources", () => {
       }
     }))
 
-  it.effect("files: one that is missing is told by its path, and found when it is there; a new one counts", () =>
+  it.effect("a missing key file is reported by path, and a new or replaced file is picked up", () =>
     Effect.gen(function*() {
       const files = yield* FileSystem.FileSystem
       const folder = yield* files.makeTempDirectoryScoped()

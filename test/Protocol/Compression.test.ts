@@ -48,7 +48,7 @@ const held = (): number => process.memoryUsage().external
 const hex = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, "hex"))
 
 describe("Compression", () => {
-  it("names and numbers", () => {
+  it("compression names map to and from their wire numbers", () => {
     const numbers = pulsar.proto.CompressionType
     assert.deepStrictEqual(codecs.map(Compression.toWire), [
       numbers.NONE,
@@ -66,7 +66,7 @@ describe("Compression", () => {
   })
 
   for (const type of codecs) {
-    it(`${type} gives back 0, 1 and 1,000 bytes and 8 MiB`, () => {
+    it(`${type} round-trips 0, 1 and 1,000 bytes and 8 MiB`, () => {
       for (const size of [0, 1, 1000, 8 * mebibyte]) {
         const plain = textOf(size)
         const packed = Compression.compress(type, plain)
@@ -75,7 +75,7 @@ describe("Compression", () => {
       }
     })
 
-    it.effect(`${type} gives the same on the thread pool`, () =>
+    it.effect(`${type} gives the same result on the thread pool`, () =>
       Effect.gen(function*() {
         for (const size of [0, 1, 1000, 8 * mebibyte]) {
           const plain = textOf(size)
@@ -86,7 +86,7 @@ describe("Compression", () => {
         }
       }))
 
-    it(`${type} gives back what it makes no smaller`, () => {
+    it(`${type} round-trips incompressible data`, () => {
       const plain = noise(100_000)
       const packed = Compression.compress(type, plain)
       if (type !== "none") assert.isAbove(packed.length, plain.length)
@@ -106,13 +106,13 @@ describe("Compression", () => {
       assertBytes(around, before)
     })
 
-    it.prop(`${type} is its own inverse`, { plain: Schema.Uint8Array }, ({ plain }) => {
+    it.prop(`${type} round-trips any bytes`, { plain: Schema.Uint8Array }, ({ plain }) => {
       assertBytes(Result.getOrThrow(decompress(type, Compression.compress(type, plain), plain.length)), plain)
     })
   }
 
   // By hand, from the formats' descriptions: what stands on the wire, without any header of a package.
-  it("the byte formats are the plain ones", () => {
+  it("each codec writes its standard byte format, without extra framing", () => {
     const hello = new TextEncoder().encode("hello")
     // a token of 5 literals
     assertBytes(Compression.compress("lz4", hello), hex("5068656c6c6f"))
@@ -132,7 +132,7 @@ describe("Compression", () => {
     )
   })
 
-  it.effect("a Zstandard frame says what it decompresses to, as some decoders need", () =>
+  it.effect("a Zstandard frame declares its uncompressed size, as some decoders require", () =>
     Effect.gen(function*() {
       // RFC 8878, 3.1.1.1: in a single segment the header always holds the content's size
       const singleSegment = 0x20
@@ -143,17 +143,17 @@ describe("Compression", () => {
       }
     }))
 
-  it("an empty payload that was left alone is empty", () => {
+  it("an empty payload that the sender left uncompressed decodes as empty", () => {
     for (const type of codecs) {
       assert.strictEqual(Result.getOrThrow(decompress(type, new Uint8Array(0), 0)).length, 0)
     }
   })
 
-  it("without compression the announced size is not looked at", () => {
+  it("the declared size of an uncompressed payload is ignored", () => {
     assertBytes(Result.getOrThrow(decompress("none", textOf(10), 0, 5)), textOf(10))
   })
 
-  it("a frame of more than one decode round", () => {
+  it("a payload that needs several decoding rounds round-trips", () => {
     // 16 frames' worth of blocks, and more output than any of Node's buffers
     const plain = Buffer.concat([noise(3 * mebibyte), textOf(5 * mebibyte), noise(mebibyte)])
     for (const type of compressing) {
@@ -162,7 +162,7 @@ describe("Compression", () => {
   })
 })
 
-describe("Compression of a sender that errs", () => {
+describe("decompressing invalid input", () => {
   const both = Effect.fnUntraced(function*(wire: number, bytes: Uint8Array, size: number, max = limit) {
     const sync = Compression.decompress(wire, bytes, size, max)
     const async = yield* Effect.result(Compression.decompressAsync(wire, bytes, size, max))
@@ -171,12 +171,12 @@ describe("Compression of a sender that errs", () => {
     return reason(sync)
   })
 
-  it.effect("a codec that is newer than this client", () =>
+  it.effect("an unknown compression number is refused", () =>
     Effect.gen(function*() {
       for (const wire of [5, 99, -1]) assert.strictEqual(yield* both(wire, textOf(10), 10), "UnknownCodec")
     }))
 
-  it.effect("another length than announced", () =>
+  it.effect("output of another length than declared is refused", () =>
     Effect.gen(function*() {
       for (const type of compressing) {
         const plain = textOf(5000)
@@ -202,7 +202,7 @@ describe("Compression of a sender that errs", () => {
       }
     }))
 
-  it.effect("a size that few bytes can't be is refused without allocating it", () =>
+  it.effect("a declared size that the bytes can't produce is refused without allocating it", () =>
     Effect.gen(function*() {
       const size = 60 * mebibyte
       for (const type of compressing) {
@@ -222,7 +222,7 @@ describe("Compression of a sender that errs", () => {
       assert.match(Result.isFailure(snappy) ? snappy.failure.message : "", /can't hold/)
     }))
 
-  it.effect("a bomb gives no more than was announced", () =>
+  it.effect("a decompression bomb produces no more than the declared size", () =>
     Effect.gen(function*() {
       const zeros = new Uint8Array(256 * mebibyte)
       for (const type of ["zlib", "zstd", "snappy"] as const) {
@@ -241,7 +241,7 @@ describe("Compression of a sender that errs", () => {
       assert.strictEqual(yield* both(3, hex("28b52ffd00" + "68" + "090000" + "61"), 1), "ok")
     }))
 
-  it.effect("a zlib stream that is flushed but not ended, as Java writes it", () =>
+  it.effect("reads a zlib stream that is flushed but not ended, as Java writes it", () =>
     Effect.gen(function*() {
       const plain = textOf(5000)
       const flushed = zlib.deflateSync(plain, { finishFlush: zlib.constants.Z_SYNC_FLUSH })
@@ -254,7 +254,7 @@ describe("Compression of a sender that errs", () => {
       assert.strictEqual(yield* both(2, ended, 5000), "Corrupt")
     }))
 
-  it.effect("wrong bytes", () =>
+  it.effect("corrupt compressed bytes are refused", () =>
     Effect.gen(function*() {
       for (const type of compressing) {
         const packed = Compression.compress(type, textOf(1000))
@@ -275,7 +275,7 @@ describe("Compression of a sender that errs", () => {
       assert.strictEqual(yield* both(4, hex("ffffffff7f"), 10), "Corrupt")
     }))
 
-  it("each reason as the acknowledgement tells it", () => {
+  it("each decompression failure maps to the validation error of an ack", () => {
     const { ValidationError } = pulsar.proto.CommandAck
     const of = (reason: Compression.CompressionError["reason"]) =>
       new Compression.CompressionError({ reason, message: "" }).validationError
@@ -286,7 +286,7 @@ describe("Compression of a sender that errs", () => {
   })
 
   it.prop(
-    "whatever the bytes are: the announced size, or a failure, never an exception",
+    "any bytes decompress to the declared size or fail, and never throw",
     {
       bytes: Schema.Uint8Array,
       size: Schema.Int.check(Schema.isBetween({ minimum: 0, maximum: 2000 })),
@@ -300,7 +300,7 @@ describe("Compression of a sender that errs", () => {
   )
 
   it.prop(
-    "a byte changed anywhere: the announced size, or a failure, never an exception",
+    "any changed byte gives the declared size or a failure, never an exception",
     {
       at: Schema.Int.check(Schema.isBetween({ minimum: 0, maximum: 1_000_000 })),
       value: Schema.Int.check(Schema.isBetween({ minimum: 0, maximum: 255 })),
@@ -315,7 +315,7 @@ describe("Compression of a sender that errs", () => {
     { arbitrary: { runs: 1000 } }
   )
 
-  it.effect("an interruption leaves the work to itself", () =>
+  it.effect("interrupting compressAsync leaves the thread pool usable", () =>
     Effect.gen(function*() {
       const plain = textOf(mebibyte)
       const fiber = yield* Effect.forkChild(Compression.compressAsync("zstd", plain), { startImmediately: true })

@@ -25,7 +25,7 @@ const complaints = (broker: TestBroker.TestBroker) =>
 const permits = (broker: TestBroker.TestBroker) => broker.stats("t").subscriptions["s"]?.consumers[0]?.availablePermits
 
 describe("a damaged entry", () => {
-  it.effect("a wrong checksum between two good entries: told, its permit back, the connection stays", () =>
+  it.effect("an entry with a wrong checksum is reported, returns its permit and keeps the connection", () =>
     Effect.gen(function*() {
       const { broker, client } = yield* start()
       const receiver = yield* consumer(client, { receiverQueueSize: 10 })
@@ -44,7 +44,7 @@ describe("a damaged entry", () => {
       assert.strictEqual(broker.backlog("t", "s"), 0)
     }))
 
-  it.effect("a hundred of them through a window of ten: none takes a permit with it", () =>
+  it.effect("100 corrupt entries through a receiver queue of 10 leak no permit", () =>
     Effect.gen(function*() {
       const { broker, client } = yield* start()
       const receiver = yield* consumer(client, { receiverQueueSize: 10 })
@@ -58,7 +58,7 @@ describe("a damaged entry", () => {
       assert.isAbove(permits(broker) ?? 0, 5, "less than half a window is owed")
     }))
 
-  it.effect("nothing but the damaged entry: a receive waits on", () =>
+  it.effect("a receive keeps waiting after a corrupt entry", () =>
     Effect.gen(function*() {
       const { broker, client } = yield* start()
       const receiver = yield* consumer(client)
@@ -73,7 +73,7 @@ describe("a damaged entry", () => {
       assert.strictEqual((yield* receiver.receive).value, "later")
     }))
 
-  it.effect("ids that no double can hold come back bit for bit", () =>
+  it.effect("64-bit ids beyond the precision of a double are sent back exactly", () =>
     Effect.gen(function*() {
       const { broker, client } = yield* start()
       const receiver = yield* consumer(client)

@@ -83,7 +83,7 @@ describe("encoding", () => {
     assert.isTrue(has(read, "chunkId"), "chunk 0 is written, though 0 is what an absent one reads as")
   })
 
-  it("a plain SEND has none of them", () => {
+  it("a plain SEND has no chunk fields", () => {
     const plain = Frame.encodeSend({ producerId: 1, sequenceId: 7 }, Frame.encodeMetadata(metadata()), text("x"))
     const frame = concat(plain.head, plain.payload)
     const send = decode(frame).command.send
@@ -98,7 +98,7 @@ describe("encoding", () => {
     assert.strictEqual(Buffer.from(ping).toString("hex"), "0000000900000005" + "0812" + "920100")
   })
 
-  it("the checksum is over all that stands behind it, and is verifiable later", () => {
+  it("the checksum covers everything after it, and can be verified later", () => {
     const frame = Frame.encodeSend({ producerId: 1, sequenceId: 0 }, Frame.encodeMetadata(metadata()), text("payload"))
     const bytes = concat(frame.head, frame.payload)
     const at = Buffer.from(bytes).indexOf("0e01", "hex")
@@ -111,7 +111,7 @@ describe("encoding", () => {
     assert.isTrue(Frame.verifyEntryFrame(empty))
   })
 
-  it("the payload is not copied", () => {
+  it("encoding a frame doesn't copy the payload", () => {
     const payload = text("payload")
     const frame = Frame.encodeSend({ producerId: 1, sequenceId: 0 }, Frame.encodeMetadata(metadata()), payload)
     assert.strictEqual(frame.payload, payload)
@@ -119,7 +119,7 @@ describe("encoding", () => {
 })
 
 describe("entries", () => {
-  it("a binary key, an empty key and no key are three things", () => {
+  it("a binary key, an empty key and no key stay distinct", () => {
     const read = (more: Partial<MessageMetadataInput>): MessageMetadata =>
       decodeEntry(message(text("x"), more)).metadata
     const binary = read({ partitionKey: Buffer.from([0, 255, 16]).toString("base64"), partitionKeyB64Encoded: true })
@@ -130,7 +130,7 @@ describe("entries", () => {
     assert.deepStrictEqual(Array.from(read({ orderingKey: Uint8Array.of(0, 1) }).orderingKey), [0, 1])
   })
 
-  it("20,000 properties come back", () => {
+  it("an entry with 20,000 properties round-trips", () => {
     const properties = Array.from({ length: 20_000 }, (_, i) => ({ key: `key_${i}`, value: `value-${i}` }))
     const read = decodeEntry(message(text("x"), { properties })).metadata.properties
     assert.deepStrictEqual(read.map(({ key, value }) => ({ key, value })), properties)
@@ -209,7 +209,7 @@ describe("entries", () => {
     )
   }
 
-  it("broker entry metadata and checksum, in all combinations", () => {
+  it("an entry decodes with and without broker entry metadata and checksum", () => {
     const payloads = [
       text("hello"),
       new Uint8Array(0),
@@ -232,7 +232,7 @@ describe("entries", () => {
     }
   })
 
-  it("a corrupt entry is lost alone: the frames around it are read", () => {
+  it("a corrupt entry doesn't affect the frames around it", () => {
     const frames = [message(text("first")), message(text("second")), message(text("third"))]
     frames[1][frames[1].length - 1] ^= 1
     const { frames: seen, push } = collect(new FrameSplitter())
@@ -265,7 +265,7 @@ describe("FrameSplitter", () => {
     assert.deepStrictEqual(Array.from(it.frames[before]), Array.from(unframed(ping)))
   }
 
-  it("a frame split at every possible byte", () => {
+  it("FrameSplitter reassembles a frame that is split at any byte", () => {
     for (let k = 1; k < stream.length; k++) {
       const it = collect(new FrameSplitter())
       assert.isUndefined(it.push(stream.subarray(0, k)))
@@ -276,7 +276,7 @@ describe("FrameSplitter", () => {
     }
   })
 
-  it("one byte at a time", () => {
+  it("FrameSplitter reassembles frames that arrive one byte at a time", () => {
     const it = collect(new FrameSplitter())
     for (let k = 0; k < stream.length; k++) {
       assert.isUndefined(it.push(stream.subarray(k, k + 1)))
@@ -287,7 +287,7 @@ describe("FrameSplitter", () => {
   })
 
   it.prop(
-    "however the stream is cut, the same frames in the same order",
+    "FrameSplitter gives the same frames in order, however the stream is split",
     {
       sizes: Schema.Array(Schema.Int.check(Schema.isBetween({ minimum: 0, maximum: 2000 }))),
       cuts: Schema.Array(Schema.Int.check(Schema.isBetween({ minimum: 0, maximum: 500 })))
@@ -306,7 +306,7 @@ describe("FrameSplitter", () => {
     }
   )
 
-  it("bytes that were handed out are never written again", () => {
+  it("FrameSplitter never overwrites a frame that it has delivered", () => {
     const it = collect(new FrameSplitter())
     const first = message(text("first"))
     it.push(first.subarray(0, 10))
@@ -321,14 +321,14 @@ describe("FrameSplitter", () => {
   describe("an oversize length is refused from the prefix alone", () => {
     const limit = 1000
 
-    it("the limit itself is accepted", () => {
+    it("a frame of exactly the size limit is accepted", () => {
       const it = collect(new FrameSplitter(limit))
       assert.isUndefined(it.push(concat(u32(limit), new Uint8Array(limit))))
       assert.strictEqual(it.frames[0]?.length, limit)
     })
 
     for (const size of [limit + 1, 0x7fffffff, 0xffffffff]) {
-      it(`${size} is refused, and nothing is allocated for it`, () => {
+      it(`a frame size of ${size} is refused, and nothing is allocated for it`, () => {
         for (const parts of [[u32(size)], Array.from(u32(size), (byte) => Uint8Array.of(byte))]) {
           const it = collect(new FrameSplitter(limit))
           const before = process.memoryUsage().arrayBuffers
@@ -342,7 +342,7 @@ describe("FrameSplitter", () => {
       })
     }
 
-    it("frames behind it are not delivered, then or later", () => {
+    it("frames after an oversized one are never delivered", () => {
       const it = collect(new FrameSplitter(limit))
       assert.strictEqual(it.push(concat(ping, u32(limit + 1), ping, ping))?.kind, "TooLarge")
       assert.strictEqual(it.frames.length, 1)
@@ -359,7 +359,7 @@ describe("FrameSplitter", () => {
     })
   })
 
-  it("the default limit is 5 MiB and the overhead", () => {
+  it("the default frame limit is 5 MiB plus the frame overhead", () => {
     const of = (size: number) => {
       const it = collect(new FrameSplitter())
       return it.push(concat(u32(size), new Uint8Array(size)))?.kind ?? it.frames.length
@@ -368,7 +368,7 @@ describe("FrameSplitter", () => {
     assert.strictEqual(of(6 * 1024 * 1024), "TooLarge")
   })
 
-  it("a small frame doesn't keep the start of the large frame behind it", () => {
+  it("a small frame doesn't pin the memory of the large frame after it", () => {
     const seen: Array<Uint8Array> = []
     const stream = concat(message(new Uint8Array(10)), message(new Uint8Array(600_000)))
     new FrameSplitter().push(stream.subarray(0, 500_000), (frame) => seen.push(frame))
@@ -415,7 +415,7 @@ describe("FrameSplitter", () => {
     }
   })
 
-  it("a limit raised by CONNECTED counts for the frames behind it, also in the same read", () => {
+  it("a limit raised by CONNECTED applies to later frames, even in the same read", () => {
     const splitter = new FrameSplitter()
     const connected = Frame.encodeCommand({
       type: Type.CONNECTED,
@@ -443,7 +443,7 @@ describe("the decoder never throws on garbage", () => {
     return Result.isSuccess(result) ? "ok" : result.failure.reason
   }
 
-  it("an empty frame, an empty command, a command larger than its frame, no protobuf", () => {
+  it("an empty frame, an empty or oversized command and invalid protobuf are errors", () => {
     assert.strictEqual(frameKind(new Uint8Array(0)), "Malformed")
     assert.strictEqual(frameKind(Uint8Array.of(0, 0)), "Malformed")
     assert.strictEqual(frameKind(u32(0)), "Malformed")
@@ -456,19 +456,19 @@ describe("the decoder never throws on garbage", () => {
     assert.strictEqual(frameKind(concat(u32(command.length + 1), command)), "Malformed")
   })
 
-  it("a known command type without its command", () => {
+  it("a known command type without its command field is an error", () => {
     for (const [name, type] of Object.entries(Type)) {
       assert.strictEqual(frameKind(unframed(Frame.encodeCommand({ type }))), "Malformed", name)
     }
   })
 
-  it("an unknown command type is well-formed: to be skipped, not a reason to close", () => {
+  it("an unknown command type is skipped, and is no reason to close", () => {
     const frame = Result.getOrThrow(Frame.decodeFrame(unframed(Frame.encodeCommand({ type: 9999 }))))
     assert.strictEqual(frame.command.type, 9999)
     assert.isUndefined(frame.body)
   })
 
-  it("a command nested deeper than any stack", () => {
+  it("a command that is nested too deeply doesn't overflow the stack", () => {
     // first_chunk_message_id inside first_chunk_message_id, 20,000 times
     let id: Uint8Array = Uint8Array.of(0x08, 1, 0x10, 1)
     const size = (n: number) => {
@@ -489,7 +489,7 @@ describe("the decoder never throws on garbage", () => {
     assert.strictEqual(frameKind(concat(u32(command.length), command)), "Malformed")
   })
 
-  it("an entry that is absent, empty, cut short, or lies about its sizes", () => {
+  it("an entry that is absent, empty, truncated or has wrong sizes is an error", () => {
     const encoded = Frame.encodeMetadata(metadata())
     const sum = (rest: Uint8Array) => concat(Uint8Array.of(0x0e, 0x01), u32(crc32c(rest)), rest)
     assert.strictEqual(entryReason(undefined), "Malformed")
@@ -518,7 +518,7 @@ describe("the decoder never throws on garbage", () => {
     )
   })
 
-  it("10,000 random buffers", () => {
+  it("decoding 10,000 random buffers never throws", () => {
     const rng = random(0x5eed)
     for (let i = 0; i < 10_000; i++) {
       const bytes = rng.bytes(rng.below(200))
@@ -534,7 +534,7 @@ describe("the decoder never throws on garbage", () => {
     }
   })
 
-  it("10,000 mutations of valid frames", () => {
+  it("decoding 10,000 mutations of valid frames never throws", () => {
     const rng = random(0xbad5eed)
     const valid = [
       unframed(message(text("a payload of some length"), { properties: [{ key: "k", value: "v" }], uuid: "u" })),
@@ -572,7 +572,7 @@ describe("64-bit values stay exact", () => {
   const ledger = 9007199254740993n // 2^53 + 1
   const entry = 9223372036854775807n
 
-  it("an id is acknowledged as it came", () => {
+  it("a 64-bit id is acknowledged exactly as it was received", () => {
     const came = Frame.encodeCommand({
       type: Type.MESSAGE,
       message: {
@@ -599,7 +599,7 @@ describe("64-bit values stay exact", () => {
     assert.strictEqual(Uint64.toBigInt(acked.entryId), entry)
   })
 
-  it("a receipt with 2^64-1 everywhere", () => {
+  it("a send receipt with 2^64-1 in every id decodes exactly", () => {
     const frame = Frame.encodeCommand({
       type: Type.SEND_RECEIPT,
       sendReceipt: {
@@ -637,7 +637,7 @@ describe("64-bit values stay exact", () => {
     assert.strictEqual(read[0].toString(), String(BigInt.asIntN(64, words[0])))
   })
 
-  it("last_sequence_id is signed: -1 of a new producer", () => {
+  it("last_sequence_id is signed, and is -1 for a new producer", () => {
     const frame = (more: object) =>
       decode(Frame.encodeCommand({
         type: Type.PRODUCER_SUCCESS,
@@ -649,7 +649,7 @@ describe("64-bit values stay exact", () => {
   })
 
   it.prop(
-    "bigint to the wire and back",
+    "a bigint round-trips through the wire format",
     { value: Schema.BigInt.check(Schema.isBetweenBigInt({ minimum: 0n, maximum: 2n ** 64n - 1n })) },
     ({ value }) => {
       const frame = Frame.encodeCommand({

@@ -20,23 +20,31 @@ const bytesOf = (runs: typeof Repetitive.Type) =>
   new TextEncoder().encode(runs.map(([text, times]) => text.repeat(times)).join(""))
 
 describe("JavaScript fallbacks for the native packages", () => {
-  it.prop("CRC32C is the native one's", { bytes: Schema.Uint8Array, seed: Schema.Int }, ({ bytes, seed }) => {
-    const long = new Uint8Array(bytes.length * 9 + 3).map((_, i) => bytes[i % bytes.length] ?? 0)
-    for (const some of [bytes, long]) {
-      assert.strictEqual(JsFallbacks.crc32c(some, seed >>> 0), nativeCrc32c(some, seed >>> 0) >>> 0)
+  it.prop(
+    "the CRC32C fallback agrees with the native package",
+    { bytes: Schema.Uint8Array, seed: Schema.Int },
+    ({ bytes, seed }) => {
+      const long = new Uint8Array(bytes.length * 9 + 3).map((_, i) => bytes[i % bytes.length] ?? 0)
+      for (const some of [bytes, long]) {
+        assert.strictEqual(JsFallbacks.crc32c(some, seed >>> 0), nativeCrc32c(some, seed >>> 0) >>> 0)
+      }
     }
-  })
+  )
 
   for (const type of ["lz4", "snappy"] as const) {
-    it.prop(`reads what ${type} writes`, { noise: Schema.Uint8Array, runs: Repetitive }, ({ noise, runs }) => {
-      for (const plain of [noise, bytesOf(runs)]) {
-        const read = codecs[type](Compression.compress(type, plain), plain.length)
-        assert.isTrue(Buffer.compare(read, plain) === 0)
+    it.prop(
+      `the fallback decompresses what native ${type} writes`,
+      { noise: Schema.Uint8Array, runs: Repetitive },
+      ({ noise, runs }) => {
+        for (const plain of [noise, bytesOf(runs)]) {
+          const read = codecs[type](Compression.compress(type, plain), plain.length)
+          assert.isTrue(Buffer.compare(read, plain) === 0)
+        }
       }
-    })
+    )
 
     it.prop(
-      `throws at damaged ${type}, or gives no more than was announced`,
+      `the fallback throws for damaged ${type}, or stays within the declared size`,
       { runs: Repetitive, at: Schema.Int, by: Schema.Int, cut: Schema.Int },
       ({ at, by, cut, runs }) => {
         const plain = bytesOf(runs)
@@ -55,7 +63,7 @@ describe("JavaScript fallbacks for the native packages", () => {
     )
   }
 
-  it("reads a megabyte of noise and one of zeros", () => {
+  it("the fallbacks decompress a megabyte of noise and one of zeros", () => {
     const size = 1024 * 1024
     const noise = new Uint8Array(size).map((_, i) => Math.imul(i, 0x9e3779b1) >>> 13)
     for (const type of ["lz4", "snappy"] as const) {

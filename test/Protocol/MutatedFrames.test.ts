@@ -127,7 +127,7 @@ const patience = 60_000 + perSeed * 20
 
 describe("mutated frames", () => {
   it(
-    "mutated and random frames into the parser: frames, or a typed failure, and never more than the limit",
+    "mutated and random bytes parse to frames within the limit, or a typed failure",
     () => {
       const next = random(99)
       const outcomes = { frames: 0, entries: 0, batches: 0, refused: 0, broken: 0 }

@@ -26,8 +26,8 @@ const growth = <A, E, R>(effect: Effect.Effect<A, E, R>) =>
 
 const propertiesOf = (count: number) => Array.from({ length: count }, () => ({ key: "k", value: "v" }))
 
-describe("sizes that the broker names", () => {
-  it.effect("an oversized frame with a hundred good ones behind it: none is handled, nothing is written", () =>
+describe("sizes that the broker declares", () => {
+  it.effect("after an oversized frame, 100 valid ones are not handled and nothing is written", () =>
     Effect.gen(function*() {
       const { broker, client } = yield* start()
       const connection = yield* connectionTo(client, broker)
@@ -78,7 +78,7 @@ describe("sizes that the broker names", () => {
     ["a chunk below 0", { ...metadata, uuid: "x", chunkId: -1, numChunksFromMsg: 2, totalChunkMsgSize: 9 }, "x"]
   ]
 
-  it.effect.each(lies)("%s: no memory, the permits go back, the next message comes", ([
+  it.effect.each(lies)("%s: allocates little, returns the permits, and the next message arrives", ([
     ,
     lie,
     payload
@@ -102,7 +102,7 @@ describe("sizes that the broker names", () => {
       assertPermits(broker, window)
     }))
 
-  it.effect("half a million properties, which fit into an entry: refused, alone and in a batch", () =>
+  it.effect("a message with half a million properties is refused, alone and in a batch", () =>
     Effect.gen(function*() {
       const { broker, client } = yield* start()
       const receiver = yield* consumer(client, { receiverQueueSize: window })
@@ -120,7 +120,7 @@ describe("sizes that the broker names", () => {
       assertPermits(broker, window)
     }))
 
-  it.effect("messages of many properties: as much of them waits as there is room for, and all of them come", () =>
+  it.effect("properties count toward maxReceiveBytes, and all such messages still arrive", () =>
     Effect.gen(function*() {
       const { broker, client } = yield* start()
       const count = 90_000

@@ -78,19 +78,19 @@ const visit = (object: protobuf.ReflectionObject, prefix: string): void => {
 for (const object of (root.lookup("pulsar.proto") as protobuf.Namespace).nestedArray) visit(object, "")
 
 describe("PulsarApi.proto", () => {
-  it("has every fact of the protocol, and nothing else", () => {
+  it("PulsarApi.proto declares exactly the protocol's messages and fields", () => {
     assert.isAbove(expected.length, 580)
     assert.deepStrictEqual(declared.toSorted(), expected.toSorted())
   })
 
-  it("declares fields in the order of their numbers", () => {
+  it("PulsarApi.proto declares fields in the order of their numbers", () => {
     for (const message of messages) {
       const numbers = message.fieldsArray.map((field) => field.id)
       assert.deepStrictEqual(numbers, numbers.toSorted((a, b) => a - b), message.name)
     }
   })
 
-  it("is what the checked-in codec was generated from", { timeout: 30_000 }, () => {
+  it("the checked-in codec was generated from PulsarApi.proto", { timeout: 30_000 }, () => {
     for (const [name, text] of Object.entries(generate())) {
       assert.isTrue(read(`../../src/Protocol/${name}`) === text, `${name} is stale: run the protocol script`)
     }
@@ -100,7 +100,7 @@ describe("PulsarApi.proto", () => {
 describe("the generated codec", () => {
   const { BaseCommand, CommandError, MessageMetadata, Schema } = pulsar.proto
 
-  it("reads an answer with a schema type that is newer than this client", () => {
+  it("the generated codec reads a response with an unknown schema type", () => {
     const schema = { name: "s", schemaData: new Uint8Array([1]), type: 22 }
     const answer = BaseCommand.decode(
       BaseCommand.encode({ type: 35, getSchemaResponse: { requestId: 1, schema } }).finish()
@@ -108,7 +108,7 @@ describe("the generated codec", () => {
     assert.strictEqual(answer.getSchemaResponse?.schema?.type, 22)
   })
 
-  it("keeps an error, a codec and a command that are newer than this client", () => {
+  it("the generated codec keeps unknown error, compression and command numbers", () => {
     const error = CommandError.decode(CommandError.encode({ requestId: 1, error: 4711, message: "" }).finish())
     assert.strictEqual(error.error, 4711)
     const metadata = MessageMetadata.decode(
@@ -118,11 +118,11 @@ describe("the generated codec", () => {
     assert.strictEqual(BaseCommand.decode(BaseCommand.encode({ type: 9999 }).finish()).type, 9999)
   })
 
-  it("refuses a message without a required field", () => {
+  it("the generated codec refuses a message without a required field", () => {
     assert.throws(() => Schema.decode(new Uint8Array(0)), /required/)
   })
 
-  it("gives the defaults of fields that are absent", () => {
+  it("the generated codec gives the defaults of fields that are absent", () => {
     const id = pulsar.proto.MessageIdData.decode(
       pulsar.proto.MessageIdData.encode({ ledgerId: 1, entryId: 2 }).finish()
     )

@@ -96,7 +96,7 @@ describe("SingleMessage", () => {
     })
   }, { arbitrary: { runs: 500 } })
 
-  it("plain messages at the edges of the varint", () => {
+  it("batched messages round-trip at the size boundaries of a varint", () => {
     for (const sequenceId of [0, 127, 128, 2 ** 31 - 1, 2 ** 31, 2 ** 32, 2 ** 49 - 1, 2 ** 49, 2 ** 53 - 1]) {
       const writer = new BatchWriter(64)
       writer.addPlain(sequenceId, new Uint8Array(3))
@@ -104,7 +104,7 @@ describe("SingleMessage", () => {
     }
   })
 
-  it("ten messages with keys, properties and times; null values; compacted ones", () => {
+  it("a batch round-trips keys, properties, times, null values and compacted messages", () => {
     const payload = new TextEncoder().encode("p")
     const metadata = (i: number): SingleMessageMetadataInput => ({
       payloadSize: i === 1 ? 0 : 1,
@@ -125,14 +125,14 @@ describe("SingleMessage", () => {
     assert.isTrue(read[2].metadata!.compactedOut)
   })
 
-  it("a batch of exactly one", () => {
+  it("a batch of exactly one message round-trips", () => {
     const writer = new BatchWriter(16)
     writer.addPlain(7, new Uint8Array([1, 2]))
     const read = success(writer.take(), 1)
     assert.deepStrictEqual(read.map(({ payload, sequenceId }) => [sequenceId, [...payload]]), [[7, [1, 2]]])
   })
 
-  it("a count that is not true is a failure, with more and with fewer messages", () => {
+  it("a batch with more or fewer messages than its count is refused", () => {
     const writer = new BatchWriter(16)
     writer.addPlain(0, new Uint8Array(5))
     writer.addPlain(1, new Uint8Array(5))
@@ -143,7 +143,7 @@ describe("SingleMessage", () => {
     }
   })
 
-  it("sizes that are not true are failures", () => {
+  it("a batch with wrong message sizes is refused", () => {
     const one = (metadata: ReadonlyArray<number>, payload: ReadonlyArray<number> = [1, 2, 3, 4]) =>
       readBatch(new Uint8Array([0, 0, 0, metadata.length, ...metadata, ...payload]), 1)._tag
     assert.strictEqual(one([24, 4]), "Success")
@@ -160,7 +160,7 @@ describe("SingleMessage", () => {
     assert.strictEqual(readBatch(new Uint8Array([0xff, 0xff, 0xff, 0xff, 24, 0]), 1)._tag, "Failure")
   })
 
-  it("metadata with any one byte changed is read as the generated codec reads it, or refused as it refuses", () => {
+  it("metadata with any byte changed is read or refused exactly as by the generated codec", () => {
     const metadata = {
       properties: [{ key: "a", value: "b" }, { key: "", value: "" }],
       partitionKey: "key",
@@ -190,7 +190,7 @@ describe("SingleMessage", () => {
     }
   })
 
-  it.prop("hostile bytes never throw, and views stay inside", {
+  it.prop("reading arbitrary bytes as a batch never throws, and views stay in bounds", {
     bytes: Schema.Uint8Array,
     count: Schema.Int.check(Schema.isBetween({ minimum: 1, maximum: 5 })),
     flips: Schema.Array(

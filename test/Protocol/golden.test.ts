@@ -65,14 +65,14 @@ const entryId = (id: MessageIdData): bigint => Uint64.toBigInt(id.entryId)
 const ledgerId = (id: MessageIdData): bigint => Uint64.toBigInt(id.ledgerId)
 
 describe("golden: every frame", () => {
-  it("is the command that it was written down as", () => {
+  it("each recorded frame decodes to its recorded command", () => {
     assert.isAbove(frames.length, 90)
     for (const frame of frames) {
       assert.strictEqual(decode(frame.hex).command.type, Frame.CommandType[frame.command], frame.what)
     }
   })
 
-  it("is encoded again as the same bytes", () => {
+  it("each recorded frame re-encodes to the same bytes", () => {
     for (const { hex, what } of frames) {
       const { body, command } = decode(hex)
       if (body === undefined) {
@@ -93,7 +93,7 @@ describe("golden: every frame", () => {
     }
   })
 
-  it("comes whole out of one stream of all of them, cut anywhere", () => {
+  it("each recorded frame is recovered from one stream, split anywhere", () => {
     const stream = Buffer.from(frames.map((frame) => frame.hex).join(""), "hex")
     for (const size of [1, 7, 100, 1460, stream.length]) {
       const splitter = new FrameSplitter()
@@ -107,7 +107,7 @@ describe("golden: every frame", () => {
 })
 
 describe("golden: the conversation", () => {
-  it("handshake", () => {
+  it("decodes a recorded handshake", () => {
     const connected = heard("the handshake's answer", "CONNECTED").connected!
     assert.strictEqual(connected.serverVersion, `Pulsar Server${golden.broker}`)
     assert.strictEqual(connected.protocolVersion, 21)
@@ -122,7 +122,7 @@ describe("golden: the conversation", () => {
     assert.strictEqual(error.error, ServerError.AuthenticationError)
   })
 
-  it("lookup", () => {
+  it("decodes a recorded lookup", () => {
     const { Failed, Success } = CommandPartitionedTopicMetadataResponse.LookupType
     const plain = heard("not partitioned", "PARTITIONED_METADATA_RESPONSE").partitionMetadataResponse!
     assert.deepStrictEqual([plain.response, plain.partitions], [Success, 0])
@@ -137,7 +137,7 @@ describe("golden: the conversation", () => {
     assert.isTrue(here.proxyThroughServiceUrl)
   })
 
-  it("producers", () => {
+  it("decodes the recorded producer commands", () => {
     const made = heard("a producer that has sent nothing yet", "PRODUCER_SUCCESS").producerSuccess!
     assert.strictEqual(made.producerName, "golden")
     assert.strictEqual(Uint64.toNumber(made.lastSequenceId), -1)
@@ -152,7 +152,7 @@ describe("golden: the conversation", () => {
     assert.isTrue(Uint64.isMax(closed.requestId))
   })
 
-  it("receipts", () => {
+  it("decodes recorded send receipts", () => {
     const receipt = (what: string) => {
       const it = heard(what, "SEND_RECEIPT").sendReceipt!
       return {
@@ -176,7 +176,7 @@ describe("golden: the conversation", () => {
     assert.strictEqual(Uint64.toNumber(refused.sequenceId), 6)
   })
 
-  it("messages, behind broker entry metadata and without", () => {
+  it("decodes recorded messages, with and without broker entry metadata", () => {
     const plain = find("the plain message", "MESSAGE").hex
     const { brokerEntryMetadata, metadata, payload } = entryOf(plain)
     assert.strictEqual(textOf(payload), "plain")
@@ -203,7 +203,7 @@ describe("golden: the conversation", () => {
     assert.strictEqual(payload.length, 0)
   })
 
-  it("a batch, and what is left of it", () => {
+  it("decodes a recorded batch, and its partly acknowledged remainder", () => {
     const { brokerEntryMetadata, metadata, payload } = entryOf(find("the batch", "MESSAGE").hex)
     assert.strictEqual(metadata.numMessagesInBatch, 3)
     assert.deepStrictEqual(singles(payload).map((it) => [it.metadata.partitionKey, textOf(it.payload)]), [
@@ -221,7 +221,7 @@ describe("golden: the conversation", () => {
     assert.strictEqual(BigInt.asIntN(64, Uint64.toBigInt(stats.availablePermits)), -1n)
   })
 
-  it("chunks are told by their metadata alone", () => {
+  it("chunks are recognised by their metadata alone", () => {
     for (const chunkId of [0, 1]) {
       for (const [what, count] of [[`chunk ${chunkId}`, 0], [`chunk ${chunkId} again`, 1]] as const) {
         const hex = find(what, "MESSAGE").hex
@@ -236,13 +236,13 @@ describe("golden: the conversation", () => {
     }
   })
 
-  it("acknowledgements", () => {
+  it("decodes recorded acknowledgements", () => {
     const answer = heard("an acknowledgement's answer", "ACK_RESPONSE").ackResponse!
     assert.strictEqual(Uint64.toNumber(answer.requestId), 7)
     assert.isFalse(Object.prototype.hasOwnProperty.call(answer, "error"))
   })
 
-  it("last ids", () => {
+  it("decodes recorded last message ids", () => {
     const last = heard("the last id", "GET_LAST_MESSAGE_ID_RESPONSE").getLastMessageIdResponse!
     assert.strictEqual(entryId(last.lastMessageId), 4n)
     assert.strictEqual(last.lastMessageId.batchIndex, -1)
@@ -266,7 +266,7 @@ describe("golden: the conversation", () => {
     assert.strictEqual(heard("a seek to nowhere is refused", "ERROR").error!.error, ServerError.MetadataError)
   })
 
-  it("topic lists", () => {
+  it("decodes recorded topic lists", () => {
     const list = heard("the topics of a namespace", "GET_TOPICS_OF_NAMESPACE_RESPONSE").getTopicsOfNamespaceResponse!
     assert.include(list.topics, "persistent://public/default/golden")
     assert.isTrue(list.filtered)
@@ -275,7 +275,7 @@ describe("golden: the conversation", () => {
     assert.strictEqual(watch.topicsHash, list.topicsHash)
   })
 
-  it("schemas", () => {
+  it("decodes recorded schemas", () => {
     const none = heard("no schema", "GET_SCHEMA_RESPONSE").getSchemaResponse!
     assert.strictEqual(none.errorCode, ServerError.TopicNotFound)
     assert.isTrue(none.schema == null)
@@ -308,7 +308,7 @@ describe("golden: what Java compressed", () => {
       (payload.text ? peerText : peerPayload)(payload.seed, index, payload.size)
     const read = entries.map(entryOf)
 
-    it.effect(`${compression}: ${name}`, () =>
+    it.effect(`${compression}: reads Java's ${name}`, () =>
       Effect.gen(function*() {
         const { metadata } = read[0]
         // Java doesn't compress an empty payload

@@ -6,7 +6,7 @@ import { ofTestBroker } from "../conformance/broker.ts"
 import { moveUnderFire } from "./exactlyOnce.ts"
 
 it.live(
-  "every message is moved once over unloads, cuts and restarts",
+  "every message is moved exactly once across unloads, disconnects and restarts",
   () =>
     Effect.gen(function*() {
       const broker = yield* TestBroker.make({ proxyThroughServiceUrl: true, transactionCoordinators: 3 })

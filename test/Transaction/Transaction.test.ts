@@ -44,7 +44,7 @@ describe("beginning a transaction", () => {
     assert.deepStrictEqual(sent(broker, "NEW_TXN").map(({ newTxn }) => newTxn!.txnTtlSeconds.low), [45_000])
   })
 
-  test("coordinators are connected on demand and taken in turn, but for one that is away", function*(broker) {
+  test("coordinators are connected on demand and used in turn, skipping an unavailable one", function*(broker) {
     yield* pipeline()
     assert.isEmpty(broker.commands.filter(({ command }) => JSON.stringify(command).includes("coordinator")))
     broker.redirect(`${assignTopic}-partition-2`, "pulsar://127.0.0.1:65000")
@@ -62,7 +62,7 @@ describe("beginning a transaction", () => {
     assert.strictEqual((yield* consumer.receive).value, "a")
   }, { transactionCoordinators: 0 })
 
-  test("a refusal to connect fails that call only", function*(broker) {
+  test("a coordinator's refusal to connect fails only that call", function*(broker) {
     broker.on("TC_CLIENT_CONNECT_REQUEST", 1, TestBroker.replyError("NotAllowedError"))
     assert.strictEqual(yield* outcomeOf(committed(Effect.void)), "NotAllowedError")
     yield* committed(Effect.void)
@@ -75,7 +75,7 @@ describe("beginning a transaction", () => {
     yield* committed(Effect.void)
   }, { maxOpenTransactions: 1, client: { operationTimeout: "2 seconds" } })
 
-  test("ids of 64 bits travel exactly", function*(broker) {
+  test("64-bit transaction ids are sent exactly", function*(broker) {
     const { consumer, feed, move } = yield* pipeline()
     yield* feed("a")
     const large = 2n ** 63n + 1n
@@ -108,7 +108,7 @@ describe("beginning a transaction", () => {
 })
 
 describe("inside a transaction", () => {
-  test("sends keep their order while their partition is being added, and hold up no plain send", function*(broker) {
+  test("sends stay in order while their partition is being registered, and block no plain send", function*(broker) {
     const { output, producer } = yield* pipeline()
     broker.on("ADD_PARTITION_TO_TXN", 1, TestBroker.delay("1 second"))
     const sends = Effect.forEach(numbered(3000), (value) => producer.send(value), { concurrency: "unbounded" })
@@ -119,7 +119,7 @@ describe("inside a transaction", () => {
     assert.deepStrictEqual(yield* contentOf(output), ["plain", ...numbered(3000)])
   })
 
-  test("flush waits for a send whose partition is being added", function*(broker) {
+  test("flush waits for a send whose partition is being registered", function*(broker) {
     const { output, producer } = yield* pipeline()
     broker.on("ADD_PARTITION_TO_TXN", 1, TestBroker.delay("1 second"))
     yield* inTime(
@@ -128,7 +128,7 @@ describe("inside a transaction", () => {
     assert.deepStrictEqual(yield* contentOf(output), ["a"])
   })
 
-  test("calls that can't take part are refused, and doom nothing", function*(broker) {
+  test("calls that can't join the transaction are refused without aborting it", function*(broker) {
     const { consumer, feed, input, output, producer } = yield* pipeline({ type: "exclusive" })
     const elsewhere = Effect.provideService(PulsarClient.PulsarClient, yield* clientOf([broker]))
     const foreign = yield* elsewhere(Producer.make({ topic: output, batching: false }))
@@ -169,7 +169,7 @@ describe("inside a transaction", () => {
     assert.isEmpty(sent(broker, "SEND"))
   })
 
-  test("a message conflicts with its own earlier acknowledgement, and with its copy", function*() {
+  test("acknowledging a message again, or its redelivered copy, is a conflict", function*() {
     const { consumer, feed, move, output } = yield* pipeline()
     yield* feed("a")
     const message = yield* consumer.receive
@@ -180,7 +180,7 @@ describe("inside a transaction", () => {
     assert.deepStrictEqual(yield* contentOf(output), ["a"])
   })
 
-  test("the ack timeout stands still, and runs again after an abort", function*(broker) {
+  test("the ack timeout pauses inside a transaction, and resumes after an abort", function*(broker) {
     const { consumer, feed } = yield* pipeline({ ackTimeout: "2 seconds" })
     yield* feed("a")
     yield* aborted(Effect.andThen(consumer.ack(yield* consumer.receive), TestClock.adjust("10 seconds")))
@@ -188,7 +188,7 @@ describe("inside a transaction", () => {
     assert.strictEqual((yield* inTime(consumer.receive)).redeliveryCount, 1)
   })
 
-  test("a send without a receipt dooms it, also when the work handles the error", function*(broker) {
+  test("a send without a receipt aborts the transaction, even if the work handles the error", function*(broker) {
     const topic = textTopic()
     const producer = yield* Producer.make({ topic, sendTimeout: "1 second" })
     broker.on("SEND", 1, TestBroker.delay("5 seconds"))
@@ -197,7 +197,7 @@ describe("inside a transaction", () => {
     assert.deepStrictEqual(yield* contentOf(topic), [])
   })
 
-  test("a message that deduplication drops dooms it", function*() {
+  test("a message that deduplication drops aborts the transaction", function*() {
     const topic = textTopic()
     const send = Effect.flatMap(Producer.make({ topic, name: "p", initialSequenceId: 0 }), (it) => it.send("a"))
     yield* aborted(Effect.scoped(send))
@@ -206,7 +206,7 @@ describe("inside a transaction", () => {
 })
 
 describe("ending a transaction", () => {
-  test("it survives a coordinator that moves and a connection that is lost", function*(broker) {
+  test("a transaction survives a coordinator move and a lost connection", function*(broker) {
     const { output, producer } = yield* pipeline()
     const moved = Effect.sync(broker.unloadCoordinators)
     broker.on("NEW_TXN", 1, TestBroker.closeSocket)
@@ -215,7 +215,7 @@ describe("ending a transaction", () => {
     assert.deepStrictEqual(yield* inTime(contentOf(output)), ["a"])
   })
 
-  test("the timeout takes back a send that waits for a connection, with its place and memory", function*(broker) {
+  test("the timeout withdraws a send that awaits a connection, and frees its slot and memory", function*(broker) {
     const { output, producer } = yield* pipeline()
     const letIn = broker.on("PRODUCER", "always", TestBroker.replyError("ServiceNotReady"))
     broker.unload(output.name)
@@ -228,7 +228,7 @@ describe("ending a transaction", () => {
     assert.lengthOf(sent(broker, "SEND"), 1)
   })
 
-  test("an abort by the broker is told apart from a commit that is just done", function*(broker) {
+  test("an abort by the broker is told apart from a commit that has already succeeded", function*(broker) {
     const answer = (status: string) =>
       TestBroker.replyError("InvalidTxnStatus", `Expect Txn to be in COMMITTING status but it is in ${status} status`)
     assert.strictEqual(yield* outcomeOf(committed(Effect.sync(broker.abortTransactions))), "broker")
@@ -239,7 +239,7 @@ describe("ending a transaction", () => {
     }
   })
 
-  test("a commit without an answer is unknown, and retryable only with acknowledgements", function*(broker) {
+  test("an unanswered commit has an unknown outcome, retryable only with acknowledgements", function*(broker) {
     const { consumer, feed, move, output, producer } = yield* pipeline()
     yield* feed("a")
     const message = yield* consumer.receive
@@ -260,7 +260,7 @@ describe("ending a transaction", () => {
     assert.deepStrictEqual(yield* contentOf(output), ["b", "a"])
   }, { client: { operationTimeout: "5 seconds" } })
 
-  test("an interruption aborts the work, and waits for a commit that is under way", function*(broker) {
+  test("an interruption aborts the work, but waits for a commit in flight", function*(broker) {
     const { output, producer } = yield* pipeline()
     const working = yield* Effect.forkChild(committed(Effect.andThen(producer.send("a"), Effect.never)))
     yield* broker.received("SEND")
@@ -274,7 +274,7 @@ describe("ending a transaction", () => {
     assert.deepStrictEqual(yield* contentOf(output), ["c"])
   })
 
-  test("an abort that can't be told gives the work's own error, and is told later", function*(broker) {
+  test("an abort that can't be sent returns the work's own error, and is sent later", function*(broker) {
     const work = Transaction.withTransaction(Effect.andThen(broker.stop, Effect.fail("own")), { timeout: "1 hour" })
     assert.strictEqual(yield* inTime(outcomeOf(work)), "own")
     yield* broker.start
@@ -282,7 +282,7 @@ describe("ending a transaction", () => {
     assert.isEmpty(broker.openTransactions())
   }, { client: { operationTimeout: "2 seconds" } })
 
-  test("closing the client aborts", function*(broker) {
+  test("closing the client aborts an open transaction", function*(broker) {
     const scope = yield* Scope.make()
     const client = yield* Scope.provide(clientOf([broker]), scope)
     const work = Effect.provideService(committed(Scope.close(scope, Exit.void)), PulsarClient.PulsarClient, client)
@@ -306,7 +306,7 @@ describe("ending a transaction", () => {
 })
 
 describe("runTransactions", () => {
-  test("cuts between batches only, and ends with a terminated topic", function*(broker) {
+  test("runTransactions never splits a batch, and ends with a terminated topic", function*(broker) {
     const { consumer, input, source } = yield* pipeline()
     for (const size of [3, 3, 9, 1]) yield* source.sendAll(numbered(size))
     broker.terminate(input.name)
@@ -320,7 +320,7 @@ describe("runTransactions", () => {
   })
 
   for (const type of ["shared", "exclusive"] as const) {
-    test(`${type}: a bad message is tried once in each nackDelay, and the others pass it`, function*(broker) {
+    test(`${type}: a failing message is tried once per nackDelay, and the others overtake it`, function*(broker) {
       const { consumer, feed, input, output, producer } = yield* pipeline({ type, nackDelay: "10 seconds" })
       yield* feed("a", "bad", "c")
       const tries: Array<number> = []
@@ -335,7 +335,7 @@ describe("runTransactions", () => {
     })
   }
 
-  test("after a conflict it drops that message, and does the others without a delay", function*(broker) {
+  test("after a conflict runTransactions drops that message, and retries the others at once", function*(broker) {
     const { consumer, consumerOptions, feed, input, output, producer } = yield* pipeline()
     const rival = yield* Consumer.make({ ...consumerOptions, startPaused: true, ackReceipt: true })
     yield* feed("a", "b", "c")
@@ -347,7 +347,7 @@ describe("runTransactions", () => {
     assert.deepStrictEqual(yield* contentOf(output), ["a", "c"])
   })
 
-  test("an interruption gives the messages back, and closing the consumer aborts", function*(broker) {
+  test("interrupting runTransactions puts its messages back, and closing the consumer aborts", function*(broker) {
     const scope = yield* Scope.make()
     const { consumer, feed } = yield* Scope.provide(pipeline(), scope)
     const start = Effect.gen(function*() {
@@ -364,7 +364,7 @@ describe("runTransactions", () => {
     assert.strictEqual(yield* outcomeOf(Fiber.join(running)), "AlreadyClosedError")
   })
 
-  test("goes on after a conflict that a test has scripted", function*(broker) {
+  test("runTransactions continues after a scripted conflict", function*(broker) {
     const { consumer, feed, input } = yield* pipeline()
     broker.on("ACK", 1, TestBroker.replyError("TransactionConflict"))
     yield* feed("a")
@@ -393,7 +393,7 @@ describe("runTransactions", () => {
     })
   }
 
-  test("keeps trying without a dead letter while no transaction begins", function*(broker) {
+  test("runTransactions retries without dead-lettering while no transaction can begin", function*(broker) {
     const { consumer, feed, input, output, producer } = yield* pipeline({ ackTimeout: "1 second", deadLetter })
     const answer = broker.on("NEW_TXN", "always", TestBroker.drop)
     yield* feed("a")
@@ -415,7 +415,7 @@ describe("runTransactions", () => {
     assert.deepStrictEqual([yield* contentOf(output), lettersOn(broker, input)], [[], 1])
   })
 
-  test("a batch that is too slow as a whole makes no dead letter, and the log says what to change", function*(broker) {
+  test("a batch that exceeds the timeout makes no dead letter, and the log says what to change", function*(broker) {
     const { consumer, input, source } = yield* pipeline({ deadLetter })
     const log = logs()
     yield* source.sendAll(numbered(20))
@@ -429,7 +429,7 @@ describe("runTransactions", () => {
     assert.strictEqual(lettersOn(broker, input), 0)
   })
 
-  test("outlives a second of refused credentials", function*(broker) {
+  test("runTransactions survives a second of rejected credentials", function*(broker) {
     const { consumer, feed, input } = yield* pipeline()
     yield* feed("a")
     broker.on("NEW_TXN", 1, TestBroker.closeSocket)
@@ -440,7 +440,7 @@ describe("runTransactions", () => {
     yield* inTime(Effect.raceFirst(Fiber.join(running), until(() => broker.backlog(input.name, "s") === 0)))
   }, { token: "secret", client: { auth: Auth.token(Redacted.make("secret")) } })
 
-  test("refuses options that can't be right", function*() {
+  test("runTransactions refuses invalid options", function*() {
     const { consumer } = yield* pipeline()
     for (const options of [{ concurrency: 0 }, { maxMessages: 1.5 }, { maxBytes: -1 }, { timeout: 0 }]) {
       const error = yield* Effect.flip(consumer.runTransactions(() => Effect.void, options))
@@ -449,9 +449,9 @@ describe("runTransactions", () => {
   })
 })
 
-describe("a transaction that the cluster breaks off under the handler", () => {
+describe("a transaction that the cluster aborts while its handler runs", () => {
   for (const how of ["abort", "lost connection"]) {
-    test(`is tried again in order, also when the handler wraps the error: ${how}`, function*(broker) {
+    test(`its messages are retried in order, even if the handler wraps the error: ${how}`, function*(broker) {
       const { consumer, feed, input, output, producer } = yield* pipeline({ deadLetter: { maxRedeliverCount: 1 } })
       yield* feed(...numbered(3))
       let faults = 2

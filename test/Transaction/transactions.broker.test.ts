@@ -94,7 +94,7 @@ describe.skipIf("missing" in given)("a real Pulsar", () => {
       assert.deepStrictEqual(Object.fromEntries(yield* (yield* TableView.make({ topic })).entries), { a: "2", b: "3" })
     }))
 
-  test("a coordinator with too many transactions keeps silent, and the error names the setting", () =>
+  test("a coordinator with too many transactions doesn't respond, and the error names the setting", () =>
     Effect.gen(function*() {
       yield* needs("2.11", "a coordinator has no limit")
       const impatient = PulsarClient.layer({ serviceUrl: broker.serviceUrl, operationTimeout: "3 seconds" })

@@ -31,7 +31,7 @@ export const activity = (name: string, getBroker: () => Broker) =>
   describe.concurrent(name, () => {
     const test = testOn(getBroker)
 
-    test("the lowest priority level is active, and each change is told once", () =>
+    test("the consumer with the lowest priority level is active, and each change is reported once", () =>
       Effect.gen(function*() {
         yield* needs("4.0", "priorityLevel is ignored on a topic without partitions")
         const topic = textTopic()
@@ -46,7 +46,7 @@ export const activity = (name: string, getBroker: () => Broker) =>
         assert.isFalse((yield* third.consumer.activeState).isActive)
       }))
 
-    test("partitions are dealt out in the order of the consumers' names", (broker) =>
+    test("Failover partitions are assigned in the order of the consumers' names", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         yield* Effect.promise(() => broker.createPartitionedTopic(topic.name, 4))
@@ -69,7 +69,7 @@ export const activity = (name: string, getBroker: () => Broker) =>
         yield* only.hasSeen(true, false, true)
       }))
 
-    test("force removes a subscription that others use, with its backlog", (broker) =>
+    test("a forced unsubscribe removes a subscription that others use, with its backlog", (broker) =>
       Effect.gen(function*() {
         yield* needs("3.2.0", "force is ignored")
         const topic = textTopic()
@@ -79,7 +79,12 @@ export const activity = (name: string, getBroker: () => Broker) =>
         assert.include((yield* Effect.flip(leaving.unsubscribe)).message, "force")
         yield* leaving.unsubscribeWith({ force: true })
         yield* other.hasSeen(true, false, true)
-        assert.strictEqual(yield* Effect.promise(() => broker.backlog(topic.name, "s")), 0)
+        assert.strictEqual(
+          yield* Effect.promise(() =>
+            broker.backlog(topic.name, "s")
+          ),
+          0
+        )
       }), { backoff: { initial: "1 second", max: "1 second" } })
 
     test("asking for the partitions of a topic doesn't create it", () =>

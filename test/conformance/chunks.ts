@@ -34,7 +34,7 @@ export const chunks = (name: string, getBroker: () => Broker) =>
 
     // ---- sending ---------------------------------------------------------------------------------------------------
 
-    test("three chunks and a byte: the ids agree, all of them, and nothing is left", (broker) =>
+    test("a message of three chunks plus a byte has matching ids, and leaves no backlog", (broker) =>
       Effect.gen(function*() {
         for (const compression of ["none", "lz4", "zlib", "zstd", "snappy"] as const) {
           const topic = bytesTopic()
@@ -56,7 +56,7 @@ export const chunks = (name: string, getBroker: () => Broker) =>
       }))
 
     for (const type of ["exclusive", "shared"] as const) {
-      test(`${type}: 300 chunks through a receiver queue of 10, and what comes behind them`, (broker) =>
+      test(`${type}: 300 chunks and later messages pass a receiver queue of 10`, (broker) =>
         Effect.gen(function*() {
           const topic = bytesTopic()
           const consumer = yield* Consumer.make({ topic, subscription: "s", type, receiverQueueSize: 10 })
@@ -88,7 +88,7 @@ export const chunks = (name: string, getBroker: () => Broker) =>
         assert.deepStrictEqual(seen.sort((a, b) => a - b), [...sent.keys()])
       }))
 
-    test("more chunks than places, one message and five at once: all arrive, byte by byte", () =>
+    test("messages with more chunks than queue slots arrive intact, alone and five at once", () =>
       Effect.gen(function*() {
         const topic = bytesTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s" })
@@ -104,7 +104,7 @@ export const chunks = (name: string, getBroker: () => Broker) =>
         assert.strictEqual(messages[0].numBrokerMessages, 20)
       }))
 
-    test("metadata makes room in each chunk; what leaves none is refused, and the connection stays", () =>
+    test("chunks leave room for metadata; oversized metadata is refused without a disconnect", () =>
       Effect.gen(function*() {
         const topic = bytesTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s" })
@@ -127,7 +127,7 @@ export const chunks = (name: string, getBroker: () => Broker) =>
         assert.strictEqual(String(Buffer.from((yield* receiveN(consumer, 1))[0].value)), "small")
       }))
 
-    test("partitions: all chunks of a message on one, messages over all, keys in their place", (broker) =>
+    test("a message's chunks stay on one partition, messages spread, and keys keep their partition", (broker) =>
       Effect.gen(function*() {
         const topic = bytesTopic()
         yield* Effect.promise(() => broker.createPartitionedTopic(topic.name, 4))
@@ -152,7 +152,7 @@ export const chunks = (name: string, getBroker: () => Broker) =>
         yield* eventually("backlog", () => broker.backlog(topic.name, "s"), (n) => n === 0)
       }))
 
-    test("deduplication: the same again is told apart and leaves nothing; a successor goes on after it", (broker) =>
+    test("deduplication reports a repeated chunked message, and a later producer continues after it", (broker) =>
       Effect.gen(function*() {
         yield* needs("3.0.2", "deduplication drops chunks")
         const topic = bytesTopic()
@@ -189,7 +189,7 @@ export const chunks = (name: string, getBroker: () => Broker) =>
 
     // ---- copies, gaps, order ---------------------------------------------------------------------------------------
 
-    test("a whole pattern of resends: two messages, every entry acknowledged, one permit an entry", (broker) =>
+    test("resent chunks yield two messages, with every entry acknowledged and one permit each", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s", receiverQueueSize: 10 })
@@ -210,7 +210,7 @@ export const chunks = (name: string, getBroker: () => Broker) =>
         yield* eventually("permits", () => broker.permits(topic.name, "s"), (n) => n > 5 && n <= 10)
       }))
 
-    test("copies inside a message go with it; a second sending of all of it goes at once", (broker) =>
+    test("duplicate chunks are acknowledged with their message, and a full resend at once", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s" })
@@ -228,7 +228,7 @@ export const chunks = (name: string, getBroker: () => Broker) =>
         yield* allAcked(broker, topic.name)
       }))
 
-    test("a gap waits for what is missing, in whatever order it lies on the topic", (broker) =>
+    test("a message with a missing chunk waits for it, in any order on the topic", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s" })
@@ -254,7 +254,7 @@ export const chunks = (name: string, getBroker: () => Broker) =>
 
     // ---- who gets what ---------------------------------------------------------------------------------------------
 
-    test("shared: two producers interleave; when the consumer leaves, another gets all that it held", (broker) =>
+    test("shared: interleaved chunks of two producers go to another consumer when one leaves", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const options = { topic, subscription: "s", type: "shared" } as const
@@ -281,7 +281,7 @@ export const chunks = (name: string, getBroker: () => Broker) =>
         yield* allAcked(broker, topic.name)
       }))
 
-    test("shared: more chunks than the broker hands out in one turn go to one of three consumers", () =>
+    test("shared: a message with more chunks than one dispatch round goes to one of three consumers", () =>
       Effect.gen(function*() {
         yield* needs("3.0", "a Shared subscription spreads the chunks of a message")
         const topic = bytesTopic()
@@ -300,7 +300,7 @@ export const chunks = (name: string, getBroker: () => Broker) =>
         for (const consumer of consumers) yield* nothingFor(consumer, 100)
       }))
 
-    test("chunked messages sent while nobody is there, then one consumer, or three", (broker) =>
+    test("a backlog of chunked messages reaches one later consumer, or three", (broker) =>
       Effect.gen(function*() {
         for (const count of [1, 3]) {
           if (count > 1) yield* needs("3.0", "a Shared subscription spreads the chunks of a message")
@@ -323,7 +323,7 @@ export const chunks = (name: string, getBroker: () => Broker) =>
         }
       }))
 
-    test("two hundred messages of ten chunks through a slow stream: in order, within bounds", (broker) =>
+    test("200 messages of ten chunks pass a slow Stream in order, within the limits", (broker) =>
       Effect.gen(function*() {
         const topic = bytesTopic()
         const consumer = yield* Consumer.make({
@@ -362,7 +362,7 @@ export const chunks = (name: string, getBroker: () => Broker) =>
 
     // ---- settling and seeking --------------------------------------------------------------------------------------
 
-    test("cumulatively behind a chunk that begins a ledger: all in front of that ledger is acknowledged", (broker) =>
+    test("ackCumulative past a chunk that starts a ledger acknowledges all earlier ledgers", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s", ackReceipt: true })
@@ -383,7 +383,7 @@ export const chunks = (name: string, getBroker: () => Broker) =>
         yield* allAcked(broker, topic.name)
       }))
 
-    test("a cumulative acknowledgement names the last chunk: the first three are gone, two come again", (broker) =>
+    test("ackCumulative at a last chunk covers three messages, and the other two are redelivered", (broker) =>
       Effect.gen(function*() {
         const topic = bytesTopic()
         const consume = Consumer.make({ topic, subscription: "s" })
@@ -406,7 +406,7 @@ export const chunks = (name: string, getBroker: () => Broker) =>
         yield* allAcked(broker, topic.name)
       }))
 
-    test("the ack timeout brings chunked messages back whole", (broker) =>
+    test("the ack timeout redelivers chunked messages whole", (broker) =>
       Effect.gen(function*() {
         const brings = Effect.fnUntraced(function*(type: Consumer.SubscriptionType) {
           const topic = bytesTopic()
@@ -427,12 +427,13 @@ export const chunks = (name: string, getBroker: () => Broker) =>
         yield* Effect.forEach(["exclusive", "shared"] as const, brings, { concurrency: 2, discard: true })
       }))
 
-    test("a seek to a chunked id goes to its first chunk, behind it, and by its bytes", () =>
+    test("a seek to a chunked id lands on its first chunk or after it, also with an id from bytes", () =>
       Effect.gen(function*() {
         const topic = bytesTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s" })
         const producer = yield* Producer.make({ topic, sending: "chunk", maxMessageSize: 18 })
-        const sent = Array.from({ length: 5 }, () => noise(100).toString("hex"))
+        const sent = Array.from({ length: 5 }, () =>
+          noise(100).toString("hex"))
         const ids = (yield* Effect.forEach(sent, (value) => producer.send(Buffer.from(value, "hex")))).map(idOf)
         const expect = (from: number) =>
           Effect.gen(function*() {
@@ -456,7 +457,7 @@ export const chunks = (name: string, getBroker: () => Broker) =>
         yield* expect(3)
       }), { backoff: { initial: "20 millis", max: "100 millis" } })
 
-    test("a seek into the middle of a chunked message: its tail doesn't stop what comes behind", (broker) =>
+    test("after a seek into a chunked message, its remaining chunks don't block later messages", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s", receiverQueueSize: 10 })
@@ -472,10 +473,12 @@ export const chunks = (name: string, getBroker: () => Broker) =>
         const { entryId, ledgerId } = message.messageId.chunks![1]
         yield* consumer.seek(new MessageId.MessageId(ledgerId, entryId), { inclusive: true })
         assert.deepStrictEqual(values(yield* receiveN(consumer, 1)), [whole.join("")])
-        yield* eventually("permits", () => broker.permits(topic.name, "s"), (n) => n > 5 && n <= 10)
+        yield* eventually("permits", () =>
+          broker.permits(topic.name, "s"), (n) =>
+          n > 5 && n <= 10)
       }))
 
-    test("a topic with partitions under chunked load: each partition's window and backlog come out even", (broker) =>
+    test("chunked load on a partitioned topic leaves each partition's permits and backlog correct", (broker) =>
       Effect.gen(function*() {
         const name = topicName()
         const topic = { ...bytesTopic(), name }

@@ -39,7 +39,7 @@ export const deliveries = (name: string, getBroker: () => Broker) =>
 
     // ---- consumers that come and go --------------------------------------------------------------------------------
 
-    test("failover: when the active one leaves, the one that waits gets what it left and what comes", () =>
+    test("failover: the standby gets the unacknowledged and new messages when the active one leaves", () =>
       Effect.gen(function*() {
         const topic = textTopic()
         const options = { topic, subscription: "s", type: "failover" } as const
@@ -61,7 +61,7 @@ export const deliveries = (name: string, getBroker: () => Broker) =>
         yield* Scope.close(scopes[1 - winner], Exit.void)
       }))
 
-    test("shared: chunked messages over two consumers, each whole, each once", (broker) =>
+    test("shared: two consumers get each chunked message whole and once", (broker) =>
       Effect.gen(function*() {
         yield* needs("3.0", "a Shared subscription spreads the chunks of a message")
         const topic = bytesTopic()
@@ -91,7 +91,7 @@ export const deliveries = (name: string, getBroker: () => Broker) =>
         yield* allAcked(broker, topic.name)
       }))
 
-    test("keyShared: chunked messages, without a key, with keys, with ordering keys: each whole, a key stays", () =>
+    test("keyShared: chunked messages arrive whole, and a key or ordering key stays on one consumer", () =>
       Effect.gen(function*() {
         const topic = bytesTopic()
         const options = { topic, subscription: "s", type: "keyShared", receiverQueueSize: 100 } as const
@@ -127,7 +127,7 @@ export const deliveries = (name: string, getBroker: () => Broker) =>
         assert.isAbove(new Set(got.map(([consumer]) => consumer)).size, 1)
       }))
 
-    test("chunked messages sent while nobody is there", (broker) =>
+    test("chunked messages that were sent with no consumer connected arrive later", (broker) =>
       Effect.gen(function*() {
         const topic = bytesTopic()
         const options = { topic, subscription: "s", type: "shared" } as const
@@ -143,7 +143,7 @@ export const deliveries = (name: string, getBroker: () => Broker) =>
         yield* allAcked(broker, topic.name)
       }))
 
-    test("unsubscribing takes the subscription away, and closes the consumer", (broker) =>
+    test("unsubscribing deletes the subscription, and closes the consumer", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s" })
@@ -163,7 +163,7 @@ export const deliveries = (name: string, getBroker: () => Broker) =>
     // ---- chunks that lie on the topic twice, or apart ----------------------------------------------------------------
 
     for (const type of ["exclusive", "shared"] as const) {
-      test(`${type}: copies of chunks that were sent again leave no hole`, (broker) =>
+      test(`${type}: resent chunks leave no ack hole`, (broker) =>
         Effect.gen(function*() {
           const topic = textTopic()
           const consumer = yield* Consumer.make({ topic, subscription: "s", type, receiverQueueSize: 10 })
@@ -178,7 +178,7 @@ export const deliveries = (name: string, getBroker: () => Broker) =>
         }))
     }
 
-    test("copies that come after the acknowledgement leave no hole", (broker) =>
+    test("duplicate chunks that arrive after the acknowledgement leave no ack hole", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         // Until they expire, the copies may be the equal beginning of another message.
@@ -193,7 +193,7 @@ export const deliveries = (name: string, getBroker: () => Broker) =>
         yield* allAcked(broker, topic.name)
       }))
 
-    test("orphans don't stop what comes behind them, and their permits come back", (broker) =>
+    test("orphan chunks don't block later messages, and their permits are returned", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s", receiverQueueSize: 10 })
@@ -204,7 +204,7 @@ export const deliveries = (name: string, getBroker: () => Broker) =>
         yield* permitsBack(broker, topic.name, 10)
       }))
 
-    test("an unload in mid-message: whole, over two ledgers, and acknowledged in both", (broker) =>
+    test("a chunked message split over two ledgers by an unload arrives whole, and is fully acknowledged", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s" })
@@ -231,7 +231,7 @@ export const deliveries = (name: string, getBroker: () => Broker) =>
         yield* allAcked(broker, topic.name)
       }))
 
-    test("a cumulative acknowledgement behind a message that isn't whole yet doesn't lose it", (broker) =>
+    test("ackCumulative past an incomplete chunked message doesn't lose it", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const raw = yield* Effect.andThen(
@@ -265,7 +265,7 @@ export const deliveries = (name: string, getBroker: () => Broker) =>
         yield* allAcked(broker, topic.name)
       }))
 
-    test("nor does one in the middle of a message that is whole and not acknowledged", (broker) =>
+    test("ackCumulative between the chunks of a complete, unacknowledged message doesn't lose it", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const consume = Consumer.make({ topic, subscription: "s" })
@@ -288,7 +288,7 @@ export const deliveries = (name: string, getBroker: () => Broker) =>
         yield* allAcked(broker, topic.name)
       }))
 
-    test("twenty chunks through a window of one", (broker) =>
+    test("a message of twenty chunks passes a receiver queue of one", (broker) =>
       Effect.gen(function*() {
         const topic = bytesTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s", type: "shared", receiverQueueSize: 1 })
@@ -301,7 +301,7 @@ export const deliveries = (name: string, getBroker: () => Broker) =>
 
     // ---- acknowledgements in the middle of something -----------------------------------------------------------------
 
-    test("cumulative and single acknowledgements over batches: a batch goes when all of it is done", (broker) =>
+    test("a batch is acknowledged once cumulative and individual acks cover all its messages", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s" })
@@ -323,7 +323,7 @@ export const deliveries = (name: string, getBroker: () => Broker) =>
         assert.strictEqual(yield* Effect.promise(() => broker.ackHoles(topic.name, "s")), 0)
       }))
 
-    test("exclusive: asking for a chunked message again brings all, once, and the permits add up", (broker) =>
+    test("exclusive: a nack of a chunked message redelivers everything once, with correct permits", (broker) =>
       Effect.gen(function*() {
         const topic = bytesTopic()
         const consumer = yield* Consumer.make({
@@ -375,7 +375,7 @@ export const deliveries = (name: string, getBroker: () => Broker) =>
 
     // ---- subscriptions without a cursor ------------------------------------------------------------------------------
 
-    test("not durable, over an unload: it goes on behind what was taken, also within a batch", (broker) =>
+    test("a non-durable consumer resumes after its last message on an unload, also within a batch", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const producer = yield* Producer.make({ topic })
@@ -398,7 +398,7 @@ export const deliveries = (name: string, getBroker: () => Broker) =>
         yield* permitsBack(broker, topic.name, 10, "taking")
       }))
 
-    test("not durable, begun behind a message: of a batch, of chunks, the last one", () =>
+    test("startAfter works with a batched message, a chunked message and the last message", () =>
       Effect.gen(function*() {
         const topic = bytesTopic()
         const producer = yield* Producer.make({ topic, sending: "auto" })
@@ -419,7 +419,7 @@ export const deliveries = (name: string, getBroker: () => Broker) =>
         assert.strictEqual(String(Buffer.from((yield* receiveN(behindAll, 1))[0].value)), "new")
       }))
 
-    test("not durable: a negative acknowledgement brings a message back", () =>
+    test("a non-durable consumer gets a nacked message again", () =>
       Effect.gen(function*() {
         const topic = textTopic()
         const producer = yield* Producer.make({ topic, batching: false })
@@ -440,7 +440,7 @@ export const deliveries = (name: string, getBroker: () => Broker) =>
 
     // ---- sizes -------------------------------------------------------------------------------------------------------
 
-    test("twenty thousand properties", () =>
+    test("a message with twenty thousand properties arrives", () =>
       Effect.gen(function*() {
         const topic = textTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s" })

@@ -89,7 +89,7 @@ export const encrypted = (name: string, getBroker: () => Broker) =>
         }))
     }
 
-    test("chunks and entries as large as the broker takes them", (broker) =>
+    test("encrypted chunks and entries of the broker's maximum size arrive", (broker) =>
       Effect.gen(function*() {
         const topic = bytesTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s", encryption: { keys } })
@@ -103,7 +103,7 @@ export const encrypted = (name: string, getBroker: () => Broker) =>
         yield* allAcked(broker, topic.name)
       }))
 
-    test("a stream in, a stream out", (broker) =>
+    test("an encrypted message is sent as a stream and received as a stream", (broker) =>
       Effect.gen(function*() {
         const topic = bytesTopic()
         const consumer = yield* Consumer.make({
@@ -123,7 +123,7 @@ export const encrypted = (name: string, getBroker: () => Broker) =>
         yield* allAcked(broker, topic.name)
       }))
 
-    test("sent and received while the topic is unloaded: everything, in order", (broker) =>
+    test("encrypted messages all arrive in order while the topic is unloaded", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s", encryption: { keys } })
@@ -140,7 +140,7 @@ export const encrypted = (name: string, getBroker: () => Broker) =>
       }))
 
     for (const type of ["exclusive", "shared"] as const) {
-      test(`"fail", ${type}: nothing is handed over or acknowledged; with the key all of it comes`, (broker) =>
+      test(`"fail", ${type}: nothing is delivered or acknowledged until the key is available`, (broker) =>
         Effect.gen(function*() {
           const topic = bytesTopic()
           const source = later()
@@ -165,7 +165,7 @@ export const encrypted = (name: string, getBroker: () => Broker) =>
         }))
     }
 
-    test("\"fail\": another consumer, which has the key, gets it", (broker) =>
+    test("\"fail\": another consumer that has the key gets the message", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const options = { topic, subscription: "s", type: "shared", nackDelay: "100 millis" } as const
@@ -181,7 +181,7 @@ export const encrypted = (name: string, getBroker: () => Broker) =>
         yield* nothingFor(without, 100)
       }))
 
-    test("\"discard\": all of it is acknowledged, and what is readable goes on, with a small window", (broker) =>
+    test("\"discard\": undecryptable messages are acknowledged, and others pass a small queue", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const consumer = yield* Consumer.make({
@@ -199,7 +199,7 @@ export const encrypted = (name: string, getBroker: () => Broker) =>
         yield* allAcked(broker, topic.name)
       }))
 
-    test("\"consume\": handed over as it is, with its context", (broker) =>
+    test("\"consume\": an undecryptable message is delivered encrypted, with its context", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const consumer = yield* Consumer.make({
@@ -220,7 +220,7 @@ export const encrypted = (name: string, getBroker: () => Broker) =>
         yield* allAcked(broker, topic.name)
       }))
 
-    test("keys that can't be had when the data key is renewed: those sends fail, later ones arrive", (broker) =>
+    test("sends fail while keys are unavailable at renewal, and later sends arrive", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s", encryption: { keys } })
@@ -248,7 +248,7 @@ export const encrypted = (name: string, getBroker: () => Broker) =>
         yield* allAcked(broker, topic.name)
       }))
 
-    test("a reader, to the end, beside plain text", () =>
+    test("a reader reads a mix of encrypted and plain messages to the end", () =>
       Effect.gen(function*() {
         const topic = textTopic()
         const producer = yield* Producer.make({ topic, encryption, sending: "auto", maxMessageSize: 1000 })

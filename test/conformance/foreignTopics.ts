@@ -46,7 +46,7 @@ export const foreignTopics = (title: string, getBroker: () => Broker) =>
         Codec[format]
 
       test(
-        `a consumer of ${type} that registers nothing leaves a new topic to its owner`,
+        `${type}: a consumer with register: false leaves a new topic without a schema`,
         Effect.fnUntraced(function*() {
           const name = topicName()
           const own = recordOf({ x: "long" })
@@ -68,7 +68,7 @@ export const foreignTopics = (title: string, getBroker: () => Broker) =>
       )
 
       test(
-        `a producer of ${type} that registers nothing uses the newest version that it can write`,
+        `${type}: a producer with register: false uses the newest version that it can write`,
         Effect.fnUntraced(function*() {
           const name = topicName()
           const [first, second] = [optional("x", "float"), optional("y", color)]
@@ -84,7 +84,7 @@ export const foreignTopics = (title: string, getBroker: () => Broker) =>
     }
 
     test(
-      "a pair and a claim check take the topic's definition, and a wrapper that can't is told so",
+      "keyValue and ClaimCheck use the topic's definition; a custom wrapper gets advice",
       Effect.fnUntraced(function*() {
         const name = topicName()
         const pairOf = (value: Codec.Codec<any>) => Codec.keyValue(Codec.string, value, { encoding: "separated" })
@@ -99,7 +99,7 @@ export const foreignTopics = (title: string, getBroker: () => Broker) =>
     )
 
     test(
-      "a change of Debezium is read by the fields that are needed",
+      "a Debezium change event is read by a schema with only the needed fields",
       Effect.fnUntraced(function*() {
         const name = topicName()
         const total = { type: "bytes", logicalType: "decimal", precision: 9, scale: 2 }
@@ -130,7 +130,7 @@ export const foreignTopics = (title: string, getBroker: () => Broker) =>
     )
 
     test(
-      "a refusal names the fields, and tells no Avro producer to drop its schema",
+      "a schema refusal names the fields, and never advises an Avro producer to drop its schema",
       Effect.fnUntraced(function*() {
         const name = topicName()
         yield* register(name, withFields(optional("color", color), { name: "x", type: "float" }))
@@ -178,7 +178,7 @@ export const foreignTopics = (title: string, getBroker: () => Broker) =>
     )
 
     test(
-      "a producer takes only the units from the topic, also in a pair, a list and a claim check",
+      "a producer adopts only time units from the topic, also in a pair, a list and a claim check",
       Effect.fnUntraced(function*(broker) {
         const name = yield* topicUnder(broker, { compatibility: "FORWARD" })
         const items = { type: "long", logicalType: "timestamp-millis" }
@@ -205,7 +205,7 @@ export const foreignTopics = (title: string, getBroker: () => Broker) =>
     )
 
     test(
-      "a producer is refused a version whose readers skip a header",
+      "a producer is refused if the topic's schema has a payload header that it lacks",
       Effect.fnUntraced(function*() {
         const name = topicName()
         const codec = Codec.avro(x(Schema.Array(Int32)))
@@ -217,7 +217,7 @@ export const foreignTopics = (title: string, getBroker: () => Broker) =>
     )
 
     test(
-      "an inline pair with a key of bytes is read by a separated codec",
+      "an inline pair with a binary message key is read by a separated codec",
       Effect.fnUntraced(function*() {
         const topic = Topic.make(topicName(), { codec: Codec.keyValue(Codec.string, Codec.string) })
         yield* (yield* Producer.make({ topic })).send({ key: "k", value: "v" }, { key: fromHex("6f") })
@@ -260,7 +260,7 @@ export const foreignTopics = (title: string, getBroker: () => Broker) =>
     )
 
     test(
-      "the check tells readers from writers, names fields and versions, and passes no missing topic",
+      "the schema check separates reads from writes, names fields and versions, and fails a missing topic",
       Effect.fnUntraced(function*() {
         const name = topicName()
         const check = <A>(codec: Codec.Codec<A>, policy?: TopicSchema.Policy) =>

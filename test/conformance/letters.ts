@@ -55,7 +55,7 @@ export const letters = (name: string, getBroker: () => Broker) =>
         { kind: "chunked", bytes: [3 * size, 3 * size, 3 * size], title: "chunked" }
       ] as const
     ) {
-      test(`${title}: asked for too often, each is on the dead letter topic byte by byte, with where it came from`, (broker) =>
+      test(`${title}: messages redelivered too often are dead-lettered intact, with their origin`, (broker) =>
         Effect.gen(function*() {
           const topic = bytesTopic()
           const consumer = yield* Consumer.make({ topic, ...shared, deadLetter: { maxRedeliverCount: 2 } })
@@ -135,7 +135,7 @@ export const letters = (name: string, getBroker: () => Broker) =>
       )
     }
 
-    test("a hundred messages: each max + 1 times, and once on the dead letter topic", (broker) =>
+    test("100 messages are each delivered maxRedeliverCount + 1 times, then dead-lettered once", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const consumer = yield* Consumer.make({ topic, ...shared, deadLetter: { maxRedeliverCount: 3 } })
@@ -150,7 +150,7 @@ export const letters = (name: string, getBroker: () => Broker) =>
         yield* nothingFor(consumer, 100)
       }))
 
-    test("everything unacknowledged asked for, again and again: max + 1 times, then once on the dead letter topic", (broker) =>
+    test("redeliverUnacknowledged delivers maxRedeliverCount + 1 times, then dead-letters once", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const consumer = yield* Consumer.make({ topic, ...shared, deadLetter: { maxRedeliverCount: 2 } })
@@ -168,7 +168,7 @@ export const letters = (name: string, getBroker: () => Broker) =>
         yield* nothingFor(consumer, 100)
       }))
 
-    test("by the ack timeout: plain and chunked, max + 1 times, then once on the dead letter topic", (broker) =>
+    test("the ack timeout dead-letters plain and chunked messages once, after the last redelivery", (broker) =>
       Effect.gen(function*() {
         const topic = bytesTopic()
         const consumer = yield* Consumer.make({
@@ -194,7 +194,7 @@ export const letters = (name: string, getBroker: () => Broker) =>
         yield* nothingFor(consumer, 100)
       }))
 
-    test("three consumers of one subscription: each message once on the dead letter topic", (broker) =>
+    test("with three consumers on one subscription each message is dead-lettered once", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const options = {
@@ -224,7 +224,7 @@ export const letters = (name: string, getBroker: () => Broker) =>
         yield* allAcked(broker, topic.name)
       }))
 
-    test("what waits to be received is not dead, however often a connection broke under it", (broker) =>
+    test("a message that was only prefetched is not dead-lettered, however often consumers left", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const producer = yield* Producer.make({ topic, batching: false })
@@ -249,7 +249,7 @@ export const letters = (name: string, getBroker: () => Broker) =>
         yield* nothingFor(dead, 300)
       }))
 
-    test("what is acknowledged of a batch does not go to the dead letter topic", (broker) =>
+    test("the acknowledged messages of a batch are not dead-lettered", (broker) =>
       Effect.gen(function*() {
         if (!(yield* Effect.promise(() => broker.takesBatchIndexAcks()))) return
         const topic = textTopic()
@@ -276,7 +276,7 @@ export const letters = (name: string, getBroker: () => Broker) =>
         yield* allAcked(broker, topic.name)
       }))
 
-    test("the dead letter topic is terminated: nothing is lost, and it goes on when there is one again", (broker) =>
+    test("a terminated dead letter topic loses nothing, and dead-lettering resumes once it is back", (broker) =>
       Effect.gen(function*() {
         const events: Array<Telemetry.TelemetryEvent> = []
         const topic = textTopic()
@@ -311,7 +311,7 @@ export const letters = (name: string, getBroker: () => Broker) =>
         assert.strictEqual((yield* Effect.promise(() => broker.clients(deadTopic))).producers, 1)
       }))
 
-    test("a schema goes with the bytes; on a topic with another one they arrive without", () =>
+    test("a dead letter keeps its schema, or has none if the dead letter topic has another", () =>
       Effect.gen(function*() {
         const Order = Schema.Struct({ id: Schema.String })
         const topic = Topic.make(textTopic().name, { codec: Codec.json(Order) })
@@ -336,7 +336,7 @@ export const letters = (name: string, getBroker: () => Broker) =>
         }
       }))
 
-    test("a letter has the schema of its message, whatever the consumer reads with, also by way of the retry topic", (broker) =>
+    test("a dead letter has its message's schema whatever the consumer's codec, also after a retry", (broker) =>
       Effect.gen(function*() {
         const { name } = textTopic()
         const consumer = yield* Consumer.make({
@@ -366,7 +366,7 @@ export const letters = (name: string, getBroker: () => Broker) =>
         yield* allAcked(broker, name)
       }))
 
-    test("a thousand messages under a limit of a hundred unacknowledged ones: nothing stalls", (broker) =>
+    test("1000 messages are dead-lettered without a stall under a limit of 100 unacknowledged", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         if (!(yield* Effect.promise(() => broker.limitUnacked(topic.name, 100)))) return
@@ -386,7 +386,7 @@ export const letters = (name: string, getBroker: () => Broker) =>
         yield* nothingFor(consumer, 100)
       }))
 
-    test("both topics move to and fro under letters, plain and in chunks: none is lost, and nothing stays", (broker) =>
+    test("no plain or chunked dead letter is lost or left while both topics keep moving", (broker) =>
       Effect.gen(function*() {
         const topic = bytesTopic()
         const deadTopic = `${topic.name}-s-DLQ`
@@ -419,7 +419,7 @@ export const letters = (name: string, getBroker: () => Broker) =>
         yield* allAcked(broker, topic.name)
       }))
 
-    test("an initial subscription holds the letters for whoever comes later; its producer goes with the consumer", (broker) =>
+    test("initialSubscription retains dead letters, and their producer closes with the consumer", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const deadTopic = `${topic.name}-s-DLQ`
@@ -440,7 +440,7 @@ export const letters = (name: string, getBroker: () => Broker) =>
         assert.deepStrictEqual(sorted(values(yield* receiveN(dead, 20))), numbers(20))
       }))
 
-    test("a partitioned topic has one dead letter topic, named by itself", (broker) =>
+    test("a partitioned topic has one dead letter topic, named without the partition", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         yield* Effect.promise(() => broker.createPartitionedTopic(topic.name, 2))
@@ -456,7 +456,7 @@ export const letters = (name: string, getBroker: () => Broker) =>
         yield* allAcked(broker, `${topic.name}-partition-1`)
       }))
 
-    test("what can't be decoded, and what a handler gives up on, goes there at once", (broker) =>
+    test("undecodable messages and those that a handler gives up on are dead-lettered at once", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const consumer = yield* Consumer.make({
@@ -487,7 +487,7 @@ export const letters = (name: string, getBroker: () => Broker) =>
         assert.strictEqual(again.reason._tag, "NotAllowedError")
       }))
 
-    test("a chunked message that never becomes whole goes there as it came", (broker) =>
+    test("a chunked message that never completes is dead-lettered as it was received", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const consumer = yield* Consumer.make({
@@ -519,7 +519,7 @@ export const letters = (name: string, getBroker: () => Broker) =>
 
     // ---- retry letters ---------------------------------------------------------------------------------------------
 
-    test("a chunked message put off twice comes each time whole, and then is on the dead letter topic", (broker) =>
+    test("a chunked message is retried whole twice by reconsumeLater, and then dead-lettered", (broker) =>
       Effect.gen(function*() {
         const topic = bytesTopic()
         const consumer = yield* Consumer.make({
@@ -566,7 +566,7 @@ export const letters = (name: string, getBroker: () => Broker) =>
         yield* nothingFor(consumer, 100)
       }))
 
-    test("put off on an exclusive subscription: not before its time, and one of a batch alone", (broker) =>
+    test("reconsumeLater on Exclusive keeps the delay, and retries one message of a batch alone", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const consumer = yield* Consumer.make({
@@ -591,7 +591,7 @@ export const letters = (name: string, getBroker: () => Broker) =>
         yield* allAcked(broker, `${topic.name}-s-RETRY`)
       }))
 
-    test("the retry topic is terminated: every call says so, the messages are as they were, and the consumer lives", (broker) =>
+    test("with a terminated retry topic each reconsumeLater fails, and the consumer stays usable", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const retryTopic = `${topic.name}-later`
@@ -630,7 +630,7 @@ export const letters = (name: string, getBroker: () => Broker) =>
         )
       }))
 
-    test("without a retry topic it is not allowed, and says what to set", () =>
+    test("reconsumeLater without a retry topic is refused, and the error names the option", () =>
       Effect.gen(function*() {
         const topic = textTopic()
         const none = yield* Consumer.make({ topic, subscription: "none" })
@@ -645,7 +645,7 @@ export const letters = (name: string, getBroker: () => Broker) =>
         }
       }))
 
-    test("a partitioned topic with names of one's own: put off, then dead", (broker) =>
+    test("a partitioned topic retries and then dead-letters under custom topic names", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         yield* Effect.promise(() => broker.createPartitionedTopic(topic.name, 2))

@@ -20,7 +20,7 @@ export const nonPersistent = (name: string, getBroker: () => Broker) =>
     const test = testOn(getBroker)
 
     for (const type of ["exclusive", "shared", "keyShared"] as const) {
-      test(`${type}: a message is not kept for a later consumer, nor for a later time`, () =>
+      test(`${type}: a non-persistent topic neither stores nor delays a message`, () =>
         Effect.gen(function*() {
           const { producer, topic } = yield* start
           const consume = Consumer.make({ topic, subscription: "s", type, initialPosition: "earliest" })
@@ -38,7 +38,7 @@ export const nonPersistent = (name: string, getBroker: () => Broker) =>
         }))
     }
 
-    test("a burst fills the whole receiver queue of a new consumer, and the rest is dropped", (broker) =>
+    test("a non-persistent burst fills a new consumer's receiver queue, and the rest is dropped", (broker) =>
       Effect.gen(function*() {
         const { producer, topic } = yield* start
         const consumer = yield* Consumer.make({ topic, subscription: "s", receiverQueueSize: 100 })
@@ -50,7 +50,7 @@ export const nonPersistent = (name: string, getBroker: () => Broker) =>
         assert.deepStrictEqual(yield* valuesOf(consumer, 1), ["next"])
       }))
 
-    test("readers, table views and consumers that are not durable get what is sent, also after an unload", (broker) =>
+    test("readers, table views and non-durable consumers get messages, also after an unload", (broker) =>
       Effect.gen(function*() {
         const { producer, topic } = yield* start
         const reader = yield* Reader.make({ topic, start: "earliest", subscription: "r" })
@@ -72,7 +72,7 @@ export const nonPersistent = (name: string, getBroker: () => Broker) =>
         yield* Effect.forEach(["c", "d"], pass)
       }))
 
-    test("a message id is refused as a position", () =>
+    test("a non-persistent topic refuses a message id as a position", () =>
       Effect.gen(function*() {
         const { producer, topic } = yield* start
         const id = idOf(yield* producer.send("a"))

@@ -101,7 +101,7 @@ export const observing = (name: string, getBroker: () => Broker) =>
         }))
     }
 
-    test("consumer.permits has an account for each partition", (broker) =>
+    test("consumer.permits reports each partition separately", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         yield* Effect.promise(() =>
@@ -123,7 +123,7 @@ export const observing = (name: string, getBroker: () => Broker) =>
         )
       }))
 
-    test("the Java client's spellings mean what they say", () =>
+    test("options accept the Java client's spellings, such as Key_Shared and Earliest", () =>
       Effect.gen(function*() {
         const topic = textTopic()
         yield* Consumer.make({ topic, subscription: "keeps" })

@@ -33,7 +33,7 @@ export const ownership = (name: string, getBroker: () => Broker) =>
     }
 
     for (const source of ["messages", "deliveries"] as const) {
-      test(`${source}: a Stream that pulls ahead, fails once and is retried forgets nothing`, (broker) =>
+      test(`${source}: a prefetching Stream that fails once and is retried loses no message`, (broker) =>
         Effect.gen(function*() {
           const topic = textTopic()
           const consumer = yield* Consumer.make({ topic, subscription: "s", type: "shared", receiverQueueSize: 4 })
@@ -91,18 +91,16 @@ export const ownership = (name: string, getBroker: () => Broker) =>
           yield* Effect.promise(() => broker.createPartitionedTopic(topic.name, 2))
         }))))
 
-    test("a topic that is made again with partitions ends the consumer that stood on it", (broker) =>
+    test("recreating a topic with partitions fails its existing consumer", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s" })
-        yield* Effect.promise(() =>
-          broker.deleteTopic(topic.name)
-        )
+        yield* Effect.promise(() => broker.deleteTopic(topic.name))
         yield* Effect.promise(() => broker.createPartitionedTopic(topic.name, 2))
         assert.include((yield* Effect.flip(consumer.receive)).message, "it had 0 partitions and has 2 now")
       }), { backoff: { initial: "4 seconds", max: "4 seconds" } })
 
-    test("a delay of one second is kept, also on the retry topic, whose producer says whose it is", () =>
+    test("a one-second delay is kept, also on the retry topic, whose producer names the consumer", () =>
       Effect.gen(function*() {
         const topic = textTopic()
         const consumer = yield* Consumer.make({
@@ -125,7 +123,7 @@ export const ownership = (name: string, getBroker: () => Broker) =>
       }))
 
     for (const type of ["exclusive", "shared"] as const) {
-      test(`${type}: chunked messages of one sequence id, size and millisecond all arrive`, (broker) =>
+      test(`${type}: chunked messages with equal sequence id, size and publish time all arrive`, (broker) =>
         Effect.gen(function*() {
           const topic = textTopic()
           const consumer = yield* Consumer.make({ topic, subscription: "s", type, nackDelay: "100 millis" })
@@ -140,15 +138,13 @@ export const ownership = (name: string, getBroker: () => Broker) =>
               yield* raw.chunk("raw-10", chunkId, parts)
             }
           }
-          yield* Effect.forkScoped(consumer.run(({ value }) =>
-            Effect.sync(() => got.add(value))
-          ))
+          yield* Effect.forkScoped(consumer.run(({ value }) => Effect.sync(() => got.add(value))))
           yield* allAcked(broker, topic.name)
           assert.sameMembers([...got], ["00", "aaaa", "aabb", "cccc", "xx", "xy", "zz"])
         }))
     }
 
-    test("of two Key_Shared consumers one gets all 100 messages of a key, unacknowledged, each of 20 times", () =>
+    test("keyShared: all 100 unacknowledged messages of a key arrive in order, in 20 runs", () =>
       Effect.forEach(numbers(20), () =>
         Effect.scoped(Effect.gen(function*() {
           const topic = textTopic()

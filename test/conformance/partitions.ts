@@ -17,7 +17,7 @@ export const partitions = (name: string, getBroker: () => Broker) =>
 
     // ---- partitions ------------------------------------------------------------------------------------------------
 
-    test("a hundred messages over three partitions, each in its order, then two producers and two consumers", (broker) =>
+    test("100 messages keep their order on three partitions, also with two producers and consumers", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         yield* Effect.promise(() => broker.createPartitionedTopic(topic.name, 3))
@@ -50,7 +50,7 @@ export const partitions = (name: string, getBroker: () => Broker) =>
         assert.deepStrictEqual([...seen].sort(), numbers(200).sort())
       }))
 
-    test("one partition, and a partition by its own name", (broker) =>
+    test("a topic with one partition works, and so does a partition addressed by name", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         yield* Effect.promise(() => broker.createPartitionedTopic(topic.name, 1))
@@ -65,7 +65,7 @@ export const partitions = (name: string, getBroker: () => Broker) =>
         for (const message of messages) assert.strictEqual(message.topic, direct.name)
       }))
 
-    test("half acknowledged; the ack timeout and an unload of one partition bring the other half, and only that", (broker) =>
+    test("the ack timeout and a partition's unload redeliver only the unacknowledged half", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         yield* Effect.promise(() => broker.createPartitionedTopic(topic.name, 3))
@@ -100,7 +100,7 @@ export const partitions = (name: string, getBroker: () => Broker) =>
         yield* nothingFor(consumer, 1500)
       }))
 
-    test("a slow application: what waits of three partitions is bounded together, order kept in each", (broker) =>
+    test("maxReceiveBytes bounds three partitions together, and each keeps its order", (broker) =>
       Effect.gen(function*() {
         const topic = bytesTopic()
         yield* Effect.promise(() => broker.createPartitionedTopic(topic.name, 3))
@@ -138,7 +138,7 @@ export const partitions = (name: string, getBroker: () => Broker) =>
     // ---- keys ------------------------------------------------------------------------------------------------------
 
     for (const batching of [false, { byKey: true }] as const) {
-      test(`keyShared, ${batching === false ? "no batches" : "batches by key"}: a key on one of three, in order, a third each`, () =>
+      test(`keyShared, ${batching === false ? "no batches" : "batches by key"}: three consumers split the keys, in order`, () =>
         Effect.gen(function*() {
           const topic = textTopic()
           const options = { topic, subscription: "s", type: "keyShared" } as const
@@ -171,7 +171,7 @@ export const partitions = (name: string, getBroker: () => Broker) =>
         }))
     }
 
-    test("keyShared: a consumer that joins gets nothing of a key that another still holds, and then all, in order", () =>
+    test("keyShared: a new consumer gets a key, in order, only after its previous owner releases it", () =>
       Effect.gen(function*() {
         const topic = textTopic()
         const options = { topic, subscription: "s", type: "keyShared" } as const
@@ -246,7 +246,7 @@ export const partitions = (name: string, getBroker: () => Broker) =>
         assert.isAbove(meanwhile.length, 200)
       }))
 
-    test("keyShared: a cumulative acknowledgement is refused here, and takes nothing along", (broker) =>
+    test("keyShared: ackCumulative is refused, and acknowledges nothing", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s", type: "keyShared" })

@@ -43,7 +43,7 @@ export const positions = (name: string, getBroker: () => Broker) =>
     // ---- reading -----------------------------------------------------------------------------------------------
 
     for (const batching of [true, false]) {
-      test(`from the earliest, from the latest, by several readers, ${batching ? "batches" : "no batches"}`, () =>
+      test(`several readers start at earliest and at latest, ${batching ? "batches" : "no batches"}`, () =>
         Effect.gen(function*() {
           const topic = textTopic()
           const producer = yield* Producer.make({ topic, ...(batching ? undefined : { batching: false }) })
@@ -62,7 +62,7 @@ export const positions = (name: string, getBroker: () => Broker) =>
         }))
     }
 
-    test("a stream that is left in the middle leaves the rest to the next; a reader that is gone leaves nothing", (broker) =>
+    test("a reader's Stream that ends early loses nothing, and a closed reader leaves nothing behind", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const producer = yield* Producer.make({ topic })
@@ -78,7 +78,7 @@ export const positions = (name: string, getBroker: () => Broker) =>
         yield* eventually("subscriptions", () => broker.subscriptions(topic.name), (names) => names.length === 0)
       }))
 
-    test("at a message id, plain: behind it, or with it", () =>
+    test("a reader starts after a message id, or at it with inclusive", () =>
       Effect.gen(function*() {
         const topic = textTopic()
         const producer = yield* Producer.make({ topic, batching: false })
@@ -92,7 +92,7 @@ export const positions = (name: string, getBroker: () => Broker) =>
         assert.deepStrictEqual(yield* read(9, true), ["9"])
       }))
 
-    test("at every message of batches, behind it and with it", () =>
+    test("a reader starts after or at each message of a batch", () =>
       Effect.gen(function*() {
         const topic = textTopic()
         const producer = yield* Producer.make({ topic, batching: { maxMessages: 10, maxDelay: "1 second" } })
@@ -109,7 +109,7 @@ export const positions = (name: string, getBroker: () => Broker) =>
         }
       }))
 
-    test("at a chunked message: it is read whole, or the one behind it is the first", () =>
+    test("a reader starts at a chunked message and reads it whole, or starts after it", () =>
       Effect.gen(function*() {
         const topic = bytesTopic()
         const producer = yield* Producer.make({ topic, sending: "chunk", maxMessageSize: 1000 })
@@ -143,7 +143,7 @@ export const positions = (name: string, getBroker: () => Broker) =>
         assert.isFalse(yield* reader.hasNext)
       }))
 
-    test("hasNext: empty, one message, two, all read; sought to the end, to now, back; over an unload", (broker) =>
+    test("hasNext is correct on an empty topic, after reads, after seeks and across an unload", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const producer = yield* Producer.make({ topic, batching: false })
@@ -193,7 +193,7 @@ export const positions = (name: string, getBroker: () => Broker) =>
         assert.isFalse(yield* earliest.hasNext)
       }))
 
-    test("after an unload it goes on behind what was read, also within a batch; from the latest nothing is missed", (broker) =>
+    test("after an unload a reader resumes without a gap, also within a batch and from latest", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const producer = yield* Producer.make({ topic, batching: { maxMessages: 3, maxDelay: "1 second" } })
@@ -212,7 +212,7 @@ export const positions = (name: string, getBroker: () => Broker) =>
         for (const reader of [one, two, latest]) yield* nothingToRead(reader, 100)
       }))
 
-    test("an unload while a chunked message is half there: it comes whole", (broker) =>
+    test("a reader gets a chunked message whole when an unload interrupts it", (broker) =>
       Effect.gen(function*() {
         const topic = bytesTopic()
         const producer = yield* Producer.make({ topic, sending: "chunk", maxMessageSize: 1000 })
@@ -225,7 +225,7 @@ export const positions = (name: string, getBroker: () => Broker) =>
         assert.isFalse(yield* reader.hasNext)
       }))
 
-    test("plain, batched and interleaved chunked messages over many unloads: each once, in order", (broker) =>
+    test("a reader gets plain, batched and chunked messages once and in order across many unloads", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const plain = yield* Producer.make({ topic, batching: false })
@@ -253,7 +253,7 @@ export const positions = (name: string, getBroker: () => Broker) =>
         assert.isFalse(yield* reader.hasNext)
       }))
 
-    test("seek of a reader: by id and by time, with what was prefetched forgotten", () =>
+    test("a reader's seek by id or by time discards its prefetched messages", () =>
       Effect.gen(function*() {
         const topic = textTopic()
         const producer = yield* Producer.make({ topic, batching: false })
@@ -283,7 +283,7 @@ export const positions = (name: string, getBroker: () => Broker) =>
         assert.deepStrictEqual(yield* readAll(never), [])
       }))
 
-    test("names; a second reader of a name is refused until the first is gone", (broker) =>
+    test("a second reader with the same name is refused until the first one closes", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const plain = yield* Reader.make({ topic, start: "latest" })
@@ -303,7 +303,7 @@ export const positions = (name: string, getBroker: () => Broker) =>
         yield* Reader.make(named)
       }))
 
-    test("what is read is acknowledged: the broker counts nothing as waiting", (broker) =>
+    test("a reader acknowledges what it reads, so the broker shows no backlog", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const producer = yield* Producer.make({ topic })
@@ -314,7 +314,7 @@ export const positions = (name: string, getBroker: () => Broker) =>
         yield* eventually("backlog", () => broker.backlog(topic.name, "mine"), (backlog) => backlog === 0)
       }))
 
-    test("a terminated topic: read to its end, the streams end and readNext fails", (broker) =>
+    test("at the end of a terminated topic a reader's Streams end and readNext fails", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const producer = yield* Producer.make({ topic })
@@ -328,7 +328,7 @@ export const positions = (name: string, getBroker: () => Broker) =>
         assert.deepStrictEqual(yield* readAll(reader), [])
       }))
 
-    test("three partitions: all of them, each in order; each to its own position", (broker) =>
+    test("a reader reads three partitions in order, and each has its own position", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         yield* Effect.promise(() => broker.createPartitionedTopic(topic.name, 3))
@@ -371,7 +371,7 @@ export const positions = (name: string, getBroker: () => Broker) =>
     // ---- moving a consumer ---------------------------------------------------------------------------------------
 
     for (const type of ["exclusive", "shared", "failover"] as const) {
-      test(`${type}: to an end, behind a message, to it, to a time; plain, batched and chunked`, (broker) =>
+      test(`${type}: seek to either end, an id or a time, with plain, batched and chunked messages`, (broker) =>
         Effect.gen(function*() {
           const topic = textTopic()
           const consumer = yield* Consumer.make({ topic, subscription: "s", type })
@@ -415,7 +415,7 @@ export const positions = (name: string, getBroker: () => Broker) =>
         }))
     }
 
-    test("behind the last message, and behind the last one of a ledger that is closed", (broker) =>
+    test("seek works after the last message, and after the last one of a closed ledger", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s" })
@@ -437,7 +437,7 @@ export const positions = (name: string, getBroker: () => Broker) =>
         assert.deepStrictEqual(yield* readAll(reader), ["c", "d"])
       }))
 
-    test("to the plain id of a chunk in the middle: a consumer goes on after its message, and a reader gets it whole", () =>
+    test("after a seek to a middle chunk, a consumer skips that message and a reader gets it whole", () =>
       Effect.gen(function*() {
         const topic = textTopic()
         const chunks = yield* Producer.make({ topic, sending: "chunk", maxMessageSize: 10 })
@@ -455,7 +455,7 @@ export const positions = (name: string, getBroker: () => Broker) =>
         assert.deepStrictEqual(yield* readAll(reader), ["x".repeat(35), "good"])
       }))
 
-    test("seeks while the topic is unloaded under them: each is done in the end", (broker) =>
+    test("seeks complete even when the topic is unloaded during them", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         // Pulsar 4.2 deletes the messages that no subscription needs as soon as it loads a topic.
@@ -475,7 +475,7 @@ export const positions = (name: string, getBroker: () => Broker) =>
         }
       }))
 
-    test("1,000 messages, 10 received, a receive that waits: the next one is where it was sought to, 10 times", () =>
+    test("after each of 10 seeks, the next message is the one at the seek position", () =>
       Effect.gen(function*() {
         const topic = textTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s", receiverQueueSize: 20 })
@@ -493,7 +493,7 @@ export const positions = (name: string, getBroker: () => Broker) =>
         }
       }))
 
-    test("shared: one of three seeks, all come back, everything is received again by somebody", (broker) =>
+    test("shared: after one of three consumers seeks, all reconnect and all messages are redelivered", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const options = { topic, subscription: "s", type: "shared", receiverQueueSize: 3 } as const
@@ -515,7 +515,7 @@ export const positions = (name: string, getBroker: () => Broker) =>
         yield* eventually("clients", () => broker.clients(topic.name), ({ consumers }) => consumers === 3)
       }))
 
-    test("the last message: none, plain, of a batch", () =>
+    test("the last message id is right for an empty topic, a plain message and a batch", () =>
       Effect.gen(function*() {
         const topic = textTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s" })
@@ -532,7 +532,7 @@ export const positions = (name: string, getBroker: () => Broker) =>
 
     // ---- asking for messages -----------------------------------------------------------------------------------
 
-    test("a queue of zero: one at a time, shared between two, handled by run", (broker) =>
+    test("a receiver queue of zero delivers one at a time, also to two consumers and to run", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const options = { topic, subscription: "s", type: "shared", receiverQueueSize: 0 } as const
@@ -558,7 +558,7 @@ export const positions = (name: string, getBroker: () => Broker) =>
         yield* eventually("backlog", () => broker.backlog(topic.name, "s"), (backlog) => backlog === 0)
       }))
 
-    test("a queue of zero: chunked messages whole; a batch is refused, and stays for others", (broker) =>
+    test("a receiver queue of zero assembles chunks, but refuses a batch and leaves it for others", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const scope = yield* Scope.make()
@@ -581,7 +581,7 @@ export const positions = (name: string, getBroker: () => Broker) =>
         yield* Scope.close(scope, Exit.void)
       }))
 
-    test("paused: what was asked for comes, and no more until it goes on; an unload doesn't change that", (broker) =>
+    test("a paused consumer gets only already requested messages, even across an unload", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         // Without a limit of bytes the whole queue is asked for at once.
@@ -610,7 +610,7 @@ export const positions = (name: string, getBroker: () => Broker) =>
         assert.deepStrictEqual(values(yield* receiveN(paused, 40)), numbers(40))
       }))
 
-    test("a slow application: no more bytes wait than the limit, all arrive, and nothing is left", () =>
+    test("a slow consumer buffers no more bytes than its limit, and gets every message", () =>
       Effect.gen(function*() {
         const topic = bytesTopic()
         const limit = 1024 * 1024

@@ -83,7 +83,7 @@ export const redelivery = (name: string, getBroker: () => Broker) =>
     // ---- back whole, with the right count ------------------------------------------------------------------------
 
     for (const way of ways) {
-      test(`${way.title}: plain, of a batch, 3 x 5 MiB in chunks: whole each time, counted, no holes`, (broker) =>
+      test(`${way.title}: plain, batched and chunked messages are redelivered whole, counted, without holes`, (broker) =>
         Effect.forEach(cases, ({ batching, count, kind, sending, size, type, wanted }) =>
           Effect.scoped(Effect.gen(function*() {
             const topic = bytesTopic()
@@ -124,7 +124,7 @@ export const redelivery = (name: string, getBroker: () => Broker) =>
     }
 
     for (const type of ["shared", "failover", "exclusive"] as const) {
-      test(`${type}: twenty messages, plain or batched, one partition or two: all again, then nothing`, (broker) =>
+      test(`${type}: 20 plain or batched messages are all redelivered once, on one or two partitions`, (broker) =>
         Effect.forEach(
           [[false, 0], [false, 2], [true, 0], [true, 2]] as const,
           ([batched, partitions]) =>
@@ -156,7 +156,7 @@ export const redelivery = (name: string, getBroker: () => Broker) =>
         ))
     }
 
-    test("what a consumer leaves behind comes to the next one with the count that it had", () =>
+    test("a closed consumer's messages reach the next one with their redelivery count unchanged", () =>
       Effect.gen(function*() {
         yield* needs("4.0", "a consumer's leaving counts as a redelivery")
         const topic = textTopic()
@@ -179,7 +179,7 @@ export const redelivery = (name: string, getBroker: () => Broker) =>
         yield* second.ackAll(again)
       }))
 
-    test("all asked for while receivers wait, on two partitions: each once, and no dead-lock", (broker) =>
+    test("redeliverUnacknowledged with waiting receivers redelivers each once, on two partitions", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         yield* Effect.promise(() => broker.createPartitionedTopic(topic.name, 2))
@@ -203,7 +203,7 @@ export const redelivery = (name: string, getBroker: () => Broker) =>
         }
       }))
 
-    test("all asked for with more on the topic: only what was here comes again, and is counted", (broker) =>
+    test("redeliverUnacknowledged redelivers and counts only messages that were dispatched", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s", type: "shared", receiverQueueSize: 10 })
@@ -220,7 +220,7 @@ export const redelivery = (name: string, getBroker: () => Broker) =>
 
     // A broker that is asked by its command while it reads sends what lies behind first: several thousand in such a run.
     for (const durable of [true, false]) {
-      test(`asked for again and again under load${durable ? "" : ", not durable"}: each comes first in order`, () =>
+      test(`repeated redelivery under load${durable ? "" : ", not durable"}: first deliveries stay in order`, () =>
         Effect.gen(function*() {
           const topic = textTopic()
           const consumer = yield* Consumer.make({ topic, subscription: "s", durable })
@@ -252,7 +252,7 @@ export const redelivery = (name: string, getBroker: () => Broker) =>
 
     // ---- acknowledging -------------------------------------------------------------------------------------------
 
-    test("receipts: of single messages, of a batch, of chunks, cumulative; and what is confirmed is gone", (broker) =>
+    test("ack receipts confirm single, batched, chunked and cumulative acknowledgements", (broker) =>
       Effect.gen(function*() {
         const topic = bytesTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s", ackReceipt: true })
@@ -278,7 +278,7 @@ export const redelivery = (name: string, getBroker: () => Broker) =>
         yield* consumer.ack(messages[0])
       }))
 
-    test("receipts over an unload: none fails, none hangs, and nothing comes again", (broker) =>
+    test("ack receipts neither fail nor hang across an unload, and nothing is redelivered", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s", type: "shared", ackReceipt: true })
@@ -296,7 +296,7 @@ export const redelivery = (name: string, getBroker: () => Broker) =>
       }))
 
     for (const type of ["shared", "exclusive", "keyShared"] as const) {
-      test(`${type}: what is acknowledged after a reconnect had brought it again is not handed over again`, (broker) =>
+      test(`${type}: a redelivered copy is dropped if the original is acknowledged after the reconnect`, (broker) =>
         Effect.forEach(["plain", "batched", "chunked"] as const, (kind) =>
           Effect.scoped(Effect.gen(function*() {
             const topic = textTopic()
@@ -323,7 +323,7 @@ export const redelivery = (name: string, getBroker: () => Broker) =>
           })), { concurrency: "unbounded" }))
     }
 
-    test("shared, not durable: what was received before an unload comes again when it is asked for", (broker) =>
+    test("shared, non-durable: a message from before an unload is redelivered on request", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const consumer = yield* Consumer.make({
@@ -346,7 +346,7 @@ export const redelivery = (name: string, getBroker: () => Broker) =>
         yield* nothingFor(consumer, 500)
       }))
 
-    test("a topic that isn't persistent, whose messages all have one id: each comes, whatever was acknowledged", () =>
+    test("a non-persistent topic delivers every message, although all share one acknowledged id", () =>
       Effect.gen(function*() {
         const topic = Topic.make(textTopic().name.replace("persistent", "non-persistent"), { codec: Codec.string })
         const consumer = yield* Consumer.make({ topic, subscription: "s" })
@@ -359,7 +359,7 @@ export const redelivery = (name: string, getBroker: () => Broker) =>
         }
       }))
 
-    test("single messages of a batch: after a nack, and to the next consumer, only the rest comes again", (broker) =>
+    test("after a nack or a new consumer, only a batch's unacknowledged messages are redelivered", (broker) =>
       Effect.gen(function*() {
         if (
           !(yield* Effect.promise(() =>
@@ -406,7 +406,7 @@ export const redelivery = (name: string, getBroker: () => Broker) =>
         }
       }))
 
-    test("ids that were stored: they acknowledge, ask again, and those that can't say what they mean are refused", (broker) =>
+    test("ids restored from bytes can ack and nack, but a chunked message's id is refused", (broker) =>
       Effect.gen(function*() {
         const topic = bytesTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s", type: "shared", nackDelay: 100 })
@@ -431,7 +431,7 @@ export const redelivery = (name: string, getBroker: () => Broker) =>
         yield* allAcked(broker, topic.name)
       }))
 
-    test("what is acknowledged late, while its copy is under way, is done", (broker) =>
+    test("a late acknowledgement counts even while the message's redelivery is queued", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s", type: "shared", ackTimeout: "1 second" })

@@ -21,11 +21,12 @@ export const refusals = (name: string, getBroker: () => Broker) =>
   describe(name, () => {
     const test = testOn(getBroker)
 
-    test("a listener that no broker has", () => refused(Producer.make({ topic: textTopic() }), "option listenerName"), {
+    test("an unknown listener name is refused", () =>
+      refused(Producer.make({ topic: textTopic() }), "option listenerName"), {
       listenerName: "nowhere"
     })
 
-    test("more than 1024 characters in the properties of a consumer or reader", () =>
+    test("consumer or reader properties of more than 1024 characters are refused", () =>
       Effect.gen(function*() {
         const topic = textTopic()
         const properties = { a: "x".repeat(1024) }
@@ -34,13 +35,14 @@ export const refusals = (name: string, getBroker: () => Broker) =>
         yield* Consumer.make({ topic, subscription: "s", properties: { a: "x".repeat(1023) } })
       }))
 
-    test("a subscription name that brokers keep for themselves", () =>
+    test("a subscription name that brokers reserve is refused", () =>
       Effect.forEach(
         ["pulsar.dedup", "pulsar.repl.east"],
-        (subscription) => refused(Consumer.make({ topic: textTopic(), subscription }), "choose another name")
+        (subscription) =>
+          refused(Consumer.make({ topic: textTopic(), subscription }), "choose another name")
       ))
 
-    test("a namespace that doesn't exist", () => {
+    test("a namespace that doesn't exist is refused", () => {
       const topic = Topic.make("public/nowhere/t", { codec: Codec.string })
       return refused(Producer.make({ topic }), "Namespace not found", "TopicNotFoundError")
     })

@@ -69,7 +69,7 @@ export const schemas = (title: string, getBroker: () => Broker) =>
       ] as const
     ) {
       test(
-        `${compatibility} decides which consumers and producers are taken`,
+        `${compatibility} decides which consumers and producers are accepted`,
         Effect.fnUntraced(function*(broker) {
           const prefix = yield* topicUnder(broker, { compatibility })
           const taken = yield* Effect.forEach(
@@ -102,7 +102,7 @@ export const schemas = (title: string, getBroker: () => Broker) =>
     )
 
     test(
-      "without auto-update a producer uses an earlier version that means the same",
+      "without auto-update a producer uses an equivalent earlier version",
       Effect.fnUntraced(function*(broker) {
         const name = yield* topicUnder(broker, {})
         yield* write(
@@ -154,7 +154,7 @@ export const schemas = (title: string, getBroker: () => Broker) =>
     )
 
     test(
-      "messages of a deleted schema are undecodable, and their letters have no schema",
+      "messages of a deleted schema are undecodable, and their dead letters have no schema",
       Effect.fnUntraced(function*(broker) {
         const name = topicName()
         yield* write(name, v2, newer)
@@ -178,7 +178,7 @@ export const schemas = (title: string, getBroker: () => Broker) =>
     )
 
     test(
-      "a version that got another meaning is asked for again",
+      "a schema version that was deleted and reused is fetched again",
       Effect.fnUntraced(function*(broker) {
         yield* needs("2.11", "a forced deletion doesn't restart the versions")
         const name = topicName()
@@ -195,7 +195,7 @@ export const schemas = (title: string, getBroker: () => Broker) =>
     )
 
     test(
-      "a message with a malformed version becomes a letter, and the connection stays",
+      "a message with a malformed schema version is dead-lettered without a disconnect",
       Effect.fnUntraced(function*(broker) {
         const name = topicName()
         const consumer = yield* subscribe(name, Codec.string, {
@@ -238,7 +238,7 @@ export const schemas = (title: string, getBroker: () => Broker) =>
     )
 
     test(
-      "a consumer with Codec.auto lets a later one bring the first schema",
+      "a Codec.auto consumer lets a later consumer register the first schema",
       Effect.fnUntraced(function*() {
         yield* needs("3.0", "a consumer can't say that it reads any schema")
         const name = topicName()
@@ -253,7 +253,7 @@ export const schemas = (title: string, getBroker: () => Broker) =>
     )
 
     test(
-      "encoded bytes are checked against the topic's schema, and follow it",
+      "encoded bytes are validated against the topic's schema, and follow its changes",
       Effect.fnUntraced(function*() {
         const name = topicName()
         yield* write(name, v1)
@@ -274,7 +274,7 @@ export const schemas = (title: string, getBroker: () => Broker) =>
     )
 
     test(
-      "a pattern reads each message by its own topic's schema",
+      "a pattern consumer decodes each message by its own topic's schema",
       Effect.fnUntraced(function*(broker) {
         const prefix = yield* topicUnder(broker, {})
         const values = [{ net: 1, gross: 2 }, { gross: 2, net: 1 }, { tax: 3, net: 1, gross: 2 }]
@@ -293,7 +293,7 @@ export const schemas = (title: string, getBroker: () => Broker) =>
     )
 
     test(
-      "retry letters and dead letters stay readable, also where the topic refuses their schema",
+      "retry messages and dead letters stay readable, even if their topic refuses the schema",
       Effect.fnUntraced(function*() {
         const name = topicName()
         const [retryTopic, topic] = [`${name}-retry`, `${name}-dead`]
@@ -314,7 +314,7 @@ export const schemas = (title: string, getBroker: () => Broker) =>
     )
 
     test(
-      "the letter of a separated pair keeps a null key",
+      "the dead letter of a separated pair keeps a null key",
       Effect.fnUntraced(function*() {
         const name = topicName()
         const codec = Codec.keyValue(Codec.string, v1, { encoding: "separated" })
@@ -328,7 +328,7 @@ export const schemas = (title: string, getBroker: () => Broker) =>
     )
 
     test(
-      "readers and table views resolve pairs behind a claim check",
+      "readers and table views decode pairs inside a claim check",
       Effect.fnUntraced(function*() {
         const name = topicName()
         const pairsOf = <A>(codec: Codec.Codec<A>) =>
@@ -349,7 +349,7 @@ export const schemas = (title: string, getBroker: () => Broker) =>
     )
 
     test(
-      "a compressed, encrypted message in chunks is resolved when it is whole",
+      "a compressed, encrypted, chunked message is decoded by its schema once assembled",
       Effect.fnUntraced(function*() {
         const name = topicName()
         const keys = sourceOf({ k: makePair("P-256") })

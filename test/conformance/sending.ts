@@ -46,7 +46,7 @@ export const sending = (name: string, getBroker: () => Broker) =>
         yield* eventually("backlog", () => broker.backlog(topic.name, "s"), (n) => n === 0)
       }))
 
-    test("a topic that is unloaded in the middle of a stream, again and again", (broker) =>
+    test("sendStream survives repeated unloads in the middle of a stream", (broker) =>
       Effect.gen(function*() {
         const topic = bytesTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s" })
@@ -71,7 +71,7 @@ export const sending = (name: string, getBroker: () => Broker) =>
         yield* eventually("backlog", () => broker.backlog(topic.name, "s"), (n) => n === 0)
       }))
 
-    test("a stream that breaks off leaves nothing that is taken for a message", (broker) =>
+    test("a stream that fails halfway never becomes a message", (broker) =>
       Effect.gen(function*() {
         const topic = bytesTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s" })
@@ -85,7 +85,7 @@ export const sending = (name: string, getBroker: () => Broker) =>
         yield* eventually("entries", () => broker.backlog(topic.name, "s"), (n) => n === 3 + 3)
       }))
 
-    test("the receipt has the id that the consumer sees, and ids rise: alone, batched, on partitions", (broker) =>
+    test("receipts have rising ids that match the consumer's: unbatched, batched and partitioned", (broker) =>
       Effect.gen(function*() {
         for (const partitions of [0, 2]) {
           const topic = textTopic()
@@ -111,7 +111,7 @@ export const sending = (name: string, getBroker: () => Broker) =>
 
     // ---- deduplication -----------------------------------------------------------------------------------------------
 
-    test("the same name and sequence id again, also after a restart: told apart, and stored once", (broker) =>
+    test("a repeated sequence id is reported as a duplicate and stored once, also after a restart", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const consume = Consumer.make({ topic, subscription: "s" })
@@ -141,7 +141,7 @@ export const sending = (name: string, getBroker: () => Broker) =>
         yield* nothingFor(consumer, 300)
       }))
 
-    test("ids that the broker has, sent again among new ones, take nothing along", (broker) =>
+    test("duplicates in a sendAll don't cause its new messages to be dropped", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s" })
@@ -165,7 +165,7 @@ export const sending = (name: string, getBroker: () => Broker) =>
         yield* nothingFor(consumer, 300)
       }))
 
-    test("five fibers of one producer: no id out of order, so nothing is taken for old", (broker) =>
+    test("five fibers on one producer keep sequence ids in order, so deduplication drops nothing", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s" })
@@ -187,7 +187,7 @@ export const sending = (name: string, getBroker: () => Broker) =>
         )
       }))
 
-    test("a stream again under the same sequence id: told apart, and one message on the topic", (broker) =>
+    test("a stream resent under the same sequence id is reported as a duplicate, and stored once", (broker) =>
       Effect.gen(function*() {
         yield* needs("3.0.2", "deduplication drops chunks")
         const topic = bytesTopic()
@@ -207,7 +207,7 @@ export const sending = (name: string, getBroker: () => Broker) =>
         yield* nothingFor(consumer, 500)
       }))
 
-    test("a topic that is loaded anew with half a message on it does not take the rest for old", (broker) =>
+    test("deduplication accepts the rest of a chunked message after the topic is reloaded", (broker) =>
       Effect.gen(function*() {
         yield* needs("3.0.2", "deduplication drops chunks")
         for (const key of ["k", undefined]) {
@@ -240,7 +240,7 @@ export const sending = (name: string, getBroker: () => Broker) =>
         }
       }))
 
-    test("a chunked message that is sent again: a topic that is loaded anew still knows those after it", (broker) =>
+    test("after a chunked resend and a topic reload, later messages are still deduplicated", (broker) =>
       Effect.gen(function*() {
         yield* needs("3.0.2", "deduplication drops chunks")
         const topic = bytesTopic()
@@ -265,7 +265,7 @@ export const sending = (name: string, getBroker: () => Broker) =>
 
     // ---- access modes ------------------------------------------------------------------------------------------------
 
-    test("access modes: an exclusive place is refused, waited for, or taken, and the other hears of it", () =>
+    test("exclusive access is refused, awaited or taken by fencing, and the fenced producer is told", () =>
       Effect.gen(function*() {
         const topic = textTopic()
         const make = (accessMode: Producer.Options<string>["accessMode"]) => Producer.make({ topic, accessMode })
@@ -297,7 +297,7 @@ export const sending = (name: string, getBroker: () => Broker) =>
 
     // ---- batches by key ----------------------------------------------------------------------------------------------
 
-    test("batches by key with deduplication: none is taken for old, and all are the second time", (broker) =>
+    test("deduplication stores key-based batches the first time, and drops them all the second", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s" })
@@ -320,7 +320,7 @@ export const sending = (name: string, getBroker: () => Broker) =>
         yield* nothingFor(consumer, 300)
       }))
 
-    test("Key_Shared and batches by key: each key has one consumer and its order, and both get some", () =>
+    test("Key_Shared with key-based batches keeps each key in order on one of two consumers", () =>
       Effect.gen(function*() {
         const topic = textTopic()
         const seen = yield* Effect.forEach([0, 1], () =>
@@ -357,7 +357,7 @@ export const sending = (name: string, getBroker: () => Broker) =>
     // ---- plain sailing, with little room -------------------------------------------------------------------------------
 
     for (const batching of [undefined, false] as const) {
-      test(`a hundred messages while they are received, through a queue of 10, batching ${batching !== false}`, (broker) =>
+      test(`100 messages are sent while a queue of 10 receives them, batching ${batching !== false}`, (broker) =>
         Effect.gen(function*() {
           const topic = textTopic()
           const consumer = yield* Consumer.make({ topic, subscription: "s", receiverQueueSize: 10 })
@@ -378,7 +378,7 @@ export const sending = (name: string, getBroker: () => Broker) =>
         }))
     }
 
-    test("an entry that says 0 in a batch is a plain message, the first time and again", (broker) =>
+    test("an entry with num_messages_in_batch 0 is a plain message, also when redelivered", (broker) =>
       Effect.gen(function*() {
         yield* needs("4.0", "such an entry is not delivered")
         const topic = textTopic()

@@ -94,7 +94,7 @@ export const settling = (name: string, getBroker: () => Broker) =>
         }))
     }
 
-    test("a letter in flight holds back no other message of a non-persistent topic", () =>
+    test("a dead letter in flight blocks no other message of a non-persistent topic", () =>
       Effect.gen(function*() {
         const topic = Topic.make(`non-${topicName()}`, { codec: Codec.string })
         const consumer = yield* Consumer.make({ topic, subscription: "s", deadLetter: { topic: topicName() } })
@@ -108,7 +108,7 @@ export const settling = (name: string, getBroker: () => Broker) =>
         yield* eventually("all are handled", async () => seen, ({ length }) => length === 5)
       }))
 
-    test("a message that carries another topic's letter properties starts its own count, and names its own origin", () =>
+    test("a message with another topic's retry properties gets its own count and origin", () =>
       Effect.gen(function*() {
         const topic = textTopic()
         const deadLetter = { maxRedeliverCount: 2, retryTopic: true } as const
@@ -160,7 +160,7 @@ export const settling = (name: string, getBroker: () => Broker) =>
         assert.deepStrictEqual(valuesOf(yield* receiveN(consumer, 5)), numbered(5))
       }))
 
-    test("runBatches keeps the order over a reconnect while it gathers", (broker) =>
+    test("runBatches keeps the order when a reconnect interrupts filling a batch", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s" })
@@ -182,7 +182,7 @@ export const settling = (name: string, getBroker: () => Broker) =>
         assert.deepStrictEqual(seen, numbered(4))
       }))
 
-    test("messages that a Stream has put back don't come again after an ack by id", () =>
+    test("messages that a Stream has put back are not redelivered after an ack by id", () =>
       Effect.gen(function*() {
         const topic = textTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s", ackReceipt: true })
@@ -194,7 +194,7 @@ export const settling = (name: string, getBroker: () => Broker) =>
         assert.strictEqual((yield* consumer.receive).value, "m3")
       }))
 
-    test("a non-durable Stream's cumulative acknowledgement holds over an unload", (broker) =>
+    test("a non-durable Stream's cumulative acknowledgement survives an unload", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         yield* Consumer.make({ topic, subscription: "keep", startPaused: true })
@@ -310,7 +310,7 @@ export const settling = (name: string, getBroker: () => Broker) =>
         assert.strictEqual(Consumer.letterInfo(letter).error?.message, "violates a check constraint")
       }))
 
-    test("runBatches halves nothing during an outage, and handles everything after it", (broker) =>
+    test("runBatches splits no batch during an outage, and handles everything after it", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s", type: "shared", nackDelay: 500 })

@@ -63,7 +63,7 @@ export const storms = (name: string, getBroker: () => Broker, size: Size) =>
     const test = testOn(getBroker, size === full ? 900_000 : 60_000)
     const total = size.producers * size.messagesEach
 
-    test(`shared: ${size.producers} producers, ${total} chunked messages, a consumer leaves in mid-message: each once`, (broker) =>
+    test(`shared: ${total} chunked messages of ${size.producers} producers arrive once, though a consumer leaves`, (broker) =>
       Effect.gen(function*() {
         yield* needs("3.0", "a Shared subscription spreads the chunks of a message")
         const topic = bytesTopic()
@@ -156,7 +156,7 @@ export const storms = (name: string, getBroker: () => Broker, size: Size) =>
       }))
 
     test(
-      `a topic unloaded in mid-message, ${size.unloads} times: each message once, byte by byte, over two ledgers`,
+      `chunked messages arrive once and intact across ${size.unloads} unloads in mid-message`,
       (broker) =>
         Effect.gen(function*() {
           const topic = bytesTopic()
@@ -195,7 +195,7 @@ export const storms = (name: string, getBroker: () => Broker, size: Size) =>
     )
 
     test(
-      `read as streams: unloaded in mid-message, ${size.unloads} times, each message is read to its end once`,
+      `messages read as streams complete once across ${size.unloads} unloads in mid-message`,
       (broker) =>
         Effect.gen(function*() {
           const topic = bytesTopic()
@@ -251,7 +251,7 @@ export const storms = (name: string, getBroker: () => Broker, size: Size) =>
       { memoryLimit: 40_000, backoff: { initial: "20 millis", max: "200 millis" } }
     )
 
-    test("a thousand messages whose middle never comes: the next good one at once, permits exact, memory flat", (broker) =>
+    test("1000 messages with a missing chunk delay no complete one, and leak no permits or memory", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const window = 10

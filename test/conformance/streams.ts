@@ -27,7 +27,7 @@ export const streams = (name: string, getBroker: () => Broker) =>
   describe(name, () => {
     const test = testOn(getBroker)
 
-    test("from stream to stream: 64 MiB, read while they are sent", (broker) =>
+    test("a 64 MiB message is read as a stream while it is still being sent", (broker) =>
       Effect.gen(function*() {
         const topic = bytesTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s", assembly: "stream" })
@@ -80,7 +80,7 @@ export const streams = (name: string, getBroker: () => Broker) =>
         yield* Fiber.interrupt(running)
       }))
 
-    test("unloads while it is read: a typed failure, and the whole message in the end", (broker) =>
+    test("an unload fails a message's byte stream with a typed error, and it is redelivered whole", (broker) =>
       Effect.gen(function*() {
         const topic = bytesTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s", assembly: "stream" })
@@ -117,7 +117,7 @@ export const streams = (name: string, getBroker: () => Broker) =>
         yield* eventually("backlog", () => broker.backlog(topic.name, "s"), (n) => n === 0)
       }))
 
-    test("whole messages larger than the budget: one is let through alone, a second one beside it is given up", (broker) =>
+    test("one message above maxPendingChunkBytes is assembled, and a concurrent second is dropped", (broker) =>
       Effect.gen(function*() {
         const topic = bytesTopic()
         const deliveries: Array<string> = []

@@ -13,7 +13,7 @@ export const subscriptions = (name: string, getBroker: () => Broker) =>
   describe(name, () => {
     const test = testOn(getBroker)
 
-    test("a second exclusive one and another type are refused at once; a name may be there twice on Shared", () =>
+    test("a second Exclusive consumer or another type is refused; Shared allows equal names", () =>
       Effect.gen(function*() {
         const topic = textTopic()
         yield* Consumer.make({ topic, subscription: "exclusive" })
@@ -27,7 +27,7 @@ export const subscriptions = (name: string, getBroker: () => Broker) =>
         yield* Consumer.make(shared)
       }))
 
-    test("failover: the lower priority level first, and the next one when it leaves", () =>
+    test("failover: the lower priority level is active first, and the next one when it leaves", () =>
       Effect.gen(function*() {
         yield* needs("4.0", "priorityLevel is ignored on a topic without partitions")
         const topic = textTopic()
@@ -49,7 +49,7 @@ export const subscriptions = (name: string, getBroker: () => Broker) =>
         yield* Effect.repeat(isLast, { until: (last) => last }).pipe(Effect.timeout("20 seconds"))
       }))
 
-    test("failover: nine partitions and three consumers, three for each; those of one that leaves go to the others", (broker) =>
+    test("failover: three consumers split nine partitions, and take over from one that leaves", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         yield* Effect.promise(() => broker.createPartitionedTopic(topic.name, 9))
@@ -82,7 +82,7 @@ export const subscriptions = (name: string, getBroker: () => Broker) =>
         yield* spread([4, 5])
       }))
 
-    test("sticky ranges: each message at the consumer whose range has its hash, the ordering key before the key", () =>
+    test("sticky ranges route each message by its hash, preferring the ordering key to the key", () =>
       Effect.gen(function*() {
         const topic = textTopic()
         const ranges = [[0, 20_000], [20_001, 40_000], [40_001, 65_535]] as const
@@ -114,7 +114,7 @@ export const subscriptions = (name: string, getBroker: () => Broker) =>
         for (const { size } of sent) assert.isAbove(size, 50)
       }))
 
-    test("ranges that another consumer has are refused at once; the others stay, and what it had is free when it leaves", () =>
+    test("overlapping sticky ranges are refused at once, and are free when their owner leaves", () =>
       Effect.gen(function*() {
         const topic = textTopic()
         const make = (...ranges: ReadonlyArray<readonly [number, number]>) =>
@@ -139,7 +139,7 @@ export const subscriptions = (name: string, getBroker: () => Broker) =>
         yield* make([50, 99])
       }))
 
-    test("how keys are spread can't change while a consumer of the old way is there", () =>
+    test("the keyShared policy can't change while a consumer with the old one is connected", () =>
       Effect.gen(function*() {
         yield* needs("4.0", "the first consumer's keyShared options hold for all")
         const topic = textTopic()
@@ -156,7 +156,7 @@ export const subscriptions = (name: string, getBroker: () => Broker) =>
         yield* make({ allowOutOfOrder: true })
       }))
 
-    test("unsubscribing with another consumer there is refused, and both go on", (broker) =>
+    test("unsubscribing is refused while another consumer is connected, and both keep working", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const options = { topic, subscription: "s", type: "shared" } as const

@@ -39,7 +39,7 @@ export const conformance = (name: string, getBroker: () => Broker) =>
         }))
     }
 
-    test("keys, ordering keys, properties and times travel, alone, batched and in chunks", () =>
+    test("keys, ordering keys, properties and times arrive unbatched, batched and chunked", () =>
       Effect.gen(function*() {
         const topic = bytesTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s" })
@@ -126,7 +126,7 @@ export const conformance = (name: string, getBroker: () => Broker) =>
         assert.deepStrictEqual((yield* receiveN(earliest, 2)).map((m) => m.value), ["before", "after"])
       }))
 
-    test("a subscription that isn't durable begins where it is told, and leaves nothing behind", (broker) =>
+    test("a non-durable subscription starts at the given position, and leaves nothing behind", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const producer = yield* Producer.make({ topic, batching: false })
@@ -175,7 +175,7 @@ export const conformance = (name: string, getBroker: () => Broker) =>
         assert.deepStrictEqual((yield* receiveN(second, 2)).map((m) => m.value), ["2", "3"])
       }))
 
-    test("shared: every message once, over both consumers", (broker) =>
+    test("shared: two consumers together get every message once", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const options = { topic, subscription: "s", type: "shared", receiverQueueSize: 10 } as const
@@ -224,7 +224,7 @@ export const conformance = (name: string, getBroker: () => Broker) =>
 
     // ---- settling ------------------------------------------------------------------------------------------------
 
-    test("a cumulative acknowledgement takes all before it, and is refused where messages are shared", (broker) =>
+    test("ackCumulative covers all earlier messages, and is refused on shared subscriptions", (broker) =>
       Effect.gen(function*() {
         const topic = bytesTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s" })
@@ -241,7 +241,7 @@ export const conformance = (name: string, getBroker: () => Broker) =>
         assert.strictEqual(error.reason._tag, "NotAllowedError")
       }))
 
-    test("a negative acknowledgement brings a chunked and a plain message back whole, with a count", (broker) =>
+    test("a nack redelivers a chunked and a plain message whole, with a redelivery count", (broker) =>
       Effect.gen(function*() {
         const topic = bytesTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s", type: "shared", nackDelay: "100 millis" })
@@ -261,7 +261,7 @@ export const conformance = (name: string, getBroker: () => Broker) =>
         assert.strictEqual(yield* Effect.promise(() => broker.ackHoles(topic.name, "s")), 0)
       }))
 
-    test("a negative acknowledgement on an exclusive subscription brings everything back, once", () =>
+    test("a nack on an Exclusive subscription redelivers everything, once", () =>
       Effect.gen(function*() {
         const topic = textTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s", nackDelay: "100 millis" })
@@ -275,7 +275,7 @@ export const conformance = (name: string, getBroker: () => Broker) =>
         yield* nothingFor(consumer, 300)
       }))
 
-    test("run acknowledges what succeeds, asks again for what fails or dies, and lives on", (broker) =>
+    test("run acknowledges on success, nacks on failure or defect, and keeps running", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s", type: "shared", nackDelay: "100 millis" })
@@ -295,7 +295,7 @@ export const conformance = (name: string, getBroker: () => Broker) =>
         yield* eventually("backlog", () => broker.backlog(topic.name, "s"), (n) => n === 0)
       }))
 
-    test("what was not acknowledged comes again when its consumer is gone; what was is gone", (broker) =>
+    test("only unacknowledged messages are redelivered after their consumer closes", (broker) =>
       Effect.gen(function*() {
         const topic = bytesTopic()
         const producer = yield* Producer.make({ topic, sending: "chunk" })
@@ -357,7 +357,7 @@ export const conformance = (name: string, getBroker: () => Broker) =>
         yield* eventually("permits", () => broker.permits(topic.name, "s"), (n) => n > 5 && n <= 10)
       }))
 
-    test("two producers' chunks interleave on the topic and part again at the consumer", () =>
+    test("interleaved chunks of two producers are assembled into separate messages", () =>
       Effect.gen(function*() {
         const topic = bytesTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s" })
@@ -489,7 +489,7 @@ export const conformance = (name: string, getBroker: () => Broker) =>
         assert.strictEqual(error.reason._tag, "TopicTerminatedError")
       }))
 
-    test("the scope's end leaves no producer and no consumer, interrupted or not", (broker) =>
+    test("closing the scope closes all producers and consumers, also on interruption", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const fiber = yield* Effect.forkScoped(Effect.scoped(Effect.gen(function*() {

@@ -24,7 +24,7 @@ export const topics = (name: string, getBroker: () => Broker) =>
   describe(name, () => {
     const test = testOn(getBroker)
 
-    test("topics of several kinds: each decoded by its codec, settled and moved to by its ids", (broker) =>
+    test("a multi-topic consumer decodes by each topic's codec, and acks and seeks by id", (broker) =>
       Effect.gen(function*() {
         const notes = textTopic()
         const files = bytesTopic()
@@ -78,7 +78,7 @@ export const topics = (name: string, getBroker: () => Broker) =>
         assert.strictEqual((yield* reader.readNext).value, "more")
       }))
 
-    test("all that match: those that are there, those that come, and not those that are deleted", (broker) =>
+    test("a pattern consumer follows existing and new topics, and drops deleted ones", (broker) =>
       Effect.gen(function*() {
         // Short enough for a broker to look for it.
         const prefix = `persistent://public/default/t${randomUUID().slice(0, 8)}`

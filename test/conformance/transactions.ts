@@ -91,7 +91,7 @@ export const transactions = (name: string, getBroker: () => Broker) =>
       assert.deepStrictEqual(yield* contentOf(output), [])
     })
 
-    test("one transaction spans partitions and subscriptions, and names each once", function*(broker, wire) {
+    test("one transaction spans partitions and subscriptions, and registers each once", function*(broker, wire) {
       const topic = textTopic()
       yield* Effect.promise(() =>
         broker.createPartitionedTopic(topic.name, 3)
@@ -131,7 +131,7 @@ export const transactions = (name: string, getBroker: () => Broker) =>
     })
 
     for (const [end, content] of [["commit", ["late"]], ["abort", []]] as const) {
-      test(`the ${end} waits for a send that nobody waits for, so no reader is blocked`, function*(_, wire) {
+      test(`the ${end} waits for a send that is not awaited, so no reader is blocked`, function*(_, wire) {
         const { output, producer } = yield* pipeline()
         const held = wire.hold("SEND")
         const work = Effect.raceFirst(producer.send("late"), held)
@@ -154,7 +154,7 @@ export const transactions = (name: string, getBroker: () => Broker) =>
       assert.deepStrictEqual(yield* contentOf(output), ["a"])
     })
 
-    test("a lost receipt aborts instead of committing a duplicate", function*(_, wire) {
+    test("a lost send receipt aborts instead of committing a duplicate", function*(_, wire) {
       const { output, producer } = yield* pipeline()
       wire.cutAt("SEND_RECEIPT")
       assert.strictEqual(yield* outcomeOf(committed(producer.send("a"))), "disconnected")
@@ -162,7 +162,7 @@ export const transactions = (name: string, getBroker: () => Broker) =>
       assert.deepStrictEqual(yield* contentOf(output), ["a"])
     })
 
-    test("with deduplication a lost receipt commits", function*(broker, wire) {
+    test("with deduplication, a transaction commits despite a lost send receipt", function*(broker, wire) {
       const { output, producer } = yield* pipeline()
       yield* Effect.promise(() => broker.deduplicate(output.name))
       wire.cutAt("SEND_RECEIPT")
@@ -183,7 +183,7 @@ export const transactions = (name: string, getBroker: () => Broker) =>
     })
 
     for (const type of ["shared", "keyShared"] as const) {
-      test(`${type}: after a conflict the other messages of the transaction come again`, function*(broker) {
+      test(`${type}: after a conflict the transaction's other messages are redelivered`, function*(broker) {
         const { consumer, consumerOptions, feed, input, move, output, producer } = yield* pipeline({ type })
         yield* feed("a", "b", "c")
         const messages = yield* receiveN(consumer, 3)
@@ -203,7 +203,7 @@ export const transactions = (name: string, getBroker: () => Broker) =>
       })
     }
 
-    test("on Exclusive everything comes again in order, and once, after an abort of written acknowledgements", function*() {
+    test("on Exclusive, an abort after acknowledgements redelivers everything once, in order", function*() {
       const { consumer, feed } = yield* pipeline({ type: "exclusive" })
       const other = yield* pipeline({ ackReceipt: true })
       yield* feed(...numbered(6))
@@ -216,7 +216,7 @@ export const transactions = (name: string, getBroker: () => Broker) =>
       yield* nothingFor(consumer, 200)
     })
 
-    test("a batch is acknowledged whole, or not at all", function*(broker) {
+    test("a transaction acknowledges a batch whole, or not at all", function*(broker) {
       const { consumer, input, move, output, source } = yield* pipeline()
       yield* source.sendAll(numbered(4))
       const messages = yield* receiveN(consumer, 4)
@@ -228,7 +228,7 @@ export const transactions = (name: string, getBroker: () => Broker) =>
       yield* allAcked(broker, input.name)
     })
 
-    test("with batchIndexAck parts of a batch commit, and conflict with the whole", function*(broker) {
+    test("with batchIndexAck parts of a batch commit, and conflict with an ack of the whole", function*(broker) {
       const { consumer, consumerOptions, input, move, source } = yield* pipeline({ batchIndexAck: true })
       yield* source.sendAll(numbered(4))
       const messages = yield* receiveN(consumer, 4)
@@ -284,7 +284,7 @@ export const transactions = (name: string, getBroker: () => Broker) =>
       assert.lengthOf(wire.commands("CONNECT"), 1)
     })
 
-    test("an open transaction holds back the plain messages behind it", function*() {
+    test("an open transaction holds back the plain messages after it", function*() {
       yield* needs("3.2.3", "the last id may name a message that can't be read yet")
       const { consumer, source } = yield* pipeline()
       const first = idOf(yield* source.send("a"))
@@ -363,7 +363,7 @@ export const transactions = (name: string, getBroker: () => Broker) =>
     })
 
     test(
-      "a nack after the ack in a transaction counts when it aborts, also toward the dead letter topic",
+      "a nack after the ack in a transaction applies on abort, and counts toward dead-lettering",
       function*(broker) {
         const { consumer, feed, input } = yield* pipeline({ deadLetter })
         yield* feed("a")
@@ -393,7 +393,7 @@ export const transactions = (name: string, getBroker: () => Broker) =>
       })
     }
 
-    test("a message whose handler has failed only beside a nacked one gets no dead letter", function*(broker) {
+    test("a message that failed only together with a nacked one is not dead-lettered", function*(broker) {
       const { consumer, input, output, producer, source } = yield* pipeline({ deadLetter })
       yield* source.sendAll(["good", "bad"])
       yield* Effect.forkScoped(consumer.runTransactions((messages) =>
@@ -406,7 +406,7 @@ export const transactions = (name: string, getBroker: () => Broker) =>
       assert.deepStrictEqual([yield* contentOf(output), yield* lettersOf(input)], [["good"], ["bad"]])
     })
 
-    test("two loops don't split a batch between them, when its values have to be waited for", function*(broker) {
+    test("two runTransactions loops don't split a batch whose decoding is asynchronous", function*(broker) {
       const { input, output, producer, source } = yield* pipeline()
       const codec = Codec.make({
         ...Codec.string,
@@ -427,7 +427,7 @@ export const transactions = (name: string, getBroker: () => Broker) =>
       assert.deepStrictEqual(yield* contentOf(output), numbered(6))
     })
 
-    test("the search for a bad message may take longer than the ack timeout", function*(broker) {
+    test("runTransactions may take longer than the ack timeout to isolate a failing message", function*(broker) {
       const { consumer, input, output, producer, source } = yield* pipeline({ ackTimeout: 1000, deadLetter })
       yield* source.sendAll([...numbered(15), "bad"])
       yield* Effect.forkScoped(consumer.runTransactions((messages) =>
@@ -457,7 +457,7 @@ export const transactions = (name: string, getBroker: () => Broker) =>
       }
     })
 
-    test("a failure that shows only at the commit makes a dead letter of its message alone", function*(broker) {
+    test("a failure that shows only at the commit dead-letters only its own message", function*(broker) {
       const { consumer, input, output, producer, source } = yield* pipeline({ deadLetter })
       yield* source.sendAll(["a", "bad", "b"])
       const nested = (value: string) => Effect.ignore(committed(copyUnlessBad(producer, [value])))

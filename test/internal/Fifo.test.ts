@@ -3,7 +3,7 @@ import * as Schema from "effect/Schema"
 import { Fifo } from "../../src/internal/fifo.ts"
 
 describe("Fifo", () => {
-  it.prop("does what an array does", {
+  it.prop("Fifo behaves like an array used as a queue", {
     steps: Schema.Array(Schema.Union([
       Schema.Struct({ push: Schema.Int }),
       Schema.Literals(["shift", "odd", "clear"])
@@ -30,7 +30,7 @@ describe("Fifo", () => {
     }
   }, { arbitrary: { runs: 300 } })
 
-  it("keeps its order across the point where it compacts", () => {
+  it("Fifo keeps its order across the point where it compacts", () => {
     const fifo = new Fifo<number>()
     let next = 0
     let expected = 0

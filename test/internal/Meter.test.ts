@@ -16,13 +16,13 @@ const start = () => {
 }
 
 describe("a meter's histogram", () => {
-  it("counts in its own series when meters take turns", () => {
+  it("a histogram records in its own series when several meters alternate", () => {
     const { sums, updateAll } = start()
     for (let i = 0; i < 3; i++) updateAll()
     assert.deepStrictEqual(sums(), [["a", 303], ["b", 30]])
   })
 
-  it("begins again after the application has emptied the registry", () => {
+  it("a histogram restarts after the application has cleared the registry", () => {
     const { registry, sums, updateAll } = start()
     updateAll()
     registry.clear()

@@ -57,7 +57,7 @@ const hashesOf = (messages: ReadonlyArray<{ readonly value: Uint8Array }>) => me
 
 describe.skipIf(missing)("chunked messages between us and Java 4.2.4", () => {
   test(
-    "it asks for ours again: whole, with a count, nothing left",
+    "Java nacks our chunked message, gets it whole with a count, and leaves no backlog",
     Effect.gen(function*() {
       const topic = newTopic("nack-ours")
       const sent = yield* weSend(topic, 3)
@@ -69,7 +69,7 @@ describe.skipIf(missing)("chunked messages between us and Java 4.2.4", () => {
   )
 
   test(
-    "we ask for its messages again: whole, with a count, nothing left",
+    "we nack Java's chunked message, get it whole with a count, and leave no backlog",
     Effect.gen(function*() {
       const topic = newTopic("nack-theirs")
       const consumer = yield* Consumer.make({ topic, subscription: "s", type: "shared", nackDelay: "100 millis" })
@@ -86,7 +86,7 @@ describe.skipIf(missing)("chunked messages between us and Java 4.2.4", () => {
   )
 
   test(
-    "one that never becomes whole expires at both, and neither loses what comes behind it",
+    "an incomplete chunked message expires in both clients, and later messages arrive",
     Effect.gen(function*() {
       const topic = newTopic("expiry")
       const ours = yield* Consumer.make({
@@ -109,7 +109,7 @@ describe.skipIf(missing)("chunked messages between us and Java 4.2.4", () => {
   )
 
   test(
-    "what a Java producer left that died in mid-message is visible to us, and settled",
+    "we report and settle the chunks of a Java producer that died in mid-message",
     Effect.gen(function*() {
       const topic = newTopic("died")
       const consumer = yield* Consumer.make({
@@ -166,7 +166,7 @@ describe.skipIf(missing)("chunked messages between us and Java 4.2.4", () => {
   )
 
   test(
-    "cumulative acknowledgements of each other's messages end behind the last chunk",
+    "both clients' cumulative acks cover the last chunk of each other's messages",
     Effect.gen(function*() {
       const topic = newTopic("cumulative")
       yield* Effect.scoped(Consumer.make({ topic, subscription: "s" }))
@@ -186,7 +186,7 @@ describe.skipIf(missing)("chunked messages between us and Java 4.2.4", () => {
   )
 
   test(
-    "each seeks to the other's ids from bytes: to the first chunk, or behind the last",
+    "each client seeks to the other's serialised chunked id: to the first chunk, or after the last",
     Effect.gen(function*() {
       const topic = newTopic("seek")
       const consumer = yield* Consumer.make({ topic, subscription: "ours" })
@@ -214,7 +214,7 @@ describe.skipIf(missing)("chunked messages between us and Java 4.2.4", () => {
   )
 
   test(
-    "an id from bytes knows two chunks only: we refuse to acknowledge by it, cumulatively it is enough at both",
+    "we refuse ack by a deserialised chunked id, but both clients can ackCumulative by it",
     Effect.gen(function*() {
       const topic = newTopic("ids")
       const consumer = yield* Consumer.make({ topic, subscription: "ours" })

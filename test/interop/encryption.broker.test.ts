@@ -95,7 +95,7 @@ const entriesOf = (message: { readonly encryption: Encryption.EncryptionContext 
 describe.skipIf(missing)("encryption between us and Java 4.2.4", () => {
   for (const { count, names, ours, size, theirs, title } of cases) {
     test(
-      `we encrypt, it decrypts: ${title}`,
+      `we encrypt, Java decrypts: ${title}`,
       Effect.gen(function*() {
         const topic = newTopic("encrypt")
         const producer = yield* Producer.make<Uint8Array>({ topic, encryption: { keyNames: names, keys }, ...ours })
@@ -114,7 +114,7 @@ describe.skipIf(missing)("encryption between us and Java 4.2.4", () => {
     )
 
     test(
-      `it encrypts, we decrypt: ${title}`,
+      `Java encrypts, we decrypt: ${title}`,
       Effect.gen(function*() {
         const topic = newTopic("decrypt")
         const consumers = yield* Effect.forEach(names, (name) =>

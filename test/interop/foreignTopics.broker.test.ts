@@ -52,7 +52,7 @@ describe.skipIf(missing)("a topic of a Java service", () => {
   const test = testOn(() => ofPulsar(serviceUrl, adminUrl), 120_000 + 3000 * count)
 
   test(
-    "with a random definition gets a module that compiles, and both sides read what the other wrote",
+    "a random Avro definition generates a module that compiles and interoperates with Java",
     Effect.fnUntraced(function*(broker) {
       const cases = yield* Effect.forEach(
         Array.from({ length: count }, (_, i) => firstSeed + i),
@@ -156,7 +156,7 @@ describe.skipIf(missing)("a topic of a Java service", () => {
   })
 
   test(
-    "with long, BigDecimal, times, UUID, an enum and nulls works both ways, by the command's module and by hand",
+    "long, BigDecimal, times, UUID, enums and nulls work both ways, generated or by hand",
     Effect.fnUntraced(function*(broker) {
       const prefix = yield* topicUnder(broker, {})
       const formats = ["avro", "json"] as const
@@ -199,7 +199,7 @@ describe.skipIf(missing)("a topic of a Java service", () => {
   )
 
   test(
-    "gets the values that were sent, where the obvious codec has another type or unit",
+    "Java reads our values correctly when the topic has another type or unit than the codec",
     Effect.fnUntraced(function*() {
       const x = <S extends Schema.Codec<any, any>>(x: S) => Schema.Struct({ x })
       const at = new Date("2023-11-14T22:13:20.123Z")

@@ -59,7 +59,7 @@ describe.skipIf(missing)("topics shared with Java", () => {
   ]
   for (const [kind, golden, codec, inJavaText] of kinds) {
     test(
-      `${kind} goes both ways as one version, whoever comes first`,
+      `${kind} works in both directions as one schema version, whichever client is first`,
       Effect.fnUntraced(function*() {
         const { messages, schema } = caseOf(golden)
         const hexes = messages.map(({ hex }) => hex)
@@ -144,7 +144,7 @@ describe.skipIf(missing)("topics shared with Java", () => {
   )
 
   test(
-    "a new enum symbol costs one message, or none with a default",
+    "a new enum symbol makes one message undecodable, or none if the enum has a default",
     Effect.fnUntraced(function*() {
       const name = topicName()
       const codec = Codec.avro(Schema.Struct({ color: Schema.NullOr(Color) }), { namespace: "Golden.Paint" })

@@ -126,7 +126,7 @@ describe.skipIf(missing)("letters, with Java 4.2.4", () => {
     })))
 
   it.live(
-    "put off by Java, then by us, then by Java: the third time it is dead, and knows where it came from",
+    "a message retried by Java, us and Java again is dead-lettered with its origin",
     () =>
       withClient(Effect.gen(function*() {
         const topic = newTopic("later")

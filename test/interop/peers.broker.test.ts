@@ -24,7 +24,7 @@ describe.skipIf(missing)("interop", () => {
     describe(name, () => {
       for (const compression of compressions) {
         it.live(
-          `reads our chunked ${compression} message, with its key and properties`,
+          `the other client reads our chunked ${compression} message, with key and properties`,
           () =>
             withClient(Effect.gen(function*() {
               const peer = yield* Effect.promise(get)
@@ -63,7 +63,7 @@ describe.skipIf(missing)("interop", () => {
           60_000
         )
 
-        it.live(`its chunked ${compression} message is read by us`, () =>
+        it.live(`we read the other client's chunked ${compression} message`, () =>
           withClient(Effect.gen(function*() {
             const peer = yield* Effect.promise(get)
             const topic = newTopic("theirs")
@@ -87,7 +87,7 @@ describe.skipIf(missing)("interop", () => {
           })), 60_000)
       }
 
-      it.live("batches are read both ways", () =>
+      it.live("we and the other client read each other's batches", () =>
         withClient(Effect.gen(function*() {
           const peer = yield* Effect.promise(get)
           const topic = newTopic("batches")

@@ -121,7 +121,7 @@ describe.skipIf(missing)("schemas", () => {
   )
 
   it.live(
-    "a topic in use without a schema is read all the same: the broker refuses one there, and then none is brought",
+    "a consumer with a schema can read an active topic that has none, and registers none",
     () =>
       withClient(Effect.gen(function*() {
         const name = topicName()
@@ -171,7 +171,7 @@ describe.skipIf(missing)("schemas", () => {
   )
 
   it.live(
-    "a value that does not fit its schema is not sent; what fits goes on, batched or not",
+    "a value that doesn't fit its schema is not sent, and valid ones are, batched or not",
     () =>
       withClient(Effect.gen(function*() {
         const topic = Topic.make(topicName(), { codec: v1 })
@@ -191,7 +191,7 @@ describe.skipIf(missing)("schemas", () => {
   )
 
   it.live(
-    "a decoder that rejects message 3 of 5: it comes with its bytes and id, 4 and 5 follow",
+    "an undecodable third message arrives with its bytes and id, and the next two follow",
     () =>
       withClient(Effect.gen(function*() {
         const name = topicName()
@@ -219,7 +219,7 @@ describe.skipIf(missing)("schemas", () => {
   )
 
   it.live(
-    "a JSON value of 12 MiB, compressed and in chunks: its schema's version is on every chunk",
+    "a compressed, chunked JSON value of 12 MiB has its schema version on every chunk",
     () =>
       withClient(Effect.gen(function*() {
         const codec = Codec.json(Schema.Struct({ id: Schema.Int, text: Schema.String }), { name: "Large" })

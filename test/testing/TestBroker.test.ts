@@ -24,7 +24,7 @@ describe("TestBroker: connection", () => {
       yield* client.expect("PONG")
     }))
 
-  it.effect("closes the connection for what no client may send", () =>
+  it.effect("closes the connection on a command that no client may send", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start({ maxMessageSize: 1000 })
       const fresh = yield* Raw.make(yield* TestBroker.connectMemory(broker))
@@ -67,7 +67,7 @@ describe("TestBroker: connection", () => {
       assert.strictEqual(broker.stats(topic).numberOfEntries, 1)
     }))
 
-  it.effect("checks tokens, first and fresh ones", () =>
+  it.effect("checks the token of CONNECT and of a later refresh", () =>
     Effect.gen(function*() {
       const { broker } = yield* start({ token: "right" })
       const authData = (token: string) => ({ authMethodName: "token", authData: new TextEncoder().encode(token) })
@@ -107,7 +107,7 @@ describe("TestBroker: connection", () => {
       yield* silent.closed
     }))
 
-  it.effect("looks topics up", () =>
+  it.effect("answers topic lookups", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start({ autoCreateTopics: false })
       const client = yield* open
@@ -137,7 +137,7 @@ describe("TestBroker: connection", () => {
       assert.strictEqual((yield* client.expect("ERROR")).command.error!.error, 6)
     }))
 
-  it.effect("lists topics with the hash that brokers use, and tells watchers", () =>
+  it.effect("lists topics with the hash that brokers use, and notifies watchers", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start({ namespaces: ["public/tops"] })
       const client = yield* open
@@ -169,7 +169,7 @@ describe("TestBroker: connection", () => {
 })
 
 describe("TestBroker: producers", () => {
-  it.effect("gives receipts with rising entries; a plain message's highest sequence id is 2^64-1", () =>
+  it.effect("sends receipts with rising entry ids; a plain message's highest sequence id is 2^64-1", () =>
     Effect.gen(function*() {
       const { open } = yield* start()
       const client = yield* open
@@ -190,7 +190,7 @@ describe("TestBroker: producers", () => {
       )
     }))
 
-  it.effect("keeps names apart: busy, successor, dead holder", () =>
+  it.effect("refuses a producer name in use, unless for a successor or when its holder is dead", () =>
     Effect.gen(function*() {
       const { open } = yield* start()
       const a = yield* open
@@ -218,7 +218,7 @@ describe("TestBroker: producers", () => {
       yield* b.expect("PRODUCER_SUCCESS")
     }))
 
-  it.effect("gives exclusive access, in turn and by force", () =>
+  it.effect("grants exclusive producer access by waiting and by fencing", () =>
     Effect.gen(function*() {
       const { open } = yield* start()
       const a = yield* open
@@ -248,7 +248,7 @@ describe("TestBroker: producers", () => {
       yield* b.closed
     }))
 
-  it.effect("drops duplicates, of a chunked message the last chunk only", () =>
+  it.effect("deduplicates sends, and of a chunked message drops only the last chunk", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start({ deduplication: true })
       const client = yield* open
@@ -289,7 +289,7 @@ describe("TestBroker: producers", () => {
       assert.strictEqual(Uint64.toNumber(success.lastSequenceId), 7)
     }))
 
-  it.effect("refuses a wrong checksum and a topic's own limit", () =>
+  it.effect("refuses a send with a wrong checksum, or above the topic's own size limit", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start()
       const client = yield* open
@@ -305,7 +305,7 @@ describe("TestBroker: producers", () => {
       assert.strictEqual((yield* client.expect("SEND_ERROR")).command.sendError!.error, 9)
     }))
 
-  it.effect("keeps schemas in versions", () =>
+  it.effect("stores each new schema as a version", () =>
     Effect.gen(function*() {
       const { open } = yield* start()
       const client = yield* open

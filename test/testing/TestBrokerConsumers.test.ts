@@ -27,7 +27,7 @@ import {
 } from "./support.ts"
 
 describe("TestBroker: consumers", () => {
-  it.effect("counts permits: one a plain message or chunk, N a batch, below zero if need be", () =>
+  it.effect("spends one permit per message or chunk and N per batch, even below zero", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start()
       const client = yield* open
@@ -65,7 +65,7 @@ describe("TestBroker: consumers", () => {
       assert.deepStrictEqual(broker.violations.map(({ kind }) => kind), ["FlowBeforeSubscribed"])
     }))
 
-  it.effect("goes round by permits on Shared, and redelivers with a count", () =>
+  it.effect("dispatches round-robin by permits on Shared, and redelivers with a count", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start()
       const client = yield* open
@@ -93,7 +93,7 @@ describe("TestBroker: consumers", () => {
       assert.deepStrictEqual(counts(yield* client.collect), [2, 1, 1, 1, 1, 1, 1, 1])
     }))
 
-  it.effect("gives what waits out twenty entries a turn", () =>
+  it.effect("dispatches a backlog twenty entries per consumer at a time", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start()
       const client = yield* open
@@ -127,7 +127,7 @@ describe("TestBroker: consumers", () => {
       assert.isTrue(payloads(rest).includes("after"))
     }))
 
-  it.effect("stalls on a chunk without its first one, until that comes again", () =>
+  it.effect("stalls on a redelivered chunk until its first chunk is redelivered too", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start()
       const client = yield* open
@@ -146,7 +146,7 @@ describe("TestBroker: consumers", () => {
       assert.deepStrictEqual(counts(again), [1, 1, 1, 0])
     }))
 
-  it.effect("redelivers everything on Exclusive, whatever was asked for, without a count", () =>
+  it.effect("redelivers everything on Exclusive, whichever ids were requested, without a count", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start()
       const client = yield* open
@@ -187,7 +187,7 @@ describe("TestBroker: consumers", () => {
     }))
 
   it.effect.each([true, false])(
-    "keeps the acknowledged messages of a batch: %s",
+    "remembers which messages of a batch are acknowledged: %s",
     (batchIndexAcks) =>
       Effect.gen(function*() {
         const { broker, open } = yield* start({ batchIndexAcks })
@@ -208,7 +208,7 @@ describe("TestBroker: consumers", () => {
       })
   )
 
-  it.effect("lets one consumer onto Exclusive, and only consumers of one kind together", () =>
+  it.effect("allows one consumer on Exclusive, and only one type per subscription", () =>
     Effect.gen(function*() {
       const { open } = yield* start()
       const a = yield* open
@@ -253,7 +253,7 @@ describe("TestBroker: consumers", () => {
       assert.deepStrictEqual(forConsumer(second, 2), ["m"])
     }))
 
-  it.effect("keeps a key on one Key_Shared consumer, and holds it back while another has some of it", () =>
+  it.effect("keeps a key on one Key_Shared consumer, and blocks it while another holds its messages", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start()
       const client = yield* open
@@ -300,7 +300,7 @@ describe("TestBroker: consumers", () => {
       }
     }))
 
-  it.effect("delays a message on Shared, and there only", () =>
+  it.effect("delays a message only on Shared subscriptions", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start()
       const client = yield* open
@@ -358,7 +358,7 @@ describe("TestBroker: positions", () => {
       }
     }))
 
-  it.effect("starts readers at their message, and forgets them", () =>
+  it.effect("starts a reader at its message id, and removes its subscription afterwards", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start()
       const client = yield* open
@@ -382,7 +382,7 @@ describe("TestBroker: positions", () => {
       yield* client.closed
     }))
 
-  it.effect("names the last message", () =>
+  it.effect("answers GET_LAST_MESSAGE_ID with the last message's id", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start()
       const client = yield* open
@@ -402,7 +402,7 @@ describe("TestBroker: positions", () => {
       assert.deepStrictEqual(yield* last, [1, 1, 2])
     }))
 
-  it.effect("unsubscribes the last consumer, or by force", () =>
+  it.effect("allows UNSUBSCRIBE only for the last consumer, or with force", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start()
       const client = yield* open

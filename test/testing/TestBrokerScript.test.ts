@@ -31,7 +31,7 @@ import {
 } from "./support.ts"
 
 describe("TestBroker: script", () => {
-  it.effect("answers the nth command as it is told", () =>
+  it.effect("answers the nth command as scripted", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start()
       const client = yield* open
@@ -61,7 +61,7 @@ describe("TestBroker: script", () => {
       yield* client.closed
     }))
 
-  it.effect("delays a command, mutes an answer, gives other answers, runs a function", () =>
+  it.effect("a script can delay a command, mute or replace its response, and run a function", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start()
       const client = yield* open
@@ -107,7 +107,7 @@ describe("TestBroker: script", () => {
       yield* client.closed
     }))
 
-  it.effect("plays a handshake of several rounds", () =>
+  it.effect("a script can play a handshake of several rounds", () =>
     Effect.gen(function*() {
       const { broker } = yield* start({ token: "t" })
       const client = yield* Raw.make(yield* TestBroker.connectMemory(broker))
@@ -126,7 +126,7 @@ describe("TestBroker: script", () => {
       assert.deepStrictEqual(yield* client.collect, [])
     }))
 
-  it.effect("remembers commands and waits for them", () =>
+  it.effect("records received commands, and lets a test wait for them", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start({ recordBodies: true })
       const client = yield* open
@@ -145,7 +145,7 @@ describe("TestBroker: script", () => {
       assert.deepStrictEqual(broker.commands, [])
     }))
 
-  it.effect("withholds receipts and lets them go in order", () =>
+  it.effect("withholds send receipts, and releases them in order", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start()
       const client = yield* open
@@ -163,7 +163,7 @@ describe("TestBroker: script", () => {
       assert.strictEqual(broker.entries(topic).length, 5)
     }))
 
-  it.effect("writes in pieces, and several frames as one", () =>
+  it.effect("can split its writes into pieces, and join several frames into one write", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start()
       const client = yield* open
@@ -181,7 +181,7 @@ describe("TestBroker: script", () => {
       assert.deepStrictEqual(payloads(yield* client.collect), ["a", "b"])
     }))
 
-  it.effect("publishes what no producer would, and broken entries", () =>
+  it.effect("publishRaw stores invalid and corrupt entries", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start({ brokerEntryMetadata: true })
       const client = yield* open
@@ -203,8 +203,8 @@ describe("TestBroker: script", () => {
     }))
 })
 
-describe("TestBroker: unasked", () => {
-  it.effect("unloads a topic: producers first, then silence, a new ledger, no counts", () =>
+describe("TestBroker: broker-initiated events", () => {
+  it.effect("unload closes producers first, ignores late commands, starts a ledger and resets counts", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start()
       const client = yield* open
@@ -254,7 +254,7 @@ describe("TestBroker: unasked", () => {
       assert.strictEqual(broker.stats(topic).subscriptions.s.consumers.length, 1)
     }))
 
-  it.effect("terminates a topic and says so when all is acknowledged", () =>
+  it.effect("terminates a topic, and reports its end once everything is acknowledged", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start()
       const client = yield* open
@@ -273,7 +273,7 @@ describe("TestBroker: unasked", () => {
       assert.deepStrictEqual(names(yield* client.collect), ["REACHED_END_OF_TOPIC"])
     }))
 
-  it.effect("sends clients to another broker", () =>
+  it.effect("redirects clients to another broker", () =>
     Effect.gen(function*() {
       const a = yield* start()
       const b = yield* start({ cluster: a.broker })
@@ -306,7 +306,7 @@ describe("TestBroker: unasked", () => {
       assert.strictEqual(refused.reason._tag, "SocketOpenError")
     }))
 
-  it.effect("goes down and comes up with its topics", () =>
+  it.effect("keeps its topics across going down and coming up", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start()
       const client = yield* open
@@ -322,7 +322,7 @@ describe("TestBroker: unasked", () => {
       assert.strictEqual(broker.backlog(topic, "t"), 1)
     }))
 
-  it.effect("takes no bytes until it reads again", () =>
+  it.effect("stopReading blocks the client's writes until resumeReading", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start()
       const client = yield* open
@@ -337,7 +337,7 @@ describe("TestBroker: unasked", () => {
       assert.deepStrictEqual(names(yield* client.collect), ["SEND_RECEIPT", "SEND_RECEIPT"])
     }))
 
-  it.effect("drops acknowledged entries above its limit, and none that somebody needs", () =>
+  it.effect("drops only acknowledged entries when it is above its storage limit", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start({ retainedBytes: 100_000 })
       const client = yield* open
@@ -378,7 +378,7 @@ describe("TestBroker: over the network", () => {
       for (let i = 0; i < 20; i++) assert.strictEqual((yield* client.expect("MESSAGE")).payload!.length, 5_000_000)
     }))
 
-  it.live("breaks connections off, goes down, and comes up at the same port", () =>
+  it.live("drops connections, goes down, and comes up on the same port", () =>
     Effect.gen(function*() {
       const broker = yield* TestBroker.make()
       const client = yield* dial(broker)
@@ -394,7 +394,7 @@ describe("TestBroker: over the network", () => {
       assert.strictEqual(broker.connectionCount, 3)
     }))
 
-  it.live("writes in pieces over the network too", () =>
+  it.live("splits its writes into pieces over TCP too", () =>
     Effect.gen(function*() {
       const broker = yield* TestBroker.make()
       const client = yield* dial(broker)
@@ -430,7 +430,7 @@ describe("TestBroker: over the network", () => {
       })
   )
 
-  it.live("fails to listen where somebody else does", () =>
+  it.live("fails to listen on a port that is in use", () =>
     Effect.gen(function*() {
       const { port } = yield* TestBroker.make()
       const error = yield* Effect.flip(TestBroker.make({ port }))

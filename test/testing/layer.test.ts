@@ -32,7 +32,7 @@ describe("TestBroker.layer", () => {
     { batching: false },
     { sending: "chunk" },
     { sending: "auto" }
-  ])("a send has its receipt without the clock: %j", (options) =>
+  ])("a send gets its receipt without advancing TestClock: %j", (options) =>
     Effect.gen(function*() {
       const producer = yield* Producer.make({ topic, ...options })
       const reader = yield* Reader.make({ topic, start: "earliest" })
@@ -44,7 +44,7 @@ describe("TestBroker.layer", () => {
     }).pipe(Effect.provide(TestBroker.layer())))
 
   it.effect.each(["exclusive", "failover", "shared", "keyShared"] as const)(
-    "what is acknowledged is off the backlog without the clock: %s",
+    "an acknowledgement clears the backlog without advancing TestClock: %s",
     (type) =>
       Effect.gen(function*() {
         const broker = yield* TestBroker.TestBroker
@@ -60,7 +60,7 @@ describe("TestBroker.layer", () => {
       }).pipe(Effect.provide(TestBroker.layer()))
   )
 
-  it.effect("a dead letter is there without the clock, and what comes again comes when its time has come", () =>
+  it.effect("a dead letter needs no TestClock advance, and a redelivery waits for its delay", () =>
     Effect.gen(function*() {
       const consumer = yield* Consumer.make({
         topic,
@@ -119,7 +119,7 @@ describe("TestBroker.layer", () => {
   it.effect.each([
     { what: "gets the time that it needs", work: Effect.sleep("2 seconds"), backlog: 0 },
     { what: "doesn't hold it up for ever", work: Effect.never, backlog: 1 }
-  ])("a handler that is at work at the end of a test $what", ({ backlog, work }) =>
+  ])("a handler that is still running at the end of a test $what", ({ backlog, work }) =>
     Effect.gen(function*() {
       const broker = yield* TestBroker.TestBroker
       yield* Effect.scoped(Effect.gen(function*() {
@@ -133,7 +133,7 @@ describe("TestBroker.layer", () => {
       assert.strictEqual(broker.backlog("t", "s"), backlog)
     }).pipe(Effect.provide(TestBroker.layer())))
 
-  it.effect("a send that has no receipt at the end of a test doesn't hold it up for ever, and the log says why it waits", () =>
+  it.effect("a send without a receipt doesn't hang the end of a test, and the log explains the wait", () =>
     Effect.gen(function*() {
       const { lines, within } = logs()
       yield* within(Effect.scoped(Effect.gen(function*() {
@@ -146,7 +146,7 @@ describe("TestBroker.layer", () => {
       assert.lengthOf(lines.filter((line) => line.includes("waits for the receipts of messages under way: 1")), 1)
     }).pipe(Effect.provide(TestBroker.layer())))
 
-  it.live("works with the time of the day as well", () =>
+  it.live("TestBroker.layer also works with the real clock", () =>
     Effect.gen(function*() {
       const producer = yield* Producer.make({ topic })
       const got = yield* Deferred.make<string>()

@@ -1,6 +1,4 @@
-/**
- * A list that forgets its oldest elements. Pure.
- */
+/** A bounded list that drops its oldest elements. Pure. */
 export interface BoundedLog<A> {
   readonly push: (element: A) => void
   readonly clear: () => void
@@ -14,7 +12,7 @@ export const makeLog = <A>(limit: number): BoundedLog<A> => {
     push(element) {
       if (limit === 0) return
       elements.push(element)
-      // Cut seldom, and much, so that a push costs nothing on the average.
+      // Trim rarely and in bulk, so that a push takes constant time on average.
       if (elements.length >= 2 * limit) elements = elements.slice(-limit)
     },
     clear() {

@@ -1,6 +1,6 @@
 /**
- * One broker: its connections, its script, what it has heard, and the settings they all read. The topics are the
- * cluster's. Whoever makes one gives it a clock; it has no timers of its own.
+ * One test broker: its connections, script, log of received commands and settings. Topics belong to the cluster. The
+ * broker uses the clock that it is given, and has no timers of its own.
  */
 import type * as Effect from "effect/Effect"
 import { CommandType } from "../../Protocol/frame.ts"
@@ -27,10 +27,10 @@ export interface BrokerOptions {
   readonly logLimit: number
 }
 
-/** The parts of the Effect world that a broker uses. */
+/** The Effect services that a test broker uses. */
 export interface BrokerRuntime {
   readonly now: () => number
-  /** Runs something later, by the broker's clock; the function that is returned calls it off. */
+  /** Schedules a callback on the broker's clock. The returned function cancels it. */
   readonly schedule: (millis: number, run: () => void) => () => void
   readonly fork: (effect: Effect.Effect<unknown, unknown>) => void
 }
@@ -47,7 +47,7 @@ export interface Violation {
   readonly at: number
 }
 
-/** Where a broker sends a client that asks for a topic. */
+/** Where a lookup of a topic is redirected. */
 export interface Redirect extends Urls {
   readonly authoritative: boolean
 }
@@ -63,7 +63,7 @@ export interface ConsumerPlace {
   readonly topic: Topic
 }
 
-/** The part of a connection that the broker and a test's verbs use. */
+/** The part of a connection that the broker and the test operations use. */
 export interface BrokerConnection extends Omit<Link, "sendEntry">, ScriptConnection {
   readonly producers: ReadonlyMap<number, ProducerPlace>
   readonly consumers: ReadonlyMap<number, ConsumerPlace>
@@ -81,7 +81,7 @@ interface HeldReceipt {
   readonly stored: () => void
 }
 
-/** Receipts that a test holds back. A message that has none counts as not persisted yet. */
+/** The send receipts that a test withholds. A message without its receipt counts as not yet persisted. */
 export class Receipts {
   private readonly held: Array<HeldReceipt> = []
   private withheld: ((topic: string) => boolean) | undefined
@@ -103,7 +103,7 @@ export class Receipts {
     }
   }
 
-  /** Lets the first `count` go, or all of them and those to come. */
+  /** Sends the oldest `count` withheld receipts. Without `count` it sends all of them, and stops withholding. */
   release(count: number | undefined): void {
     if (count === undefined) this.withheld = undefined
     for (const { command, connection, stored } of this.held.splice(0, count ?? this.held.length)) {
@@ -157,12 +157,12 @@ export class Broker {
     this.violations = makeLog<Violation>(options.logLimit)
   }
 
-  /** What a command of this type asks for is done, as far as it is done at once. */
+  /** Runs the watchers of a command type, after the synchronous part of such a command has been handled. */
   onDone(type: CommandName): void {
     for (const watch of this.watches) if (watch.type === type && watch.check()) this.watches.delete(watch)
   }
 
-  /** Calls `check` now and after every command of this type is done, until it gives `true`. */
+  /** Calls `check` now and after each handled command of this type, until it returns `true`. */
   watch(type: CommandName, check: () => boolean): () => void {
     if (check()) return () => {}
     const watch: Watch = { type, check }
@@ -174,14 +174,14 @@ export class Broker {
     this.violations.push(violation)
   }
 
-  /** Why these credentials are no good. */
+  /** Checks credentials. Returns the reason for rejecting them, or undefined if they are valid. */
   authenticate(method: string, data: Uint8Array): string | undefined {
     if (this.token === undefined) return undefined
     if (method !== "token") return `Unsupported authentication method: [${method === "" ? "none" : method}]`
     return new TextDecoder().decode(data) === this.token ? undefined : "Unable to authenticate"
   }
 
-  /** The topic that a PRODUCER or SUBSCRIBE names, if this broker has it or may make it. */
+  /** The topic that a PRODUCER or SUBSCRIBE names, if this broker has it or may create it. */
   topicFor(name: string, mayCreate: boolean): Topic | Refusal {
     const full = this.cluster.resolve(name)
     if (typeof full !== "string" && full.error === codeOf("InvalidTopicName")) return full
@@ -194,8 +194,9 @@ export class Broker {
   }
 
   /**
-   * Answers a PRODUCER or SUBSCRIBE for a topic that has moved to another cluster: with where it is and a CLOSE, and never
-   * with the request's id. A real broker serves subscriptions with a backlog until the topic is unloaded; this one doesn't.
+   * Answers a PRODUCER or SUBSCRIBE for a migrated topic with the new cluster's address and a CLOSE. The request itself
+   * gets no response. A real broker serves subscriptions with a backlog until the topic is unloaded, but TestBroker
+   * doesn't.
    */
   sendAway(link: Pick<BrokerConnection, "send">, kind: "producer" | "consumer", id: number, topic: string): boolean {
     const name = this.cluster.resolve(topic)
@@ -222,7 +223,7 @@ export class Broker {
     })
   }
 
-  // ---- what a broker does unasked
+  // ---- commands that the broker initiates
 
   /** Tells a client that its producer is closed, and forgets it. */
   closeProducer(connection: BrokerConnection, id: number, assignedUrl: string | undefined): void {
@@ -255,9 +256,9 @@ export class Broker {
     connection.consumerClosed(id)
   }
 
-  /** Closes everybody on a topic, producers first. The state that they leave behind is the caller's. */
+  /** Closes a topic's producers and then its consumers. The caller cleans up the topic's state. */
   sayTopicClosed(topic: Topic, assignedUrl: string | undefined, isTold: { consumers: boolean }): void {
-    // Those that wait for exclusive access are told nothing (seen on 4.0.8).
+    // Producers that wait for exclusive access are not notified (seen on 4.0.8).
     for (const { id, link } of topic.producers.values()) {
       link.send({
         type: CommandType.CLOSE_PRODUCER,

@@ -1,6 +1,6 @@
 /**
- * Everything that brokers of one cluster share: namespaces, topics, who watches the list of topics, and how many bytes
- * are stored. No connections here.
+ * The state that the brokers of one cluster share: namespaces, topics, topic list watchers and the count of stored
+ * bytes. It holds no connections.
  */
 import { assignTopic } from "../../Client/coordinatorSession.ts"
 import { CommandType } from "../../Protocol/frame.ts"
@@ -19,7 +19,7 @@ export interface ClusterOptions extends Omit<TopicContext, "nextLedgerId">, Coor
   readonly retainedBytes: number
 }
 
-/** Where something is reached, without TLS and with it. */
+/** A service's addresses, without and with TLS. */
 export interface Urls {
   readonly url: string
   readonly tlsUrl: string | undefined
@@ -53,7 +53,7 @@ export class Cluster {
   readonly partitioned = new Map<string, number>()
   /** The settings of the tenants that the admin API has created. */
   readonly tenants = new Map<string, unknown>()
-  /** By namespace or topic, in the admin API's own form. */
+  /** The policies of each namespace or topic, in the admin API's format. */
   readonly policies = new Map<string, Readonly<Record<string, unknown>>>()
   /** The service URLs of the clusters that topics have moved to. */
   readonly migrated = new Map<string, Urls>()
@@ -89,7 +89,7 @@ export class Cluster {
     return this.topics.has(topic) || this.partitioned.has(topic)
   }
 
-  /** The topic and the namespace whose policies hold for a topic or partition; the stronger one first. */
+  /** The topic and the namespace whose policies apply to a topic or partition, in order of precedence. */
   policyOwnersOf(topic: string): ReadonlyArray<string> {
     return [topic.replace(/-partition-\d+$/, ""), parseTopic(topic)?.namespace ?? ""]
   }
@@ -108,13 +108,13 @@ export class Cluster {
     return this.policyOf<boolean>(topic, "deduplicationEnabled") ?? this.options.deduplication
   }
 
-  /** The topic of a full name, created if it isn't there and may be. */
+  /** The topic with this full name. A missing one is created if `mayCreate` allows it. */
   topic(name: string, mayCreate = this.mayCreate(name)): Topic | undefined {
     const found = this.topics.get(name)
     if (found !== undefined) return found
     const partitions = this.partitioned.get(name.replace(/-partition-\d+$/, ""))
     const isPartition = partitionOf(name) >= 0 && partitions !== undefined
-    // A partition of a topic that exists is there, even if nobody has used it; beyond its last one there is nothing.
+    // An unused partition of an existing topic is created on demand. A partition beyond the last one doesn't exist.
     if (isPartition ? partitionOf(name) >= partitions : !mayCreate) return undefined
     return this.create(name)
   }
@@ -139,7 +139,7 @@ export class Cluster {
     this.tellWatchers()
   }
 
-  /** The topics of a namespace, of a partitioned one its partitions. */
+  /** The topics of a namespace. A partitioned topic is listed as its partitions. */
   topicsOf(namespace: string, pattern: RegExp | undefined): ReadonlyArray<string> {
     const out: Array<string> = []
     for (const name of this.topics.keys()) {
@@ -176,7 +176,7 @@ export class Cluster {
     }
   }
 
-  /** Counts stored bytes. Now and then, when a good part of the limit came in, it drops what nobody needs. */
+  /** Counts stored bytes, and trims acknowledged entries each time a sizeable part of the limit has been added. */
   stored(bytes: number): void {
     this.sinceTrim += bytes
     if (this.sinceTrim < this.options.retainedBytes / 8) return

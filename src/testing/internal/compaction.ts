@@ -37,7 +37,7 @@ const partsOf = ({ messages: length, metadata, payloadSize }: Entry, batch: Batc
     }]
     : Array.from({ length }, (_, i) => ({ key: keyOf(batch.metadataAt(i)), isEmpty: batch.payloadAt(i).length === 0 }))
 
-/** A removed message leaves a placeholder, so the others keep their ids. */
+/** Rewrites a batch for compaction. A removed message leaves a placeholder, so the others keep their ids. */
 const rewrite = (entry: Entry, batch: BatchView, stays: ReadonlyArray<boolean>): Entry => {
   const payload = Buffer.concat(stays.flatMap((isKept, i) => {
     const head = SingleMessage.encodeMetadata(isKept ? batch.metadataAt(i)! : { payloadSize: 0, compactedOut: true })

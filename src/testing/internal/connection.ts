@@ -1,5 +1,5 @@
 /**
- * One client's connection: frames in and out, the handshake, pings, and what lives on it. The commands themselves are
+ * One client's connection: framing, the handshake, pings, and its producers and consumers. The commands themselves are
  * answered in requests.ts, producing.ts, consuming.ts and transacting.ts.
  */
 import * as Frame from "../../Protocol/frame.ts"
@@ -28,7 +28,7 @@ export interface Received {
   readonly entry: ReturnType<typeof Frame.decodeEntry> | undefined
 }
 
-/** A PRODUCER or SUBSCRIBE that is not answered yet. Whoever closes it meanwhile cancels it. */
+/** A PRODUCER or SUBSCRIBE that has no response yet. A close in the meantime cancels it. */
 export interface Creation {
   isCancelled: boolean
   readonly cancel: () => void
@@ -38,9 +38,9 @@ export type Handlers = { readonly [Name in CommandName]?: Handler }
 
 /** How long a client may take for its CONNECT, or for fresh credentials. */
 const handshakeMillis = 30_000
-/** How long the holder of something exclusive may take to show that it lives. */
+/** How long a client that holds an exclusive producer or consumer has to answer a liveness ping. */
 const livenessMillis = 5_000
-/** How long commands for a producer are ignored that the broker closed; then they are an error. */
+/** How long commands for a producer that the broker closed are ignored. Later ones are an error. */
 const recentMillis = 30_000
 
 export class Connection implements BrokerConnection, Session {
@@ -69,7 +69,7 @@ export class Connection implements BrokerConnection, Session {
     this.broker = broker
     this.wire = wire
     this.outbox = new Outbox(wire, broker.outgoing)
-    // The limit is for the whole frame; the splitter's is without the four bytes of the size.
+    // The limit covers the whole frame, but the splitter's limit excludes the four-byte size field.
     this.splitter = new FrameSplitter(broker.options.maxMessageSize + Frame.frameOverhead - 4)
     this.cancelDeadline = broker.schedule(handshakeMillis, () => this.close())
   }
@@ -82,7 +82,7 @@ export class Connection implements BrokerConnection, Session {
     return this.connect
   }
 
-  // ---- in
+  // ---- receiving
 
   receive(chunk: Uint8Array): void {
     const error = this.splitter.push(chunk, (frame) => this.onFrame(frame))
@@ -100,7 +100,7 @@ export class Connection implements BrokerConnection, Session {
     }
     const { body, command } = decoded.success
     this.heard = true
-    // Anything at all is a sign of life.
+    // Any bytes from the client count as a sign of life.
     this.settleLiveness(true)
     const name = nameOf(command)
     if (name === undefined) {
@@ -141,7 +141,7 @@ export class Connection implements BrokerConnection, Session {
         this.broker.schedule(action.millis, handle)
         return
       case "Reply": {
-        // Whatever the answers are, a scripted handshake has to leave the CONNECT known.
+        // Record the CONNECT even when a script answers the handshake.
         this.connect ??= received.command.connect ?? undefined
         const answers = action.answers(received)
         for (const answer of Array.isArray(answers) ? answers : [answers]) this.send(answer)
@@ -233,7 +233,7 @@ export class Connection implements BrokerConnection, Session {
     this.close()
   }
 
-  /** Asks for fresh credentials; without them the connection ends. */
+  /** Sends an authentication challenge. The connection closes unless the client answers with credentials. */
   challenge(): void {
     this.send({
       type: type.AUTH_CHALLENGE,
@@ -262,7 +262,7 @@ export class Connection implements BrokerConnection, Session {
     })
   }
 
-  // ---- what state asks of a connection
+  // ---- the methods that topics and subscriptions call
 
   checkLiveness(then: (alive: boolean) => void): void {
     if (!this.isOpen) return then(false)
@@ -289,7 +289,7 @@ export class Connection implements BrokerConnection, Session {
 
   producerFenced(producerId: number): void {
     this.producers.delete(producerId)
-    // One that still waits for its turn is not told, either.
+    // A producer that still waits for exclusive access is not notified either.
     this.creating.delete(`producer ${producerId}`)
   }
 
@@ -302,7 +302,7 @@ export class Connection implements BrokerConnection, Session {
     return (this.recentlyClosed.get(producerId) ?? -Infinity) > this.broker.now()
   }
 
-  /** Begins a creation; `undefined` when one of the same id is under way already. */
+  /** Registers a pending PRODUCER or SUBSCRIBE. Returns `undefined` if one with the same id is already pending. */
   begin(key: string, undo: () => void = () => {}): Creation | undefined {
     if (this.creating.has(key)) return undefined
     const creation: Creation = {
@@ -325,11 +325,11 @@ export class Connection implements BrokerConnection, Session {
     this.broker.violated({ kind, message, connection: this.id, at: this.broker.now() })
   }
 
-  // ---- out
+  // ---- sending
 
   send(command: BaseCommandInput): void {
     if (!this.isOpen || this.muted) return
-    // A script's CONNECTED counts as well.
+    // A CONNECTED that a script sends also completes the handshake.
     if (command.connected != null) this.admitted()
     this.outbox.push(Frame.encodeCommand(command))
   }
@@ -362,7 +362,7 @@ export class Connection implements BrokerConnection, Session {
     this.outbox.flush()
   }
 
-  /** Ends the connection; the client gets what was written before. */
+  /** Closes the connection gracefully: the client still receives the earlier writes. */
   close(): void {
     if (!this.isOpen) return
     this.outbox.flush()
@@ -370,7 +370,7 @@ export class Connection implements BrokerConnection, Session {
     this.closed()
   }
 
-  /** Breaks the connection off. */
+  /** Drops the connection abruptly. */
   destroy(): void {
     if (!this.isOpen) return
     this.wire.destroy()

@@ -1,18 +1,19 @@
-/**
- * A consumer as its subscription sees it, and the connection as both see it. Plain state; the permit arithmetic is here.
- */
+/** The broker-side state of a consumer, including its flow permits, and the interface to its connection. */
 import type { BaseCommandInput } from "../../Protocol/PulsarApiGenerated.js"
 
-/** What the broker's state needs of a client's connection. Nothing here waits or answers later, but for the ping. */
+/** The connection as topics and subscriptions see it. Only the liveness check is asynchronous. */
 export interface Link {
   readonly id: number
   readonly send: (command: BaseCommandInput) => void
   readonly sendEntry: (command: BaseCommandInput, body: Uint8Array, messageIndex: number, storedAt: number) => void
-  /** Pings the client; a silent one is disconnected. A holder of something exclusive is asked before it is displaced. */
+  /**
+   * Pings the client, and disconnects it if it is silent. The holder of exclusive access is checked before it is
+   * displaced.
+   */
   readonly checkLiveness: (then: (alive: boolean) => void) => void
-  /** From here on the client knows nothing of this producer; what it still sends for it is ignored for a while. */
+  /** Records that the broker closed this producer. Commands that still arrive for it are ignored for a while. */
   readonly producerClosed: (producerId: number) => void
-  /** The producer is gone and the client was not told: what it sends now is an error. */
+  /** Records that the producer was fenced without notifying the client. Any further send for it is an error. */
   readonly producerFenced: (producerId: number) => void
   readonly consumerClosed: (consumerId: number) => void
   readonly violation: (kind: ViolationKind, message: string) => void
@@ -42,13 +43,13 @@ export interface ConsumerOptions {
   readonly id: number
   readonly name: string
   readonly priority: number
-  /** Sent with every message once the client has named one (Exclusive and Failover). */
+  /** The consumer epoch. It is sent with every message once the client has set one (Exclusive and Failover). */
   readonly epoch: number | undefined
   readonly metadata: Readonly<Record<string, string>>
-  /** The consumer reads any schema, and so keeps nobody from bringing the first. */
+  /** The consumer accepts any schema, so it doesn't stop another client from registering the topic's first one. */
   readonly isAutoConsume?: boolean
   readonly readsCompacted?: boolean
-  /** Key_Shared. */
+  /** The consumer's sticky hash ranges on a Key_Shared subscription. */
   readonly ranges: ReadonlyArray<{ readonly start: number; readonly end: number }>
 }
 
@@ -63,16 +64,16 @@ export class Consumer {
   readonly readsCompacted: boolean
   epoch: number | undefined
   permits = 0
-  /** All that was granted, and spent, since it subscribed. */
+  /** The total permits granted and spent since the consumer subscribed. */
   granted = 0
   spent = 0
   firstGrant = 0
-  /** The most that it had at once. */
+  /** The most permits that the consumer had at once. */
   mostPermits = 0
-  /** The SUCCESS of its SUBSCRIBE was written. A grant before that is lost on a real broker more often than not. */
+  /** Whether the response to SUBSCRIBE has been written. A real broker usually loses a FLOW that arrives earlier. */
   subscribed = false
   endReached = false
-  /** Shared, Key_Shared: dispatched and not acknowledged, by index. */
+  /** The indexes of the dispatched and unacknowledged entries, on Shared and Key_Shared. */
   readonly pending = new Set<number>()
   unackedMessages = 0
   messagesOut = 0

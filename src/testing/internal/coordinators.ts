@@ -8,7 +8,7 @@ import type { Topic, TopicContext } from "./topic.ts"
 import type { TransactionRef } from "./transactionBuffer.ts"
 
 export interface CoordinatorOptions {
-  /** 0: the cluster has no transactions. */
+  /** The number of transaction coordinators. 0 disables transactions. */
   readonly transactionCoordinators: number
   readonly maxOpenTransactions: number
 }
@@ -44,7 +44,7 @@ export class Coordinators {
     this.topics = topics
   }
 
-  /** Undefined when the coordinator has too many. */
+  /** Opens a transaction. Returns undefined if the coordinator has too many open ones. */
   begin(coordinator: number, timeToLive: number): Transaction | undefined {
     const own = [...this.open.values()].filter((other) => other.coordinator === coordinator)
     if (own.length >= this.options.maxOpenTransactions) return undefined
@@ -68,7 +68,7 @@ export class Coordinators {
     return this.open.get(nameOfTransaction(command)) ?? { isOpen: false }
   }
 
-  /** Tells the topics and subscriptions that the client has added, and no others. */
+  /** Ends a transaction on the topics and subscriptions that the client registered with it, and on no others. */
   end(transaction: Transaction, isCommitted: boolean): void {
     transaction.isOpen = false
     this.open.delete(transaction.name)

@@ -1,11 +1,11 @@
 /**
  * What one subscription has acknowledged. Pure state over entry indexes.
  *
- * Everything up to and including `mark` is acknowledged; behind it, single entries are, and of single batches some
- * messages are. The mark moves on by itself when the entries behind it have been acknowledged one by one.
+ * `mark` is the mark-delete position: everything up to and including it is acknowledged. After it, individual entries
+ * and parts of batches may be. The mark advances when the entries right after it have been acknowledged.
  */
 
-/** Which messages of a batch are left, a bit each, 64 in a word. */
+/** The unacknowledged messages of a batch: one bit per message, 64 per word. */
 export type AckSet = ReadonlyArray<bigint>
 
 export const bitsSet = (set: AckSet, size: number): number => {
@@ -28,12 +28,12 @@ export class Cursor {
     return index <= this.mark || this.acked.has(index)
   }
 
-  /** What is left of a batch that was acknowledged in part. */
+  /** The unacknowledged messages of a partly acknowledged batch. */
   ackSet(index: number): AckSet | undefined {
     return this.partial.get(index)
   }
 
-  /** Acknowledges one entry; whether that is news. */
+  /** Acknowledges one entry. Returns false if it was already acknowledged. */
   ack(index: number): boolean {
     if (this.isAcked(index)) return false
     this.partial.delete(index)
@@ -43,7 +43,7 @@ export class Cursor {
     return true
   }
 
-  /** Acknowledges the messages of a batch whose bit in `left` is 0; whether that finished the entry. */
+  /** Acknowledges the messages of a batch whose bit in `left` is 0. Returns whether that completed the entry. */
   ackBatch(index: number, left: AckSet, size: number): boolean {
     if (this.isAcked(index)) return false
     const before = this.partial.get(index)
@@ -53,7 +53,10 @@ export class Cursor {
     return false
   }
 
-  /** Acknowledges everything up to an entry, of a batch the messages whose bit in `left` is 0. */
+  /**
+   * Acknowledges cumulatively up to an entry. If that is a batch, only its messages whose bit in `left` is 0 are
+   * included.
+   */
   ackUpTo(index: number, left: AckSet | undefined, size: number): void {
     const whole = left === undefined || bitsSet(left, size) === 0
     const mark = whole ? index : index - 1
@@ -66,7 +69,7 @@ export class Cursor {
     if (!whole) this.ackBatch(index, left, size)
   }
 
-  /** Starts over behind `mark`, forgetting all that was acknowledged. */
+  /** Moves the cursor to `mark`, and forgets all later acknowledgements. */
   reset(mark: number): void {
     this.mark = mark
     this.highest = -1

@@ -1,8 +1,9 @@
 /**
- * What all dispatchers share, and the one for Exclusive and Failover: a single active consumer that reads the topic in
- * order. Shared and Key_Shared are in sharedDispatcher.ts.
+ * The interface and helpers of all dispatchers, and the dispatcher for Exclusive and Failover, where one active
+ * consumer reads the topic in order. Shared and Key_Shared are in sharedDispatcher.ts.
  *
- * Dispatching is synchronous: whatever could be dispatched has been when a method returns. Time comes from outside.
+ * Dispatching is synchronous: when a method returns, every dispatchable entry has been sent. The caller supplies the
+ * clock.
  */
 import * as Frame from "../../Protocol/frame.ts"
 import * as Uint64 from "../../Protocol/uint64.ts"
@@ -13,7 +14,7 @@ import { HashRing, murmur3Text } from "./hash.ts"
 import type { PendingAcks } from "./pendingAcks.ts"
 import type { TransactionBuffer } from "./transactionBuffer.ts"
 
-/** What a dispatcher needs to know of its surroundings. */
+/** The state of the topic and subscription that a dispatcher needs. */
 export interface DispatcherContext {
   readonly topic: string
   readonly partition: number
@@ -34,40 +35,43 @@ export interface Dispatcher {
   readonly consumers: ReadonlyArray<Consumer>
   readonly add: (consumer: Consumer) => void
   readonly remove: (consumer: Consumer) => void
-  /** There may be something to dispatch: a new entry, new permits. */
+  /** Dispatches any available entries, for example after new permits arrive. */
   readonly dispatch: () => void
-  /** A new entry was stored. */
+  /** Called when a new entry has been stored. */
   readonly published: () => void
-  /** An entry needs no more care. */
+  /** Called when an entry has been acknowledged. */
   readonly acked: (index: number) => void
-  /** `undefined` asks for everything that is not acknowledged. */
+  /** Redelivers the given entries. `undefined` means all unacknowledged entries. */
   readonly redeliver: (consumer: Consumer, indexes: ReadonlyArray<number> | undefined) => void
-  /** An entry is acknowledged in a transaction: its consumer can't ask for it again. */
+  /** Called when an entry is acknowledged in a transaction. Its consumer can no longer request its redelivery. */
   readonly takeFromConsumer: (index: number) => void
-  /** The transaction that held these entries is aborted. */
+  /** Called when the transaction that had acknowledged these entries aborts. */
   readonly aborted: (indexes: ReadonlyArray<number>) => void
   readonly redeliveryCount: (index: number) => number
-  /** Entries that wait for their delivery time. */
+  /** The number of entries that wait for their delivery time. */
   readonly delayed: () => number
-  /** Entries that wait to be dispatched again. */
+  /** The number of entries that wait for redelivery. */
   readonly inReplay: () => number
-  /** Who loses its place when the cursor is moved by a seek. */
+  /** The consumers that a seek disconnects. */
   readonly disturbedBySeek: () => ReadonlyArray<Consumer>
-  /** On Shared: nobody is remembered to get the rest of a chunked message. */
+  /** On Shared, forgets which consumer gets the remaining chunks of each message. */
   readonly forgetChunkOwners: () => void
-  /** Everything that was dispatched is forgotten, because the cursor was moved. */
+  /** Forgets all dispatched entries, after the cursor has been moved. */
   readonly reset: () => void
-  /** Lets all consumers go and stops every timer. A dispatcher without consumers is not used again. */
+  /** Removes all consumers and stops every timer. A dispatcher without consumers is not used again. */
   readonly close: () => void
 }
 
-/** Whether nobody gets this entry. An aborted one is acknowledged on the way. */
+/**
+ * Whether to skip an entry: it is acknowledged, held by a transaction, or aborted. An aborted entry is acknowledged
+ * here.
+ */
 export const passOver = ({ cursor, pendingAcks, transactions }: DispatcherContext, index: number): boolean => {
   if (transactions.isAborted(index)) cursor.ack(index)
   return cursor.isAcked(index) || pendingAcks.hides(index)
 }
 
-/** Hands one entry to a consumer. */
+/** Sends one entry to a consumer. */
 export const deliver = (
   context: DispatcherContext,
   consumer: Consumer,
@@ -99,11 +103,11 @@ export const deliver = (
   return messages
 }
 
-/** Tells consumers of a terminated topic that nothing is left, once each. */
+/** Notifies each consumer of a terminated topic, once, that it has reached the end. */
 export const tellEnd = (context: DispatcherContext, consumers: ReadonlyArray<Consumer>): void => {
   if (!context.isTerminated() || context.cursor.backlog(context.log.end) > 0) return
   for (const consumer of consumers) {
-    // A consumer that never granted anything has not tried to read past the end.
+    // A consumer that never granted permits has not tried to read past the end.
     if (consumer.endReached || consumer.granted === 0) continue
     consumer.endReached = true
     consumer.link.send({ type: Frame.CommandType.REACHED_END_OF_TOPIC, reachedEndOfTopic: { consumerId: consumer.id } })
@@ -133,7 +137,7 @@ export class SingleActiveDispatcher implements Dispatcher {
 
   add(consumer: Consumer): void {
     this.consumers.push(consumer)
-    // A newcomer that does not take over learns so before its SUBSCRIBE is answered.
+    // A new consumer that stays inactive is notified of that before the response to its SUBSCRIBE.
     if (!this.pickActive()) this.tellActive(consumer)
   }
 
@@ -158,8 +162,7 @@ export class SingleActiveDispatcher implements Dispatcher {
     const active = this.active
     if (active === undefined || this.cancelTakeover !== undefined) return
     while (active.permits > 0) {
-      // As many entries as there are permits are read and then sent, whatever the size of their batches: permits go
-      // far below zero here, as they do on a real broker.
+      // One entry is read per permit, whatever its batch size. So permits can go far below zero, as on a real broker.
       let room = Math.min(active.permits, readBatch)
       const before = room
       while (room > 0 && this.readAt < end) {
@@ -182,7 +185,7 @@ export class SingleActiveDispatcher implements Dispatcher {
     tellEnd(this.context, this.consumers)
   }
 
-  // To keep the order the list of ids is not looked at: all that is not acknowledged comes again.
+  // Redelivers all unacknowledged entries. The requested ids are ignored, to keep the order.
   redeliver(consumer: Consumer): void {
     if (consumer !== this.active) return
     this.rewind()
@@ -230,7 +233,7 @@ export class SingleActiveDispatcher implements Dispatcher {
     })
   }
 
-  /** Chooses who is active; whether that changed. */
+  /** Chooses the active consumer. Returns whether it changed. */
   private pickActive(): boolean {
     this.consumers.sort((a, b) => a.priority - b.priority || (a.name < b.name ? -1 : a.name > b.name ? 1 : 0))
     const best = this.consumers.filter((consumer) => consumer.priority === this.consumers[0].priority)
@@ -253,7 +256,7 @@ export class SingleActiveDispatcher implements Dispatcher {
       this.dispatch()
       return
     }
-    // The last active consumer's acknowledgements get a chance to arrive, so that less is delivered twice.
+    // Wait for the previous active consumer's acknowledgements, so that fewer messages are delivered twice.
     this.cancelTakeover ??= schedule(failoverDelayMillis, () => {
       this.cancelTakeover = undefined
       for (const consumer of this.consumers) this.tellActive(consumer)

@@ -1,6 +1,4 @@
-/**
- * The hashes that decide who gets what: murmur3 for Key_Shared and Failover, CRC32C for topic lists. Pure.
- */
+/** The broker's hash functions: murmur3 for Key_Shared and Failover, CRC32C for topic lists. Pure. */
 import { crc32c } from "../../Protocol/checksum.ts"
 
 const encoder = new TextEncoder()
@@ -29,13 +27,13 @@ export const murmur3 = (bytes: Uint8Array): number => {
 
 export const murmur3Text = (text: string): number => murmur3(encoder.encode(text))
 
-/** How many slots Key_Shared cuts the hashes of keys into. */
+/** The number of hash slots into which Key_Shared divides keys. */
 export const keySlots = 65536
 
-/** The slot of a key. */
+/** The Key_Shared hash slot of a key. */
 export const keySlot = (key: Uint8Array): number => murmur3(key) % keySlots
 
-/** A ring of hashes: each name owns 100 points, and a hash belongs to the next point's owner. */
+/** A consistent hash ring: each name owns 100 points, and a hash belongs to the next point's owner. */
 export class HashRing {
   private readonly points: Array<readonly [point: number, owner: number]>
 

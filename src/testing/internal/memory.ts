@@ -1,7 +1,6 @@
 /**
- * A broker's connection without a network: the client's end is an Effect Socket, the bytes change hands in memory, and no
- * timer runs anywhere. Every byte is copied once on its way, as a kernel would, so that neither end can change what the
- * other one holds.
+ * An in-memory connection to a test broker, without a network or timers. The client's end is an Effect Socket. Every
+ * byte is copied once, as a kernel would, so that neither end can change the other's data.
  */
 import type * as Arr from "effect/Array"
 import * as Effect from "effect/Effect"
@@ -92,7 +91,7 @@ class Pipe implements Wire {
     })
   }
 
-  /** The client lets go of the connection. */
+  /** Closes the connection from the client's end. */
   hangUp(): void {
     this.inbox = []
     this.finish(failure(new Socket.SocketCloseError({ code: 1006 })))
@@ -105,7 +104,7 @@ class Pipe implements Wire {
     for (const unblock of this.blocked.splice(0)) unblock()
   }
 
-  /** What has arrived is read before the end is. */
+  /** Delivers buffered bytes to the client before it sees the close. */
   private drain(): void {
     if (this.waiter === undefined || (this.inbox.length === 0 && this.error === undefined)) return
     const resume = this.waiter
@@ -116,7 +115,7 @@ class Pipe implements Wire {
   }
 }
 
-/** A socket that connects to whatever accepts it; `undefined` refuses the connection. */
+/** An in-memory socket to a broker. If `accept` returns `undefined`, the connection is refused. */
 export const makeSocket = (accept: (wire: Wire) => Session | undefined): Socket.Socket => {
   const connected = Latch.makeUnsafe(false)
   let current: Pipe | undefined

@@ -9,14 +9,14 @@ import type { Session, Wire } from "./wire.ts"
 
 export interface ListenOptions {
   readonly host: string
-  /** Speaks TLS with these files' contents. */
+  /** The TLS certificate and key. Undefined for plain TCP. */
   readonly tls: Tls.TlsOptions | undefined
 }
 
 export interface Listener {
-  /** Begins to listen and gives the port. */
+  /** Starts listening, and returns the port. */
   readonly start: (port: number) => Effect.Effect<number, PulsarError.PulsarError>
-  /** Refuses new connections; the ones that are open are the caller's. */
+  /** Stops accepting connections. The caller closes the open ones. */
   readonly stop: Effect.Effect<void>
 }
 
@@ -36,7 +36,7 @@ const attach = (socket: Net.Socket, accept: (wire: Wire) => Session): void => {
   })
   socket.on("data", (chunk) => session.receive(chunk))
   socket.on("close", () => session.closed())
-  // A client that breaks off is nothing to worry about; "close" follows.
+  // Ignore errors from a client that disconnects abruptly. A "close" event follows.
   socket.on("error", () => {})
 }
 

@@ -8,7 +8,7 @@ export interface PendingAck {
   readonly transaction: TransactionRef
   readonly index: number
   readonly messages: number
-  /** The messages of the batch that are not meant. Absent for a whole entry. */
+  /** The messages of the batch that this acknowledgement leaves out. Absent when it covers the whole entry. */
   readonly left: AckSet | undefined
 }
 
@@ -24,7 +24,7 @@ export class PendingAcks {
     this.cursor = cursor
   }
 
-  /** Whether transactions hold every message of the entry. Nobody gets it then. */
+  /** Whether open transactions have acknowledged every message of the entry. It is then not dispatched. */
   hides(index: number): boolean {
     const pending = this.byIndex.get(index)
     if (pending === undefined) return false
@@ -38,7 +38,10 @@ export class PendingAcks {
     return free
   }
 
-  /** A whole entry doesn't conflict with committed parts of it, as on a real broker. */
+  /**
+   * Whether an acknowledgement conflicts with an earlier one. A whole entry doesn't conflict with its committed parts,
+   * as on a real broker.
+   */
   conflicts({ index, left, messages }: PendingAck): boolean {
     if (this.cursor.isAcked(index) || this.hides(index)) return true
     if (left === undefined) return this.byIndex.has(index)
@@ -50,7 +53,7 @@ export class PendingAcks {
     this.byIndex.set(ack.index, [...this.byIndex.get(ack.index) ?? [], ack])
   }
 
-  /** Takes out the acknowledgements of all transactions that have ended. */
+  /** Removes and returns the acknowledgements of all transactions that have ended. */
   takeEnded(): ReadonlyArray<PendingAck> {
     const all = [...this.byIndex.values()].flat()
     this.byIndex.clear()

@@ -98,7 +98,7 @@ const onProducer: Handler = (connection, command) => {
             "org.apache.pulsar.broker.service.BrokerServiceException$NamingException: " +
               `Producer with name '${options.name}' is already connected to topic '${topic.name}'`
           )
-        // Only a holder on another connection may turn out to be dead.
+        // Check liveness only if the conflicting producer is on another connection. This one is clearly alive.
         if (added.by.link === connection) return busy()
         return added.by.link.checkLiveness((alive) => alive ? creation.isCancelled || busy() : add())
       }
@@ -161,7 +161,7 @@ const onSend: Handler = (connection, command, { body, entry }) => {
   })
   switch (topic.judge(producer.name, sequenceId, highest, metadata, send.isChunk)) {
     case "duplicate":
-      // It does not wait for receipts of what came before it, not even on a real broker.
+      // The receipt of a duplicate doesn't wait for the receipts of earlier sends, as on a real broker.
       return connection.send(receipt(noRequest, noRequest))
     case "undecided":
       return fail(
@@ -197,7 +197,7 @@ const store = (
   return entry
 }
 
-/** What a broker would take, but no client should send. */
+/** Records violations in a SEND that a real broker would accept, but no client should send. */
 const check = (connection: Connection, send: CommandSend, metadata: MessageMetadata): void => {
   if (Object.hasOwn(metadata, "numMessagesInBatch") && metadata.numMessagesInBatch !== send.numMessages) {
     const counts = `${send.numMessages}, its metadata ${metadata.numMessagesInBatch}`

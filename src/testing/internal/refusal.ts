@@ -1,6 +1,4 @@
-/**
- * A request that the broker turns down, with the error number that says why.
- */
+/** A request that the broker rejects, with its error code. */
 import { pulsar } from "../../Protocol/PulsarApiGenerated.js"
 
 const codes = pulsar.proto.ServerError

@@ -1,6 +1,4 @@
-/**
- * Answers to what belongs to no producer and no consumer: lookups, lists of topics, schemas.
- */
+/** Handles the requests that belong to no producer or consumer: lookups, topic lists and schemas. */
 import { autoConsume, noSchemaType, versionOf } from "../../Client/schemas.ts"
 import { splitParts } from "../../Codec/keyValue.ts"
 import { fromWire } from "../../Codec/schemaInfo.ts"
@@ -13,7 +11,7 @@ import { codeOf, refusal } from "./refusal.ts"
 import type { CommandName } from "./script.ts"
 import { partitionOf, type Topic } from "./topic.ts"
 
-/** A pattern for whole topic names; `undefined` takes all of them. Brokers ignore a long pattern. */
+/** Compiles a pattern for whole topic names. `undefined` matches all topics, because brokers ignore a long pattern. */
 const patternOf = (pattern: string): RegExp | undefined => {
   if (pattern === "" || pattern.length > 50) return undefined
   try {
@@ -28,7 +26,10 @@ const hangUp = (connection: Connection, why: string): void => {
   connection.close()
 }
 
-/** False for a schema that gets no answer: Pulsar hangs up for an unknown type, and is silent for broken KEY_VALUE data. */
+/**
+ * False for a schema that gets no response: Pulsar disconnects for an unknown type, and stays silent for invalid
+ * KEY_VALUE data.
+ */
 export const takesSchema = (connection: Connection, schema: Schema | null | undefined): boolean => {
   if (schema == null) return true
   if (schema.type < noSchemaType || schema.type > autoConsume.type) {
@@ -55,7 +56,7 @@ export const requests: { readonly [Name in CommandName]?: Handler } = {
       })
     if (typeof name !== "string") return fail(name.error, name.message)
     const mayCreate = cluster.mayCreate(topic) && metadataAutoCreationEnabled
-    // The text is empty on a real broker, too.
+    // A real broker also sends this error with an empty message.
     if (!mayCreate && !cluster.exists(name) && partitionOf(name) < 0) return fail(codeOf("TopicNotFound"), "")
     connection.send({
       type: CommandType.PARTITIONED_METADATA_RESPONSE,

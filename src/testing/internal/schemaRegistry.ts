@@ -1,7 +1,8 @@
 /**
- * The schemas of a cluster's topics, and the rules by which Pulsar lets producers and consumers bring one.
+ * The schemas of a cluster's topics, and the rules by which Pulsar lets producers and consumers register one.
  *
- * Schemas are kept by tenant, namespace and name: all partitions share them, as does a non-persistent topic of that name.
+ * Schemas are kept by tenant, namespace and name: all partitions share them, as does a non-persistent topic of that
+ * name.
  */
 import { Buffer } from "node:buffer"
 import { isDeepStrictEqual } from "node:util"
@@ -37,7 +38,7 @@ export interface SchemaPolicy {
 type Strategy = NonNullable<SchemaPolicy["compatibility"]>
 
 export interface History {
-  /** The version of `schemas[0]`. A deletion takes a number too. */
+  /** The version number of `schemas[0]`. A deletion also uses up a number. */
   readonly first: number
   readonly schemas: Array<Schema>
 }
@@ -72,7 +73,7 @@ const detailsOf = ({ schemaData }: Schema): unknown =>
     return typeof value === "string" && /^(\d+|name|type|items|values)$/.test(key) ? value.split(".").at(-1) : value
   })
 
-/** Brokers compare no properties. */
+/** Whether two schemas are the same version. Like a broker, it ignores their properties. */
 const isSameVersion = (a: Schema, b: Schema): boolean =>
   hasDefinition(fromWire(a))
     ? meansTheSame({ ...a, properties: [] }, { ...b, properties: [] }) && isDeepStrictEqual(detailsOf(a), detailsOf(b))
@@ -158,7 +159,7 @@ export class SchemaRegistry {
     else if (schemas.length > 0) this.histories.set(keyOf(topic), { first: first + schemas.length + 1, schemas: [] })
   }
 
-  /** The version of a producer's schema, which is stored if it is new. No bytes for a producer without a schema. */
+  /** The version of a producer's schema, which is stored if it is new. Empty for a producer without a schema. */
   admitProducer(topic: string, schema: Schema | null | undefined, isAdmin = false): Uint8Array | Refusal {
     const { autoUpdate, compatibility, validationEnforced } = this.policyOf(topic)
     const { first, schemas } = this.historyOf(topic)

@@ -82,7 +82,7 @@ interface Rule {
 export class Script {
   private readonly rules = new Map<CommandName, Array<Rule>>()
 
-  /** Adds a rule; the function that is returned takes it away. */
+  /** Adds a script rule. The returned function removes it. */
   add(type: CommandName, nth: number | "always", where: Rule["where"], action: Action): () => void {
     const rule: Rule = { nth, where, action, seen: 0 }
     const rules = this.rules.get(type) ?? []

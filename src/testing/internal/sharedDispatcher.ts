@@ -1,10 +1,10 @@
 /**
- * The dispatcher of Shared and Key_Shared subscriptions: many consumers, each entry to one of them, remembered until it
- * is acknowledged.
+ * The dispatcher of Shared and Key_Shared subscriptions. Each entry goes to one consumer, and is tracked until it is
+ * acknowledged.
  *
- * Shared goes round by permits, some entries to one consumer at a time, and keeps the chunks of a message together.
- * Key_Shared gives every key an owner. When the owner changes, a key waits until the last one has acknowledged
- * everything of it. Both put what can't be dispatched now on a replay list, which is looked at before new entries are.
+ * Shared dispatches round-robin by permits, several entries at a time, and keeps the chunks of a message together.
+ * Key_Shared gives every key an owner. When the owner changes, the key waits until the previous owner has acknowledged
+ * all of its messages. Entries that can't be dispatched yet go on a replay list, which is read before new entries.
  */
 import * as Uint64 from "../../Protocol/uint64.ts"
 import type { Consumer } from "./consumer.ts"
@@ -21,7 +21,7 @@ export interface KeyPolicy {
 /** How many entries one consumer gets before it is the next one's turn. */
 const turn = 20
 
-/** Key_Shared reads on past keys that can't be dispatched, but so far only. */
+/** How many entries Key_Shared reads ahead past keys that can't be dispatched. */
 const lookAhead = 2000
 
 const encoder = new TextEncoder()
@@ -63,20 +63,20 @@ class SortedIndexes {
     this.isSorted = true
   }
 
-  /** The members in order. What is added or deleted meanwhile does not disturb who walks the list. */
+  /** The indexes in order. Later additions and deletions don't affect a caller that is iterating the result. */
   inOrder(): ReadonlyArray<number> {
     if (!this.isSorted) this.sorted.sort((a, b) => a - b)
     this.isSorted = true
-    // An index that was deleted and added again stands here twice.
+    // An index that was deleted and added again appears twice in the array.
     return this.sorted = this.sorted.filter((index, i, all) => this.members.has(index) && index !== all[i - 1])
   }
 }
 
-/** An entry that a consumer has. */
+/** An entry that was dispatched to a consumer and is not yet acknowledged. */
 interface Held {
   readonly consumer: Consumer
   readonly messages: number
-  /** Key_Shared. */
+  /** The hash slot of the entry's key, on Key_Shared. */
   readonly slot: number | undefined
 }
 
@@ -92,12 +92,12 @@ export class SharedDispatcher implements Dispatcher {
   private readonly waiting = new Map<number, number>()
   private timer: { readonly at: number; readonly cancel: () => void } | undefined
   private nextConsumer = 0
-  /** Shared: who gets the rest of a message whose first chunk it got. */
+  /** On Shared, the consumer that got each message's first chunk, and so gets the rest. */
   private readonly chunkOwners = new Map<string, Consumer>()
-  /** Key_Shared: who holds unacknowledged entries of a slot, and how many. */
+  /** On Key_Shared, the consumer that holds unacknowledged entries of each slot, and their number. */
   private readonly slotHolders = new Map<number, { readonly consumer: Consumer; count: number }>()
   private ring: HashRing | undefined
-  /** A read is waiting at the end of the topic: the next entry goes past the replay list, once. */
+  /** Whether a read is waiting at the end of the topic. The next entry then bypasses the replay list, once. */
   private tailRead = false
   private dispatching = false
 
@@ -120,7 +120,7 @@ export class SharedDispatcher implements Dispatcher {
     this.consumers.splice(at, 1)
     this.ring = undefined
     for (const [uuid, owner] of this.chunkOwners) if (owner === consumer) this.chunkOwners.delete(uuid)
-    // What it had comes again, without counting as a redelivery: it never said that it failed.
+    // A leaving consumer's unacknowledged entries are redelivered, without raising their redelivery count.
     for (const index of consumer.pending) {
       this.release(index)
       this.replay.add(index)
@@ -148,7 +148,7 @@ export class SharedDispatcher implements Dispatcher {
     while (this.consumers.some((consumer) => consumer.permits > 0)) {
       const replayed = this.replay.size > 0 && this.readReplay()
       if (this.type === "Shared" && this.replay.size > 0) {
-        // On Shared what can't be replayed holds up all that is behind it, as it does on the real broker.
+        // On Shared, an entry that can't be replayed blocks all later ones, as on a real broker.
         if (!replayed) break
         continue
       }
@@ -179,14 +179,15 @@ export class SharedDispatcher implements Dispatcher {
     this.redeliveries.delete(index)
     this.waiting.delete(index)
     const wasInReplay = this.replay.delete(index)
-    // It may have been what others waited for: an orphan on Shared, the last entry an old owner held on Key_Shared.
+    // The acknowledged entry may have blocked others: an orphan chunk on Shared, or a previous owner's last entry on
+    // Key_Shared.
     if (wasInReplay || (freedSlot !== undefined && this.replay.size > 0)) this.dispatch()
     else tellEnd(this.context, this.consumers)
   }
 
   redeliver(consumer: Consumer, indexes: ReadonlyArray<number> | undefined): void {
     for (const index of indexes ?? [...consumer.pending]) {
-      // A consumer can give back only what it has.
+      // A consumer can request redelivery only of entries that it holds.
       if (!consumer.pending.has(index)) continue
       this.release(index)
       this.redeliveries.set(index, this.redeliveryCount(index) + 1)
@@ -227,7 +228,7 @@ export class SharedDispatcher implements Dispatcher {
     this.tailRead = false
   }
 
-  /** Goes through the replay list once; whether anything was dispatched. */
+  /** Goes through the replay list once. Returns whether any entry was dispatched. */
   private readReplay(): boolean {
     let progress = false
     let current: { readonly consumer: Consumer; left: number } | undefined
@@ -253,7 +254,7 @@ export class SharedDispatcher implements Dispatcher {
     return progress
   }
 
-  /** Reads up to `limit` new entries for one consumer's turn; whether it read any. */
+  /** Reads up to `limit` new entries for one consumer's turn. Returns whether it read any. */
   private readNew(limit: number): boolean {
     const { log, transactions } = this.context
     const end = transactions.readableEnd(log.end)
@@ -295,7 +296,7 @@ export class SharedDispatcher implements Dispatcher {
     }
   }
 
-  /** Takes an entry back from who has it; the slot that nobody holds anything of from now on, if there is one. */
+  /** Removes an entry from its consumer. Returns its hash slot if that now has no unacknowledged entries. */
   private release(index: number): number | undefined {
     const held = this.held.get(index)
     if (held === undefined) return undefined
@@ -309,7 +310,10 @@ export class SharedDispatcher implements Dispatcher {
     return held.slot
   }
 
-  /** Who may have this entry now. `blocked` collects the slots of what nobody may have, to keep their order. */
+  /**
+   * The consumer that may get this entry now. `blocked` collects the slots of undeliverable entries, to keep their
+   * order.
+   */
   private takerOf(entry: Entry, proposed: Consumer, blocked: Set<number>): Consumer | undefined {
     if (this.type === "Shared") return this.chunkTaker(entry, proposed)
     const slot = this.slotOf(entry)
@@ -321,7 +325,10 @@ export class SharedDispatcher implements Dispatcher {
     return undefined
   }
 
-  /** Chunks follow their first one. Without it they wait: whoever reads a message must get all of it. */
+  /**
+   * Later chunks go to the consumer that got the first. If none did they wait, because one consumer must get the whole
+   * message.
+   */
   private chunkTaker(entry: Entry, proposed: Consumer): Consumer | undefined {
     const { metadata } = entry
     if (!isChunk(entry)) return proposed
@@ -367,10 +374,10 @@ export class SharedDispatcher implements Dispatcher {
     return this.consumers[this.ring.ownerOf(slot)]
   }
 
-  /** Puts an entry aside that is not due yet. */
+  /** Holds back a delayed entry that is not due yet. */
   private holdBack(entry: Entry): boolean {
     const at = Uint64.toNumber(entry.metadata.deliverAtTime)
-    // A broker sends at once what is due within a tick of its timer.
+    // A broker dispatches an entry at once if it is due within one tick of its timer.
     if (!this.context.isPersistent || at <= 0 || at <= this.context.now() + 1000) return false
     this.waiting.set(entry.index, at)
     this.arm(at)

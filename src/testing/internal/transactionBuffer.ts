@@ -12,14 +12,17 @@ export class TransactionBuffer {
   private readonly undecided = new Map<TransactionRef, Array<number>>()
   private readonly aborted = new Set<number>()
 
-  /** An entry of a transaction that has ended is taken, too, and blocks the topic, as on a real broker. */
+  /**
+   * Adds a transactional entry. One whose transaction has already ended is accepted and blocks the topic, as on a real
+   * broker.
+   */
   add(transaction: TransactionRef, index: number): void {
     const indexes = this.undecided.get(transaction)
     if (indexes === undefined) this.undecided.set(transaction, [index])
     else indexes.push(index)
   }
 
-  /** The first index that nobody may read yet, in a log that ends at `end`. */
+  /** The first index that consumers may not read yet, in a log that ends at `end`. */
   readableEnd(end: number): number {
     return this.undecided.size === 0 ? end : this.undecided.values().next().value![0]
   }
@@ -28,7 +31,9 @@ export class TransactionBuffer {
     return this.aborted.has(index)
   }
 
-  /** Decides a transaction that has just ended, and aborts the entries that came too late for theirs. */
+  /**
+   * Commits or aborts a transaction's entries. Also aborts entries that arrived after their own transaction had ended.
+   */
   end(transaction: TransactionRef, isCommitted: boolean): void {
     if (isCommitted) this.undecided.delete(transaction)
     for (const [other, indexes] of this.undecided) {

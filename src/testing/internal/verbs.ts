@@ -175,7 +175,7 @@ export const makeVerbs = (broker: Broker): VerbsFor<BrokerUrls> => {
       if (id === undefined || connection.id === id) action(connection)
     }
   }
-  /** The topic's own clients go through any broker of the cluster. */
+  /** Whether a value matches an optional filter. */
   const fits = <A>(wanted: A | undefined, is: A): boolean => wanted === undefined || wanted === is
 
   return {

@@ -1,38 +1,38 @@
 /**
- * How bytes leave the broker: gathered until the end of the present turn of the event loop and written at once, or cut
- * into pieces, or held back, as a test wishes. Any transport will do that can write, end and pause.
+ * The broker's outgoing bytes. They are buffered until the end of the event loop turn and written together. A test can
+ * have them split into pieces or held back. Any transport that can write, end and pause will do.
  */
 import { joinSmallParts } from "../../internal/bytes.ts"
 
-/** A connection's way out, and the brake on its way in. */
+/** The transport of one connection: writing, closing, and pausing its reads. */
 export interface Wire {
-  /** Writes chunks, one behind the other. */
+  /** Writes the byte arrays in order. */
   readonly write: (chunks: ReadonlyArray<Uint8Array>) => void
-  /** Ends the connection behind what was written. */
+  /** Closes the connection after the earlier writes. */
   readonly end: () => void
-  /** Breaks the connection off; what was not sent yet is lost. */
+  /** Drops the connection. Unsent bytes are lost. */
   readonly destroy: () => void
   /** Stops taking bytes from the client, so that its writes begin to block. */
   readonly pause: () => void
   readonly resume: () => void
 }
 
-/** What the broker makes of a new connection. */
+/** The broker's callbacks for one connection. */
 export interface Session {
   readonly receive: (chunk: Uint8Array) => void
-  /** The client is gone. */
+  /** Called when the client has disconnected. */
   readonly closed: () => void
 }
 
 /** How all of a broker's connections write; tests change it while they run. */
 export interface OutgoingMode {
-  /** Bytes a piece; `undefined` writes whole. */
+  /** The size of each written piece, in bytes. `undefined` doesn't split writes. */
   pieceSize: number | undefined
-  /** Nothing is written for now. */
+  /** Whether all writes are held back for now. */
   isHeld: boolean
 }
 
-/** Parts smaller than this are copied together, larger ones are handed on as they are. */
+/** Parts smaller than this are concatenated. Larger ones are written without copying. */
 const smallPart = 16 * 1024
 
 export class Outbox {
@@ -64,7 +64,7 @@ export class Outbox {
     const afterwards = this.afterwards
     this.parts = []
     this.afterwards = []
-    // Before the write: in memory the client may answer while it runs.
+    // Run the callbacks before the write, because an in-memory client may respond during it.
     for (const action of afterwards) action()
     if (parts.length === 0) return
     const { pieceSize } = this.mode

@@ -1,6 +1,4 @@
-/**
- * The two ways to TestBroker's admin API: an HttpClient in memory, and a port.
- */
+/** Serves TestBroker's admin API through an in-memory HttpClient, or on a TCP port. */
 import * as Effect from "effect/Effect"
 import * as HttpClient from "effect/http/HttpClient"
 import * as HttpClientResponse from "effect/http/HttpClientResponse"

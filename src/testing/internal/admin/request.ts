@@ -1,6 +1,4 @@
-/**
- * A request to TestBroker's admin API, and the ways to refuse one.
- */
+/** A request to TestBroker's admin API, and its error responses. */
 import type { Broker } from "../broker.ts"
 
 export interface AdminRequest {
@@ -24,7 +22,7 @@ export const refuse = (status: number, reason: string): never => {
 
 export const unsupported = (): never => refuse(405, "TestBroker does not have this part of the admin API")
 
-/** Pulsar decodes some segments of a path a second time, as the field of a form. */
+/** Pulsar URL-decodes some path segments a second time, as form fields. */
 export const decodeAgain = (segment: string): string => decodeURIComponent(segment.replaceAll("+", " "))
 
 export const isForced = ({ query }: AdminRequest): boolean => query.get("force") === "true"

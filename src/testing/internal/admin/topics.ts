@@ -11,7 +11,7 @@ import { type AdminRequest, isForced, refuse, storePolicy, unsupported } from ".
 import { internalStatsOf, partitionedStatsOf, statsOf } from "./stats.ts"
 import { answerSubscription, peekAt } from "./subscriptions.ts"
 
-/** All partitions, or the topic itself. */
+/** The partitions of a partitioned topic, or else the topic itself. */
 export const partsOf = (cluster: Cluster, name: string, mayCreate = false): ReadonlyArray<Topic> => {
   const length = cluster.partitioned.get(name)
   const names = length === undefined ? [name] : Array.from({ length }, (_, i) => TopicName.partitionOf(name, i))
