@@ -136,7 +136,7 @@ describe("the inspector's counters", () => {
   )
 })
 
-it.live("effect-pulsar inspect serves a topic to this machine only, and leaves no subscription", () =>
+it.live("effect-pulsar inspect listens only on localhost, and leaves no subscription", () =>
   Effect.gen(function*() {
     const broker = yield* TestBroker.make({ adminPort: 0 })
     broker.createSubscription("t", "s", "earliest")

@@ -73,7 +73,7 @@ describe("PulsarClient: options", () => {
       assert.include(error.message, "needs Node.js 22.19")
     }))
 
-  it.effect("every option left out, or given as undefined, has its default", () =>
+  it.effect("every client option that is omitted or undefined gets its default", () =>
     Effect.gen(function*() {
       const { dialled, layer } = counting()
       const client = yield* PulsarClient.make({

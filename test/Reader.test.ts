@@ -344,7 +344,7 @@ describe("making a reader", () => {
       assert.deepStrictEqual(yield* rest(reader), numbers(3, 3))
     }))
 
-  it.effect("nothing is opened before a layer is built, and nothing is left when its scope closes", () =>
+  it.effect("a reader's layer opens nothing before it is built, and leaves nothing when it closes", () =>
     Effect.gen(function*() {
       const { broker, plain, read } = yield* start()
       plain("a")

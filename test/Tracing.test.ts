@@ -44,7 +44,7 @@ const stage = Effect.fnUntraced(function*(tracing?: boolean) {
 const consumerOptions = { topic, subscription: "s", type: "shared", initialPosition: "earliest" } as const
 
 describe("tracing", () => {
-  it.effect("spans name the server and the type of a defect, and a send links to the context that it keeps", () =>
+  it.effect("spans name the server and a defect's type, and a send links to an existing context", () =>
     Effect.gen(function*() {
       const { spans, within } = recorder()
       const { broker, use } = yield* stage(true)

@@ -33,7 +33,7 @@ describe("examples", () => {
     ])
   })
 
-  it("telemetry.ts: three chunks pass a queue of two", { timeout: 60_000 }, () => {
+  it("telemetry.ts: three chunks pass a receiver queue of two", { timeout: 60_000 }, () => {
     const lines = run("telemetry.ts").trim().split("\n")
     assert.deepStrictEqual(lines.filter((line) => !line.startsWith("granted")), [
       "chunk 0",

@@ -56,7 +56,7 @@ const readerOf = perSchema((schema): (bytes: Uint8Array, budget: Budget) => unkn
     }
     case "STRING": {
       const charset = schema.properties.__charset ?? "UTF-8"
-      // Java's UTF-16 is big endian, behind a byte order mark.
+      // Java's UTF-16 is big endian, after a byte order mark.
       const decoder = new TextDecoder(charset === "UTF-16" ? "UTF-16BE" : charset, {
         fatal: true,
         ignoreBOM: charset !== "UTF-16"

@@ -112,7 +112,7 @@ export const spendOnDecoding = (budget: Budget, value: unknown, ast: SchemaAST.A
   } else if (hasFields(value) && form === "struct") {
     for (const { ast, name } of propertiesOf(member!).values()) {
       const part = ownField(value, name)
-      // An absent key may get a default.
+      // An absent key is charged too if decoding may give it a default.
       if (part !== undefined || ast.encoding !== undefined) spendOnDecoding(budget, part, ast)
     }
   } else if (hasFields(value)) {

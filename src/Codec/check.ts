@@ -78,7 +78,7 @@ const attempt = (find: () => ReadonlyArray<Located>): ReadonlyArray<Located> => 
   }
 }
 
-/** The broker's objections to a schema that it doesn't have. `versions` has the newest first. */
+/** Why a broker would refuse to register a new schema. `versions` has the newest first. */
 const refusalsOf = (
   own: SchemaInfo,
   versions: ReadonlyArray<Version>,

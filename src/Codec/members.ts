@@ -5,7 +5,7 @@ import * as Schema from "effect/Schema"
 import * as SchemaAST from "effect/SchemaAST"
 import { copy } from "./schemaNodes.ts"
 
-/** One alternative of a schema. */
+/** One alternative of a schema: a member of a union, or the schema itself. */
 export interface Member {
   /** The member as the user wrote it, with its encodings. */
   readonly node: SchemaAST.AST
@@ -78,7 +78,7 @@ const formOf = (ast: SchemaAST.AST): string => {
 }
 
 const nanosOf = (node: SchemaAST.AST): bigint | undefined => {
-  // `annotateEncoded` copies a transformation, and keeps its two directions.
+  // `annotateEncoded` copies a transformation but keeps its decode and encode functions, so compare those.
   const own = linksOf(node).at(-1)?.transformation
   const isLike = ({ ast }: Schema.Top) => {
     const { decode, encode } = linksOf(ast).at(-1)!.transformation

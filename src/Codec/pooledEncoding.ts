@@ -27,7 +27,7 @@ const encodeBy = <A, B>(
 export const makeTextEncode = <A>(toText: (value: A) => Effect.Effect<string, EncodeError>): Encode<A> =>
   encodeBy(toText, (text) => encoder.encode(text), (text) => Buffer.from(text))
 
-/** `toBytes` may give a view of a shared buffer. */
+/** Builds an `encode` with a pooled variant. `toBytes` may return a view of a shared buffer. */
 export const makeBytesEncode = <A>(toBytes: (value: A) => Effect.Effect<Uint8Array, EncodeError>): Encode<A> =>
   encodeBy(
     toBytes,

@@ -24,7 +24,7 @@ export const errorAt = (path: string, message: string): Finding => ({ severity: 
 export const warningAt = (path: string, message: string): Finding => ({ severity: "warning", path, message })
 export const findingOf = (thrown: unknown): Finding =>
   thrown instanceof Mismatch ? errorAt(thrown.path, thrown.problem) : errorAt("", problemOf(thrown))
-/** A finding in the key or the value of a pair. */
+/** Prefixes a finding's path with the key or value part of a pair. */
 export const inPart = <F extends Finding>(part: string, finding: F): F => ({
   ...finding,
   path: finding.path === "" ? part : `${part}.${finding.path}`
@@ -40,7 +40,7 @@ export interface UnitConflict extends Finding {
 /** The parts of a codec that depend on the definition it writes by. */
 export type Writing<A> = Pick<Codec<A>, "encode" | "encodeKey">
 
-/** A definition, and the parts that write by it. */
+/** A schema definition, and the codec functions that write with it. */
 export type Defined<A> = Writing<A> & Pick<Codec<A>, "schemaInfo">
 
 /** A codec's rules for a topic's schemas. Each function throws a `Mismatch` for a schema that it can't use at all. */

@@ -48,7 +48,7 @@ export const decideWriting = <A>(codec: Codec<A>, versions: ReadonlyArray<Schema
     }
   }
   if (latest === undefined || conflictsWith(latest).length === 0) return { codec, findings: [] }
-  // The latest version may have a plain number where an earlier one names the unit.
+  // Look at all versions: the latest may have a plain number where an earlier one names the time unit.
   const model = versions.find((stored) => conflictsWith(stored).some(({ isDefault }) => isDefault)) ?? latest
   const conflicts = conflictsWith(model)
   // Don't adopt the topic's time units if it already has the codec's own version: it then has consumers of both units.

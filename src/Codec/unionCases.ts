@@ -46,7 +46,10 @@ class Marked extends Foreign {
 export const markOf = Marked.get
 export const marked = Marked.set
 
-/** Schemas such as `encodeKeys` parse a value twice, once by a copy of one side. */
+/**
+ * Whether a node is one side of a schema. Schemas such as `encodeKeys` parse a value twice, once with a copy of one
+ * side.
+ */
 const isSideOf = (side: SchemaAST.AST, whole: SchemaAST.AST): boolean =>
   side === SchemaAST.toEncoded(whole) || side === SchemaAST.toType(whole)
 
@@ -63,11 +66,11 @@ const isObjectLike = ({ form }: Member): boolean => !primitiveForms.has(form)
 
 const isKeyed = ({ form }: Member): boolean => form === "struct" || form === "Record"
 
-/** Effect takes any object for a struct or a Record, also a Date. */
+/** Whether a value is really an object of keys. Effect accepts any object as a struct or Record, even a Date. */
 const isKeyedValue = (value: unknown): value is PlainObject =>
   hasFields(value) && !BigDecimal.isBigDecimal(value) && !DateTime.isDateTime(value)
 
-/** Whether Effect could take a value of one member for a struct or a Record of another. */
+/** Whether Effect could mistake a value of one union member for another member's struct or Record. */
 export const needsMarks = (members: ReadonlyArray<Member>): boolean =>
   members.filter((it) => isObjectLike(it) && it.form !== "array").length > 1 && !areTagged(members.filter(isKeyed))
 

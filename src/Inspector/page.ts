@@ -227,7 +227,7 @@ const sections = [{
   ]
 }]
 
-// A section's frame is made once, so the focus and a closed section survive each update.
+// Each section's element is created once, so that focus and collapsed state survive updates.
 for (const section of sections) {
   section.total = element("span", {})
   section.body = element("div", {})

@@ -14,7 +14,7 @@ import { maxProperties, tags, tooManyProperties } from "./singleMessage.ts"
 import { readU32 } from "./uint32.ts"
 import { UsualFields } from "./usualFields.ts"
 
-/** A message's traits are these flags, plus `oneProperty` for each property. */
+/** The flags in a message's `traits` number, which also adds `oneProperty` for each property. */
 const hasMetadata = 1
 const isNull = 2
 const isCompactedOut = 4
@@ -41,7 +41,7 @@ export class BatchView {
     this.traits = new Array(count)
   }
 
-  /** Fails when the bytes don't hold exactly `count` messages. */
+  /** Validates a batch and indexes its messages. Fails unless the bytes hold exactly `count` messages. */
   static read(bytes: Uint8Array, count: number): Result.Result<BatchView, string> {
     // A message takes at least six bytes. Reject an impossible count before allocating memory for it.
     if (!(count >= 1 && count * 6 <= bytes.length)) return Result.fail(`${count} messages in ${bytes.length} bytes`)

@@ -83,7 +83,7 @@ const probedBytes = 16 * 1024 * 1024
  * process.
  */
 const nativeWithRoom = (type: "lz4" | "snappy", size: number): Codec | undefined => {
-  // The LZ4 package copies its output once. The transfer frees the memory at once.
+  // The LZ4 package copies its output once, so it needs twice the size. `transfer(0)` frees the trial buffer at once.
   if (size >= probedBytes) new ArrayBuffer(type === "lz4" ? 2 * size : size).transfer(0)
   return native(type)
 }
@@ -223,8 +223,8 @@ const zlibMaxRatio = 1032
 const zstdMaxRatio = 32_768
 
 /**
- * The output gets one buffer, which is allocated in the call. Node would join several buffers in a callback, where a lack
- * of memory is an uncaught exception. One byte of room is left, so that Node needs no second buffer to find the end.
+ * The output gets one buffer, allocated during the call. Node would join several buffers in a callback, where running
+ * out of memory is an uncaught exception. One spare byte lets Node find the end without a second buffer.
  */
 const inflateOptions = (bytes: Uint8Array, uncompressedSize: number, maxRatio: number) => ({
   maxOutputLength: Math.max(1, uncompressedSize),

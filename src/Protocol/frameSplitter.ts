@@ -24,9 +24,11 @@ const minRecycledSize = 64 * 1024
  * reads leaves garbage.
  */
 const maxSpareBuffers = 4
-/** A frame of this size takes several reads anyway, so a read that ends with it costs nothing. */
+/** From this size on, the socket reads directly into a frame's buffer. Such a frame takes several reads anyway. */
 const largeFrameSize = 512 * 1024
-/** The frames of equal chunks differ by a few bytes, because ids grow. With this margin they fit one buffer. */
+/**
+ * Spare bytes in a reusable buffer. Frames of equal chunks differ by a few bytes as ids grow, and should still fit it.
+ */
 const marginBytes = 256
 
 /**
@@ -130,7 +132,7 @@ export class FrameSplitter {
   }
 }
 
-/** The end of a run of small whole frames, at `limit` at most. `at` is the start of a size field. */
+/** The end of the consecutive small, complete frames that start at `at`, and at most `limit`. */
 const endOfSmallFrames = (bytes: Uint8Array, at: number, limit: number): number => {
   while (at + 4 <= bytes.length) {
     const size = readU32(bytes, at)

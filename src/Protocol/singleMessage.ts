@@ -122,7 +122,7 @@ export class BatchWriter {
     return true
   }
 
-  /** Writes the last two fields of the metadata from `at` on, and the payload. */
+  /** Writes the payload size and sequence id at `at`, followed by the payload. */
   private finish(at: number, sequenceId: number, payload: Uint8Array): void {
     this.bytes[at] = tags.payloadSize
     at = writeVarint(this.bytes, at + 1, payload.length)

@@ -60,7 +60,7 @@ const sleepOnEitherClock = (time: Duration.Duration) =>
     Effect.provideService(Effect.sleep(time), Clock.Clock, Clock.Clock.defaultValue())
   )
 
-/** Runs `read` until the scope closes. Gives the function that adds an item to its Stream. */
+/** Runs `read` on a Stream of the items until the scope closes. Returns the function that adds an item. */
 export const make = Effect.fnUntraced(function*<A, R>(
   read: (items: Stream.Stream<A>) => Effect.Effect<unknown, unknown, R>,
   { bufferSize, drainTimeout }: Limits
@@ -96,7 +96,7 @@ export const make = Effect.fnUntraced(function*<A, R>(
     yield* Effect.logWarning(
       `a telemetry handler did not finish within drainTimeout; events left: ${Queue.sizeUnsafe(queue)}`
     )
-    // Not awaited: an uninterruptible handler must not hold up the scope.
+    // Don't await the interruption: an uninterruptible handler must not block closing the scope.
     reader.interruptUnsafe()
   }))
 

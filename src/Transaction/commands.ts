@@ -119,7 +119,7 @@ export class Commands {
   readonly id: TransactionId
   readonly deps: Deps
   private readonly coordinator: number
-  /** The earliest moment at which the broker aborts the transaction by itself. */
+  /** The earliest moment at which the broker aborts the transaction on its own. */
   private readonly expiresAt: number
 
   constructor(id: TransactionId, coordinator: number, expiresAt: number, deps: Deps) {
@@ -142,7 +142,7 @@ export class Commands {
     return this.expiresAt - monotonicMillis(this.deps.clock)
   }
 
-  /** How long sends and acknowledgements may still be written. */
+  /** How much longer sends and acknowledgements may be written in this transaction. */
   get millisToWrite(): number {
     return this.millisToLive - marginMillis
   }

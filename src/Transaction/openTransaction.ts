@@ -221,7 +221,7 @@ export class OpenTransaction implements Closable {
     return this.untilEnded()
   })
 
-  /** Aborts, unless the commit has begun. */
+  /** Aborts the transaction, unless its commit has begun. */
   leave(why: string): Effect.Effect<void> {
     return Effect.suspend(() => {
       if (this.isOpen) {

@@ -29,7 +29,7 @@ export class PartitionGate {
     this.register = register
   }
 
-  /** Calls back when the coordinator knows these partitions, and all earlier callers have passed. */
+  /** Calls back once these partitions are registered with the coordinator, and all earlier sends have passed. */
   pass(partitions: ReadonlyArray<string>, onTurn: OnTurn): void {
     if (this.waiters.length === 0 && this.knows(partitions)) return onTurn()
     this.waiters.push({ partitions, onTurn })

@@ -17,7 +17,7 @@ export const asBuffer = (bytes: Uint8Array): Buffer =>
 export const asPlain = (bytes: Uint8Array): Uint8Array =>
   Buffer.isBuffer(bytes) ? new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.byteLength) : bytes
 
-/** Whether a view keeps a buffer in memory that is over twice its size. Every view of Node's pool does. */
+/** Whether a view pins a buffer of more than twice its size. Every view of Node's pool does. */
 export const pinsMore = (bytes: Uint8Array): boolean => bytes.buffer.byteLength > 2 * bytes.length
 
 /** Bytes that are safe to keep or give to the application. Copies a view that would pin a much larger buffer. */

@@ -20,7 +20,9 @@ const reasons: Readonly<Record<string, string>> = {
   BadResource: "it is not a file"
 }
 
-/** `onFailure` gets the end of a sentence that names the file, and the cause unless that would show a secret. */
+/**
+ * Reads a credential file. `onFailure` gets a description that names the file, and the cause unless it shows a secret.
+ */
 export const readCredentialFile = <E>(
   files: FileSystem.FileSystem,
   name: string,

@@ -13,7 +13,7 @@ export const decodeText = (bytes: Uint8Array): string => {
   return new TextDecoder(isBigEndian ? "utf-16be" : isLittleEndian ? "utf-16le" : "utf-8").decode(bytes)
 }
 
-/** Drops blanks and quotes around a value, and the traces of a UTF-16 file that was read as UTF-8. */
+/** Strips white space and quotes around a value, and the artefacts of a UTF-16 file that was read as UTF-8. */
 export const unquote = (text: string): string => {
   const trimmed = text.replaceAll("\0", "").replace(/^\ufffd\ufffd/, "").trim()
   return /^(".*"|'.*'|“.*”|‘.*’)$/s.test(trimmed) ? trimmed.slice(1, -1).trim() : trimmed

@@ -5,7 +5,7 @@
 
 export const onFetched = Symbol("onFetched")
 
-/** The consumer's decode context has this method. */
+/** The method of the consumer's decode context that counts fetched bytes. */
 export interface CountsFetched {
   [onFetched](bytes: number): void
 }

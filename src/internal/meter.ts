@@ -27,8 +27,8 @@ const registries = new WeakMap<object, Map<string, Series>>()
 const ignore = () => {}
 
 /**
- * A metric remembers the key of its last series only. When consumers take turns, each update would sort and print the
- * attributes again. The key's format is Effect's own, so an empty registry is asked for it.
+ * Finds a histogram's key in Effect's registry, by querying an empty one. A metric caches only its last series key, so
+ * alternating consumers would otherwise sort and print the attributes on each update.
  */
 const registryKeyOf = (metric: Metric.Histogram<number>, context: Context.Context<never>): string => {
   const registry: Context.Service.Shape<typeof Metric.MetricRegistry> = new Map()
@@ -85,7 +85,7 @@ export class Meter {
     })
   }
 
-  /** The parts of a series are added up, unless `combine` says otherwise. */
+  /** Exports a gauge. The values of a series' contributors are summed, unless `combine` is given. */
   gauge(metric: Metric.Gauge<number>, read: () => number, combine?: (a: number, b: number) => number): void {
     this.join(metric, {}, read, (metric, sum) =>
       Metric.registerUnsafe(metric, this.context, {

@@ -19,7 +19,7 @@ type Warn = (warning: string) => void
 export interface Rule<out A> {
   /** The allowed values, as text that completes the sentence "it must be". */
   readonly allowed: string
-  /** Throws a {@link Refusal}. */
+  /** Checks and converts an option's value. Throws a {@link Refusal} if it is invalid. */
   readonly read: (value: unknown, name: string, warn: Warn) => A
 }
 
@@ -47,7 +47,7 @@ const showKind = (value: unknown): string =>
 export const refusalOf = (name: string, value: unknown, allowed: string, shown = show): string =>
   `${name || "the options argument"} is ${shown(value)}; it must be ${allowed}`
 
-/** A rule for an option that may be left out, or be null. `parse` refuses by giving undefined. */
+/** A rule for an optional, nullable option. `parse` rejects a value by returning undefined. */
 export const rule = <A>(
   allowed: string,
   parse: (value: {}, name: string, warn: Warn) => A | undefined,
@@ -82,7 +82,7 @@ export const required = <A>({ allowed, read }: Rule<A | undefined>): Rule<A> => 
 /** An option that its own parser checks, such as a topic or a URL. */
 export const parsedElsewhere = <A>(): Rule<A> => ({ allowed: "anything", read: (value) => value as A })
 
-/** An object or a function that is taken as it is. The refusal doesn't show the value. */
+/** The rule for an object or function that is used as is. Its error doesn't show the value. */
 export const shaped = <A>(allowed: string, is: (value: Readonly<Record<string, unknown>>) => boolean) =>
   rule(allowed, (value) => is(value) ? value as A : undefined, showKind)
 
@@ -186,7 +186,7 @@ export const timeLeft = durationWhere("a duration", () => true)
 export const choiceOf = <const C extends string>(choices: ReadonlyArray<C>, value: unknown): C | undefined =>
   typeof value === "string" ? choices.find((choice) => plainName(choice) === plainName(value)) : undefined
 
-/** `aliases` are other words for a choice. Errors don't list them. */
+/** The rule for one of several strings. `aliases` are other accepted words, which errors don't list. */
 export const oneOf = <const C extends string>(
   choices: ReadonlyArray<C>,
   aliases: Readonly<Record<string, NoInfer<C>>> = {}
@@ -279,7 +279,7 @@ export const read = <A>(rule: Rule<A>, value: unknown, name = "", warn: Warn = (
 export interface Call {
   readonly operation: string
   readonly topic?: string | undefined
-  /** The warnings that have been logged. A call that is made again and again passes the same set. */
+  /** The warnings already logged. A repeated call passes the same set, so that each is logged once. */
   readonly warned?: Set<string> | undefined
 }
 

@@ -43,7 +43,7 @@ describe("ClaimCheck", () => {
       })
     ))
 
-  it.effect("stores values of at least the threshold, which defaults to 65536; 0 stores all", () =>
+  it.effect("a claim check stores values of at least the threshold, which defaults to 65536; 0 stores all", () =>
     withStore((store) =>
       Effect.gen(function*() {
         const isStored = (codec: Codec.Codec<Uint8Array>, size: number) =>
@@ -64,7 +64,7 @@ describe("ClaimCheck", () => {
       })
     ))
 
-  it.effect("decodes messages that were written with another threshold", () =>
+  it.effect("a claim check decodes messages that were written with another threshold", () =>
     withStore(() =>
       Effect.gen(function*() {
         const value = filled(1000)
@@ -154,7 +154,7 @@ describe("ClaimCheck", () => {
       })
     ))
 
-  describe("failures name the key", () => {
+  describe("claim-check failures name the key", () => {
     const codec = ClaimCheck.wrap(Codec.json(Schema.Struct({ id: Schema.String })), { threshold: 0 })
     const key = keyFor(text("x"))
 
@@ -311,7 +311,7 @@ describe("ClaimCheck", () => {
     }
   })
 
-  describe("streams", () => {
+  describe("claim checks of streams", () => {
     const pieces = Stream.fromIterable([filled(10, 1), filled(20, 2), filled(0), filled(5, 3)])
     const whole = Buffer.concat([filled(10, 1), filled(20, 2), filled(5, 3)])
 
@@ -402,7 +402,7 @@ describe("ClaimCheck", () => {
         assert.strictEqual(ClaimCheck.keyOf(yield* Fiber.join(stored)), keyFor(whole))
       }))
 
-    it.effect("a stream that fails stores nothing", () =>
+    it.effect("a stream that fails stores no claim-check object", () =>
       withStore((store) =>
         Effect.gen(function*() {
           const failing = Stream.concat(pieces, Stream.fail("no more" as const))
@@ -413,7 +413,7 @@ describe("ClaimCheck", () => {
   })
 
   it.effect.prop(
-    "property: what is encoded is decoded, for any value and thresholds on both sides",
+    "property: a claim check round-trips any value, with any thresholds on both sides",
     [Schema.Uint8Array, Schema.Int.check(Schema.isBetween({ minimum: 0, maximum: 64 })), Schema.Boolean],
     ([value, threshold, unique]) =>
       withStore(() =>
@@ -427,7 +427,7 @@ describe("ClaimCheck", () => {
   )
 
   it.effect.prop(
-    "property: mutated bytes are a typed error or the delegate's own answer",
+    "property: a mutated claim-check frame gives a typed error or the wrapped codec's result",
     [
       Schema.String,
       Schema.Boolean,

@@ -106,7 +106,7 @@ describe("sending with a claim check", () => {
       assert.deepStrictEqual(broker.entries("t"), [])
     }))
 
-  it.effect("a stream that was stored and not sent leaves its object with a warning that names the key", () =>
+  it.effect("a stream that is stored but not sent keeps its object, and a warning names the key", () =>
     Effect.gen(function*() {
       const { producer: producerOf } = yield* stage()
       const producer = yield* producerOf()

@@ -269,12 +269,16 @@ describe("files of a store", () => {
       })
     ))
 
-  it.effect.prop("property: a key is refused or stays in its folder", [Schema.String], ([key]) =>
-    Effect.sync(() => {
-      const shards = FileSystemStore.shardsOf(key)
-      if (shards === undefined) return
-      assert.match(join("/store", ...shards, key), /^\/store\/[0-9a-f]{2}\/[0-9a-f]{2}\/[a-z0-9][a-z0-9._-]*$/)
-    }))
+  it.effect.prop(
+    "property: the file store refuses a key or keeps it inside its folder",
+    [Schema.String],
+    ([key]) =>
+      Effect.sync(() => {
+        const shards = FileSystemStore.shardsOf(key)
+        if (shards === undefined) return
+        assert.match(join("/store", ...shards, key), /^\/store\/[0-9a-f]{2}\/[0-9a-f]{2}\/[a-z0-9][a-z0-9._-]*$/)
+      })
+  )
 
   it.live("an object that can't be read names the folder and the key", () =>
     inFolder((folder) =>

@@ -54,7 +54,7 @@ const receiveAll = <A>(consumer: Consumer.Consumer<A>, n: number) =>
 
 describe.skipIf("missing" in given)("claim check on Pulsar", () => {
   it.live(
-    "40 MB and 300-byte values arrive in order; a reader without the store skips fetching",
+    "40 MB and 300-byte values arrive in order; a consumer without the store decodes only the small ones",
     () =>
       onBroker((folder, store) =>
         Effect.gen(function*() {

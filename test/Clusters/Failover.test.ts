@@ -289,7 +289,7 @@ describe("switching clusters from the application", () => {
       }
     }))
 
-  it.effect("switchTo ignores an invalid URL, and reports a cluster that refuses or is down", () =>
+  it.effect("switchTo rejects an invalid URL, and reports a cluster that refuses or is down", () =>
     Effect.gen(function*() {
       const { a, b, client } = yield* startPair({ token: "secret" })
       const outcomeOf = (to: Clusters.Cluster) =>

@@ -201,7 +201,7 @@ describe("a consumer during a cluster switch", () => {
       assert.strictEqual((yield* consumer.receive).value, "z")
     }))
 
-  it.effect("a message of the old cluster can't be settled, but the same id on the new one can", () =>
+  it.effect("a message of the old cluster can't be acknowledged, but the same id on the new one can", () =>
     Effect.gen(function*() {
       const { a, b, client, use } = yield* startPair()
       const consumer = yield* use(Consumer.make(subscription))

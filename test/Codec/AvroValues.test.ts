@@ -23,7 +23,7 @@ const timestamp = (unit: string) => ({ type: "long", logicalType: `timestamp-${u
 const x = <S extends Schema.Codec<any, any>>(x: S) => Schema.Struct({ x })
 const writing = (type: unknown) => writerOf(recordOf({ x: type }))
 
-describe("a writer's plain number", () => {
+describe("a long without a logical type", () => {
   it.each([millis, 1_700_000_000, 1_700_000_000_123_456_789n, 0])(
     "a long without a time unit is not decoded as a Date: %s",
     (count) => {
@@ -63,7 +63,7 @@ it("an Avro date decodes to the Date member of a union, not to its number member
   })
 })
 
-describe("a schema that counts milliseconds", () => {
+describe("a schema whose times are milliseconds", () => {
   const definition = recordOf({ x: timestamp("micros") })
   const withDefault = Schema.DateFromMillis.pipe(Schema.withDecodingDefault(Effect.succeed(0)))
 

@@ -28,7 +28,7 @@ describe.each<[string, DescMessage]>([
   ["protobuf-native", OrderSchema],
   ["protobuf-native-nested", Order_LineSchema],
   ["protobuf-native-money", MoneySchema]
-])("the case %s", (name, type) => {
+])("the Protobuf case %s", (name, type) => {
   it.each([["@bufbuild/protobuf", type], ["protobufjs", root.lookupType(type.typeName)]] as const)(
     "the Protobuf codec matches Java's schema and bytes with %s",
     async (_, type) => {

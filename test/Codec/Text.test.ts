@@ -13,7 +13,7 @@ const codecs: Record<string, Codec.Codec<string>> = {
   "a copy with its own encode": { ...Codec.string, encode: (text) => Codec.string.encode(text.toUpperCase()) }
 }
 
-describe.each(Object.entries(codecs))("text by %s", (_, codec) => {
+describe.each(Object.entries(codecs))("text encoded by %s", (_, codec) => {
   it.live.each([{}, false as const])(
     "the sent payload equals the result of encode, with batching %j",
     (batching) =>

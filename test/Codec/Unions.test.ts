@@ -123,7 +123,7 @@ describe("classes with the same fields", () => {
   })
 })
 
-describe.each(["avro", "json"] as const)("Codec.%s", (format) => {
+describe.each(["avro", "json"] as const)("unions in Codec.%s", (format) => {
   const codecOf = (schema: Schema.Codec<any>): Codec.Codec<any> =>
     format === "avro" ? Codec.avro(schema) : Codec.json(schema, { definition: false })
   class Base extends Schema.Class<Base>("Base")({ id: Schema.String }) {}
@@ -172,7 +172,7 @@ describe("structs without names", () => {
   })
 })
 
-describe("plain values", () => {
+describe("union values without an Effect Schema", () => {
   const codec = Codec.avro<{ op: object }>(definition)
 
   it("Codec.branchOf gives a decoded value's branch, and re-encoding keeps it", () => {

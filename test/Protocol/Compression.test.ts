@@ -61,7 +61,7 @@ describe("Compression", () => {
     for (const wire of [-1, 5, 99]) assert.isUndefined(Compression.fromWire(wire))
   })
 
-  it("every codec can be loaded", () => {
+  it("every compression codec can be loaded", () => {
     for (const type of codecs) assert.isUndefined(Compression.missing(type))
   })
 
@@ -190,7 +190,7 @@ describe("decompressing invalid input", () => {
       }
     }))
 
-  it.effect("a size over the limit is refused before anything is read or allocated", () =>
+  it.effect("a declared size over the limit is refused before anything is read or allocated", () =>
     Effect.gen(function*() {
       for (const type of compressing) {
         const before = held()
@@ -233,7 +233,7 @@ describe("decompressing invalid input", () => {
       }
     }), 60_000)
 
-  it.effect("a Zstandard frame that wants 128 MiB of window for a small payload", () =>
+  it.effect("a small Zstandard frame that declares a 128 MiB window is refused", () =>
     Effect.gen(function*() {
       // no single segment, window of 2^27, one raw block of one byte, the last
       assert.strictEqual(yield* both(3, hex("28b52ffd00" + "88" + "090000" + "61"), 1), "Corrupt")

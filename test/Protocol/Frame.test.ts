@@ -63,7 +63,7 @@ const random = (seed: number) => {
   return { below: (n: number): number => next() % n, bytes: (n: number) => Uint8Array.from({ length: n }, next) }
 }
 
-describe("encoding", () => {
+describe("frame encoding", () => {
   it("is_chunk is on the command, the chunk fields are in the metadata", () => {
     const chunk = Frame.encodeSend(
       { producerId: 1, sequenceId: 7, numMessages: 1, isChunk: true },
@@ -94,7 +94,7 @@ describe("encoding", () => {
     }
   })
 
-  it("a command frame is its sizes and the command", () => {
+  it("a command frame consists of its two sizes and the command", () => {
     assert.strictEqual(Buffer.from(ping).toString("hex"), "0000000900000005" + "0812" + "920100")
   })
 
@@ -118,7 +118,7 @@ describe("encoding", () => {
   })
 })
 
-describe("entries", () => {
+describe("entry encoding", () => {
   it("a binary key, an empty key and no key stay distinct", () => {
     const read = (more: Partial<MessageMetadataInput>): MessageMetadata =>
       decodeEntry(message(text("x"), more)).metadata

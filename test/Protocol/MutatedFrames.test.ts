@@ -167,7 +167,7 @@ describe("mutated frames", () => {
   )
 
   it.effect.each([1, 2, 3, 4])(
-    `${perSeed} mutated frames on a live connection, seed %i`,
+    `the client survives ${perSeed} mutated frames on a live connection, seed %i`,
     (seed) =>
       Effect.gen(function*() {
         const next = random(seed)

@@ -96,7 +96,7 @@ describe("SingleMessage", () => {
     })
   }, { arbitrary: { runs: 500 } })
 
-  it("batched messages round-trip at the size boundaries of a varint", () => {
+  it("a batched sequence id round-trips at the size boundaries of a varint", () => {
     for (const sequenceId of [0, 127, 128, 2 ** 31 - 1, 2 ** 31, 2 ** 32, 2 ** 49 - 1, 2 ** 49, 2 ** 53 - 1]) {
       const writer = new BatchWriter(64)
       writer.addPlain(sequenceId, new Uint8Array(3))

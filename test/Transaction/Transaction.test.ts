@@ -36,7 +36,7 @@ const sent = (broker: TestBroker.TestBroker, name: TestBroker.CommandName) =>
 const until = (holds: () => boolean) => Effect.repeat(Effect.yieldNow, { until: holds })
 
 describe("beginning a transaction", () => {
-  test("the time to live is the timeout, the operation timeout and 5 seconds, in milliseconds", function*(broker) {
+  test("a transaction's time to live is its timeout plus the operation timeout plus 5 s, in ms", function*(broker) {
     yield* Transaction.withTransaction(Effect.void, { timeout: "10 seconds" })
     for (const timeout of [0, -1, NaN, Infinity]) {
       assert.strictEqual(yield* outcomeOf(Transaction.withTransaction(Effect.void, { timeout })), "InvalidConfigError")
@@ -154,7 +154,7 @@ describe("inside a transaction", () => {
     assert.deepStrictEqual(yield* contentOf(output), ["outside", "inside"])
   })
 
-  test("a nested transaction joins, and its failure aborts the whole", function*(broker) {
+  test("a nested transaction joins the outer one, and its failure aborts both", function*(broker) {
     const { output, producer } = yield* pipeline()
     yield* committed(committed(producer.send("a")))
     assert.strictEqual(yield* outcomeOf(committed(aborted(producer.send("b")))), "nested")

@@ -44,7 +44,7 @@ describe.skipIf("missing" in given)("a real Pulsar", () => {
     messageProperties: { tenant: "acme" }
   })
 
-  test("the Java client reads what we commit, and we read what it commits", () =>
+  test("Java reads the messages that we commit, and we read those that Java commits", () =>
     Effect.gen(function*() {
       const { output, producer } = yield* pipeline()
       const valuesOf = (fate: string) => [fate, fate, fate, fate.repeat(1_000_000)]
@@ -106,7 +106,7 @@ describe.skipIf("missing" in given)("a real Pulsar", () => {
       yield* committed(Effect.void)
     }))
 
-  test("a transaction lives on when its coordinator and its topics move", () =>
+  test("a transaction survives when its coordinator and its topics move", () =>
     Effect.gen(function*() {
       const { consumer, feed, input, move, output } = yield* pipeline()
       yield* feed("a")

@@ -210,7 +210,7 @@ export const chunks = (name: string, getBroker: () => Broker) =>
         yield* eventually("permits", () => broker.permits(topic.name, "s"), (n) => n > 5 && n <= 10)
       }))
 
-    test("duplicate chunks are acknowledged with their message, and a full resend at once", (broker) =>
+    test("duplicate chunks are acknowledged with their message, and a full resend is dropped at once", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s" })

@@ -53,7 +53,7 @@ export const encrypted = (name: string, getBroker: () => Broker) =>
       ["in compressed chunks", 50_000, { sending: "chunk", maxMessageSize: 20_000, compression: "zstd" }]
     ]
     for (const [title, size, options] of ways) {
-      test(`${title}: each recipient decrypts it, every entry names each of them once`, (broker) =>
+      test(`${title}: each recipient can decrypt, and every entry lists each recipient once`, (broker) =>
         Effect.gen(function*() {
           const topic = bytesTopic()
           const [one, other] = yield* Effect.forEach(["rsa", "ec"] as const, (name) =>

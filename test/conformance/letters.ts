@@ -386,7 +386,7 @@ export const letters = (name: string, getBroker: () => Broker) =>
         yield* nothingFor(consumer, 100)
       }))
 
-    test("no plain or chunked dead letter is lost or left while both topics keep moving", (broker) =>
+    test("no plain or chunked dead letter is lost while both topics are repeatedly unloaded", (broker) =>
       Effect.gen(function*() {
         const topic = bytesTopic()
         const deadTopic = `${topic.name}-s-DLQ`

@@ -212,7 +212,7 @@ export const settling = (name: string, getBroker: () => Broker) =>
         assert.strictEqual((yield* consumer.receive).value, "last")
       }))
 
-    test("a Stream beyond its limit causes no redelivery once all its messages are acknowledged", () =>
+    test("a Stream over its memory limit causes no redelivery once all is acknowledged", () =>
       Effect.gen(function*() {
         const topic = textTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s", type: "shared", nackDelay: "1 hour" })

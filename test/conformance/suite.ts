@@ -114,7 +114,7 @@ export const conformance = (name: string, getBroker: () => Broker) =>
 
     // ---- subscriptions -------------------------------------------------------------------------------------------
 
-    test("a new subscription begins at the latest or the earliest message", () =>
+    test("a new subscription starts at the latest or the earliest message", () =>
       Effect.gen(function*() {
         const topic = textTopic()
         const producer = yield* Producer.make({ topic })
@@ -160,7 +160,7 @@ export const conformance = (name: string, getBroker: () => Broker) =>
         assert.strictEqual(error.reason._tag, "BusyError")
       }))
 
-    test("failover: the next consumer takes over what the first left", () =>
+    test("failover: the next consumer gets the first one's unacknowledged messages", () =>
       Effect.gen(function*() {
         const topic = textTopic()
         const producer = yield* Producer.make({ topic, batching: false })
@@ -397,7 +397,7 @@ export const conformance = (name: string, getBroker: () => Broker) =>
         yield* eventually("backlog", () => broker.backlog(topic.name, "s"), (n) => n === 0)
       }))
 
-    test("a delayed message comes later, and those around it don't wait", () =>
+    test("a delayed message arrives later, and doesn't hold back its neighbours", () =>
       Effect.gen(function*() {
         const topic = textTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s", type: "shared" })

@@ -327,7 +327,7 @@ export const transactions = (name: string, getBroker: () => Broker) =>
     })
 
     for (const shape of ["a batch", "single entries"]) {
-      test(`runTransactions gives up only the message that always fails, in ${shape}`, function*(broker) {
+      test(`runTransactions dead-letters only the message that always fails, in ${shape}`, function*(broker) {
         const dead = textTopic()
         const deadLetter = { topic: dead.name, maxRedeliverCount: 2, initialSubscription: "kept" }
         const { consumer, feed, input, output, producer, source } = yield* pipeline({ deadLetter })

@@ -63,7 +63,7 @@ describe.skipIf(missing)("schemas", () => {
     })), 60_000)
 
   it.live(
-    "an evolved schema is a new version, which each message carries; readers of the old one go on",
+    "an evolved schema is a new version that each message carries, and old readers keep working",
     () =>
       withClient(Effect.gen(function*() {
         const name = topicName()

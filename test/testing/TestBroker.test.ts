@@ -12,7 +12,7 @@ import * as Raw from "./RawClient.ts"
 import { producing, start, subscribing, topic } from "./support.ts"
 
 describe("TestBroker: connection", () => {
-  it.effect("answers CONNECT with the lower protocol version and its limits", () =>
+  it.effect("TestBroker answers CONNECT with the lower protocol version and its limits", () =>
     Effect.gen(function*() {
       const { broker } = yield* start({ maxMessageSize: 1000 })
       const client = yield* Raw.make(yield* TestBroker.connectMemory(broker))
@@ -24,7 +24,7 @@ describe("TestBroker: connection", () => {
       yield* client.expect("PONG")
     }))
 
-  it.effect("closes the connection on a command that no client may send", () =>
+  it.effect("TestBroker closes the connection on a command that no client may send", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start({ maxMessageSize: 1000 })
       const fresh = yield* Raw.make(yield* TestBroker.connectMemory(broker))
@@ -55,7 +55,7 @@ describe("TestBroker: connection", () => {
       assert.strictEqual(broker.connectionCount, 5)
     }))
 
-  it.effect("accepts a frame up to 10 KiB over the limit, and no larger one", () =>
+  it.effect("TestBroker accepts a frame up to 10 KiB over the limit, and no larger one", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start({ maxMessageSize: 1000 })
       const client = yield* open
@@ -67,7 +67,7 @@ describe("TestBroker: connection", () => {
       assert.strictEqual(broker.stats(topic).numberOfEntries, 1)
     }))
 
-  it.effect("checks the token of CONNECT and of a later refresh", () =>
+  it.effect("TestBroker checks the token of CONNECT and of a later refresh", () =>
     Effect.gen(function*() {
       const { broker } = yield* start({ token: "right" })
       const authData = (token: string) => ({ authMethodName: "token", authData: new TextEncoder().encode(token) })
@@ -94,7 +94,7 @@ describe("TestBroker: connection", () => {
       yield* client.closed
     }))
 
-  it.effect("closes a connection without CONNECT, and a silent one when keep-alive is on", () =>
+  it.effect("TestBroker closes a connection without CONNECT, and a silent one when keep-alive is on", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start({ keepAlive: "10 seconds" })
       const silent = yield* Raw.make(yield* TestBroker.connectMemory(broker))
@@ -107,7 +107,7 @@ describe("TestBroker: connection", () => {
       yield* silent.closed
     }))
 
-  it.effect("answers topic lookups", () =>
+  it.effect("TestBroker answers topic lookups", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start({ autoCreateTopics: false })
       const client = yield* open
@@ -137,7 +137,7 @@ describe("TestBroker: connection", () => {
       assert.strictEqual((yield* client.expect("ERROR")).command.error!.error, 6)
     }))
 
-  it.effect("lists topics with the hash that brokers use, and notifies watchers", () =>
+  it.effect("TestBroker lists topics with the hash that brokers use, and notifies watchers", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start({ namespaces: ["public/tops"] })
       const client = yield* open
@@ -190,7 +190,7 @@ describe("TestBroker: producers", () => {
       )
     }))
 
-  it.effect("refuses a producer name in use, unless for a successor or when its holder is dead", () =>
+  it.effect("TestBroker refuses a producer name in use, unless for a successor or when its holder is dead", () =>
     Effect.gen(function*() {
       const { open } = yield* start()
       const a = yield* open
@@ -218,7 +218,7 @@ describe("TestBroker: producers", () => {
       yield* b.expect("PRODUCER_SUCCESS")
     }))
 
-  it.effect("grants exclusive producer access by waiting and by fencing", () =>
+  it.effect("TestBroker grants exclusive producer access by waiting and by fencing", () =>
     Effect.gen(function*() {
       const { open } = yield* start()
       const a = yield* open
@@ -248,19 +248,22 @@ describe("TestBroker: producers", () => {
       yield* b.closed
     }))
 
-  it.effect("deduplicates sends, and of a chunked message drops only the last chunk", () =>
+  it.effect("TestBroker deduplicates sends, and of a chunked message drops only the last chunk", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start({ deduplication: true })
       const client = yield* open
       const send = yield* producing(client, topic, "p")
-      const receipts = Effect.map(client.collect, (frames) =>
-        frames.map(({ command: { sendError, sendReceipt } }) =>
-          sendError != null
-            ? `error ${sendError.error}`
-            : Uint64.isMax(sendReceipt!.messageId!.entryId)
-            ? "duplicate"
-            : Uint64.toNumber(sendReceipt!.messageId!.entryId)
-        ))
+      const receipts = Effect.map(
+        client.collect,
+        (frames) =>
+          frames.map(({ command: { sendError, sendReceipt } }) =>
+            sendError != null
+              ? `error ${sendError.error}`
+              : Uint64.isMax(sendReceipt!.messageId!.entryId)
+              ? "duplicate"
+              : Uint64.toNumber(sendReceipt!.messageId!.entryId)
+          )
+      )
       yield* send.plain("a")
       yield* client.sendEntry({ producerId: 1, sequenceId: 0 })
       assert.deepStrictEqual(yield* receipts, [0, "duplicate"])
@@ -274,9 +277,7 @@ describe("TestBroker: producers", () => {
         yield* client.sendEntry({ producerId: 1, sequenceId: 6 }, { uuid: "v", chunkId: i, numChunksFromMsg: 3 })
       }
       assert.deepStrictEqual(yield* receipts, [6, "duplicate", "duplicate"])
-      assert.isTrue(broker.violations.some(({ kind }) =>
-        kind === "ChunkNotMarked"
-      ))
+      assert.isTrue(broker.violations.some(({ kind }) => kind === "ChunkNotMarked"))
       broker.withholdReceipts()
       for (let twice = 0; twice < 2; twice++) yield* client.sendEntry({ producerId: 1, sequenceId: 7 })
       assert.deepStrictEqual(yield* receipts, ["error 2"])
@@ -289,7 +290,7 @@ describe("TestBroker: producers", () => {
       assert.strictEqual(Uint64.toNumber(success.lastSequenceId), 7)
     }))
 
-  it.effect("refuses a send with a wrong checksum, or above the topic's own size limit", () =>
+  it.effect("TestBroker refuses a send with a wrong checksum, or above the topic's own size limit", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start()
       const client = yield* open
@@ -305,7 +306,7 @@ describe("TestBroker: producers", () => {
       assert.strictEqual((yield* client.expect("SEND_ERROR")).command.sendError!.error, 9)
     }))
 
-  it.effect("stores each new schema as a version", () =>
+  it.effect("TestBroker stores each new schema as a version", () =>
     Effect.gen(function*() {
       const { open } = yield* start()
       const client = yield* open

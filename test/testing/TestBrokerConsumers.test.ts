@@ -27,7 +27,7 @@ import {
 } from "./support.ts"
 
 describe("TestBroker: consumers", () => {
-  it.effect("spends one permit per message or chunk and N per batch, even below zero", () =>
+  it.effect("TestBroker spends one permit per message or chunk and N per batch, even below zero", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start()
       const client = yield* open
@@ -54,7 +54,7 @@ describe("TestBroker: consumers", () => {
       assert.deepStrictEqual(broker.violations, [])
     }))
 
-  it.effect("loses a FLOW that comes before SUBSCRIBE is answered", () =>
+  it.effect("TestBroker loses a FLOW that comes before SUBSCRIBE is answered", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start()
       const client = yield* open
@@ -65,7 +65,7 @@ describe("TestBroker: consumers", () => {
       assert.deepStrictEqual(broker.violations.map(({ kind }) => kind), ["FlowBeforeSubscribed"])
     }))
 
-  it.effect("dispatches round-robin by permits on Shared, and redelivers with a count", () =>
+  it.effect("TestBroker dispatches round-robin by permits on Shared, and redelivers with a count", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start()
       const client = yield* open
@@ -93,7 +93,7 @@ describe("TestBroker: consumers", () => {
       assert.deepStrictEqual(counts(yield* client.collect), [2, 1, 1, 1, 1, 1, 1, 1])
     }))
 
-  it.effect("dispatches a backlog twenty entries per consumer at a time", () =>
+  it.effect("TestBroker dispatches a backlog twenty entries per consumer at a time", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start()
       const client = yield* open
@@ -107,7 +107,7 @@ describe("TestBroker: consumers", () => {
       assert.deepStrictEqual(takers, turns)
     }))
 
-  it.effect("keeps the chunks of a message on one Shared consumer, and waits for its permits", () =>
+  it.effect("TestBroker keeps the chunks of a message on one Shared consumer, and waits for its permits", () =>
     Effect.gen(function*() {
       const { open } = yield* start()
       const client = yield* open
@@ -127,7 +127,7 @@ describe("TestBroker: consumers", () => {
       assert.isTrue(payloads(rest).includes("after"))
     }))
 
-  it.effect("stalls on a redelivered chunk until its first chunk is redelivered too", () =>
+  it.effect("TestBroker stalls on a redelivered chunk until its first chunk is redelivered too", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start()
       const client = yield* open
@@ -146,7 +146,7 @@ describe("TestBroker: consumers", () => {
       assert.deepStrictEqual(counts(again), [1, 1, 1, 0])
     }))
 
-  it.effect("redelivers everything on Exclusive, whichever ids were requested, without a count", () =>
+  it.effect("TestBroker redelivers everything on Exclusive, whichever ids were requested, without a count", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start()
       const client = yield* open
@@ -163,7 +163,7 @@ describe("TestBroker: consumers", () => {
       assert.strictEqual(broker.stats(topic).subscriptions.s.nonContiguousDeletedMessagesRanges, 1)
     }))
 
-  it.effect("acknowledges cumulatively on Exclusive only, one id at a time", () =>
+  it.effect("TestBroker acknowledges cumulatively on Exclusive only, one id at a time", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start()
       const client = yield* open
@@ -208,7 +208,7 @@ describe("TestBroker: consumers", () => {
       })
   )
 
-  it.effect("allows one consumer on Exclusive, and only one type per subscription", () =>
+  it.effect("TestBroker allows one consumer on Exclusive, and only one type per subscription", () =>
     Effect.gen(function*() {
       const { open } = yield* start()
       const a = yield* open
@@ -228,7 +228,7 @@ describe("TestBroker: consumers", () => {
       yield* b.expect("SUCCESS")
     }))
 
-  it.effect("hands a Failover subscription over after a second", () =>
+  it.effect("TestBroker hands a Failover subscription over after a second", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start()
       const client = yield* open
@@ -279,7 +279,7 @@ describe("TestBroker: consumers", () => {
       assert.strictEqual(new Set(chunks.map(({ command }) => command.message!.consumerId.low)).size, 1)
     }))
 
-  it.effect("checks the ranges of sticky Key_Shared consumers", () =>
+  it.effect("TestBroker checks the ranges of sticky Key_Shared consumers", () =>
     Effect.gen(function*() {
       const { open } = yield* start()
       const client = yield* open
@@ -300,7 +300,7 @@ describe("TestBroker: consumers", () => {
       }
     }))
 
-  it.effect("delays a message only on Shared subscriptions", () =>
+  it.effect("TestBroker delays a message only on Shared subscriptions", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start()
       const client = yield* open
@@ -320,7 +320,7 @@ describe("TestBroker: consumers", () => {
 })
 
 describe("TestBroker: positions", () => {
-  it.effect("seeks by id, inclusively, and by time; CLOSE_CONSUMER comes first", () =>
+  it.effect("TestBroker seeks by id, inclusively, and by time; CLOSE_CONSUMER comes first", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start()
       const client = yield* open
@@ -342,7 +342,7 @@ describe("TestBroker: positions", () => {
       assert.strictEqual((yield* client.expect("ERROR")).command.error!.error, 1)
     }))
 
-  it.effect("closes every Shared consumer at a seek, and the active Failover one", () =>
+  it.effect("TestBroker closes every Shared consumer at a seek, and the active Failover one", () =>
     Effect.gen(function*() {
       const { open } = yield* start({ failoverDelay: 0 })
       const client = yield* open
@@ -358,7 +358,7 @@ describe("TestBroker: positions", () => {
       }
     }))
 
-  it.effect("starts a reader at its message id, and removes its subscription afterwards", () =>
+  it.effect("TestBroker starts a reader at its message id, and removes its subscription afterwards", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start()
       const client = yield* open
@@ -382,7 +382,7 @@ describe("TestBroker: positions", () => {
       yield* client.closed
     }))
 
-  it.effect("answers GET_LAST_MESSAGE_ID with the last message's id", () =>
+  it.effect("TestBroker answers GET_LAST_MESSAGE_ID with the last message's id", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start()
       const client = yield* open
@@ -402,7 +402,7 @@ describe("TestBroker: positions", () => {
       assert.deepStrictEqual(yield* last, [1, 1, 2])
     }))
 
-  it.effect("allows UNSUBSCRIBE only for the last consumer, or with force", () =>
+  it.effect("TestBroker allows UNSUBSCRIBE only for the last consumer, or with force", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start()
       const client = yield* open

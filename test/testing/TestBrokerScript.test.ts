@@ -31,7 +31,7 @@ import {
 } from "./support.ts"
 
 describe("TestBroker: script", () => {
-  it.effect("answers the nth command as scripted", () =>
+  it.effect("TestBroker answers the nth command as scripted", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start()
       const client = yield* open
@@ -126,7 +126,7 @@ describe("TestBroker: script", () => {
       assert.deepStrictEqual(yield* client.collect, [])
     }))
 
-  it.effect("records received commands, and lets a test wait for them", () =>
+  it.effect("TestBroker records received commands, and lets a test wait for them", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start({ recordBodies: true })
       const client = yield* open
@@ -145,7 +145,7 @@ describe("TestBroker: script", () => {
       assert.deepStrictEqual(broker.commands, [])
     }))
 
-  it.effect("withholds send receipts, and releases them in order", () =>
+  it.effect("TestBroker withholds send receipts, and releases them in order", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start()
       const client = yield* open
@@ -163,7 +163,7 @@ describe("TestBroker: script", () => {
       assert.strictEqual(broker.entries(topic).length, 5)
     }))
 
-  it.effect("can split its writes into pieces, and join several frames into one write", () =>
+  it.effect("TestBroker can split its writes into pieces, and join several frames into one write", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start()
       const client = yield* open
@@ -239,7 +239,7 @@ describe("TestBroker: broker-initiated events", () => {
       yield* client.closed
     }))
 
-  it.effect("closes one producer or consumer", () =>
+  it.effect("TestBroker closes one producer or consumer", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start()
       const client = yield* open
@@ -254,7 +254,7 @@ describe("TestBroker: broker-initiated events", () => {
       assert.strictEqual(broker.stats(topic).subscriptions.s.consumers.length, 1)
     }))
 
-  it.effect("terminates a topic, and reports its end once everything is acknowledged", () =>
+  it.effect("TestBroker terminates a topic, and reports its end once everything is acknowledged", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start()
       const client = yield* open
@@ -273,7 +273,7 @@ describe("TestBroker: broker-initiated events", () => {
       assert.deepStrictEqual(names(yield* client.collect), ["REACHED_END_OF_TOPIC"])
     }))
 
-  it.effect("redirects clients to another broker", () =>
+  it.effect("TestBroker redirects clients to another broker", () =>
     Effect.gen(function*() {
       const a = yield* start()
       const b = yield* start({ cluster: a.broker })
@@ -306,7 +306,7 @@ describe("TestBroker: broker-initiated events", () => {
       assert.strictEqual(refused.reason._tag, "SocketOpenError")
     }))
 
-  it.effect("keeps its topics across going down and coming up", () =>
+  it.effect("TestBroker keeps its topics across going down and coming up", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start()
       const client = yield* open
@@ -337,7 +337,7 @@ describe("TestBroker: broker-initiated events", () => {
       assert.deepStrictEqual(names(yield* client.collect), ["SEND_RECEIPT", "SEND_RECEIPT"])
     }))
 
-  it.effect("drops only acknowledged entries when it is above its storage limit", () =>
+  it.effect("TestBroker drops only acknowledged entries when it is above its storage limit", () =>
     Effect.gen(function*() {
       const { broker, open } = yield* start({ retainedBytes: 100_000 })
       const client = yield* open
@@ -364,7 +364,7 @@ describe("TestBroker: over the network", () => {
     return client
   })
 
-  it.live("sends and receives 100 MB in 5 MB entries", () =>
+  it.live("TestBroker sends and receives 100 MB in 5 MB entries", () =>
     Effect.gen(function*() {
       const broker = yield* TestBroker.make()
       const client = yield* dial(broker)
@@ -378,7 +378,7 @@ describe("TestBroker: over the network", () => {
       for (let i = 0; i < 20; i++) assert.strictEqual((yield* client.expect("MESSAGE")).payload!.length, 5_000_000)
     }))
 
-  it.live("drops connections, goes down, and comes up on the same port", () =>
+  it.live("TestBroker drops connections, goes down, and comes up on the same port", () =>
     Effect.gen(function*() {
       const broker = yield* TestBroker.make()
       const client = yield* dial(broker)
@@ -394,7 +394,7 @@ describe("TestBroker: over the network", () => {
       assert.strictEqual(broker.connectionCount, 3)
     }))
 
-  it.live("splits its writes into pieces over TCP too", () =>
+  it.live("TestBroker splits its writes into pieces over TCP too", () =>
     Effect.gen(function*() {
       const broker = yield* TestBroker.make()
       const client = yield* dial(broker)
@@ -430,7 +430,7 @@ describe("TestBroker: over the network", () => {
       })
   )
 
-  it.live("fails to listen on a port that is in use", () =>
+  it.live("TestBroker fails to listen on a port that is in use", () =>
     Effect.gen(function*() {
       const { port } = yield* TestBroker.make()
       const error = yield* Effect.flip(TestBroker.make({ port }))

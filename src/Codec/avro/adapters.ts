@@ -13,7 +13,7 @@ const dateTime: Adapter = { is: DateTime.isDateTime, fromAvro: DateTime.fromDate
 
 const bigDecimal: Adapter = {
   is: BigDecimal.isBigDecimal,
-  // Effect reads an empty text as zero.
+  // Effect would parse an empty string as the decimal zero.
   fromAvro: (text: string) =>
     Option.getOrUndefined(text === "" ? Option.none() : BigDecimal.fromString(text)) ??
       mismatch("the text is no decimal"),

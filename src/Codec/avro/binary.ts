@@ -99,7 +99,7 @@ export class Input {
   /** The number of items in the next block of an array or a map; 0 at the end. */
   readBlockCount(): number {
     const count = this.readInt()
-    // A negative count is followed by the block's size.
+    // In Avro, a negative block count is followed by the block's size in bytes.
     if (count < 0) this.readLong()
     return Math.abs(count)
   }
@@ -148,7 +148,7 @@ export class Output {
   /** The bytes that were written, as a view of a shared buffer. The output can't be used afterwards. */
   finish(): Uint8Array {
     const { at, buffer, start } = this
-    // A message that fills the buffer owns it.
+    // A message that fills the shared buffer keeps it, so the buffer is not reused.
     if (buffer.length === slabSize && at < slabSize) {
       spare = buffer
       spareStart = at

@@ -53,7 +53,7 @@ export interface BindOptions {
 
 interface Place {
   readonly path: string
-  /** No annotation has replaced this part of a derived definition. */
+  /** Whether this part of the definition is derived, and not replaced by an annotation. */
   readonly isDerived: boolean
 }
 

@@ -1,8 +1,8 @@
 /**
  * Reads Avro bytes of a writer's type as values of a reader's type, by Java's rules of schema resolution.
  *
- * Two types become a tree of closures; no code is made of text. A pair that can't be resolved fails when a message
- * reaches it, so other messages of the same version are read. Times and decimals keep the writer's meaning.
+ * A pair of types compiles to a tree of closures, without code generation. A pair that can't be resolved fails when a
+ * message reaches it, so other messages of the same version are read. Times and decimals keep the writer's meaning.
  */
 import { Budget, sizes } from "../budget.ts"
 import type { Doubts } from "../doubts.ts"
@@ -84,7 +84,7 @@ class Resolver {
   private readonly known = new Map<Type, Map<Type | undefined, Read>>()
   private readonly doubts: Doubts
   readonly findings: Array<Finding> = []
-  /** The plans of records, which are otherwise made at the first value. */
+  /** The deferred field plans of records. Each is otherwise built when its first value is read. */
   readonly plans: Array<() => unknown> = []
 
   constructor(doubts: Doubts) {
@@ -321,7 +321,7 @@ class Resolver {
     return Values.costing(bytes.length, (input) => read(new Input(bytes, input.budget)))
   }
 
-  /** Skips a value, also one that JavaScript can't hold. */
+  /** Skips a value, even one that JavaScript can't represent. */
   private skip(type: Type): Read {
     switch (type.kind) {
       case "int":

@@ -22,7 +22,7 @@ export const isReadable = (writer: Type, reader: Type): boolean => {
   return writer.kind === reader.kind || promotions[writer.kind]?.includes(reader.kind) === true
 }
 
-/** The reader's field for each field of the writer, and the reader's fields that are left. */
+/** Matches each of the writer's fields to a reader's field, and returns the reader's unmatched fields too. */
 export const pairFields = (written: ReadonlyArray<Field>, wanted: ReadonlyArray<Field>) => {
   const places = new Map(written.map(({ name }, place) => [name, place]))
   const targets = new Array<Field | undefined>(written.length)
@@ -51,7 +51,7 @@ export interface Meeting {
   readonly path: string
   /** One branch of the writer's type; undefined for a field that only the reader has. */
   readonly from: Type | undefined
-  /** The reader's branch; undefined when none reads the writer's. */
+  /** The reader's branch. Undefined when none can read the writer's. */
   readonly to: Type | undefined
   readonly written: Type | undefined
   readonly wanted: Type

@@ -21,7 +21,7 @@ export interface Adapter {
 interface Common {
   readonly [source]?: PlainObject
   readonly adapter?: Adapter | undefined
-  /** The schema that the type is bound to. */
+  /** The Effect Schema member that this type is bound to. */
   readonly member?: Member | undefined
   /** The Effect Schema has no member for this type's values. */
   readonly isUnwanted?: boolean | undefined
@@ -93,9 +93,9 @@ export interface Field {
   readonly default: unknown
   /** How an Avro null is represented when the schema's field can't be `null`. */
   readonly nullAs?: "absent" | "undefined" | undefined
-  /** The schema tells an absent field from a null, and Avro can't. */
+  /** The Effect Schema distinguishes an absent field from null, which Avro can't. */
   readonly hasThreeStates?: boolean
-  /** The schema lacks the field. */
+  /** The Effect Schema lacks this field, so it is skipped. */
   readonly isSkipped?: boolean
 }
 
@@ -110,7 +110,7 @@ export const takesNull = (type: Type): boolean => branchesOf(type).some(({ kind 
 export const unitOf = (type: Type): TimeUnit | undefined =>
   "unit" in type ? type.unit ?? connectUnitOf(type[source]?.["connect.name"]) : undefined
 
-/** Whether other clients have a `BigDecimal` for the type. */
+/** Whether the type is a decimal, which other clients read as a `BigDecimal`. */
 export const isDecimal = (type: Type): boolean =>
   ("decimal" in type && type.decimal !== undefined) ||
   (type.kind === "string" && /^java\.math\.Big(Decimal|Integer)$/.test(String(type[source]?.["java-class"])))

@@ -45,7 +45,7 @@ const claimsCase: Match = (record, member) =>
 
 export interface Pairing {
   readonly members: ReadonlyMap<RecordType, Member>
-  /** The records whose members are a guess. Empty unless guesses were allowed. */
+  /** The records that were matched to a union member by guessing. Empty unless guesses were allowed. */
   readonly guessed: ReadonlyArray<RecordType>
 }
 
@@ -112,7 +112,10 @@ const byShape = (writer: RecordType, readers: ReadonlyArray<RecordType>): Record
     (best.length === 1 && scoreOf(best[0]) === Infinity ? best[0] : undefined)
 }
 
-/** `cases` are all records of the writer's union, and `readers` those of the reader's. */
+/**
+ * Finds the reader's record for a writer's. `cases` are the records of the writer's union, `readers` those of the
+ * reader's.
+ */
 export const caseFor = (
   writer: RecordType,
   cases: ReadonlyArray<RecordType>,

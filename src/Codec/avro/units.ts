@@ -10,7 +10,7 @@ import { nanosPerMilli, type TimeUnit } from "./logicalTypes.ts"
 import { meetingsOf } from "./resolution.ts"
 import { describe, type IntegerType, source, type Type, unitOf } from "./type.ts"
 
-/** The unit of the numbers that a bound type writes. */
+/** The time unit, in nanoseconds, of the numbers that a bound type writes. */
 const nanosOf = (type: Type | undefined): bigint | undefined =>
   type && (("keepsCount" in type ? undefined : unitOf(type)?.nanos) ?? type.member?.nanos)
 

@@ -38,7 +38,7 @@ const isInteger = (kind: IntegerType["kind"], value: unknown): value is number |
     ? BigInt.asIntN(kind === "int" ? 32 : 64, value) === value
     : typeof value === "number" && (kind === "int" ? (value | 0) === value : Number.isSafeInteger(value))
 
-/** Whether a value belongs to a branch of a union. Of a record only `levels` levels of fields are compared. */
+/** Whether a value belongs to a union branch. Nested records are compared `levels` deep. */
 const fits = (type: Type, value: unknown, levels: number): boolean => {
   if (type.adapter !== undefined) return type.adapter.is(value)
   switch (type.kind) {
@@ -79,7 +79,7 @@ const fits = (type: Type, value: unknown, levels: number): boolean => {
   }
 }
 
-/** Whether a value that fits a branch would be read back as it is. */
+/** Whether a value that fits a union branch would be read back unchanged. */
 const isExact = (type: Type, value: unknown): boolean => {
   if (type.adapter !== undefined) return true
   if (!("as" in type)) return type.kind !== "float" || Object.is(Math.fround(value as number), value)

@@ -23,7 +23,7 @@ const leavingOut = oncePerNode((node): SchemaAST.AST => {
   }
   const changed = mapChildren(node, leavingOut)
   if (node._tag !== "Union" || !SchemaAST.isOptional(node) || !takesUndefined(node)) return changed
-  // The first member that fits is the one that encodes. `null` is still read.
+  // `undefined` comes first in the union, because the first matching member encodes. `null` is still decoded.
   const members = [SchemaAST.undefined, copy(changed, { context: undefined })]
   return new SchemaAST.Union(members, undefined, undefined, undefined, undefined, node.context)
 })

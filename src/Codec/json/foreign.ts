@@ -22,7 +22,7 @@ const isCount = (member: Member): boolean =>
 const isDecimalText = (member: Member, type: Type | undefined): boolean =>
   Forms.isTextOf(member, "BigDecimal") || (member.form === "string" && type !== undefined && isDecimal(type))
 
-/** The schema of the parts of a value that may be any JSON. */
+/** The schema for the children of a value that may be any JSON. */
 const anyOf = (members: ReadonlyArray<Member>): SchemaAST.AST | undefined =>
   members.find(({ form }) => form === "unknown" || form === "Json")?.node
 
@@ -73,7 +73,7 @@ export class ForeignReader {
     this.javaForms = javaForms
   }
 
-  /** `written` is the writer's type. `own` is the codec's, which has the defaults. */
+  /** Converts one JSON value. `written` is the writer's type, and `own` is the codec's, which has the defaults. */
   read(
     json: unknown,
     ast: SchemaAST.AST | undefined,

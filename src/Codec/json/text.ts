@@ -7,7 +7,7 @@ import { type Budget, sizes } from "../budget.ts"
 import { maxDepth, mismatch, tooDeep } from "../mismatch.ts"
 import { type PlainObject, setOwn } from "../plainData.ts"
 
-/** Leaves out a byte order mark, which .NET programs write. */
+/** Decodes JSON text from UTF-8, and drops the byte order mark that .NET programs write. */
 export const jsonText = new TextDecoder("utf-8", { fatal: true })
 
 /** A number whose digits a JavaScript number would not preserve, such as `9007199254740993` or `12.30`. */
@@ -79,7 +79,7 @@ class Parser {
     let end = this.at + 1
     for (; end < text.length && text.charCodeAt(end) !== quote; end++) if (text.charCodeAt(end) === backslash) end++
     try {
-      // A slice alone would keep the whole text in memory.
+      // Parse the string to copy it. A slice would keep the whole JSON text in memory.
       const value: string = JSON.parse(text.slice(this.at, end + 1))
       this.at = end + 1
       return value

@@ -71,7 +71,7 @@ interface TableNode {
 
 const shapes = new Map<TableNode, Shape>()
 
-/** `scopes` are the nodes around this one, the innermost first. */
+/** Builds the field table of a descriptor type. `scopes` are the enclosing nodes, the innermost first. */
 const shapeOf = (fullName: string, node: TableNode, scopes: ReadonlyArray<TableNode>): Shape => {
   if (shapes.has(node)) return shapes.get(node)!
   const shape: Shape = { fullName, isMapEntry: false, fields: new Map() }

@@ -70,11 +70,11 @@ const defaultOf = ({ options, type }: Field): string | undefined => {
   return String(value >= most ? most : value <= least ? least : value)
 }
 
-/** `used` collects the types of the fields. */
+/** Builds a message's descriptor. `used` collects the types of its fields. */
 const describeMessage = (type: Type, used: Set<ReflectionObject>): MessageDescriptor => {
   const fields = type.fieldsArray.filter(({ declaringField }) => declaringField === null)
   for (const field of fields) if (field.resolve().resolvedType !== null) used.add(field.resolvedType!)
-  // The oneofs that stand for `optional` must follow the real ones.
+  // The synthetic oneofs of proto3 `optional` fields must follow the real ones.
   const rankOf = ({ fieldsArray }: Type["oneofsArray"][number]) => fieldsArray[0]?.options?.proto3_optional ? 1 : 0
   const oneofs = type.oneofsArray.toSorted((a, b) => rankOf(a) - rankOf(b))
   const describeField = (field: Field): FieldDescriptor => ({

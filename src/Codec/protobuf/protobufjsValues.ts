@@ -95,7 +95,7 @@ export const checkedMessage = (type: Type, value: unknown, doubts: Doubts, depth
     if (meant !== undefined && !Object.hasOwn(value, meant)) {
       mismatch(`${type.name} has no field ${key}; protobufjs calls it ${meant}`)
     }
-    // `toObject` names the chosen member of a oneof.
+    // protobufjs's `toObject` adds a key that names the chosen member of a oneof, so that key is allowed.
     if (!Object.hasOwn(type.oneofs ?? {}, key)) doubts.raise("", `${type.name} has no field ${key}`)
   }
   // protobufjs also reads inherited fields, such as the getters of a class.

@@ -41,7 +41,7 @@ export interface FieldShape {
   readonly name: string
   readonly type: FieldType
   readonly isRepeated: boolean
-  /** A writer leaves the field out when it has its type's zero value. */
+  /** Whether writers omit the field when it has its type's zero value. */
   readonly isImplicit: boolean
   readonly oneof?: number | undefined
   readonly message?: Shape | undefined
@@ -117,7 +117,7 @@ class MessageReader {
     const before = Object.hasOwn(message, name) ? message[name] : undefined
     let value: unknown
     if (inner !== undefined && (wireType === lengthDelimited || wireType === wireTypes.group)) {
-      // A message that occurs twice is merged.
+      // Protobuf merges a message field that occurs twice.
       const target = isRepeated || before === undefined ? this.newMessage(inner) : before as PlainObject
       const isGroup = wireType === wireTypes.group
       value = this.readFields(inner, target, isGroup ? limit : this.readEnd(limit), depth + 1, isGroup)

@@ -25,13 +25,13 @@ import type { Topic } from "./topic.ts"
 
 const validationErrors = Object.keys(pulsar.proto.CommandAck.ValidationError)
 
-/** -1 travels as 2^64-1. */
+/** Encodes an unsigned 64-bit field, in which -1 is sent as 2^64-1. */
 const u64 = (value: number): U64Input => value < 0 ? noRequest : value
 
 const success = (connection: Connection, requestId: Long): void =>
   connection.send({ type: CommandType.SUCCESS, success: { requestId } })
 
-/** The first index that a consumer can read at or behind a position. */
+/** The first index that a consumer can read at or after a position. */
 const indexOf = (log: EntryLog, position: Position, readsCompacted: boolean): number =>
   readsCompacted && log.compacted !== undefined
     ? log.ceiling(position, true)
@@ -50,7 +50,7 @@ const startMark = (log: EntryLog, subscribe: CommandSubscribe, now: number): num
   const index = indexOf(log, start, subscribe.readCompacted)
   if (start.ledgerId < 0) return index - 1
   if (index < log.end) return index - 1
-  // Behind the end the initial position decides; but the very next entry is a place of its own.
+  // For a start id past the end, the initial position decides. The exception is the id of the very next entry.
   const last = log.position(log.end - 1)
   return start.ledgerId === last.ledgerId && start.entryId === last.entryId + 1 ? log.end - 1 : initial
 }
@@ -60,7 +60,7 @@ const keyPolicy = (meta: KeySharedMeta | null | undefined): KeyPolicy => ({
   allowOutOfOrder: meta?.allowOutOfOrderDelivery ?? false
 })
 
-/** What is wrong with a SUBSCRIBE, whoever else is there. */
+/** Why a SUBSCRIBE is invalid in itself, regardless of other consumers. */
 const misuse = (topic: Topic, subscribe: CommandSubscribe): Refusal | undefined => {
   const type = subTypes[subscribe.subType]
   if (subscribe.readCompacted && type !== "Exclusive" && type !== "Failover") {
@@ -84,7 +84,7 @@ const misuse = (topic: Topic, subscribe: CommandSubscribe): Refusal | undefined 
   return undefined
 }
 
-/** What is wrong with a SUBSCRIBE because of who else is there. */
+/** Why a SUBSCRIBE conflicts with the consumers that are already connected. */
 const conflict = (topic: Topic, subscribe: CommandSubscribe): Refusal | undefined => {
   const type = subTypes[subscribe.subType]
   const meta = subscribe.keySharedMeta
@@ -103,7 +103,7 @@ const conflict = (topic: Topic, subscribe: CommandSubscribe): Refusal | undefine
   return undefined
 }
 
-/** Only producers bring the first schema to a topic that others use already. */
+/** Whether a topic is in use. Only producers may register the first schema of such a topic. */
 const isInUse = (topic: Topic): boolean =>
   topic.log.end > 0 || topic.producers.size > 0 ||
   [...topic.subscriptions.values()].some(({ consumers }) => consumers.some(({ isAutoConsume }) => !isAutoConsume))
@@ -189,7 +189,7 @@ const tooEarly = (connection: Connection, id: number): void =>
 
 const onAck: Handler = (connection, { ack }) => {
   const { ackType, consumerId, messageId, requestId, validationError } = ack!
-  // For a consumer that is gone there is no answer either.
+  // An ACK for an unknown consumer gets no response.
   const place = connection.consumers.get(Uint64.toNumber(consumerId))
   if (place === undefined) return
   const error = Object.hasOwn(ack!, "validationError") ? validationErrors[validationError] : undefined
@@ -201,7 +201,7 @@ const onAck: Handler = (connection, { ack }) => {
   }
 }
 
-/** The place of a consumer that a request names, or the error that there is none. */
+/** Finds the consumer that a request names. If there is none, it sends an error response. */
 const find = (connection: Connection, consumerId: Long, requestId: Long): ConsumerPlace | undefined => {
   const place = connection.consumers.get(Uint64.toNumber(consumerId))
   if (place === undefined) connection.sendError(requestId, "MetadataError", "Consumer not found")

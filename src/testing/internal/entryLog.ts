@@ -1,8 +1,8 @@
 /**
- * The entries of one topic, in order, in numbered ledgers. Everything inside the broker names an entry by its index from
- * the topic's start; ledger and entry ids exist for the wire only.
+ * The entries of one topic, in order, in numbered ledgers. Inside the broker an entry is named by its index from the
+ * topic's start. Ledger and entry ids exist only for the wire.
  *
- * No sockets, no clock, no idea of subscriptions: who needs an entry still is told by `dropBefore`.
+ * The log knows no sockets, clock or subscriptions. The caller of `dropBefore` says which entries are still needed.
  */
 import type { MessageIdData, MessageMetadata } from "../../Protocol/PulsarApiGenerated.js"
 import * as Uint64 from "../../Protocol/uint64.ts"
@@ -12,14 +12,14 @@ export interface Entry {
   readonly ledgerId: number
   readonly entryId: number
   readonly metadata: MessageMetadata
-  /** The payload as it was sent, with its checksum and metadata: what stands behind the command in a frame. */
+  /** The bytes that follow the command in a frame: checksum, metadata and payload, as they were sent. */
   readonly body: Uint8Array
-  /** Messages inside: more than one in a batch. */
+  /** The number of messages in the entry: more than one for a batch. */
   readonly messages: number
   readonly payloadSize: number
-  /** When the broker took it. */
+  /** The time at which the broker stored the entry. */
   readonly storedAt: number
-  /** Messages on the topic up to and including this entry's, less one: the index of PIP-70. */
+  /** The zero-based index on the topic of this entry's last message (PIP-70). */
   readonly messageIndex: number
 }
 
@@ -40,7 +40,7 @@ export const positionOf = (id: MessageIdData): Position => ({
   entryId: Uint64.toNumber(id.entryId)
 })
 
-/** What a frame keeps of a buffer that it does not fill: a small body would hold a whole read's memory. */
+/** Copies a body that is a view of a larger buffer. Otherwise a small entry would pin a whole socket read. */
 const ownBytes = (body: Uint8Array): Uint8Array =>
   body.buffer.byteLength - body.byteLength > 1024 ? new Uint8Array(body) : body
 
@@ -52,7 +52,7 @@ export class EntryLog {
   /** Ledgers that are trimmed. The compacted entries still have their ids. */
   private readonly trimmed: Array<Ledger> = []
   private messageCount = 0
-  /** What compaction has left of the entries before `horizon`, by index. */
+  /** The entries before `horizon` that survived compaction, by index. */
   compacted: { readonly horizon: number; readonly entries: ReadonlyMap<number, Entry> } | undefined
   bytes = 0
 
@@ -65,7 +65,7 @@ export class EntryLog {
     return this.offset
   }
 
-  /** One behind the newest index. */
+  /** The index after the newest entry. */
   get end(): number {
     return this.offset + this.entries.length
   }
@@ -126,7 +126,7 @@ export class EntryLog {
     this.dropBefore(this.ledgers[0].first, Infinity)
   }
 
-  /** The first index at or behind a position, in whatever ledger that is. */
+  /** The first index at or after a position, in any ledger. */
   ceiling({ entryId, ledgerId }: Position, readsCompacted = false): number {
     for (const ledger of readsCompacted ? [...this.trimmed, ...this.ledgers] : this.ledgers) {
       if (ledger.id < ledgerId) continue
@@ -153,7 +153,7 @@ export class EntryLog {
     return { ledgerId: this.ledgers[0].id, entryId: -1 }
   }
 
-  /** The first index whose publish time is not before `time`, taking publish times to rise. */
+  /** The first index whose publish time is not before `time`. It assumes that publish times rise. */
   firstPublishedAt(time: number): number {
     let low = this.offset
     let high = this.end
@@ -165,7 +165,7 @@ export class EntryLog {
     return low
   }
 
-  /** Drops entries from the front until `freed` bytes are gone, none at or behind `index`; gives what it freed. */
+  /** Drops the oldest entries until `bytes` are freed, but none at or after `index`. Returns the bytes freed. */
   dropBefore(index: number, bytes: number): number {
     let n = 0
     let freed = 0

@@ -1,7 +1,7 @@
 /**
- * A named place on a topic: what it has acknowledged, and the dispatcher of the consumers that share it at the moment.
+ * One subscription: its cursor, and the dispatcher of its current consumers.
  *
- * The kind of a subscription is its consumers' kind: with none connected the next one may bring another.
+ * The connected consumers decide the subscription type. When none is connected, the next one may choose another type.
  */
 import type { MessageIdData } from "../../Protocol/PulsarApiGenerated.js"
 import * as Uint64 from "../../Protocol/uint64.ts"
@@ -20,9 +20,9 @@ export interface AckRecord {
   readonly ledgerId: number
   readonly entryId: number
   readonly how: "cumulative" | "individual"
-  /** The messages of a batch that are left, when the id names some of them. */
+  /** The unacknowledged messages of a batch, when the id acknowledges only some of them. */
   readonly ackSet: AckSet | undefined
-  /** Why the client could not read it. */
+  /** The validation error with which the client reported an unreadable entry. */
   readonly validationError: string | undefined
   readonly consumerId: number
   readonly connection: number
@@ -64,7 +64,7 @@ export class Subscription {
     return this.dispatcher?.consumers ?? []
   }
 
-  /** Why a consumer of this kind can't join the ones that are here. */
+  /** Why a consumer of this type and Key_Shared policy can't join the connected ones, or undefined if it can. */
   misfit(type: SubType, policy: KeyPolicy): string | undefined {
     const dispatcher = this.dispatcher
     if (dispatcher === undefined || dispatcher.consumers.length === 0) return undefined
@@ -97,7 +97,7 @@ export class Subscription {
     this.dispatcher.add(consumer)
   }
 
-  /** Takes every consumer off; they are the caller's to tell. */
+  /** Removes and returns all consumers. The caller notifies them. */
   removeAll(): ReadonlyArray<Consumer> {
     const all = this.consumers.slice()
     this.dispatcher?.close()
@@ -137,7 +137,7 @@ export class Subscription {
     }
   }
 
-  /** Holds entries for a transaction: all, or none. */
+  /** Acknowledges entries in a transaction: all of them, or none on a conflict. */
   acknowledgeIn(transaction: TransactionRef, ids: ReadonlyArray<MessageIdData>): Refusal | undefined {
     const { log, pendingAcks } = this.context
     const acks = ids.flatMap((id) => {
@@ -146,7 +146,8 @@ export class Subscription {
       const left = id.ackSet.length > 0 ? id.ackSet.map(Uint64.toBigInt) : undefined
       return [{ transaction, index, left, messages: index >= log.first ? log.at(index).messages : 1 }]
     })
-    // Before the check, as on a real broker: after a conflict nobody can ask for the other entries of this command again.
+    // Take the entries from the consumer before the conflict check, as a real broker does. After a conflict, the
+    // command's other entries can't be redelivered on request.
     for (const { index, left } of acks) if (left === undefined) this.dispatcher?.takeFromConsumer(index)
     if (acks.some((ack) => pendingAcks.conflicts(ack))) {
       return refusal("TransactionConflict", "the message is acknowledged already, or in pending ack status")
@@ -179,8 +180,8 @@ export class Subscription {
 
   private ackCumulative(position: { ledgerId: number; entryId: number }, left: AckSet | undefined): void {
     const { log } = this.context
-    // An id behind the end acknowledges nothing; one of a ledger that is gone is behind the mark anyway.
-    // In front of a ledger's first entry lies the last one of the ledger before.
+    // An id past the end acknowledges nothing, and one in a deleted ledger is already acknowledged. The position before
+    // a ledger's first entry means the previous ledger's last entry.
     const index = position.entryId < 0 ? log.ceiling(position) - 1 : log.find(position)
     if (index === undefined) return
     const ackSet = this.batchIndexAcks ? left : undefined
@@ -190,8 +191,8 @@ export class Subscription {
   }
 
   /**
-   * Moves the cursor so that `index` is next, a batch there being read from the messages in `left` on. Gives the
-   * consumers who lost their place: all of a shared subscription, the active one of another.
+   * Moves the cursor so that `index` is next. Of a batch there, only the messages in `left` remain unacknowledged.
+   * Returns the consumers to disconnect: all on a shared subscription, otherwise the active one.
    */
   moveTo(index: number, left: AckSet | undefined): ReadonlyArray<Consumer> {
     const disturbed = this.dispatcher?.disturbedBySeek().slice() ?? []

@@ -1,6 +1,6 @@
 /**
- * One topic (or one partition): its entries, its producers, its subscriptions. State and rules; the words in which a
- * client hears of them are the connection's.
+ * The state and rules of one topic or partition: its entries, producers and subscriptions. The protocol commands that
+ * report them to clients are built elsewhere.
  */
 import type { MessageMetadata } from "../../Protocol/PulsarApiGenerated.js"
 import * as Uint64 from "../../Protocol/uint64.ts"
@@ -11,7 +11,7 @@ import { type Refusal, refusal } from "./refusal.ts"
 import { Subscription } from "./subscription.ts"
 import { TransactionBuffer } from "./transactionBuffer.ts"
 
-/** What a topic needs of the cluster it is on. */
+/** The state of the cluster that a topic needs. */
 export interface TopicContext {
   readonly now: () => number
   readonly schedule: (millis: number, run: () => void) => () => void
@@ -31,7 +31,7 @@ export interface ProducerOptions {
   readonly name: string
   readonly epoch: number
   readonly accessMode: AccessMode
-  /** The topic's epoch that an exclusive producer once was given. */
+  /** The topic epoch that an exclusive producer was given earlier. */
   readonly topicEpoch: number | undefined
   readonly metadata: Readonly<Record<string, string>>
 }
@@ -40,13 +40,13 @@ export interface Producer extends ProducerOptions {
   messagesIn: number
 }
 
-/** How far a producer's messages got: to the topic, and to a receipt. */
+/** A producer's highest sequence ids for deduplication: the last one stored, and the last one with a receipt. */
 interface Sequence {
   pushed: number
   persisted: number
 }
 
-/** What becomes of a message under deduplication. */
+/** The result of the deduplication check for a message. */
 export type Verdict = "new" | "duplicate" | "undecided"
 
 export class Topic {
@@ -58,7 +58,7 @@ export class Topic {
   readonly producers = new Map<string, Producer>()
   readonly subscriptions = new Map<string, Subscription>()
   deduplication: boolean
-  /** A limit of this topic alone; chunks are exempt. */
+  /** The topic's own maximum message size. Chunks are exempt. */
   maxMessageSize: number | undefined
   isTerminated = false
   messagesIn = 0
@@ -83,8 +83,8 @@ export class Topic {
   }
 
   /**
-   * Lets a producer in, now or (with `ready`) later. `add` is called again by whoever finds out that the holder of a
-   * name is dead.
+   * Adds a producer, now or later through `ready`. If its name is held, the caller tries again once the holder proves
+   * dead.
    */
   addProducer(
     options: ProducerOptions,
@@ -128,7 +128,7 @@ export class Topic {
 
   private claim(producer: Producer): number {
     this.exclusive = producer
-    // Who comes back keeps the epoch it was given; a new holder begins another.
+    // A reconnecting producer keeps its topic epoch. A new exclusive producer starts the next one.
     return this.epoch = producer.topicEpoch ?? (this.epoch === undefined ? 0 : this.epoch + 1)
   }
 
@@ -166,7 +166,7 @@ export class Topic {
     }
   }
 
-  /** Decides whether a message was here already. The lowest and highest sequence id of a batch; a chunk's own. */
+  /** Decides whether a message is a duplicate. `sequenceId` and `highest` are the lowest and highest ids of a batch. */
   judge(
     producerName: string,
     sequenceId: number,
@@ -175,7 +175,7 @@ export class Topic {
     isChunk: boolean
   ): Verdict {
     if (!this.deduplication) return "new"
-    // Of a chunked message only the last chunk is looked at: all of them have the same sequence id.
+    // Only the last chunk of a message is checked, because all chunks have the same sequence id.
     if (isChunk && metadata.chunkId !== metadata.numChunksFromMsg - 1) return "new"
     const sequence = this.sequences.get(producerName)
     if (sequence === undefined) {
@@ -187,7 +187,7 @@ export class Topic {
     return "new"
   }
 
-  /** A message of this producer has its receipt, or lost the connection that its receipt would have taken. */
+  /** Marks a sequence id as persisted: its receipt was sent, or the connection for it is gone. */
   persisted(producerName: string, sequenceId: number): void {
     const sequence = this.sequences.get(producerName)
     if (sequence !== undefined && sequenceId > sequence.persisted) {
@@ -211,7 +211,7 @@ export class Topic {
     }
   }
 
-  /** A subscription that is there already, or a new one that begins behind `mark`. */
+  /** Returns an existing subscription, or creates one that starts after `mark`. */
   subscription(name: string, durable: boolean, mark: () => number): Subscription {
     let found = this.subscriptions.get(name)
     if (found === undefined) {
@@ -262,14 +262,14 @@ export class Topic {
       [...this.subscriptions.values()].every(({ consumers }) => consumers.length === 0)
   }
 
-  /** Entries before this index are of use to nobody, for all the broker knows; 0 without a durable subscription. */
+  /** The index before which no durable subscription needs any entry. 0 without a durable subscription. */
   unneededBefore(): number {
     let least = Infinity
     for (const { cursor, durable } of this.subscriptions.values()) if (durable) least = Math.min(least, cursor.mark + 1)
     return least === Infinity ? 0 : least
   }
 
-  /** Loads the topic anew: nobody is connected, a new ledger begins. The caller has told the clients. */
+  /** Reloads the topic: no client is connected, and a new ledger begins. The caller has notified the clients. */
   reload(): void {
     this.dropProducers()
     for (const subscription of this.subscriptions.values()) {
@@ -280,7 +280,10 @@ export class Topic {
     this.log.roll(this.context.nextLedgerId())
   }
 
-  /** From the entries, where the last one of a name counts, though it may be half a message's (seen on 4.0.8). */
+  /**
+   * Rebuilds the deduplication state from the entries. Each producer's last entry counts, even a chunk of an incomplete
+   * message (seen on 4.0.8).
+   */
   private readSequences(): void {
     for (const sequence of this.sequences.values()) sequence.persisted = sequence.pushed
     for (const { metadata } of this.log.stored()) {
@@ -340,7 +343,7 @@ export class Topic {
 
 const javaException = "org.apache.pulsar.broker.service.BrokerServiceException$"
 
-/** The index behind `-partition-`, -1 where there is none. */
+/** The partition index after `-partition-` in a topic name, or -1 if there is none. */
 export const partitionOf = (topic: string): number => {
   const match = /-partition-(\d+)$/.exec(topic)
   return match === null ? -1 : Number(match[1])
