@@ -296,6 +296,18 @@ describe("a subscription that changes", () => {
     assert.deepStrictEqual(broker.violations, [])
   })
 
+  test("a consumer goes on at its initialPosition when its topic is created again", function*(on) {
+    const [earliest, latest] = yield* Effect.forEach(
+      ["earliest", "latest"] as const,
+      (initialPosition) => on.consume({ subscription: initialPosition, initialPosition })
+    )
+    on.broker.deleteTopic("t")
+    on.plain("early")
+    yield* pass(2)
+    on.plain("late")
+    assert.deepStrictEqual([yield* rest(earliest), yield* rest(latest)], [["early", "late"], ["late"]])
+  })
+
   test("after a reset, ack of an earlier delivery still counts", function*({ broker, consume, plain }) {
     const consumer = yield* consume()
     for (const value of abc) plain(value)

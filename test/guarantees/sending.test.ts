@@ -2,7 +2,7 @@ import { assert, describe, it } from "@effect/vitest"
 import { Effect, Exit, Fiber, Stream } from "effect"
 import { ClaimCheck, ClaimCheckStore, Codec, Producer, type PulsarError, Topic } from "../../src/index.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
-import { rest, settle } from "../support/consuming.ts"
+import { receive, rest, settle, valuesOf } from "../support/consuming.ts"
 import { topic } from "../support/memoryClient.ts"
 import { bytesTopic, takeover } from "../support/producing.ts"
 import { fork, pass, storedOn, test } from "./support.ts"
@@ -30,6 +30,16 @@ describe("the order of sends", () => {
     yield* producer.sendAll([..."abcde"], (value) => value === "c" ? { replicateTo: ["east"] } : {})
     assert.deepStrictEqual(broker.entries("t").map(({ messages }) => messages), [2, 1, 2])
     assert.deepStrictEqual(yield* rest(yield* consume()), [..."abcde"])
+  })
+
+  test("a claimed stream takes its place in the order when its key is sent", function*({ consumeAs }) {
+    const store = yield* Effect.provide(ClaimCheckStore.ClaimCheckStore, ClaimCheckStore.layerMemory)
+    const codec = ClaimCheck.wrap(Codec.string, { store, threshold: 1 })
+    const producer = yield* Producer.make({ topic: Topic.make("t", { codec }) })
+    const slow = Stream.fromEffect(Effect.delay(Effect.succeed(Buffer.from("stream")), "1 second"))
+    const streaming = yield* fork(producer.sendStream(slow, { length: 6 }))
+    yield* Effect.all([producer.send("before"), pass(2), Fiber.join(streaming), producer.send("after")])
+    assert.deepStrictEqual(valuesOf(yield* receive(yield* consumeAs(codec), 3)), ["before", "stream", "after"])
   })
 
   test("initialSubscription gets the messages from before its first consumer", function*({ consume }) {
