@@ -1,5 +1,5 @@
 /**
- * One end of `stream-memory.ts`, as a program that uses the built package: sends a file as one message, or receives one
+ * One end of `streams.ts`, as a program that uses the built package: sends a file as one message, or receives one
  * message into a file. JavaScript and modules one by one, since what strips types from TypeScript takes memory itself, and so
  * does what isn't used.
  */
@@ -10,12 +10,12 @@ import * as Effect from "effect/Effect"
 import * as FileSystem from "effect/FileSystem"
 import * as Layer from "effect/Layer"
 import * as Stream from "effect/Stream"
-import * as Codec from "../dist/Codec.js"
-import * as Consumer from "../dist/Consumer.js"
-import * as NodeTransport from "../dist/NodeTransport.js"
-import * as Producer from "../dist/Producer.js"
-import * as PulsarClient from "../dist/PulsarClient.js"
-import * as Topic from "../dist/Topic.js"
+import * as Codec from "../../dist/Codec.js"
+import * as Consumer from "../../dist/Consumer.js"
+import * as NodeTransport from "../../dist/NodeTransport.js"
+import * as Producer from "../../dist/Producer.js"
+import * as PulsarClient from "../../dist/PulsarClient.js"
+import * as Topic from "../../dist/Topic.js"
 
 const [part, serviceUrl, topicName, path, metadata] = process.argv.slice(2)
 /** Each chunk then brings bytes in its metadata: an ordering key and a schema version. */

@@ -7,11 +7,11 @@
  */
 import assert from "node:assert/strict"
 import { join } from "node:path"
-import { startBroker } from "../test/pulsar/broker.ts"
-import { run } from "../test/pulsar/cache.ts"
-import { startSeaweed } from "../test/servers/seaweed.ts"
+import { startBroker } from "../../test/pulsar/broker.ts"
+import { run } from "../../test/pulsar/cache.ts"
+import { startSeaweed } from "../../test/servers/seaweed.ts"
 
-const program = join(import.meta.dirname, "../test/ClaimCheck/bigStream.ts")
+const program = join(import.meta.dirname, "../../test/ClaimCheck/bigStream.ts")
 const broker = process.env["PULSAR_URL"] ? undefined : await startBroker()
 const serviceUrl = broker?.serviceUrl ?? process.env["PULSAR_URL"]!
 const seaweed = await startSeaweed()

@@ -4,10 +4,10 @@
  *     npm run test:outbox -- [TRANSACTIONS]
  */
 import { Effect, Layer } from "effect"
-import { startBroker } from "../test/pulsar/broker.ts"
-import { startPostgres } from "../test/servers/postgres.ts"
-import { storm } from "../test/Sql/storm.ts"
-import { database, pulsar } from "../test/Sql/support.ts"
+import { startBroker } from "../../test/pulsar/broker.ts"
+import { startPostgres } from "../../test/servers/postgres.ts"
+import { storm } from "../../test/Sql/storm.ts"
+import { database, pulsar } from "../../test/Sql/support.ts"
 
 await Effect.gen(function*() {
   const postgres = yield* Effect.acquireRelease(Effect.promise(() => startPostgres()), (it) => Effect.promise(it.stop))

@@ -17,7 +17,7 @@ import { pipeline } from "node:stream/promises"
 import { setTimeout as sleep } from "node:timers/promises"
 import { fileURLToPath } from "node:url"
 import { parseArgs, promisify } from "node:util"
-import { startBroker } from "../test/pulsar/broker.ts"
+import { startBroker } from "../../test/pulsar/broker.ts"
 
 const here = dirname(fileURLToPath(import.meta.url))
 const mib = Number(parseArgs({ options: { mib: { type: "string", default: "1024" } } }).values.mib)
@@ -60,7 +60,7 @@ try {
     const run = (part: "send" | "receive", path: string) =>
       spawn(
         process.execPath,
-        [join(here, "stream-peer.mjs"), part, given ?? broker!.serviceUrl, topic, path, metadata],
+        [join(here, "streamsPeer.mjs"), part, given ?? broker!.serviceUrl, topic, path, metadata],
         {
           stdio: "inherit"
         }

@@ -3,8 +3,8 @@
  * three consumers, one of which is killed every 5 seconds; on a Shared and on a Key_Shared subscription. On a real Pulsar:
  * the one that PULSAR_URL and PULSAR_ADMIN_URL name (with `acknowledgmentAtBatchIndexLevelEnabled`), or a fresh one.
  */
-import { run } from "../test/Consumer/storm/run.ts"
-import { startBroker } from "../test/pulsar/broker.ts"
+import { run } from "../../test/Consumer/storm/run.ts"
+import { startBroker } from "../../test/pulsar/broker.ts"
 
 const { PULSAR_ADMIN_URL, PULSAR_URL } = process.env
 const broker = PULSAR_URL === undefined

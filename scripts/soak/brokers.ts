@@ -8,7 +8,7 @@
 import { spawn } from "node:child_process"
 import { once } from "node:events"
 import { parseArgs } from "node:util"
-import { parseVersion, pulsarVersions } from "../test/pulsar/versions.ts"
+import { parseVersion, pulsarVersions } from "../../test/pulsar/versions.ts"
 
 const { values } = parseArgs({
   options: {

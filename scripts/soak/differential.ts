@@ -10,11 +10,11 @@
 import { resolve } from "node:path"
 import { pathToFileURL } from "node:url"
 import { parseArgs } from "node:util"
-import { makeHistory } from "../test/differential/history.ts"
-import { rules } from "../test/differential/rules.ts"
-import { type Report, startBench } from "../test/differential/run.ts"
-import { startBroker } from "../test/pulsar/broker.ts"
-import { parseVersion } from "../test/pulsar/versions.ts"
+import { makeHistory } from "../../test/differential/history.ts"
+import { rules } from "../../test/differential/rules.ts"
+import { type Report, startBench } from "../../test/differential/run.ts"
+import { startBroker } from "../../test/pulsar/broker.ts"
+import { parseVersion } from "../../test/pulsar/versions.ts"
 
 const { values } = parseArgs({
   options: {

@@ -11,7 +11,7 @@ import { fileURLToPath } from "node:url"
 const histories = process.argv[2] ?? "100000"
 if (!/^[1-9]\d*$/.test(histories)) throw new Error(`not a number of histories: ${histories}`)
 
-const root = join(dirname(fileURLToPath(import.meta.url)), "..")
+const root = join(dirname(fileURLToPath(import.meta.url)), "../..")
 const vitest = join(dirname(createRequire(import.meta.url).resolve("vitest/package.json")), "vitest.mjs")
 const { status } = spawnSync(
   process.execPath,

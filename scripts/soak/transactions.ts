@@ -1,18 +1,18 @@
 /**
  * Exactly once under fire, on a Pulsar of its own with default settings (test/Transaction/exactlyOnce.ts):
  *
- *     node scripts/transactions.ts [--messages 100000] [--faults 40] [--kills 2] [--seed 1] [--chaos] [--log FILE]
+ *     npm run test:transactions -- [--messages 100000] [--faults 40] [--kills 2] [--seed 1] [--chaos] [--log FILE]
  *
  * This client and the Java client both count the output. Exit code 1 when a message is missing or repeated, a reader is
  * blocked, or the backlog stays. `--log` keeps the broker's log.
  */
 import { Effect } from "effect"
 import { parseArgs } from "node:util"
-import { ofPulsar } from "../test/conformance/broker.ts"
-import { javaTransactions } from "../test/interop/peers.ts"
-import { admin } from "../test/pulsar/admin.ts"
-import { startBroker } from "../test/pulsar/broker.ts"
-import { lastValue, moveUnderFire, tally } from "../test/Transaction/exactlyOnce.ts"
+import { ofPulsar } from "../../test/conformance/broker.ts"
+import { javaTransactions } from "../../test/interop/peers.ts"
+import { admin } from "../../test/pulsar/admin.ts"
+import { startBroker } from "../../test/pulsar/broker.ts"
+import { lastValue, moveUnderFire, tally } from "../../test/Transaction/exactlyOnce.ts"
 
 const { values } = parseArgs({
   options: {
