@@ -347,8 +347,21 @@ describe("telemetry", () => {
   })
 })
 
+/** Counts the fields and elements of the objects that `after` doesn't share with `before`. */
+const fieldsCopied = (before: object, after: object): number => {
+  const seen = new Set<unknown>()
+  const count = (value: unknown): number => {
+    if (typeof value !== "object" || value === null || seen.has(value)) return 0
+    seen.add(value)
+    const fields = value instanceof Map || value instanceof Set ? [...value.values()] : Object.values(value)
+    return fields.reduce((sum: number, field) => sum + count(field), fields.length)
+  }
+  assert.isAbove(count(before), 16_384, "the count must reach the chunks")
+  return count(after)
+}
+
 describe("cost", () => {
-  it("a step's cost doesn't grow with the chunk count, for 16,384 chunks delivered twice", () => {
+  it("a step copies under 500 fields of the state, for 16,384 chunks delivered twice", () => {
     const consumer = new Consumer({ telemetry: false })
     const run = consumer.step
     const payload = new Uint8Array(1)
@@ -371,13 +384,13 @@ describe("cost", () => {
       now: 0
     })
     let state: ChunkAssembly.State<string> = ChunkAssembly.initial
-    const started = process.cpuUsage().user
-    for (let chunkId = 0; chunkId < 16_383; chunkId++) state = run(state, chunk(chunkId))[0]
-    for (let chunkId = 0; chunkId < 16_383; chunkId++) state = run(state, chunk(chunkId))[0]
-    const [, outputs] = run(state, chunk(16_383))
-    const millis = (process.cpuUsage().user - started) / 1000
-    assert.strictEqual(outputs[0]._tag, "Deliver")
-    // This takes about 60 ms on a slow machine. Copying all slots for each chunk would take over 1,000.
-    assert.isBelow(millis, 700)
+    for (let chunkId = 0; chunkId < 16_382; chunkId++) state = run(state, chunk(chunkId))[0]
+    // A new chunk, and then a second copy of each.
+    const stored = run(state, chunk(16_382))[0]
+    assert.isBelow(fieldsCopied(state, stored), 500)
+    state = stored
+    for (let chunkId = 0; chunkId < 16_382; chunkId++) state = run(state, chunk(chunkId))[0]
+    assert.isBelow(fieldsCopied(state, run(state, chunk(16_382))[0]), 500)
+    assert.strictEqual(run(state, chunk(16_383))[1][0]._tag, "Deliver")
   })
 })
