@@ -15,28 +15,33 @@ class LongFilesFirst extends BaseSequencer {
   }
 }
 
+export const unit = {
+  name: "unit",
+  include: ["test/**/*.test.ts", "examples/**/*.test.ts"],
+  alias: [
+    { find: /^effect-pulsar$/, replacement: join(import.meta.dirname, "src/index.ts") },
+    { find: /^effect-pulsar\/(.*)/, replacement: join(import.meta.dirname, "src/$1.ts") }
+  ],
+  exclude: ["test/**/*.broker.test.ts", "test/install/**"],
+  setupFiles: ["test/support/properties.ts"],
+  testTimeout: 60_000,
+  hookTimeout: 60_000,
+  maxConcurrency: 4
+}
+
 /**
  * `unit`: no broker but the embedded one. `broker`: also a real Pulsar, started once for the run (test/support).
  * `install`: the package outside the checkout, with other runtimes from the npm registry.
  */
 export default defineConfig({
   test: {
-    reporters: ["default"],
+    reporters: ["default", "./test/support/skipReporter.ts"],
     sequence: { sequencer: LongFilesFirst },
     projects: [
       {
         test: {
-          name: "unit",
-          include: ["test/**/*.test.ts", "examples/**/*.test.ts"],
-          alias: [
-            { find: /^effect-pulsar$/, replacement: join(import.meta.dirname, "src/index.ts") },
-            { find: /^effect-pulsar\/(.*)/, replacement: join(import.meta.dirname, "src/$1.ts") }
-          ],
-          exclude: ["test/**/*.broker.test.ts", "test/install/**"],
-          setupFiles: ["test/support/properties.ts"],
-          testTimeout: 60_000,
-          hookTimeout: 60_000,
-          // One more than the cores of CI: the conformance suite mostly waits.
+          ...unit,
+          // One more than the cores of CI: some files mostly wait.
           maxWorkers: 3,
           // After the tests with a real broker, which have both cores then.
           sequence: { groupOrder: 1 }
@@ -50,6 +55,7 @@ export default defineConfig({
           setupFiles: ["test/support/properties.ts"],
           testTimeout: 120_000,
           hookTimeout: 120_000,
+          maxConcurrency: 4,
           maxWorkers: 2
         }
       },

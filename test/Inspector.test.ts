@@ -14,6 +14,7 @@ import * as TestBroker from "../src/testing/TestBroker.ts"
 import { start, until } from "./cli/runCli.ts"
 import { eventually, texts } from "./PulsarAdmin/suite.ts"
 import { numberOf, one, ownRegistry, states } from "./support/metrics.ts"
+import { isMissing } from "./support/skipping.ts"
 
 const publishChunks = (broker: TestBroker.TestBroker, topic: string, uuid: string, ids: ReadonlyArray<number>) => {
   for (const chunkId of ids) {
@@ -158,25 +159,24 @@ it.live("effect-pulsar inspect listens only on localhost, and leaves no subscrip
     )
     assert.strictEqual(status, 403)
     yield* running.kill("SIGINT")
-    assert.include(yield* running.ended, { code: 130, stderr: "" })
+    const { code, stderr } = yield* running.ended
+    assert.strictEqual(code, 130)
+    // A busy machine causes this one warning.
+    assert.strictEqual(stderr.replace(/^.*the event loop was blocked.*\n/gm, ""), "")
     assert.hasAllKeys(broker.stats("t").subscriptions, ["s"])
   }))
 
-const { CHROMIUM, CI, PATH = "", SCREENSHOTS } = process.env
+const { CHROMIUM, PATH = "", SCREENSHOTS } = process.env
 const executablePath = CHROMIUM ??
   PATH.split(delimiter).flatMap((dir) =>
     ["chromium", "chromium-browser", "google-chrome"].map((name) => join(dir, name))
   ).find(existsSync)
-const isSkipped = executablePath === undefined && !CI
-if (isSkipped) {
-  console.warn("The inspector's browser test is skipped: there is no chromium on PATH, and CHROMIUM is not set")
-}
+const isSkipped = isMissing(executablePath, "the inspector's page needs Chromium on the PATH, or its path in CHROMIUM")
 
 it.live.skipIf(isSkipped)(
   "the inspector page updates live, escapes text, and works by keyboard and on a phone",
   () =>
     Effect.gen(function*() {
-      assert.isDefined(executablePath, "CI has to install Chromium")
       const broker = yield* TestBroker.TestBroker
       const markup = "<img src=x onerror=alert(1)>"
       const topics = ["orders", "videos", "invoices"]
@@ -203,7 +203,10 @@ it.live.skipIf(isSkipped)(
       const { chromium } = yield* Effect.promise(() => import("playwright-core"))
       const browser = yield* Effect.acquireRelease(
         Effect.promise(() =>
-          chromium.launch({ executablePath, args: ["--disable-gpu", "--disable-quic", "--disable-sync"] })
+          chromium.launch({
+            executablePath: executablePath!,
+            args: ["--disable-gpu", "--disable-quic", "--disable-sync"]
+          })
         ),
         (browser) => Effect.promise(() => browser.close())
       )

@@ -15,6 +15,7 @@ import * as TestBroker from "../src/testing/TestBroker.ts"
 import { Transport } from "../src/Transport.ts"
 import { producer } from "./support/memoryClient.ts"
 import { connectionOptions, type } from "./support/sessions.ts"
+import { because } from "./support/skipping.ts"
 import * as Raw from "./testing/RawClient.ts"
 
 const sockets = () => process.getActiveResourcesInfo().filter((name) => name === "TCPSocketWrap").length
@@ -105,7 +106,7 @@ describe("NodeTransport", () => {
     }).pipe(Effect.provide(NodeTransport.layer)))
 
   // Elsewhere there is one loopback address only.
-  it.live.skipIf(process.platform !== "linux")(
+  it.live.skipIf(because(process.platform !== "linux", "this test needs Linux"))(
     "a host whose DNS record has changed is found at its new address by the next reconnect",
     () =>
       Effect.gen(function*() {

@@ -17,9 +17,9 @@ import { makeBucket } from "../../src/S3ClaimStore/bucket.ts"
 import { makeStore } from "../../src/S3ClaimStore/store.ts"
 import { type Limits, s3Limits } from "../../src/S3ClaimStore/upload.ts"
 import { exec, run } from "../pulsar/cache.ts"
-import { isMissing } from "../servers/process.ts"
 import { credentials, noSeaweed, type Seaweed, startSeaweed, weedProgram } from "../servers/seaweed.ts"
 import { logs } from "../support/logs.ts"
+import { isMissing } from "../support/skipping.ts"
 import { contract, keyFor } from "./contract.ts"
 
 const broker = inject("broker")

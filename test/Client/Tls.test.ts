@@ -5,7 +5,6 @@
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { Duration, Effect, Exit, Redacted, Scope } from "effect"
-import { spawnSync } from "node:child_process"
 import { createPrivateKey, generateKeyPairSync, X509Certificate } from "node:crypto"
 import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises"
 import { createServer } from "node:net"
@@ -20,8 +19,9 @@ import { tlsFiles, type TlsOptions } from "../../src/Transport.ts"
 import { makeTlsFiles, type TlsFiles } from "../pulsar/tls.ts"
 import { producer } from "../support/memoryClient.ts"
 import { pemForms } from "../support/savedForms.ts"
+import { lacksOpenssl } from "../support/skipping.ts"
 
-const noOpenssl = spawnSync("openssl", ["version"]).status !== 0
+const noOpenssl = lacksOpenssl()
 
 let dir = ""
 let files: TlsFiles

@@ -2,7 +2,6 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Config, ConfigProvider, Effect, Layer, Logger, Redacted } from "effect"
 import { FetchHttpClient } from "effect/http"
-import { spawnSync } from "node:child_process"
 import { once } from "node:events"
 import { readFileSync } from "node:fs"
 import * as Http from "node:http"
@@ -15,6 +14,7 @@ import * as TestBroker from "../../src/testing/TestBroker.ts"
 import type * as Transport from "../../src/Transport.ts"
 import { folder } from "../cli/runCli.ts"
 import { makeTlsFiles } from "../pulsar/tls.ts"
+import { lacksOpenssl } from "../support/skipping.ts"
 import { suite } from "./suite.ts"
 
 describe("PulsarAdmin on TestBroker", () => {
@@ -256,7 +256,7 @@ it.effect("refuses a wrong URL from Config without repeating it", () =>
       Effect.map(({ message }) => assert.match(message, /^admin: adminUrl(?!.*SECRET)/))
     )))
 
-it.live.skipIf(spawnSync("openssl", ["version"]).status !== 0)(
+it.live.skipIf(lacksOpenssl())(
   "uses the client's TLS options, and never leaves TLS",
   () =>
     Effect.gen(function*() {

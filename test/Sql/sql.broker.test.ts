@@ -14,8 +14,8 @@ import { bytesTopic, receiveN, textTopic, topicName } from "../conformance/suppo
 import { admin } from "../pulsar/admin.ts"
 import { run } from "../pulsar/cache.ts"
 import { noPostgres, type Postgres, postgresProgram, startPostgres } from "../servers/postgres.ts"
-import { isMissing } from "../servers/process.ts"
 import { logs } from "../support/logs.ts"
+import { isMissing } from "../support/skipping.ts"
 import { startProcess, storm } from "./storm.ts"
 import { count, database, newDatabase, ordersTopic, pulsar, until } from "./support.ts"
 

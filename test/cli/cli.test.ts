@@ -2,7 +2,6 @@
 import * as NodeServices from "@effect/platform-node/NodeServices"
 import { assert, describe, it } from "@effect/vitest"
 import * as Effect from "effect/Effect"
-import { spawnSync } from "node:child_process"
 import * as Fs from "node:fs"
 import { createServer } from "node:net"
 import { join } from "node:path"
@@ -13,11 +12,12 @@ import * as Codec from "../../src/Codec.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { freePort } from "../pulsar/ports.ts"
 import { makeTlsFiles } from "../pulsar/tls.ts"
+import { lacksOpenssl } from "../support/skipping.ts"
 import { claims } from "./claims.ts"
 import { assertFailure, begin, filesIn, folder, run, runOk, sendDirectly, sha256, start, until } from "./runCli.ts"
 import { type Broker, suite } from "./suite.ts"
 
-const noOpenssl = spawnSync("openssl", ["version"]).status !== 0
+const noOpenssl = lacksOpenssl()
 
 const embedded = Effect.gen(function*() {
   const broker = yield* TestBroker.make()

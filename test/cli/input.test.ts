@@ -17,6 +17,7 @@ import { openReader } from "../../src/cli/reading.ts"
 import { parseDuration, parsePosition, parseSize } from "../../src/cli/values.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { makeTlsFiles } from "../pulsar/tls.ts"
+import { isMissing, lacksOpenssl } from "../support/skipping.ts"
 import { assertFailure, begin, folder, run, runOk, start, until } from "./runCli.ts"
 
 describe("values", () => {
@@ -240,7 +241,7 @@ describe("the command", () => {
       )
     }))
 
-  it.live.skipIf(spawnSync("openssl", ["version"]).status !== 0)(
+  it.live.skipIf(lacksOpenssl())(
     "reads a token, certificates and a key that Notepad saved",
     () =>
       Effect.gen(function*() {
@@ -280,7 +281,7 @@ describe("the command", () => {
       })
   )
 
-  it.live.skipIf(spawnSync("script", ["--version"]).status !== 0)(
+  it.live.skipIf(isMissing(spawnSync("script", ["--version"]).status === 0, "a terminal needs `script` of util-linux"))(
     "asks on a terminal, and top gives the screen back",
     () =>
       Effect.gen(function*() {

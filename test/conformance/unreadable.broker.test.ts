@@ -10,6 +10,7 @@ import { join } from "node:path"
 import { Consumer, NodeTransport, Producer, PulsarClient } from "../../src/index.ts"
 import { pulsarVersion, type RunningBroker, startBroker } from "../pulsar/broker.ts"
 import { logs } from "../support/logs.ts"
+import { because } from "../support/skipping.ts"
 import { bytesTopic, eventually, noise } from "./support.ts"
 
 const start = (options: Parameters<typeof startBroker>[0]) =>
@@ -34,7 +35,9 @@ const warns = Effect.fnUntraced(function*({ topic, type }: (typeof cases)[number
   assert.match(log.lines[0], /^Warn: .* that the broker does not deliver.*maxMessageSize/)
 })
 
-it.live.runIf(process.env["PULSAR_TEST_VERSION"] === pulsarVersion)(
+const isLongRun = process.env["PULSAR_TEST_VERSION"] === pulsarVersion
+
+it.live.skipIf(because(!isLongRun, "it waits for minutes; `npm run test:brokers` runs it"))(
   "a consumer warns of an entry above the broker's lowered limit, as the first entry and as the last",
   () =>
     Effect.gen(function*() {

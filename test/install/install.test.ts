@@ -16,6 +16,8 @@ import { pathToFileURL } from "node:url"
 import manifest from "../../package.json" with { type: "json" }
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { makeTlsFiles } from "../pulsar/tls.ts"
+import { findProgram } from "../servers/process.ts"
+import { isMissing, lacksOpenssl } from "../support/skipping.ts"
 import { run, start } from "./shell.ts"
 
 const root = join(import.meta.dirname, "../..")
@@ -64,6 +66,27 @@ const installTools = () =>
     allowScripts: { node: true, bun: true, deno: true, esbuild: true }
   })
 
+/** The cache is empty, so only the registry can answer. CI doesn't ask: there the installs fail by themselves. */
+const hasRegistry = Boolean(process.env["CI"]) ||
+  await run(
+    home,
+    "npm",
+    "view",
+    "effect",
+    "version",
+    `--cache=${home}/cache`,
+    "--fetch-retries=0",
+    "--fetch-timeout=20000"
+  )
+    .then(() => true, () => false)
+const isSkipped = [
+  isMissing(hasRegistry, "installing the package needs the npm registry"),
+  isMissing(findProgram("git", []), "installing from a git URL needs git"),
+  lacksOpenssl()
+].includes(true)
+// Vitest runs no hook of a file whose tests are all skipped.
+if (isSkipped) rmSync(home, { recursive: true, force: true })
+
 const scope = Scope.makeUnsafe()
 let broker: TestBroker.TestBroker
 let caFile: string
@@ -85,7 +108,7 @@ const assertSmoke = async (folder: string, ...command: ReadonlyArray<string>) =>
   assert.strictEqual(output.replaceAll("\n", " "), "lz4 snappy zlib zstd rsa ec avro tls admin")
 }
 
-describe.each([
+describe.skipIf(isSkipped).each([
   { name: "a tarball, the newest Effect and Node 24", folder: fromTarball, node: process.execPath },
   { name: "a git URL, the oldest Effect and Node", folder: fromGit, node: tool("node") }
 ])("$name", ({ folder, node }) => {
@@ -101,7 +124,7 @@ describe.each([
   it("passes the smoke test", () => assertSmoke(folder, node, "smoke.ts"))
 })
 
-describe("the smoke test", () => {
+describe.skipIf(isSkipped)("the smoke test", () => {
   it("passes on Bun", () => assertSmoke(fromTarball, tool("bun"), "--no-install", "smoke.ts"))
 
   it("passes on Deno", () => assertSmoke(fromTarball, tool("deno"), "run", "--allow-all", "smoke.ts"))
@@ -114,7 +137,7 @@ describe("the smoke test", () => {
   })
 })
 
-describe("a copy of the service example", () => {
+describe.skipIf(isSkipped)("a copy of the service example", () => {
   it("takes an order, exports metrics and one trace, and finishes the order at SIGTERM", async () => {
     const spans: Array<{ readonly name: string; readonly traceId: string }> = []
     await using collector = createServer(async (request, response) => {

@@ -4,8 +4,10 @@
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
+import { spawnSync } from "node:child_process"
 import { randomBytes } from "node:crypto"
 import { Consumer, MessageId, Producer } from "../../src/index.ts"
+import { isMissing } from "../support/skipping.ts"
 import { compressions, hex, missing, newTopic, serviceUrl, sha256, withClient } from "./interop.ts"
 import { javaPeer, type Peer, pythonPeer } from "./peers.ts"
 
@@ -19,9 +21,15 @@ const cases: ReadonlyArray<
   { name: "Python 3.13.0", get: pythonPeer, idsAreWhole: false }
 ]
 
+const lacksPython = () =>
+  !missing && isMissing(
+    spawnSync("python3", ["-c", "import ensurepip, venv"]).status === 0,
+    "the Python client needs Python 3 with venv (Debian: apt-get install python3 python3-venv)"
+  )
+
 describe.skipIf(missing)("interop", () => {
   for (const { get, idsAreWhole, name } of cases) {
-    describe(name, () => {
+    describe.skipIf(get === pythonPeer && lacksPython())(name, () => {
       for (const compression of compressions) {
         it.live(
           `the other client reads our chunked ${compression} message, with key and properties`,

@@ -11,15 +11,6 @@ import { setTimeout } from "node:timers/promises"
 export const findProgram = (name: string, folders: ReadonlyArray<string>): string | undefined =>
   [...folders, ...(process.env["PATH"] ?? "").split(delimiter)].map((folder) => join(folder, name)).find(existsSync)
 
-/** For `describe.skipIf`. A missing program is one line, and a failure in CI. */
-export const isMissing = (program: string | undefined, line: string): boolean => {
-  if (program !== undefined) return false
-  if (process.env["CI"]) throw new Error(line)
-  // Vitest hides the console of a file whose tests are all skipped.
-  process.stderr.write(`Skipped: ${line}\n`)
-  return true
-}
-
 /** Starts a server, and waits until `isReady`. Gives the function that stops it. */
 export const startServer = async (
   program: string,

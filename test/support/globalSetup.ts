@@ -1,6 +1,6 @@
 /**
  * One real broker for all `*.broker.test.ts` of a run: the one that PULSAR_URL and PULSAR_ADMIN_URL name, or a fresh
- * Pulsar from Maven Central. Without Java or Maven these tests are skipped, and say so; in CI that is a failure.
+ * Pulsar from Maven Central. Without Java or Maven these tests are skipped, and the summary says so; in CI that is a failure.
  */
 import type { TestProject } from "vitest/node"
 import { startBroker } from "../pulsar/broker.ts"
@@ -29,7 +29,6 @@ export default async (project: TestProject) => {
   } catch (error) {
     const missing = error instanceof Error ? error.message : String(error)
     if (CI !== undefined && CI !== "") throw error
-    console.warn(`\nThe tests against a real Pulsar are skipped: ${missing}\n`)
     project.provide("broker", { missing })
     return
   }

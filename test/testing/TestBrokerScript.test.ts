@@ -7,7 +7,6 @@ import { assert, describe, it } from "@effect/vitest"
 import { Effect, Fiber } from "effect"
 import { Socket } from "effect/socket"
 import { TestClock } from "effect/testing"
-import { spawnSync } from "node:child_process"
 import { mkdtemp, readFile, rm } from "node:fs/promises"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
@@ -15,6 +14,7 @@ import { CommandType as type } from "../../src/Protocol/frame.ts"
 import * as Uint64 from "../../src/Protocol/uint64.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { makeTlsFiles } from "../pulsar/tls.ts"
+import { lacksOpenssl } from "../support/skipping.ts"
 import * as Raw from "./RawClient.ts"
 import {
   closeConsumer,
@@ -404,7 +404,7 @@ describe("TestBroker: over the network", () => {
       assert.deepStrictEqual(forConsumer(yield* client.collect, 1), ["x".repeat(1000)])
     }))
 
-  it.live.skipIf(spawnSync("openssl", ["version"]).status !== 0)(
+  it.live.skipIf(lacksOpenssl())(
     "speaks TLS on a port of its own",
     () =>
       Effect.gen(function*() {

@@ -1,0 +1,50 @@
+/**
+ * Chooses the files of `npm run test:quick` by their text, so that a new test needs no entry in a list.
+ */
+import { globSync, readFileSync } from "node:fs"
+import { dirname, join } from "node:path"
+
+const root = join(import.meta.dirname, "../..")
+
+const signs = [
+  /"node:child_process"/,
+  // The real clock.
+  /\bit\.live\b/,
+  // The quick files share a process, so they can't measure its heap or replace its modules.
+  /--expose-gc|\bvi\.mock\(/
+]
+
+/** These files have no such sign, but compute for seconds. */
+export const heavyFiles = [
+  "test/Client/Create.test.ts",
+  "test/Client/Dispatch.test.ts",
+  "test/Client/Lookup.test.ts",
+  "test/Client/Outages.test.ts",
+  "test/Codec/CompiledSchemas.test.ts",
+  "test/Consumer/Delivery.test.ts",
+  "test/Consumer/Seek.test.ts",
+  "test/Consumer/Silence.test.ts",
+  "test/Consumer/UnsettledMessages.test.ts",
+  "test/Encryption/Consuming.test.ts",
+  "test/Encryption/Producing.test.ts",
+  "test/Producer/BrokerFaults.test.ts",
+  "test/Producer/Session.test.ts",
+  "test/Protocol/Compression.test.ts",
+  "test/Protocol/MutatedFrames.test.ts",
+  "test/options.test.ts"
+]
+
+/** Whether a file has one of the signs, or imports a helper that has one. */
+const isSlow = (file: string, seen = new Set<string>()): boolean => {
+  if (seen.has(file) || !file.startsWith(join(root, "test"))) return false
+  seen.add(file)
+  const text = readFileSync(file, "utf8")
+  return signs.some((sign) => sign.test(text)) ||
+    [...text.matchAll(/^(?:import (?!type ).*|\}) from "(\..*\.ts)"$/gm)]
+      .some(([, path]) => isSlow(join(dirname(file), path), seen))
+}
+
+export const quickFiles = (): Array<string> =>
+  globSync(["test/**/*.test.ts", "examples/**/*.test.ts"], { cwd: root })
+    .map((file) => file.replaceAll("\\", "/"))
+    .filter((file) => !file.endsWith(".broker.test.ts") && !heavyFiles.includes(file) && !isSlow(join(root, file)))
