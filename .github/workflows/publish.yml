@@ -1,4 +1,4 @@
-# Publishes the version of a tag such as v0.2.0 to npm. docs/install.md has the steps of a release.
+# Publishes the version of a tag such as v0.2.0 to npm. CONTRIBUTING.md has the steps of a release.
 name: publish
 
 on:
