@@ -26,8 +26,9 @@ export interface Auth {
   /** Loads the credentials that the client sends in CONNECT and AUTH_RESPONSE. */
   readonly data: Effect.Effect<Redacted.Redacted<Uint8Array> | undefined, PulsarError.PulsarError>
   /**
-   * For a method that caches its credentials. The client calls it when the broker refuses `data` or asks for fresh
-   * credentials. Returns whether that data was cached, which means that the next attempt has different credentials.
+   * Drops cached credentials; only a method that caches needs it. The client calls it when the broker refuses `data` or
+   * asks for fresh credentials. Returns whether that data was cached, which means that the next attempt has different
+   * credentials.
    */
   readonly forget?: ((data: Redacted.Redacted<Uint8Array>) => boolean) | undefined
 }

@@ -24,13 +24,19 @@ export type { Credentials } from "./S3ClaimStore/bucket.ts"
  * @since 0.1.0
  */
 export interface Options {
-  /** Such as `https://claims.s3.eu-central-1.amazonaws.com`, or `http://127.0.0.1:9000/claims`. The bucket must exist. */
+  /**
+   * The bucket's URL, such as `https://claims.s3.eu-central-1.amazonaws.com` or `http://127.0.0.1:9000/claims`. The bucket
+   * must exist.
+   */
   readonly bucketUrl: string
-  /** Default `"us-east-1"`. */
+  /** The region that requests are signed for. Default `"us-east-1"`. */
   readonly region?: string | undefined
   /** An object's name is this prefix and the key, as in `claims/`. Default: none. */
   readonly prefix?: string | undefined
-  /** An Effect is run for each request, so that credentials can change. The store searches nowhere else. */
+  /**
+   * The keys that sign requests, or an Effect that is run for each request to get them. The store looks for credentials
+   * nowhere else.
+   */
   readonly credentials: Credentials | Effect.Effect<Credentials, unknown>
 }
 
@@ -49,7 +55,7 @@ const rules = O.struct<Options>()({
     "us-east-1"
   ),
   prefix: O.withDefault(
-    // A URL would resolve such a folder.
+    // URL parsing would collapse "." and "..", and so change the object's name.
     O.rule(
       `text without the folders "." and ".."`,
       (value) => typeof value === "string" && value.isWellFormed() && !/(^|\/)\.\.?\//.test(value) ? value : undefined

@@ -33,13 +33,13 @@ import {
  * @since 0.1.0
  */
 export interface Options<A = unknown> {
-  /** Inboxes of the same name share their ids. Give each subscription its own name. */
+  /** The inbox's name. Inboxes of the same name share their record of handled ids, so give each subscription its own. */
   readonly name: string
-  /** A name, or `schema.name`. Several inboxes can share a table. Default `"pulsar_inbox"`. */
+  /** The table's name, as `name` or `schema.name`. Several inboxes can share a table. Default `"pulsar_inbox"`. */
   readonly table?: string | undefined
   /**
-   * The id that the sender gave a message. Default, and for `undefined`: the property `OUTBOX_ID`. Don't use the message id,
-   * because it changes when a message is sent again or retried.
+   * Returns the id that the sender gave a message. By default, and when it returns `undefined`, the id is the property
+   * `OUTBOX_ID`. Don't use the message id, because it changes when a message is sent again or retried.
    */
   readonly id?: ((message: Message<A>) => string | undefined) | undefined
   /** How long an id is kept, by the database's clock. A later duplicate is handled again. Default 7 days. */

@@ -33,9 +33,9 @@ export type { ProducerOptions, RelayOptions } from "./SqlOutbox/relay.ts"
  * @since 0.1.0
  */
 export interface Options<A> {
-  /** A persistent topic. */
+  /** The topic to publish to. It must be persistent. */
   readonly topic: Topic<A>
-  /** A name, or `schema.name`. Several topics can share a table. Default `"pulsar_outbox"`. */
+  /** The table's name, as `name` or `schema.name`. Several topics can share a table. Default `"pulsar_outbox"`. */
   readonly table?: string | undefined
   /**
    * Properties for every message, evaluated by `send`. For the same name, the message's own property wins over these, and these
@@ -145,7 +145,7 @@ export const make = Effect.fnUntraced(function*<A>(
       const message = "the outbox takes no sequenceId, because deduplication would drop later commits; leave it out"
       return yield* PulsarError.invalidConfig("send", message, topic)
     }
-    // This comes first, because it dies in a fiber that has outlived its transaction.
+    // Call `afterCommit` before the insert, because it dies in a fiber that has outlived its transaction.
     yield* sql.afterCommit(wakeRelays(rows))
     const ids = messages.map(() => randomUUID())
     yield* rows.insert(

@@ -26,7 +26,7 @@ const settled = TestClock.adjust(1)
 
 describe("TableView", () => {
   it.effect.each([0, 3])(
-    "has each key's last value, and follows; partitions: %i",
+    "a view has each key's last value, and follows later updates; partitions: %i",
     (partitions) =>
       Effect.gen(function*() {
         const broker = yield* TestBroker.TestBroker
@@ -50,7 +50,7 @@ describe("TableView", () => {
       }).pipe(Effect.provide(TestBroker.layer()))
   )
 
-  it.effect("knows after a reconnect what was sent meanwhile", () =>
+  it.effect("after a reconnect a view has the messages that were sent meanwhile", () =>
     Effect.gen(function*() {
       const broker = yield* TestBroker.TestBroker
       const producer = yield* Producer.make({ topic: anything })
@@ -66,7 +66,7 @@ describe("TableView", () => {
       assert.strictEqual((yield* view.connection.state)._tag, "Connected")
     }).pipe(Effect.provide(TestBroker.layer())))
 
-  it.effect("reads the topic anew when the broker doesn't say where a new subscription stands", () =>
+  it.effect("a view rereads the topic when GET_LAST_MESSAGE_ID fails after a resubscribe", () =>
     Effect.gen(function*() {
       const broker = yield* TestBroker.TestBroker
       broker.publishRaw("prices", { partitionKey: "a" }, "1")
@@ -141,7 +141,7 @@ describe("TableView", () => {
       assert.deepStrictEqual(yield* Fiber.join(tags), ["Snapshot", "Set"])
     }).pipe(Effect.provide(TestBroker.layer())))
 
-  it.effect("equals a new view when the topic is created again during its first read", () =>
+  it.effect("a view has only the new keys when its topic is recreated during the first read", () =>
     Effect.gen(function*() {
       const broker = yield* TestBroker.TestBroker
       for (const key of ["a", "b", "c", "d"]) broker.publishRaw("prices", { partitionKey: key }, "1")
@@ -154,7 +154,7 @@ describe("TableView", () => {
       assert.deepStrictEqual(yield* entriesOf(yield* Fiber.join(making)), { e: 2 })
     }).pipe(Effect.provide(TestBroker.layer())))
 
-  it.effect("passes over what can't be decoded, or fails with it", () =>
+  it.effect("a view skips an undecodable message or fails, depending on onUndecodable", () =>
     Effect.gen(function*() {
       const producer = yield* Producer.make({ topic: anything })
       yield* put(producer, ["a", "1"])

@@ -68,7 +68,10 @@ export interface Config {
  */
 export interface Chunk<out M> {
   readonly _tag: "Chunk"
-  /** The consumer session that received the chunk. Messages of different topics are assembled separately. */
+  /**
+   * The consumer session that received the chunk. It identifies the topic, and each topic's chunks are assembled
+   * separately.
+   */
   readonly source: ConsumerSource
   /** The name of the message's producer. */
   readonly producerName: string
@@ -261,7 +264,10 @@ export interface Incomplete<out M> extends Parts<M> {
   readonly reason: IncompleteReason
   /** The chunk id of each payload. */
   readonly chunkIds: ReadonlyArray<number>
-  /** With `"policy"`, other outputs of this step settle the entries. With `"shell"`, the caller must settle them. */
+  /**
+   * Who acknowledges or redelivers the entries: the reducer, through other outputs of this step (`"policy"`), or the
+   * caller (`"shell"`).
+   */
   readonly settledBy: "policy" | "shell"
 }
 

@@ -137,7 +137,8 @@ class SendCall {
   }
 
   /**
-   * Handles an interrupted caller. Nobody learns that messages were withdrawn, so their transaction must not commit.
+   * Withdraws the unsent messages of an interrupted send. The caller gets no error for them, so their transaction must not
+   * commit.
    */
   interrupt(): void {
     const cut = this.parts.find(({ group }) => !group.settled && (group.waiting > 0 || isStreaming(group)))

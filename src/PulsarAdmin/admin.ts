@@ -11,7 +11,7 @@ import type { EntryId, MessageId } from "../MessageId.ts"
 import type { PulsarError } from "../PulsarError.ts"
 import type { Cluster, InternalStats, Owner, PartitionStats, Tenant } from "./answers.ts"
 
-/** The result of every call. */
+/** The Effect that every admin call returns. */
 export type Call<A = void> = Effect.Effect<A, PulsarError>
 
 /** A value for each partition, by its full name. A topic without partitions has one value, under its own name. */
@@ -43,7 +43,7 @@ export type SchemaCompatibility =
   | "FULL"
   | "FULL_TRANSITIVE"
 
-/** The policies that namespaces and topics have in common. Answers have `Duration`s, and sizes in bytes. */
+/** The policies that namespaces and topics have in common. When you read them, times are `Duration`s and sizes are bytes. */
 export interface Policies<Time = Duration.Duration, Size = number> {
   /** How long acknowledged messages stay, rounded up to minutes and MiB. A limit that is left out is no limit. */
   readonly retention?: { readonly time?: Time | undefined; readonly size?: Size | undefined }
@@ -57,9 +57,9 @@ export interface Policies<Time = Duration.Duration, Size = number> {
   readonly deduplication?: boolean
   /** The rule that a new version of a schema must meet. */
   readonly schemaCompatibility?: SchemaCompatibility
-  /** Zero means no limit. */
+  /** The most unacknowledged messages per consumer. Zero means no limit. */
   readonly maxUnackedPerConsumer?: number
-  /** Zero means no limit. */
+  /** The most unacknowledged messages per subscription. Zero means no limit. */
   readonly maxUnackedPerSubscription?: number
 }
 
@@ -87,15 +87,15 @@ export type NamespaceChanges = Changes<NamespacePolicies<Duration.Input, ByteSiz
 /** Changes of a topic's policies. See {@link Changes}. */
 export type TopicChanges = Changes<TopicPolicies<Duration.Input, ByteSize.Input>>
 
-/** With `force` the broker disconnects clients and deletes the contents. Without it, both are a conflict. */
+/** The options of a deletion. */
 export interface DeleteOptions {
-  /** Default `false`. */
+  /** Whether to disconnect clients and delete the contents. Otherwise clients or contents cause a conflict. Default `false`. */
   readonly force?: boolean | undefined
 }
 
 /** The statistics of a topic: the sums over its partitions. */
 export interface TopicStats extends PartitionStats {
-  /** Empty for a topic without partitions. */
+  /** The statistics of each partition. Empty for a topic without partitions. */
   readonly partitions: ByPartition<PartitionStats>
   /** The partitions that no broker answered for. The sums lack them. */
   readonly missingPartitions: ReadonlyArray<string>
@@ -105,13 +105,13 @@ export interface TopicStats extends PartitionStats {
 export interface PeekedMessage {
   /** The full name of the topic or partition. */
   readonly topic: string
-  /** With the index for a message of a batch. A chunk has its own entry's id. */
+  /** The message's id, with a batch index if it is batched. A chunk has the id of its own entry. */
   readonly messageId: MessageId
-  /** `null` for a tombstone. */
+  /** The message's bytes, or `null` for a tombstone. */
   readonly payload: Uint8Array | null
   /** The partition key, in Base64 if it was sent as bytes. */
   readonly key: string | undefined
-  /** Pulsar 2.10 gives the names of an unbatched message in lower case. */
+  /** The message's properties. Pulsar 2.10 returns their names in lower case if the message is not batched. */
   readonly properties: Readonly<Record<string, string>>
   /** Milliseconds since 1970, by the producer's clock. */
   readonly publishTime: number
@@ -119,13 +119,13 @@ export interface PeekedMessage {
   readonly eventTime: number | undefined
   /** Present when the payload is only one chunk of a message. */
   readonly chunk: { readonly index: number; readonly count: number } | undefined
-  /** The payload is the encrypted entry, which may be a whole batch. */
+  /** Whether the message is encrypted. If so, `payload` is the encrypted entry, which may be a whole batch. */
   readonly isEncrypted: boolean
 }
 
 /** One version of a topic's schema. */
 export interface SchemaVersion {
-  /** The broker's number, from 0. */
+  /** The version number that the broker assigned, starting at 0. */
   readonly version: number
   /** `JSON`, `AVRO`, `STRING` and so on. */
   readonly type: string
@@ -153,13 +153,13 @@ export interface Tenants {
   readonly list: Call<ReadonlyArray<string>>
   /** The tenant's admin roles and clusters. */
   readonly get: (tenant: string) => Call<Tenant>
-  /** By default the tenant may use all clusters. */
+  /** Creates a tenant. By default it may use all clusters. */
   readonly create: (tenant: string, options?: Partial<Tenant>) => Call
   /** Deletes a tenant. Without `force` it must have no namespaces. */
   readonly delete: (tenant: string, options?: DeleteOptions) => Call
 }
 
-/** The name of a namespace is `tenant/namespace`. */
+/** The calls on namespaces. The name of a namespace is `tenant/namespace`. */
 export interface Namespaces {
   /** The names of a tenant's namespaces. */
   readonly list: (tenant: string) => Call<ReadonlyArray<string>>
@@ -183,13 +183,16 @@ export interface Namespaces {
   readonly revoke: (namespace: string, role: string) => Call
 }
 
-/** A call on a partitioned topic covers all its partitions. */
+/** The calls on topics. A call on a partitioned topic covers all its partitions. */
 export interface Topics {
-  /** Full names, sorted, without the broker's own topics. A partitioned topic appears once. */
+  /** The full names of a namespace's topics, sorted, without system topics. A partitioned topic appears once. */
   readonly list: (namespace: string) => Call<ReadonlyArray<string>>
   /** Whether the topic exists, with or without partitions. */
   readonly exists: (topic: string) => Call<boolean>
-  /** Creates a topic, by default without partitions. `isAlreadyThere` tells the failure for one that exists. */
+  /**
+   * Creates a topic, by default without partitions. If it exists, the call fails with an error that `isAlreadyThere`
+   * matches.
+   */
   readonly create: (topic: string, options?: { readonly partitions?: number | undefined }) => Call
   /** The number of partitions; 0 for a topic without partitions. */
   readonly partitions: (topic: string) => Call<number>
@@ -199,7 +202,7 @@ export interface Topics {
   readonly delete: (topic: string, options?: DeleteOptions) => Call
   /** Closes the topic on its broker. Producers and consumers connect again. */
   readonly unload: (topic: string) => Call
-  /** Forbids further sends, for ever. Gives the last entries. */
+  /** Terminates the topic, which forbids further sends for ever. Returns the id of each partition's last entry. */
   readonly terminate: (topic: string) => Call<ByPartition<MessageId>>
   /** Starts a compaction and waits for its end, without a time limit. An interruption does not stop the broker. */
   readonly compact: (topic: string) => Call
@@ -211,7 +214,10 @@ export interface Topics {
   readonly messageIdsAt: (topic: string, time: Date) => Call<ByPartition<MessageId>>
   /** The messages of one stored entry. On a partitioned topic, name the partition. */
   readonly peek: (topic: string, entry: EntryId) => Call<ReadonlyArray<PeekedMessage>>
-  /** `oldestInBacklog` makes the broker read one entry for each subscription. */
+  /**
+   * The topic's statistics. `oldestInBacklog` adds the publish time of each backlog's oldest entry, which the broker must
+   * read.
+   */
   readonly stats: (topic: string, options?: { readonly oldestInBacklog?: boolean | undefined }) => Call<TopicStats>
   /** The ledgers and cursors of each partition, without the idle partitions that the broker has deleted. */
   readonly internalStats: (topic: string) => Call<ByPartition<InternalStats>>
@@ -223,13 +229,13 @@ export interface Topics {
   readonly setPolicies: (topic: string, changes: TopicChanges) => Call
 }
 
-/** A message id as a position is inclusive: that message is the next one. */
+/** The calls on subscriptions. A message id as a position is inclusive: that message is delivered next. */
 export interface Subscriptions {
   /** The names of a topic's subscriptions, sorted. */
   readonly list: (topic: string) => Call<ReadonlyArray<string>>
   /**
-   * The default position is `"latest"`. For a message id on a partitioned topic, name the partition. Partitions that have the
-   * subscription keep their position.
+   * Creates a subscription, by default at `"latest"`. For a message id on a partitioned topic, name the partition.
+   * Partitions that already have the subscription keep their position.
    */
   readonly create: (topic: string, subscription: string, options?: { readonly at?: Position | undefined }) => Call
   /** Deletes the subscription, and so its backlog. */
@@ -260,9 +266,9 @@ export interface Subscriptions {
   readonly peek: (topic: string, subscription: string, count?: number) => Call<ReadonlyArray<PeekedMessage>>
 }
 
-/** A codec has its schema in `schemaInfo`. */
+/** The calls on a topic's schemas. To get the schema of a codec, use its `schemaInfo`. */
 export interface Schemas {
-  /** Oldest first; empty for a topic without a schema. */
+  /** The versions of a topic's schema, oldest first. Empty for a topic without a schema. */
   readonly versions: (topic: string) => Call<ReadonlyArray<SchemaVersion>>
   /** Registers a schema. Fails with an `IncompatibleSchemaError` when the topic's rule forbids the schema. */
   readonly create: (topic: string, schema: SchemaInfo) => Call

@@ -132,7 +132,7 @@ const CursorStats = Schema.Struct({
   /** `ledger:entry`. All entries up to this one are acknowledged. */
   markDeletePosition: text,
   readPosition: text,
-  /** The acknowledged ranges behind `markDeletePosition`, like `[(5:1..5:4]]`. */
+  /** The acknowledged ranges after `markDeletePosition`, like `[(5:1..5:4]]`. */
   individuallyDeletedMessages: or(Schema.String, "[]"),
   /** The entries from the first unacknowledged one to the read position, both included. */
   numberOfEntriesSinceFirstNotAckedMessage: number,
@@ -151,7 +151,7 @@ export const InternalStats = Schema.Struct({
   lastConfirmedEntry: text,
   state: text,
   ledgers: or(Schema.Array(Schema.Struct({ ledgerId: number, entries: number, size: number, offloaded: flag })), []),
-  /** By the name of the subscription. */
+  /** The cursors, by subscription name. */
   cursors: or(Schema.Record(Schema.String, CursorStats), {})
 })
 /** The storage of one topic or partition. */

@@ -29,7 +29,7 @@ export type StallCause =
 export interface Finding {
   /** Why the messages do not move. */
   readonly cause: StallCause
-  /** Undefined when the cause is about the whole topic. */
+  /** The affected subscription. Undefined when the cause is about the whole topic. */
   readonly subscription: string | undefined
   /** Full names of partitions, or the name of a topic without partitions. */
   readonly partitions: ReadonlyArray<string>
@@ -49,11 +49,11 @@ export interface Verdict extends Judgement {
 
 /** The state of a topic. */
 export interface Diagnosis {
-  /** The full name. */
+  /** The topic's full name. */
   readonly topic: string
-  /** Undefined when no broker serves the topic. */
+  /** The topic's statistics. Undefined when no broker serves the topic. */
   readonly stats: TopicStats | undefined
-  /** The trouble that is certain. A subscription whose state is `unknown` has no finding. */
+  /** The problems that were found for certain. A subscription whose state is `unknown` has no finding. */
   readonly findings: ReadonlyArray<Finding>
   /** The state of every subscription on every partition. */
   readonly verdicts: ReadonlyArray<Verdict>
@@ -63,7 +63,7 @@ export interface Diagnosis {
 export interface DiagnoseOptions {
   /** How long consumers may go without an acknowledgement while a backlog waits. Default 10 seconds. */
   readonly stalledAfter?: Duration.Input | undefined
-  /** The last diagnosis of the same topic. One look alone cannot tell a new consumer from one that keeps restarting. */
+  /** The previous diagnosis of the same topic. A single diagnosis can't tell a new consumer from one that keeps restarting. */
   readonly previous?: Diagnosis | undefined
 }
 
@@ -99,7 +99,10 @@ const overQuota = (partition: string, stats: PartitionStats, now: number): Reado
   ]
 }
 
-/** Undefined when the entry cannot be read. A peek at the subscription could create a reader's subscription anew. */
+/**
+ * Reads a subscription's oldest unacknowledged entry, or returns undefined. It avoids a peek at the subscription, which
+ * could recreate a reader's subscription.
+ */
 const oldestOf = Effect.fnUntraced(
   function*(topics: Topics, partition: string, subscription: string, storage: InternalStats | undefined) {
     if (storage === undefined || !Object.hasOwn(storage.cursors, subscription)) return undefined
@@ -124,7 +127,10 @@ const segmentsOf = ({ request }: Service, topic: string) => {
   )
 }
 
-/** A migration ends all producers. To spare requests, an idle topic is asked about only at the first of several looks. */
+/**
+ * Checks whether the topic was migrated, which only a topic without producers can be. To save requests, the previous
+ * diagnosis is reused if it saw no producers either.
+ */
 const migrationOf = Effect.fnUntraced(
   function*(service: Service, topic: string, stats: TopicStats, previous: Diagnosis | undefined) {
     if (stats.publishers.length > 0) return []
@@ -179,7 +185,8 @@ export const diagnose = Effect.fnUntraced(function*(
     )
     for (const [subscription, own] of Object.entries(part.subscriptions)) {
       const before = earlier.get(`${partition}\n${subscription}`)
-      // One look may fall between a consumer's end and its restart. After two, the next consumer is a new one.
+      // One diagnosis may fall between a consumer's end and its restart. After two without a consumer, the next one counts as
+      // new.
       const isAbandoned = before?.state === "noConsumer" && own.consumers.length === 0
       const known = before?.state === "ok" || isAbandoned ? undefined : before?.consumedSince
       const since = Math.min(known ?? Infinity, ...own.consumers.map(connectedAt))

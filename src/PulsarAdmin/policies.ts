@@ -23,7 +23,7 @@ interface Policy<Input> {
   readonly topic?: readonly [write: string, read?: string]
   readonly encode: (input: Input, name: string) => Call<unknown>
   readonly decode: (content: unknown) => Call<unknown>
-  /** The answer that shows a written value, where the two differ. */
+  /** Maps a written value to what the broker returns for it, where the two differ. */
   readonly shownAs?: (body: unknown) => unknown
 }
 
@@ -50,7 +50,7 @@ const table: { readonly [Name in keyof Inputs]: Policy<Inputs[Name]> } = {
       }
       const minutes = yield* timeOf("retention.time", retention.time ?? Infinity, 60_000, -1)
       const size = yield* sizeOf("retention.size", retention.size ?? Infinity, mebibyte)
-      // A broker takes zero only for both limits together.
+      // A broker accepts zero only for both limits together.
       return { retentionTimeInMinutes: size && minutes, retentionSizeInMB: minutes && size }
     }),
     decode: reading(Answers.Retention, ({ retentionSizeInMB: size, retentionTimeInMinutes: time }) => ({
@@ -133,7 +133,7 @@ const table: { readonly [Name in keyof Inputs]: Policy<Inputs[Name]> } = {
   }
 }
 
-/** The rows of the table that a level has, by name. */
+/** The policies that exist at this level (namespace or topic), by name. */
 export const policiesOf = (level: Level): ReadonlyMap<string, Policy<never>> =>
   new Map(Object.entries(table).filter(([, policy]) => policy[level] !== undefined))
 
@@ -174,7 +174,7 @@ const readOne = (rest: Rest, path: string, policy: Policy<never>) =>
 export const readOfTopic = (rest: Rest, path: string): Call<TopicPolicies> =>
   readAll("topic", (policy) => readOne(rest, path, policy))
 
-/** A broker without topic-level policies refuses the first path. */
+/** The retention that applies to a topic. A broker without topic-level policies refuses the topic's own path. */
 export const appliedRetention = (rest: Rest, topicPath: string): Call<Retention> => {
   const namespace = topicPath.split("/").slice(1, 3).join("/")
   return rest.get(Schema.Unknown, `${topicPath}/retention?applied=true`).pipe(

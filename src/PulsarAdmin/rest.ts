@@ -46,7 +46,7 @@ export interface Rest {
   readonly post: <A>(schema: Schema.Decoder<A>, path: string, body?: unknown) => Call<A>
 }
 
-/** The callers in `names.ts` replace the operation. */
+/** Fails a call. `named` in `names.ts` later replaces the operation name "admin". */
 export const fail = (reason: PulsarError.Reason): Call<never> => Effect.fail(PulsarError.make("admin", reason))
 export const invalid = (message: string): Call<never> => fail(new PulsarError.InvalidConfigError({ message }))
 
@@ -118,7 +118,7 @@ export const decode = <A>(schema: Schema.Decoder<A>, content: unknown): Call<A> 
 const checkConfirmation = (answer: Answer): Call =>
   typeof contentOf(answer) === "string" ? notPulsar("it is a page or a text") : Effect.void
 
-/** Tells the caller of a request that must not be repeated. */
+/** Adds to an error that the change may have been made. For requests that must not be repeated. */
 const inDoubt = (reason: PulsarError.Reason): PulsarError.Reason =>
   reason._tag === "ServiceNotReadyError"
     ? new PulsarError.ServiceNotReadyError({
@@ -171,7 +171,10 @@ export const makeRest = Effect.fnUntraced(function*(
     return yield* fail(new PulsarError.ServiceNotReadyError({ message }))
   })
 
-  /** A host that accepts and stays silent must not use up all the time. Its request goes on, because it may only be slow. */
+  /**
+   * Also asks the other hosts while one is silent, so that it can't use up the timeout. Its request goes on, since it may
+   * only be slow.
+   */
   const askNextHosts = (silent: number, ask: (host: number) => Call<Answer>) =>
     bases.slice(1).map((_, index) => {
       const host = (silent + 1 + index) % bases.length

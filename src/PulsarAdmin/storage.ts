@@ -12,11 +12,11 @@ const positionsIn = (text: string): Array<EntryId> =>
     ([, ledger, entry]) => ({ ledgerId: BigInt(ledger), entryId: BigInt(entry) })
   )
 
-/** A cursor's mark, then both ends of each acknowledged range (from, to], in rising order. */
+/** A cursor's mark-delete position, then both ends of each acknowledged range (from, to], in rising order. */
 export const boundsOf = (cursor: Pick<CursorStats, "markDeletePosition" | "individuallyDeletedMessages">) =>
   positionsIn(`${cursor.markDeletePosition} ${cursor.individuallyDeletedMessages}`)
 
-/** A broker lists its open ledger with 0 entries. */
+/** The ledgers with their entry counts. The broker reports 0 for the open ledger, so that count comes from the last entry. */
 const ledgersOf = ({ lastConfirmedEntry, ledgers }: Storage) => {
   const last = positionsIn(lastConfirmedEntry).at(0)
   return ledgers.map(({ entries, ledgerId }) => ({

@@ -53,7 +53,7 @@ const requirePast = (millis: number): Call =>
       ? invalid(`${new Date(millis).toJSON()} is in the future; to drop the whole backlog, move to "latest"`)
       : Effect.void)
 
-/** The largest backlog that a broker is asked to read for a count. The entries are the broker's own default limit. */
+/** The largest backlog whose messages a broker is asked to count. The entry limit is the broker's own default. */
 const countable = { entries: 10_000, bytes: 64 * 1024 * 1024 }
 
 const notFound = (subscription: string) =>
@@ -85,7 +85,7 @@ export const makeSubscriptions = (rest: Rest): Subscriptions => {
         count === 0 ? Effect.void : invalid(`${what} needs one partition; name one, like ${partitionOf(topic, 0).name}`)
     )
 
-  /** A broker takes any id, and moves the subscription to the next ledger that it has, or to the end. */
+  /** Fails for an id of another topic. A broker accepts any id, and moves the subscription to its next ledger or to the end. */
   const requireOnTopic = Effect.fnUntraced(function*(part: Target, id: MessageId.MessageId) {
     const storage = yield* Effect.catchIf(
       rest.get(Answers.InternalStats, `${part.path}/internalStats`),
@@ -118,21 +118,21 @@ export const makeSubscriptions = (rest: Rest): Subscriptions => {
     return yield* move(part, on, to)
   }, Effect.asVoid)
 
-  /** The earliest position keeps all messages until the subscription stands at its own position. */
+  /** Creates the subscription at the earliest position and then resets it, so that no message is deleted in between. */
   const createAt = (part: Target, on: PathOn, at: MessageId.MessageId | number) =>
     Effect.andThen(
       rest.send("PUT", on(part), bodyOf(MessageId.earliest)),
       Effect.onError(reset(part, on, at), () => Effect.ignore(rest.send("DELETE", on(part))))
     )
 
-  /** Before these versions a count moves the subscription's read position, and its consumers get nothing more. */
+  /** Whether the broker is 3.3 or newer. On older ones a count moves the read position, and consumers get nothing more. */
   const countsSafely = Effect.map(
     rest.exchange("GET", "brokers/version"),
     ({ body }) => /^"?(3\.[3-9]|[4-9]\.|\d\d+\.)/.test(body.toString())
   )
 
   const peek = Effect.fnUntraced(function*(part: Target, name: string, on: PathOn, count: number) {
-    // A broker creates the subscription that somebody peeks at.
+    // Check first, because a peek at a missing subscription would create it.
     if (!(yield* list(part)).includes(name)) return undefined
     const messages: Array<PeekedMessage> = []
     for (let position = 1; messages.length < count; position++) {
@@ -149,7 +149,7 @@ export const makeSubscriptions = (rest: Rest): Subscriptions => {
     create: onSubscription(
       "create",
       Effect.fnUntraced(function*({ name, on, topic }, options) {
-        // A broker never answers this request.
+        // A broker never answers a request to create a subscription with a slash in its name.
         if (name.includes("/")) {
           return yield* invalid("the admin API cannot create a subscription with a slash in its name")
         }

@@ -49,7 +49,7 @@ const statsOfAbsent = (rest: Rest, { path }: Target): Call<Answers.PartitionStat
     onFailure: (error) => isNotFound(error) ? decode(Answers.PartitionStats, {}) : Effect.undefined
   })
 
-/** Old brokers answer "0 partitions" for a topic that does not exist. */
+/** The partition count. Fails for a missing topic, for which old brokers answer "0 partitions". */
 const countOfExisting = (rest: Rest, topic: Target): Call<number> =>
   Effect.tap(
     countPartitions(rest, topic),

@@ -44,10 +44,10 @@ export interface Evidence {
   readonly consumedSince: number
 }
 
-/** The broker deletes a topic's compacted messages with this subscription, and skips the compaction of all that it passes. */
+/** The compactor's subscription. Deleting it deletes the compacted messages, and messages that it skips are never compacted. */
 export const compactionSubscription = "__compaction"
 
-/** A consumer waits so long for the next chunk of a message by default. */
+/** How long a consumer waits for the next chunk of a message by default. */
 const chunkPatienceMillis = 60_000
 
 const ok: Judgement = { state: "ok", message: "the backlog is empty, or acknowledgements arrive" }
@@ -60,7 +60,7 @@ const isShared = ({ type }: SubscriptionStats): boolean => type === "Shared" || 
 
 export const connectedAt = ({ connectedSince }: ConsumerStats): number => Date.parse(connectedSince) || 0
 
-/** The acknowledgements of consumers that have left show only in the mark. */
+/** The time of the last acknowledgement. For consumers that have left, only the mark-delete timestamp shows it. */
 export const lastProgressOf = (subscription: SubscriptionStats): number =>
   Math.max(
     subscription.lastAckedTimestamp,

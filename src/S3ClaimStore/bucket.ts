@@ -29,11 +29,11 @@ export interface Credentials {
   readonly accessKeyId: string
   /** The secret part, as in `AWS_SECRET_ACCESS_KEY`. */
   readonly secretAccessKey: Redacted.Redacted | string
-  /** For temporary credentials. */
+  /** The token of temporary credentials, as in `AWS_SESSION_TOKEN`. */
   readonly sessionToken?: Redacted.Redacted | string | undefined
 }
 
-/** The refusal doesn't show the value. */
+/** Validates a secret. Its error doesn't show the value. */
 const secretRule = O.rule("text without blanks or line breaks", (value) => {
   const text = Redacted.isRedacted(value) ? Redacted.value(value) : value
   return typeof text === "string" && /^[!-~]+$/.test(text) ? text : undefined

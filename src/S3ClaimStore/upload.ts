@@ -19,7 +19,7 @@ export interface Limits {
   readonly maxParts: number
   /** S3 copies at most 5 GB in one request. */
   readonly copyBytes: number
-  /** For each request that an interruption waits for. */
+  /** The timeout of each request that an interruption has to wait for. */
   readonly cleanupTimeout: Duration.Duration
 }
 
@@ -30,7 +30,7 @@ export const s3Limits: Limits = {
   cleanupTimeout: Duration.seconds(10)
 }
 
-/** Follows the prefix in a temporary name. No key begins with a dot. */
+/** The folder for temporary objects, below the prefix. No key begins with a dot, so none can collide with it. */
 const temporaryFolder = ".incoming/"
 
 /** A 200 without the expected element is an answer that was cut off. */
@@ -71,7 +71,7 @@ export const makeUploads = (bucket: Bucket, prefix: string, limits: Limits) => {
     return {
       /** How a copy names this object. */
       source: `/${bucketName}/${encodeName(name)}`,
-      /** One at a time. */
+      /** Uploads the next part. Calls must not overlap. */
       addPart: Effect.fnUntraced(function*(content: Pick<Request, "body" | "headers">) {
         const partNumber = String(parts.length + 1)
         if (parts.length === maxParts) {

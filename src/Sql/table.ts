@@ -18,10 +18,10 @@ import * as PulsarError from "../PulsarError.ts"
  */
 export const idProperty = "OUTBOX_ID"
 
-/** PostgreSQL would cut a longer name without an error. */
+/** Whether a name is a valid identifier. PostgreSQL would silently truncate one above 63 bytes. */
 const isIdentifier = (name: string) => name !== "" && !name.includes("\0") && Buffer.byteLength(name) <= 63
 
-/** Gives the name quoted for SQL. */
+/** Validates a table's name, and returns it quoted for SQL. */
 export const tableRule = O.rule(`a name of 1 to 63 bytes, or "schema.name"`, (value) => {
   const parts = typeof value === "string" ? value.split(".") : []
   return parts.length > 0 && parts.length <= 2 && parts.every(isIdentifier)

@@ -41,7 +41,10 @@ export type ProducerOptions = Lenient<
  * @since 0.1.0
  */
 export interface RelayOptions {
-  /** Default: `sending: "auto"`, batches by key, and a `sendTimeout` of half the `lockTimeout`. */
+  /**
+   * The options of the relay's producer. Default: `sending: "auto"`, batches by key, and a `sendTimeout` of half the
+   * `lockTimeout`.
+   */
   readonly producer?: ProducerOptions | undefined
   /** How often the relay looks for rows of other processes. A commit in its own process wakes it at once. Default 1 second. */
   readonly pollInterval?: Duration.Input | undefined
@@ -97,14 +100,15 @@ const showBacklog = Effect.fnUntraced(function*(rows: Rows, interval: Duration.D
     meter.gauge(rowsGauge, () => backlog.count, Math.max)
     meter.gauge(ageGauge, () => backlog.seconds, Math.max)
   })
-  // The rounds report a database that fails.
+  // Ignore errors here, because the relay's rounds already report a failing database.
   const count = Effect.ignoreCause(Effect.map(rows.backlog, (counted) => void (backlog = counted)))
   yield* Effect.forkScoped(Effect.repeat(count, Schedule.spaced(interval)))
 })
 
 /**
- * A producer adapts its times to the topic's units, and an outbox can't. A codec that registers nothing can't either, so the
- * check of such a codec names these fields. Every other objection begins with a finding about the whole schema.
+ * Warns of time fields whose unit differs from the topic's, since an outbox can't convert them as a producer does. To find
+ * them it checks the codec as if it registered nothing. That check names these fields, and begins any other objection with
+ * a finding about the whole schema.
  */
 const warnOfTimeUnits = Effect.fnUntraced(function*<A>(name: string, codec: Codec.Codec<A>) {
   if (codec.schemaInfo?.type !== "AVRO" && codec.schemaInfo?.type !== "KEY_VALUE") return

@@ -2,7 +2,7 @@
  * The arguments as people type them, rewritten into the form that the parser reads. Pure.
  */
 
-/** The connection flags. People also write them before the command, where the parser would take a token for a command. */
+/** The connection flags. Users also type them before the command, where the parser would mistake their values for commands. */
 const connection =
   /^--(url|admin-url|token|token-file|basic-auth|config|context|ca|cert|cert-key|timeout|oauth2-[a-z-]+)(=|$)/
 const choice = /^(--type|-t|--position|--compression|--sending)=(.*)$/
@@ -31,7 +31,7 @@ export const normalize = (argv: ReadonlyArray<string>): ReadonlyArray<string> =>
     else words.push(word)
   }
   const [command, next, topic] = words.filter((word) => !word.startsWith("-"))
-  // "letters drop" alone lists the topic of that name.
+  // With no further argument, "letters drop" lists the topic named "drop".
   const isSubcommand = next === "list" || next === "resend" ||
     (next === "drop" && (topic !== undefined || words.some((word) => /^(--help|-h)$/.test(word))))
   if (command === "letters" && next !== undefined && !isSubcommand) {

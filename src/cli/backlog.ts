@@ -1,7 +1,6 @@
 /**
- * The backlog of a subscription, seen from outside: a reader gives the messages, and the cursors say which of them wait.
- *
- * A cursor shows entries only. So all messages of a batch count as waiting as long as one of them waits.
+ * Reads a subscription's backlog without consuming it. A reader supplies the messages, and the cursors show which are
+ * unacknowledged. A cursor tracks entries only, so a whole batch counts as unacknowledged while one of its messages is.
  */
 import * as Effect from "effect/Effect"
 import * as Record from "effect/Record"
@@ -20,13 +19,13 @@ export const protectSystem = (subscription: string, isAllowed: boolean) =>
       "pass --allow-system if you want that"
   ))
 
-/** A plan that can't see every partition would count too little. */
+/** Fails if a partition has no broker, because a plan without that partition would count too few messages. */
 export const requireAllPartitions = ({ missingPartitions }: PulsarAdmin.TopicStats) =>
   missingPartitions.length === 0
     ? Effect.void
     : Effect.fail(Errors.failure(`no broker serves ${missingPartitions.join(", ")}; nothing was changed`))
 
-/** The statistics of a topic that has the subscription, and a broker for each partition. */
+/** Fetches a topic's statistics. Fails if the subscription is missing or a partition has no broker. */
 export const statsWith = Effect.fnUntraced(function*(topic: string, subscription: string) {
   const stats = yield* (yield* PulsarAdmin.PulsarAdmin).topics.stats(topic)
   yield* requireAllPartitions(stats)
@@ -72,11 +71,11 @@ export const findBacklog = Effect.fnUntraced(function*(topic: string, subscripti
 export const isWaiting = ({ cursors }: Backlog, { messageId, topic }: Pick<Envelope, "messageId" | "topic">): boolean =>
   cursors[topic]?.has(messageId) === false
 
-/** The partition of a message that a reader gave. */
+/** The partition that a message was read from. */
 export const partitionOf = ({ cursors }: Backlog, { partition }: MessageId): string | undefined =>
   Object.keys(cursors).find((topic) => TopicName.partitionIn(topic) === partition)
 
-/** A reader that begins behind the cursors' marks. It also gives the acknowledged messages that lie behind them. */
+/** Opens a reader that starts after each cursor's mark-delete position. It also reads individually acknowledged messages. */
 export const openBehindMarks = (look: Look, backlog: Backlog | undefined) =>
   openReader(look, ({ partition, topic }) => {
     const mark = backlog?.cursors[topic]?.mark

@@ -1,6 +1,4 @@
-/**
- * `effect-pulsar broker`: the broker of the tests as a process, to try things on.
- */
+/** `effect-pulsar broker`: runs the test broker as a process, for experiments. */
 import * as Command from "effect/cli/Command"
 import * as Flag from "effect/cli/Flag"
 import * as Effect from "effect/Effect"

@@ -1,5 +1,6 @@
 /**
- * The one way in which a command changes something: show the plan, ask, act, check. The command looks first, and makes the plan.
+ * The steps of every command that changes something: show the plan, ask for confirmation, act, and check the result. Each
+ * command builds its own plan from the current state.
  */
 import * as Effect from "effect/Effect"
 import * as Stdio from "effect/Stdio"
@@ -21,18 +22,18 @@ export interface Choices {
 }
 
 export interface Plan {
-  /** Continues the words "this will", and names the cluster. */
+  /** The text that follows "this will" in the prompt. It names the cluster. */
   readonly summary: string
   /** Who loses or gets which messages. */
   readonly details: ReadonlyArray<string>
-  /** The output of `--dry-run --json`, an object a line. */
+  /** The output of `--dry-run --json`, one object per line. */
   readonly json: ReadonlyArray<object>
 }
 
 export interface Change<E, R, R2> {
   readonly plan: Plan
   readonly act: Effect.Effect<unknown, E, R>
-  /** Looks again, and gives the differences from the plan. */
+  /** Reads the state after the change, and returns how it differs from the plan. */
   readonly check: Effect.Effect<ReadonlyArray<string>, { readonly message: string }, R2>
 }
 
@@ -54,7 +55,7 @@ const linesOf = (verb: string, { details, summary }: Plan): ReadonlyArray<string
   ...details.map((detail) => `  - ${Errors.oneLine(detail)}`)
 ]
 
-/** Gives false after a dry run. */
+/** Shows the plan, asks for confirmation, acts and checks. Returns false after a dry run. */
 export const carryOut = Effect.fnUntraced(function*<E, R, R2>(
   { act, check, plan }: Change<E, R, R2>,
   { dryRun, json, yes }: Choices
@@ -71,7 +72,7 @@ export const carryOut = Effect.fnUntraced(function*<E, R, R2>(
   if (!yes || !(yield* Flags.Quiet)) yield* Effect.forEach(linesOf("will", plan), Output.note)
   if (!yes && !/^y(es)?$/i.test((yield* ask).trim())) return yield* Errors.failure("nothing was changed")
   yield* act
-  // The change is made. A failure now would make a script repeat it.
+  // The change has been made, so only warn. A failure now would make a script repeat it.
   const differences = yield* Effect.catch(
     check,
     ({ message }) => Effect.succeed([`the change is made, but its result could not be checked: ${message}`])
@@ -82,11 +83,11 @@ export const carryOut = Effect.fnUntraced(function*<E, R, R2>(
 
 export const changeJson = Flags.toggle("json", "Write one JSON object with the cluster and the facts of the change")
 
-/** A check with one possible difference. */
+/** Builds a check that reports `difference` unless `isRight` is true. */
 export const unless = <E, R>(isRight: Effect.Effect<boolean, E, R>, difference: string) =>
   Effect.map(isRight, (is) => is ? [] : [difference])
 
-/** What the last line of output says beside the facts of the plan. */
+/** What the last line of output reports in addition to the plan's facts. */
 export interface Outcome {
   readonly facts: object
   readonly text: string
@@ -96,7 +97,7 @@ export const printDone = ({ json }: Choices, facts: object, outcome?: Outcome) =
   json ? Output.printJson([{ ...facts, ...outcome?.facts }]) : Output.print([outcome?.text ?? "done"])
 
 interface AdminChange {
-  /** Continues the words "this will". The cluster is added. */
+  /** The text that follows "this will" in the prompt. The cluster's name is appended. */
   readonly summary: string
   readonly details?: ReadonlyArray<string>
   readonly facts: object
@@ -105,13 +106,13 @@ interface AdminChange {
   readonly outcome?: Effect.Effect<Outcome, never, PulsarAdmin.PulsarAdmin>
 }
 
-/** A failure that leaves open whether the broker has made the change says so. */
+/** Adds to an error that the change may have been made, if the error leaves that open. */
 const withDoubt = (error: PulsarError | Errors.Failure) => {
   if (!isPulsarError(error) || (!error.isRetryable && error.reason._tag !== "ServerError")) return error
   return Errors.failure(error.message.includes(doubt) ? error.message : `${error.message}; ${doubt}`, error.reason)
 }
 
-/** A change by the admin API, from the look to the last line of output. */
+/** Runs a change through the admin API, from reading the current state to printing the result. */
 export const planned = Effect.fnUntraced(
   function*<Look extends Effect.Effect<unknown, unknown, PulsarAdmin.PulsarAdmin>>(
     input: Choices,

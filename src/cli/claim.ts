@@ -55,7 +55,7 @@ interface Shown {
   readonly problem: string | null
 }
 
-/** A message from before the claim check is a value like any other. Only one that begins like a frame is damaged. */
+/** Describes a damaged frame. A payload that doesn't start like a frame is not damaged: it may predate the claim check. */
 const damageOf = (payload: Uint8Array): string | null => {
   const framed = payload[0] === 0xac && payload[1] === 1 ? ClaimCheck.parse(payload) : undefined
   return framed?._tag === "Foreign" ? framed.problem : null
@@ -97,7 +97,7 @@ const line = ({ key, kind, messageId, problem, size, stored }: Shown): string =>
     messageId,
     kind === "claim" ? (stored === true ? "stored" : "missing") : kind,
     size === null ? "-" : String(size),
-    // Whoever wrote the message chose the key: nothing of it may move the cursor.
+    // The sender chose the key, so escape its control characters for the terminal.
     key === null ? "-" : JSON.stringify(key).slice(1, -1),
     ...(problem === null ? [] : [problem])
   ].join("\t")

@@ -23,7 +23,7 @@ import { size as formatSize } from "./progress.ts"
 import { counted } from "./table.ts"
 import { parsePosition } from "./values.ts"
 
-/** A send may take half a minute by default, from storing to its receipt. */
+/** The lowest age for deletion. By default a send may take 30 seconds from storing its object to its receipt. */
 const minDeleteAge = 60_000
 
 const orphansFlags = {
@@ -65,7 +65,7 @@ const orphansFlags = {
 
 type OrphansInput = Command.Command.Config.Infer<typeof orphansFlags>
 
-/** Takes the objects that messages need out of `orphans`. Gives a reason for each topic that may need more. */
+/** Removes the objects that messages refer to from `orphans`. Returns a reason for each topic that may refer to more. */
 const leaveNeeded = Effect.fnUntraced(function*(input: OrphansInput, orphans: Map<string, unknown>, quiet: boolean) {
   const read = <E, R>(deliveries: Stream.Stream<Delivery<unknown>, E, R>, scan: ReturnType<typeof makeScan>) =>
     Stream.runForEach(
@@ -86,8 +86,8 @@ const leaveNeeded = Effect.fnUntraced(function*(input: OrphansInput, orphans: Ma
     if (!quiet) yield* Output.note(`${Output.name}: ${topic}: ${scan.count()} messages looked at`)
     if (opened !== undefined) all.push({ topic, scan, stored: opened.stored })
   }
-  // What is new since. A message may have moved (retried, given up, sent again) from a topic that wasn't read yet to one
-  // that was.
+  // Read the messages that arrived meanwhile. A retry, dead letter or resend may have moved a message from an unread topic to
+  // one that was already read.
   for (const { scan, stored } of all) yield* read(stored, scan)
   return all.flatMap(({ scan, topic }) => {
     const doubt = scan.doubt(Option.getOrElse(input.unframedUntil, () => -1))
@@ -102,7 +102,7 @@ const runOrphans = Effect.fnUntraced(function*(input: OrphansInput, quiet: boole
   const store = yield* openStore(input)
   const write = yield* Output.stdoutWriter
   const putBefore = (yield* Clock.currentTimeMillis) - Option.getOrElse(input.olderThan, () => 0)
-  // Objects first: a message that is sent while the topics are read relies on an object that is put again, or new.
+  // List the objects before reading the topics. A message that is sent meanwhile refers to a new or rewritten object.
   const found = new Map<string, ClaimCheckStore.StoredObject>()
   yield* Stream.runForEach(store.list, (object) =>
     Effect.sync(() => {
@@ -141,7 +141,7 @@ const runOrphans = Effect.fnUntraced(function*(input: OrphansInput, quiet: boole
       store.removeUnused(orphan.key, putBefore),
       (deleted) => print(deleted ? "deleted" : "kept: put again meanwhile", { ...orphan, deleted })
     ), { discard: true })
-  // The store checks each object as it deletes it. --delete is the answer to the question.
+  // The store checks each object as it deletes it. --delete counts as the confirmation.
   yield* carryOut({ plan, act, check: Effect.succeed([]) }, { ...input, yes: true })
 })
 

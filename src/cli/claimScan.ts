@@ -11,7 +11,7 @@ import type { Envelope } from "../Message.ts"
 
 type Scanned = Pick<Envelope, "messageId" | "payload" | "keyBytes" | "publishTime" | "isComplete">
 
-/** The bytes in front of a claimed key, and the first bytes of this package's own keys. */
+/** The byte patterns to search for: the frame header before a key, and the prefix of this package's own keys. */
 const keyMarks = [[Buffer.of(0xac, 1, 1), 3], [Buffer.from("sha256-"), 0]] as const
 
 /** The frames of a message: its payload, or the parts of its key/value pair. */
@@ -25,7 +25,7 @@ export const framesOf = ({ keyBytes, payload }: Pick<Scanned, "keyBytes" | "payl
 const hasNoValue = (payload: Uint8Array | null): boolean =>
   payload === null || payload.length === 0 || splitParts(payload)?.value === null
 
-/** Takes the keys that the messages of one topic name out of `orphans`. */
+/** Scans the messages of one topic, and removes the keys that they refer to from `orphans`. */
 export const makeScan = (orphans: Map<string, unknown>) => {
   const keyLengths = new Set(Array.from(orphans.keys(), (key) => Buffer.byteLength(key)))
   let count = 0
@@ -53,7 +53,7 @@ export const makeScan = (orphans: Map<string, unknown>) => {
       else if (!hasNoValue(payload)) lastUnframed = later(lastUnframed)
     },
     count: () => count,
-    /** The newest message that may hide a key. Messages up to `trustedUntil` hide none. */
+    /** The newest message that may contain a key that the scan can't see. Messages up to `trustedUntil` are trusted. */
     doubt: (trustedUntil: number) => {
       const isFromBefore = firstFramedAt < Infinity && lastUnframed !== undefined &&
         lastUnframed.publishTime <= firstFramedAt

@@ -49,7 +49,7 @@ const openBucket = Effect.fnUntraced(function*(bucketUrl: string, prefix: string
   )
 })
 
-/** The store in a folder that is there: a mistyped one must not be made, and found empty. */
+/** Opens the store in an existing folder. A mistyped folder must not be created and then look empty. */
 const openFolder = Effect.fnUntraced(function*(folder: string) {
   const fs = yield* FileSystem.FileSystem
   const info = yield* Effect.mapError(

@@ -1,6 +1,4 @@
-/**
- * The client as the command line's flags want it, and the frame that every command runs in.
- */
+/** Builds the client from the command line's flags, and sets up logging and error handling for every command. */
 import * as Cause from "effect/Cause"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
@@ -37,12 +35,12 @@ const circumstancesOf = (
 /** The cluster's address for the binary protocol. */
 export const urlOf = (input: Connection) => setting(input.url, "PULSAR_URL")
 
-/** A receipt may take longer than an answer. */
+/** The send timeout: `--timeout`, but at least 30 seconds, because a receipt may take longer than other responses. */
 export const sendTimeoutOf = ({ timeout }: Connection): Duration.Duration => Duration.seconds(Math.max(30, timeout))
 
 /**
- * The frame that a command runs in: `work` gets a client and a scope, warnings go to standard error, and every failure
- * becomes one that can be shown.
+ * Runs a command's `work` with a client and a scope. Warnings go to standard error, and every error becomes a printable
+ * `Failure`.
  */
 export const run = <A, E, R>(command: string, input: Connection & Subject, work: () => Effect.Effect<A, E, R>) => {
   let circumstances = circumstancesOf(command, input)
@@ -111,7 +109,7 @@ export const runAdmin = <A, E, R>(command: string, input: AdminConnection & Subj
       const tls = isTlsForClient ? undefined : yield* tlsOf(connection, hint)
       const { auth, secret, source } = yield* authOf(connection)
       circumstances = { ...circumstances, url: adminUrl, credentials: source, secret }
-      // A person waits for the answer, so the retries end after about two seconds.
+      // A user is waiting, so the retries end after about two seconds.
       const admin = PulsarAdmin.layer({
         adminUrl,
         auth,

@@ -80,7 +80,7 @@ const loginOf = (plugin: string, text: string): Variables => {
   }
 }
 
-/** The failure is a sentence without a secret. */
+/** Translates the text of a `client.conf` into variables. Fails with a message that contains no secret. */
 export const variablesOf = (text: string): Result.Result<Variables, string> =>
   Result.try({
     try: () => {

@@ -1,6 +1,4 @@
-/**
- * All commands, put together. `main.ts` gives them a process.
- */
+/** The tree of all commands. `main.ts` runs it as a process. */
 import * as Cause from "effect/Cause"
 import * as CliConfig from "effect/cli/CliConfig"
 import * as CliOutput from "effect/cli/CliOutput"
@@ -89,7 +87,7 @@ export const runCommand = (argv: ReadonlyArray<string>) =>
   Command.runWith(root, { version })(normalize(argv)).pipe(
     Effect.tapCause((cause) => {
       const error = Cause.squash(cause)
-      // The presenter has shown what was wrong with the command line.
+      // `presenter` has already printed the usage error.
       return error instanceof Errors.Failure ? Output.report(error, true) : Effect.void
     }),
     Effect.catchTag("ShowHelp", () => Effect.fail(new Errors.Failure({ message: "", code: Errors.exitCode.usage }))),

@@ -76,7 +76,7 @@ type Arriving = Message<Consumer.ByteStream>
 
 const types = { exclusive: "exclusive", shared: "shared", failover: "failover", key_shared: "keyShared" } as const
 
-/** Moves the bar with the chunks of a large message. */
+/** Updates the progress bar as the chunks of a large message arrive. */
 const follow = (state: Progress.State) => {
   let whole = 0
   return (event: TelemetryEvent): void => {
@@ -168,7 +168,7 @@ const receive = Effect.fnUntraced(function*(input: Input, quiet: boolean) {
     return consumer.topic
   })
 
-  /** Files are written as their messages come; one that breaks off comes again. */
+  /** Writes each message to a file while it arrives. A message whose transfer fails is redelivered. */
   const saveAll = (inbox: Inbox.Inbox) =>
     Effect.gen(function*() {
       const consumer = yield* subscribe(input, (createTopic) =>

@@ -13,7 +13,7 @@ export interface Copy extends Codec.Encoded {
   readonly fields: Producer.SendOptions
 }
 
-/** The message that a letter was made of. */
+/** A copy of the original message of a dead letter. */
 export const copyOf = (letter: Envelope) =>
   Effect.map(letter.schema, (schema): Copy => ({ payload: letter.payload, schema, fields: Consumer.sentWith(letter) }))
 
@@ -21,7 +21,7 @@ export const copyOf = (letter: Envelope) =>
 export const idOf = (receipt: Producer.SendReceipt): string | null =>
   receipt._tag === "Deduplicated" ? null : String(receipt)
 
-/** Gives a function that sends copies in their order, and gives their ids when all have a receipt. */
+/** Returns a function that sends copies in order, and returns their ids when all have a receipt. */
 export const makeCopier = Effect.fnUntraced(function*(
   options: Producer.SendingOptions & Pick<Producer.Options<Codec.Encoded>, "compression" | "sendTimeout">
 ) {

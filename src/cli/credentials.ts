@@ -25,7 +25,7 @@ export const withTlsVariables = Effect.fnUntraced(function*(input: Connection, i
     ...input,
     ca: yield* orVariable(input.ca, "PULSAR_CA_FILE"),
     cert: yield* orVariable(input.cert, "PULSAR_CERT_FILE"),
-    // The variable's key belongs to the variable's certificate.
+    // Use the key from the environment only with the certificate from the environment.
     certKey: Option.isSome(input.cert) ? input.certKey : yield* orVariable(input.certKey, "PULSAR_CERT_KEY_FILE"),
     allowInsecure: input.allowInsecure || (yield* ConfigFile)?.variables[ClientConf.allowInsecure] === "true"
   }
@@ -46,7 +46,7 @@ const readPemFile = Effect.fnUntraced(function*(flag: string, what: string, give
     : yield* Errors.failure(`${shownName(given.value)} holds no ${what} in PEM form; check ${flag}`)
 })
 
-/** `hint` says how to get TLS, and is undefined when the URL has it. */
+/** Builds the TLS options. `hint` tells the user how to turn TLS on, and is undefined if the URL already uses TLS. */
 export const tlsOf = Effect.fnUntraced(function*(input: Connection, hint: string | undefined) {
   const { allowInsecure, ca, cert, certKey } = input
   if (hint !== undefined) {
@@ -66,7 +66,7 @@ export const tlsOf = Effect.fnUntraced(function*(input: Connection, hint: string
     : yield* Errors.failure(checked.failure.replaceAll("tls.key", "--cert-key").replaceAll("tls.", "--"))
 })
 
-/** The ways to log in. A way that has a flag hides the variables of the other ways. */
+/** Chooses the authentication method. A method given by a flag overrides the variables of the other methods. */
 const choose = Effect.fnUntraced(function*(input: Connection) {
   const ways = [
     ["--token", "PULSAR_TOKEN", input.token],
@@ -109,7 +109,7 @@ const oauth2Of = Effect.fnUntraced(function*(input: Connection, flag: string, va
   return yield* Auth.oauth2({ ...options, issuerUrl, clientId: value, clientSecret: Redacted.make(secret) })
 }, Effect.provide(FetchHttpClient.layer))
 
-/** `source` is the flag or variable that the credentials came by. */
+/** Builds the client's `auth`. `source` is the flag or variable that supplied the credentials. */
 export const authOf = Effect.fnUntraced(function*(input: Connection) {
   const way = yield* choose(input)
   const isOAuth2 = way?.flag.startsWith("--oauth2") === true
@@ -140,7 +140,7 @@ export const authOf = Effect.fnUntraced(function*(input: Connection) {
     : flag === "--token-file" || value.startsWith("file:")
     ? yield* Auth.tokenFile(value)
     : Auth.token(Redacted.make(value))
-  // Credentials that cannot be had would look like the broker's refusal later.
+  // Load the credentials now. Later, a failure to load them would look like a rejection by the broker.
   yield* auth.data.pipe(
     Effect.mapError(({ reason }) =>
       Errors.failure(`${Errors.withFlagAdvice(reason.message)}; check ${source}`, reason)

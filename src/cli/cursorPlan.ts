@@ -18,13 +18,13 @@ import * as TopicName from "../TopicName.ts"
 import * as Errors from "./errors.ts"
 import { counted } from "./table.ts"
 
-/** All entries before `to` get acknowledged. With `rewinds`, all others become unacknowledged. */
+/** A cursor move that acknowledges all entries before `to`. With `rewinds`, all later entries become unacknowledged. */
 export interface Move {
   readonly to: "earliest" | "latest" | Date | MessageId | { readonly entries: number }
   readonly rewinds: boolean
 }
 
-/** A count is null where the broker cannot tell it. */
+/** A number of entries and of their messages. Each is null if the broker can't count it. */
 export interface Amount {
   readonly entries: number | null
   readonly messages: number | null
@@ -35,7 +35,7 @@ type Ranges = ReturnType<typeof unacknowledgedOf>
 const countBelow = (ranges: Ranges, cut: number): number =>
   ranges.reduce((sum, [from, to]) => sum + Math.max(0, Math.min(to, cut) - from), 0)
 
-/** The number of the entry that follows so many unacknowledged ones. Pure. */
+/** The index of the entry that follows the first `entries` unacknowledged entries. Pure. */
 export const cutAfter = (unacknowledged: Ranges, entries: number): number => {
   for (const [from, to] of unacknowledged) {
     if (entries <= to - from) return from + entries
@@ -44,7 +44,7 @@ export const cutAfter = (unacknowledged: Ranges, entries: number): number => {
   return unacknowledged.at(-1)?.[1] ?? 0
 }
 
-/** The effect of a move to the entry with the number `cut`. Pure. */
+/** Counts the unacknowledged entries before the index `cut`, and the acknowledged entries from there on. Pure. */
 export const effectOf = (unacknowledged: Ranges, stored: number, cut: number) => {
   const dropped = countBelow(unacknowledged, cut)
   return { dropped, acknowledgedAfter: stored - cut - (countBelow(unacknowledged, stored) - dropped) }
@@ -69,7 +69,7 @@ const cursorOf = (storage: PulsarAdmin.InternalStats | undefined, subscription: 
   return cursor !== undefined && boundsOf(cursor).length > 0 ? cursor : undefined
 }
 
-/** The number of the first entry that stays. Undefined when the broker cannot tell. */
+/** The index of the first entry that a move doesn't acknowledge. Undefined if the broker can't tell. */
 const cutOf = Effect.fnUntraced(function*(
   partition: string,
   storage: PulsarAdmin.InternalStats,
@@ -89,7 +89,7 @@ const cutOf = Effect.fnUntraced(function*(
   return cut !== undefined && cut > 0 && cut < (compacted ?? 0) ? undefined : cut
 })
 
-/** The partitions that a move concerns. Refuses a move that cannot be meant. */
+/** The partitions that a move affects. Refuses an implausible target, such as a time in the future. */
 const partitionsOf = Effect.fnUntraced(function*(all: ReadonlyArray<string>, isPartitioned: boolean, { to }: Move) {
   if (typeof to === "string") return all
   if (to instanceof Date) {
@@ -108,7 +108,7 @@ const planPartition = Effect.fnUntraced(
   function*(partition: string, subscription: string, backlog: number, move: Move) {
     const { subscriptions, topics } = yield* PulsarAdmin.PulsarAdmin
     const { rewinds, to } = move
-    // A role may have the right to make the change, and none to look this deep.
+    // A role may be allowed to make the change, but not to read the internal statistics.
     const storage =
       (yield* Effect.catchIf(topics.internalStats(partition), PulsarAdmin.isNotAllowed, () => Effect.undefined))
         ?.[partition]
@@ -134,7 +134,7 @@ const planPartition = Effect.fnUntraced(
       dropped,
       messages: before === undefined || after === undefined ? null : Math.max(dropped, before - after),
       repeated: rewinds ? acknowledgedAfter : 0,
-      /** Undefined when nothing lies before the cut. */
+      /** The last entry that the move acknowledges. Undefined if there is none. */
       lastPassed: cut === 0 ? undefined : entryAt(storage, cut - 1)
     }
   }

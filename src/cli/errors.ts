@@ -18,9 +18,9 @@ import * as TopicName from "../TopicName.ts"
 /** The exit codes. Scripts rely on them: change nothing here. */
 export const exitCode = {
   ok: 0,
-  /** The broker, the network or a file said no. */
+  /** An error from the broker, the network or the file system. */
   failure: 1,
-  /** The command line or the configuration can't be right. Nothing was changed. */
+  /** The command line or the configuration is invalid. Nothing was changed. */
   usage: 2,
   /** Ctrl-C. */
   interrupted: 130,
@@ -59,39 +59,39 @@ export const ofListening = (flag: string, port: number, error: Error): Failure =
     error
   )
 
-/** Standard output is closed. Not an error that anybody wants to read about. */
+/** Standard output was closed by its reader. No message is printed for this. */
 export const brokenPipe = new Failure({ message: "", code: exitCode.brokenPipe })
 
 /** A character as JSON escapes it. */
 export const escaped = (character: string): string => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`
 
-/** Text of somebody else's on one line of a terminal: no line breaks, nothing that moves the cursor or turns text around. */
+/** Makes untrusted text safe for one terminal line: no line breaks, control characters or bidirectional overrides. */
 export const oneLine = (text: string): string =>
   text.replace(/\s*[\r\n]+\s*/g, " ").replace(/[\x00-\x1f\x7f-\x9f]/g, "?").replace(/\p{Bidi_Control}/gu, escaped)
     .trim()
 
-/** What the messages need to know of the command line. */
+/** The facts about the command line that error messages need. */
 export interface Circumstances {
   readonly command: string
   readonly topic?: string | undefined
   readonly subscription?: string | undefined
   readonly url?: string | undefined
-  /** The flag or variable that the credentials came by. */
+  /** The flag or variable that supplied the credentials. */
   readonly credentials?: string | undefined
-  /** What the credentials are, in a word. */
+  /** The kind of credentials, as error messages name it. */
   readonly secret?: "token" | "password" | "certificate" | undefined
   /** Whether `url` is the admin API. */
   readonly isAdmin?: boolean | undefined
   readonly timeoutSeconds?: number | undefined
 }
 
-/** Whether a partition's name can only come from a message id that was typed. */
+/** Whether the partition in `topic` came from a message id that the user typed, and not from the topic argument. */
 const isPartitionOfId = (topic: string, it: Circumstances): boolean =>
   ["read", "inspect"].includes(it.command) && TopicName.partitionIn(topic) >= 0 &&
   TopicName.partitionIn(it.topic ?? "") < 0
 const idHint = "the third number of a message id is its partition, and a time needs its date, like 2026-01-31T11:30:15"
 
-/** Any failure as the one that is shown. */
+/** Converts any error to the `Failure` that is printed. */
 export const describe = (cause: Cause.Cause<unknown>, circumstances: Circumstances): Failure => {
   const found = cause.reasons.find(Cause.isFailReason) ?? cause.reasons.find(Cause.isDieReason)
   if (found === undefined) return failure("interrupted")
@@ -212,7 +212,7 @@ const prefixHint = ({ command, isAdmin }: Circumstances): string =>
     ? "; some namespaces demand a --subscription that begins with your role"
     : "; if subscriptions must begin with your role, pass it as --subscription-prefix"
 
-/** What a person makes of the system's words for a connection that could not be had, and what to do about it. */
+/** Turns a system error of a failed connection into plain words with advice. */
 const network = (message: string, source: string): string => {
   const address = /^connection to (\S+): /.exec(message)?.[1] ?? "it"
   const url = `check ${source}`
@@ -315,7 +315,7 @@ const causesOf = (cause: unknown): ReadonlyArray<string> => {
 export const hideSecrets = (text: string): string =>
   text.replace(/\beyJ[\w-]{8,}\.[\w.-]*/g, "<token>").replace(/((?:https?|pulsar|ssl):\/\/)[^\s/]+@/g, "$1<user>@")
 
-/** The word behind an unknown flag may be a secret, so the other errors, which would quote that word, are left out. */
+/** The messages for usage errors. An unknown flag hides the other errors, which might quote a secret that follows it. */
 export const usageMessages = (errors: ReadonlyArray<CliError.NonShowHelpErrors>): string => {
   const unknown = errors.find(({ _tag }) => _tag === "UnrecognizedOption")
   return (unknown === undefined ? errors : [unknown]).map(usageMessage).join("; ")

@@ -14,7 +14,7 @@ const maxDepth = 12
 
 /** Names that are devices in every folder of Windows. */
 const device = /^(con|prn|aux|nul|com\d|lpt\d)(\.|$)/i
-/** Control characters, what Windows forbids, and what turns the direction of text on a screen. */
+/** Control characters, the characters that Windows forbids, and bidirectional overrides. */
 const forbidden = /[\x00-\x1f\x7f-\x9f<>:"|?*\u061c\u200e\u200f\u202a-\u202e\u2066-\u2069]/g
 
 /** The names on the way from the output folder to the file; undefined when nothing of the name can be used. */
@@ -28,10 +28,10 @@ export const segments = (name: string | undefined): readonly [string, ...Array<s
   return names.length === 0 ? undefined : names as [string, ...Array<string>]
 }
 
-/** One name instead of a path, for a path whose folders can't be had. */
+/** Joins a path into one file name, for when its folders can't be created. */
 export const flat = (names: ReadonlyArray<string>): string => shorten(names.join("_"))
 
-/** The name of a message that has none, from its place on the topic. */
+/** The file name for a message without a `filename` property, built from its message id. */
 export const fromMessageId = (id: MessageId): string =>
   `message-${id.ledgerId}-${id.entryId}${id.partition < 0 ? "" : `-p${id.partition}`}${
     id.batchIndex < 0 ? "" : `-${id.batchIndex}`

@@ -1,6 +1,6 @@
 /**
- * The files that `produce` sends: found, named and measured before the first is read, so that a missing one is heard of
- * before anything is sent.
+ * Lists, names and measures the files that `produce` sends before any is read, so that a missing file is reported before
+ * anything is sent.
  */
 import * as ByteSize from "effect/ByteSize"
 import * as Cause from "effect/Cause"
@@ -82,7 +82,7 @@ const kind = (type: FileSystem.File.Type): string =>
 export const read = (file: Found): Effect.Effect<Uint8Array, Errors.Failure, FileSystem.FileSystem> =>
   FileSystem.FileSystem.use((fs) => Effect.mapError(fs.readFile(file.path), unreadable(file.path)))
 
-/** A file's bytes, piece by piece, all in the same buffer: a piece is good until the next is asked for. */
+/** Streams a file through one reused buffer. Each piece is valid only until the next is requested. */
 export const stream = (file: Found): Stream.Stream<Uint8Array, Errors.Failure, FileSystem.FileSystem> =>
   Stream.unwrap(Effect.gen(function*() {
     const fs = yield* FileSystem.FileSystem
@@ -101,7 +101,7 @@ const pieceBytes = 256 * 1024
 export const groupBytes = 4 * 1024 * 1024
 const groupFiles = 500
 
-/** Neighbours that are read and sent together; a large file is alone. */
+/** Groups consecutive small files, to be read and sent together. A large file is a group of its own. */
 export const groups = (files: ReadonlyArray<Found>): ReadonlyArray<ReadonlyArray<Found>> => {
   const out: Array<Array<Found>> = []
   let bytes = Infinity

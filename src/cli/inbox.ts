@@ -1,9 +1,7 @@
 /**
- * The folder that `consume --output` fills. A file appears under its name when all of it is there; nothing that is there
- * is ever replaced.
- *
- * Names come from whoever sent the messages: see `fileName.ts`. Here it is made sure that they lead into the folder also
- * where a link stands in the way.
+ * The output folder of `consume --output`. A file gets its final name only when it is complete, and no existing file is
+ * replaced. Senders choose the names (see `fileName.ts`). This module keeps them inside the folder even if a path contains
+ * a symbolic link.
  */
 import * as Effect from "effect/Effect"
 import * as FileSystem from "effect/FileSystem"
@@ -18,13 +16,10 @@ import * as Errors from "./errors.ts"
 import * as FileName from "./fileName.ts"
 
 export interface Inbox {
-  /**
-   * Writes a message's bytes to a file as they come, and gives its path and size. Nothing is left of a message that isn't
-   * whole in the end.
-   */
+  /** Writes a message's bytes to a file as they arrive, and returns its path and size. An incomplete message leaves no file. */
   readonly save: (
     message: Message<ByteStream>,
-    /** Around what may be interrupted: the waiting for bytes. */
+    /** Makes the wait for bytes interruptible. */
     restore: <A, E>(effect: Effect.Effect<A, E>) => Effect.Effect<A, E>
   ) => Effect.Effect<{ readonly file: string; readonly size: number }, Errors.Failure | PulsarError>
 }
@@ -44,8 +39,8 @@ export const make = Effect.fnUntraced(function*(
     )
 
   /**
-   * Makes a folder and those above it. Node's own way to do that never ends where a folder can't be made and its parent
-   * is there, as behind a link to nowhere.
+   * Creates a folder and its parents. Node's recursive `mkdir` loops forever if the parent exists and the folder can't be
+   * created, as under a dangling symbolic link.
    */
   const makeFolder = (path: string): Effect.Effect<void, PlatformError> =>
     Effect.catch(fs.makeDirectory(path), (error) =>
@@ -82,10 +77,10 @@ export const make = Effect.fnUntraced(function*(
     )
   }
 
-  /** Where the search for a free name goes on, for names that were taken before. */
+  /** For each name that was taken, the next suffix to try. */
   const nextSuffix = new Map<string, number>()
 
-  /** Gives a finished file its name. A link is made only where nothing is, which a rename can't promise. */
+  /** Gives a finished file its name with a hard link, which unlike a rename never replaces an existing file. */
   const publish = (temporary: string, parent: string, name: string): Effect.Effect<string, PlatformError> => {
     const wanted = join(parent, name)
     const attempt = (suffix: number): Effect.Effect<string, PlatformError> => {
@@ -101,7 +96,7 @@ export const make = Effect.fnUntraced(function*(
         Effect.catch((error) =>
           error.reason._tag === "AlreadyExists"
             ? taken(error)
-            // Some file systems have no links: there, look and rename.
+            // Some file systems have no hard links. There, check that the name is free and then rename.
             : Effect.flatMap(fs.exists(path), (exists) =>
               exists ? taken(error) : Effect.as(fs.rename(temporary, path), path))
         )
@@ -116,7 +111,7 @@ export const make = Effect.fnUntraced(function*(
       const parent = wanted === undefined ? root : yield* parentOf(wanted)
       const target = parent ?? root
       const temporary = join(target, `.incoming-${randomUUID()}`)
-      // All of a message's id is known when all of the message is here.
+      // A chunked message's id is complete only after its last chunk, so compute the name late.
       const names = Effect.sync(() => wanted ?? [FileName.fromMessageId(message.messageId)])
       const shown = () => join(folder, ...(wanted ?? [FileName.fromMessageId(message.messageId)]))
       const cantWrite = (error: PlatformError) => cant(shown())(error)

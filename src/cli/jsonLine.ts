@@ -10,7 +10,7 @@ import * as Uint64 from "../Protocol/uint64.ts"
 import type { Copy } from "./copies.ts"
 import { parseTime } from "./values.ts"
 
-/** Null for a number that no date can hold. Senders can write any number. */
+/** Formats a timestamp. Null if it is out of a Date's range, since a sender can write any number. */
 export const timeOf = (millis: number | undefined): string | null =>
   millis === undefined || millis < 0 ? null : new Date(millis).toJSON()
 
@@ -84,7 +84,7 @@ const millisOf = (field: string, given: typeof time.Type): Date | number | undef
   return parsed
 }
 
-/** Node would skip the characters that are not Base64. */
+/** Decodes Base64 strictly. Node alone would skip invalid characters. */
 const fromBase64 = (field: string, text: string): Buffer => {
   const bytes = Buffer.from(text, "base64")
   if (bytes.toString("base64") !== text.padEnd(4 * Math.ceil(text.length / 4), "=")) {

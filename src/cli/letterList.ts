@@ -1,7 +1,6 @@
 /**
- * The letters of a dead letter topic that wait, and the ones that the flags choose.
- *
- * A reader also sees letters that were resent before. The cursor of the topic's subscription says which letters still wait.
+ * Lists the unacknowledged letters of a dead letter topic, and selects among them by the flags. A reader also sees letters
+ * that were already resent, so the cursor of the topic's subscription decides which are unacknowledged.
  */
 import type * as Command from "effect/cli/Command"
 import * as Flag from "effect/cli/Flag"
@@ -36,10 +35,10 @@ export const choice = {
 
 export type Choice = Command.Command.Config.Infer<typeof choice> & { readonly timeout: number }
 
-/** The subscription that a command creates where nothing keeps the letters. */
+/** The name of the subscription that a command creates on a dead letter topic that has none. */
 export const defaultKeeper = "letters"
 
-/** The subscription that keeps the letters. Undefined when the topic has none. */
+/** Finds the subscription whose backlog holds the dead letters (the keeper). Undefined if the topic has none. */
 export const findKeeper = Effect.fnUntraced(function*({ subscription: given, topic }: Choice) {
   const { topics } = yield* PulsarAdmin.PulsarAdmin
   if (Option.contains(given, compactionSubscription)) {
@@ -86,7 +85,7 @@ const letterOf = (message: Envelope) => {
 export const whyOf = ({ errorMessage, errorTag, reason }: Letter): string =>
   [reason, errorTag, errorMessage].filter(Boolean).join(": ")
 
-/** The chosen letters. Without a keeper, all stored letters count as waiting. */
+/** The letters that the flags select. Without a subscription, all stored letters count as unacknowledged. */
 export const chosenLetters = Effect.fnUntraced(function*(input: Choice, keeper: Backlog | undefined) {
   const reader = yield* openBehindMarks(input, keeper)
   const oldest = (yield* Clock.currentTimeMillis) - Option.getOrElse(input.since, () => Infinity)
@@ -103,7 +102,7 @@ export const chosenLetters = Effect.fnUntraced(function*(input: Choice, keeper: 
   )
 }, Stream.unwrap)
 
-/** The letters of a change. The choice is made once, so a copy that becomes a letter again is not sent round and round. */
+/** Selects the letters for a resend or drop once, so that a copy that is dead-lettered again isn't resent in a loop. */
 export const chooseLetters = Effect.fnUntraced(
   function*(input: Choice & { readonly wholeBatches: boolean }, keeper: Backlog | undefined) {
     const chosen = yield* Stream.runCollect(chosenLetters(input, keeper))

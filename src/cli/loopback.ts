@@ -11,7 +11,7 @@ import { createServer } from "node:http"
 import type { AddressInfo } from "node:net"
 import * as Errors from "./errors.ts"
 
-/** A web site can point its own name at 127.0.0.1. Its requests then carry that name. */
+/** Guards against DNS rebinding: a web site can point its own name at 127.0.0.1, but its requests then carry that name. */
 const isLocal = (host = ""): boolean => /^(127\.0\.0\.1|localhost|\[::1\])(:\d+)?$/i.test(host)
 
 /** Serves routes until the scope closes, and gives the URL. */
@@ -28,7 +28,7 @@ export const serveOnLoopback = Effect.fnUntraced(function*<R>(routes: Layer.Laye
     ({ headers }) =>
       isLocal(headers.host) ? Effect.orElseSucceed(app, () => refusal(404)) : Effect.succeed(refusal(403))
   ))
-  // A browser's open connection would hold up the end.
+  // A browser's open connection would delay the shutdown.
   yield* Effect.addFinalizer(() => Effect.sync(() => node.closeAllConnections()))
   return `http://127.0.0.1:${(node.address() as AddressInfo).port}/`
 })

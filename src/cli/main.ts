@@ -13,7 +13,7 @@ import { runCommand } from "./commands.ts"
 import * as Errors from "./errors.ts"
 import * as Output from "./output.ts"
 
-/** What nobody caught goes the way of every failure: one line, no stack. */
+/** Reports an uncaught error like any other failure: one line, no stack. */
 const last = (error: unknown): void => {
   const failure = Errors.describe(Cause.die(error), { command: "produce" })
   Effect.runSync(Output.report(failure, false))
@@ -22,13 +22,13 @@ const last = (error: unknown): void => {
 process.on("uncaughtException", last)
 process.on("unhandledRejection", last)
 
-/** How long a broker that doesn't answer can hold up the end. */
+/** How long an unresponsive broker can delay the exit. */
 const closingMillis = 5000
 
 let signal: "SIGINT" | "SIGTERM" | undefined
 for (const name of ["SIGINT", "SIGTERM"] as const) {
   process.on(name, () => {
-    // The first signal lets everything close; whoever sends a second one doesn't want to wait for that.
+    // The first signal starts a clean shutdown. A second one exits without waiting.
     if (signal !== undefined) process.exit(codeOfSignal(signal))
     signal = name
     setTimeout(() => process.exit(codeOfSignal(name)), closingMillis).unref()

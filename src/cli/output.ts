@@ -48,7 +48,7 @@ const writeLine = ({ stderr }: Streams, text: string): void => {
 /** Writes a line to standard error. */
 export const note = (text: string): Effect.Effect<void> => Effect.map(Streams, (streams) => writeLine(streams, text))
 
-/** The width of the terminal behind standard error; one that doesn't know says 0. */
+/** The width of the terminal on standard error. A terminal of unknown width reports 0. */
 export const columns = (): number => process.stderr.columns || 80
 
 /** Reports a failure: one line, and with `--verbose` its causes. */
@@ -84,7 +84,7 @@ export const presenter: CliOutput.Presenter = {
 
 const stdout = 1
 
-/** A regular file or a device: written by our own loop, which a short write can't cheat. */
+/** Whether standard output is a regular file or a device. Our own loop writes to those, and handles short writes. */
 const isFile = (): boolean => {
   try {
     const stat = Fs.fstatSync(stdout)
@@ -120,7 +120,7 @@ const writeStream = (bytes: Uint8Array): Effect.Effect<void, Errors.Failure> =>
 
 export const stdoutWriter: Effect.Effect<Streams["stdout"]> = Effect.map(Streams, ({ stdout }) => stdout)
 
-/** Escapes the characters that move a terminal's cursor or turn text around. JSON keeps its meaning. */
+/** Escapes control characters and bidirectional overrides for a terminal. JSON keeps its meaning. */
 export const escapeControls = (line: string): string => line.replace(/[\p{Cc}\p{Bidi_Control}]/gu, Errors.escaped)
 
 export const print = (lines: ReadonlyArray<string>): Effect.Effect<void, Errors.Failure> =>

@@ -10,12 +10,12 @@ export type Changes = NamespaceChanges & TopicChanges
 
 export const policyHelp = "like retention=7d,10GB, ttl=12h, backlogQuota=1GB,producer_exception, deduplication=true"
 
-/** A time needs its unit, because data is deleted by it. */
+/** Parses a time. It must have a unit, because these policies delete data. */
 const time = (text: string) => {
   const millis = text === "0" ? 0 : parseDuration(text)
   return millis === undefined ? undefined : Duration.millis(millis)
 }
-/** A size needs its B: 7M could be minutes, months or megabytes. */
+/** Parses a size. It must end in B, because 7M could be minutes, months or megabytes. */
 const bytes = (text: string) => /b$/i.test(text) ? parseSize(text) : undefined
 const count = (text: string) => /^\d{1,9}$/.test(text) ? Number(text) : undefined
 const flag = (text: string) => text === "true" ? true : text === "false" ? false : undefined

@@ -15,7 +15,7 @@ import { formatId } from "./values.ts"
 
 const lineFeed = Buffer.from("\n")
 
-/** A sender must not move the cursor or change the colours. */
+/** Makes a payload safe for a terminal, so that a sender can't move the cursor or change the colours. */
 export const forTerminal = (payload: Uint8Array): Uint8Array =>
   Buffer.from(
     !isUtf8(payload) || payload.includes(0)
@@ -26,7 +26,7 @@ export const forTerminal = (payload: Uint8Array): Uint8Array =>
       )
   )
 
-/** The JSON for values that JSON lacks. `this[key]` is the value before a Buffer's `toJSON`. */
+/** A `JSON.stringify` replacer for bytes, maps, bigints and the like. `this[key]` is the value before a Buffer's `toJSON`. */
 function asJson(this: Record<string, unknown>, key: string, value: unknown): unknown {
   const given = this[key]
   if (given instanceof Uint8Array) return Buffer.from(given).toString("base64")
@@ -60,7 +60,7 @@ const detailsOf = ({ key, messageId, producerName, publishTime }: Envelope): str
   [formatId(messageId), timeOf(publishTime), key, producerName].map((text) => `${Output.escapeControls(text || "-")}\t`)
     .join("")
 
-/** Gives a function that succeeds when the operating system has all of the messages. */
+/** Returns a function that prints messages, and succeeds when the operating system has accepted all their bytes. */
 export const makePrinter = Effect.fnUntraced(function*(json: boolean, details = false) {
   const isTerminal = yield* (yield* Stdio.Stdio).stdoutIsTerminal
   const write = yield* Output.stdoutWriter

@@ -88,7 +88,7 @@ type Input = Command.Command.Config.Infer<typeof flags>
 
 const invalid = (message: string) => Effect.fail(new CliError.ValidationError({ message }))
 
-/** What the flags say together. */
+/** Refuses invalid combinations of flags and arguments. */
 const validate = (input: Input): Effect.Effect<void, CliError.CliError> => {
   if (input.more.length > 0 && input.file.length === 0) {
     const extra = JSON.stringify(input.more[0])
@@ -119,7 +119,7 @@ const sendingOf = (input: Input): Producer.SendingOptions => {
   return sending === "batch" ? { sending } : { sending, maxMessageSize }
 }
 
-/** Moves the bar with the chunks of a large message. */
+/** Updates the progress bar as the chunks of a large message are sent. */
 const follow = (state: Progress.State, sizeOf: () => number) => {
   let total = 1
   let sent = 0
@@ -129,7 +129,7 @@ const follow = (state: Progress.State, sizeOf: () => number) => {
       sent = 0
     } else if (event._tag === "ProducerChunkSent") {
       sent += event.measurements.chunk_size
-      // The chunks are compressed; the bar counts what was given.
+      // The chunks are compressed, but the progress bar counts uncompressed bytes.
       state.partial = Math.min(1, sent / total) * sizeOf()
     }
   }
@@ -150,8 +150,8 @@ const producerOptionsOf = (input: Input) => ({
 })
 
 /**
- * A Key_Shared subscription gives a whole batch to the consumer of one key. Batches by key cure that, but change the order
- * between keys. So copies travel alone, unless --sending asks for batches.
+ * The sending options for copies: unbatched, unless --sending asks for batches. A Key_Shared subscription gives a whole
+ * batch to the consumer of one key. Batching by key avoids that, but changes the order between keys.
  */
 const copyingOf = (input: Input): Producer.SendingOptions => {
   const options = sendingOf(input)
@@ -163,7 +163,7 @@ const copyingOf = (input: Input): Producer.SendingOptions => {
 const emptyInput = (what: string) =>
   Errors.failure(`${what} is empty, so nothing was sent; for an empty message pass --message "" without --no-empty`)
 
-/** Empty input is often the output of a job that has failed. */
+/** Refuses or warns about empty input, which is often the output of a failed job. */
 const admitEmpty = Effect.fnUntraced(function*({ empty, key }: Input) {
   if (Option.isSome(key)) {
     return yield* Errors.failure(
@@ -205,7 +205,7 @@ const encoderOf = Effect.fnUntraced(function*({ key, topic }: Input) {
     : encoder
 })
 
-/** Sends all lines before a wrong one, so that the failure can say where to go on. */
+/** Sends the lines up to the first invalid one, so that the error can say where to resume. */
 const sendLines = <E, R>(
   quiet: boolean,
   read: (line: Uint8Array) => Effect.Effect<Copy, string>,
@@ -291,7 +291,7 @@ const sendBytes = Effect.fnUntraced(function*(
     yield* onSent(receipts.map(idOf), values.reduce((sum, { length }) => sum + length, 0))
   })
 
-  /** A file without its ever being in memory as a whole. */
+  /** Streams a file, without holding all of it in memory. */
   const sendFile = Effect.fnUntraced(function*(file: Files.Found) {
     current = file.size
     const receipt = yield* producer.sendStream(Files.stream(file), { ...optionsOf(file), length: file.size }).pipe(
@@ -320,7 +320,7 @@ const sendBytes = Effect.fnUntraced(function*(
     if (value.length === 0) yield* admitEmpty(input)
     yield* sendAll([value])
   }
-  // What is compressed has to be there as a whole, and so has what can't go in chunks.
+  // A file must be read whole if it is compressed, or if the topic is non-persistent and so has no chunking.
   const streams = input.compression === "none" && !input.topic.startsWith("non-persistent://")
   for (const group of Files.groups(files)) {
     state.subject = group[0].name

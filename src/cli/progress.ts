@@ -82,7 +82,7 @@ export const summary = (state: State, done: string, now: number): string => {
 }
 
 export interface Progress {
-  /** Whether anybody sees it: without, nothing needs to be measured. */
+  /** Whether the bar is shown. If not, nothing needs to be measured. */
   readonly visible: boolean
   readonly state: State
   /** Leaves a summary behind. */

@@ -63,7 +63,10 @@ const warnOfCompacted = (input: Input) =>
           : Effect.logWarning("older messages exist only in the compacted topic, and are left out; pass --compacted")
     })
 
-/** Only the admin API shows a transaction. `read` works without that API, so it asks only a named one, and not for long. */
+/**
+ * Warns of an open transaction. Only the admin API shows one, so this asks it only if its URL was given, and for 2 seconds
+ * at most.
+ */
 const warnOfTransaction = Effect.fnUntraced(function*(input: Input) {
   if ((yield* Client.namedAdminUrlOf(input)) === undefined) return
   const ask = Client.runAdmin("read", input, PulsarAdmin.PulsarAdmin.use(({ topics }) => topics.stats(input.topic)))
@@ -73,7 +76,7 @@ const warnOfTransaction = Effect.fnUntraced(function*(input: Input) {
   }
 })
 
-/** A broker begins with the next message when it lacks the named one. */
+/** Warns if the read doesn't start at the requested id. A broker that lacks that message starts at the next one. */
 const warnIfMissed = <A extends Envelope, E>(deliveries: Stream.Stream<A, E>, from: MessageId) => {
   let isFirst = true
   const onFirst = (id: MessageId | undefined) =>
@@ -112,7 +115,7 @@ const deliveriesOf = Effect.fnUntraced(function*(input: Input) {
   return Stream.concat(last, reader.deliveries)
 })
 
-/** Leaves out what a partition has behind its first later message, and ends when each partition has shown one. */
+/** Applies `--until`: each partition stops at its first message after that time, and the stream ends when all have stopped. */
 const endAt = Effect.fnUntraced(function*<A extends Envelope, E>(deliveries: Stream.Stream<A, E>, input: Input) {
   if (Option.isNone(input.until)) return deliveries
   const until = input.until.value.getTime()

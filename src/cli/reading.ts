@@ -1,6 +1,4 @@
-/**
- * A look at a topic by readers: no topic is created, and no subscription stays.
- */
+/** Reads a topic without side effects: no topic is created, and no subscription stays. */
 import * as Effect from "effect/Effect"
 import * as Option from "effect/Option"
 import * as Stream from "effect/Stream"
@@ -16,7 +14,10 @@ import * as TopicName from "../TopicName.ts"
 
 export const rawTopic = (name: string) => Topic.make(name, { codec: Codec.nullable(Codec.bytes) })
 
-/** The options that let a look go on: nothing waits for a key, and no chunked message is given up for lack of room. */
+/**
+ * Reader options that never block: nothing waits for a decryption key, and no chunked message is given up for lack of
+ * memory.
+ */
 export const patientOptions = (timeoutSeconds: number) => ({
   createTopic: false,
   encryption: {
@@ -87,7 +88,7 @@ export const matcher = (
   (Option.isNone(filter.key) || filter.key.value === message.key) &&
   filter.property.every(([name, value]) => message.properties[name] === value)
 
-/** Starts that lie further and further before a message. A broker takes a missing ledger for the next one that it has. */
+/** Yields start positions further and further before a message. For a missing ledger the broker starts at the next one. */
 function* startsBefore({ entryId, ledgerId, partition }: MessageId.MessageId, count: number) {
   for (let back = BigInt(count); back < entryId; back *= 8n) {
     yield new MessageId.MessageId(ledgerId, entryId - back, partition)
@@ -113,7 +114,7 @@ const lastOfPartition = Effect.fnUntraced(
         }))
       if (found.length >= count) break
     }
-    // The clocks of producers differ. The highest time so far keeps a partition in its order.
+    // Producers' clocks differ. Sorting by the highest publish time so far keeps each partition's order.
     let time = 0
     return found.slice(-count).map((message) => ({ message, time: time = Math.max(time, message.publishTime) }))
   }

@@ -18,7 +18,7 @@ export const sample = Effect.fnUntraced(function*(topic: string, stalledAfter: n
   return { ...diagnosis, at: yield* Clock.currentTimeMillis } satisfies Sample
 })
 
-/** The messages of each backlog. The broker reads the backlogs for it, so `top` does without. */
+/** Counts the messages of each backlog. The broker must read the backlogs for this, so `top` doesn't call it. */
 export const countMessages = Effect.fnUntraced(function*({ stats, topic }: Sample) {
   const { subscriptions } = yield* PulsarAdmin.PulsarAdmin
   const counts = new Map<string, number | undefined>()

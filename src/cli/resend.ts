@@ -1,7 +1,6 @@
 /**
- * `effect-pulsar letters resend`: sends dead letters back.
- *
- * A letter is acknowledged after the receipt of its copy. A failure in between leaves both; no failure leaves neither.
+ * `effect-pulsar letters resend`: sends dead letters back. A letter is acknowledged after the receipt of its copy, so a
+ * failure in between can duplicate a message but never lose it.
  */
 import * as Command from "effect/cli/Command"
 import * as Effect from "effect/Effect"
@@ -39,7 +38,10 @@ const resendFlags = {
 
 type ResendInput = Command.Command.Config.Infer<typeof resendFlags>
 
-/** A retry message names its origin, or its next letter would name the retry topic. The Go client needs a count to keep that. */
+/**
+ * A copy for the retry topic. It keeps the origin properties, or a later dead letter would name the retry topic as its
+ * origin. The Go client keeps them only if the message also has a retry count.
+ */
 const retryCopyOf = (letter: Envelope) =>
   Effect.map(copyOf(letter), (copy) => {
     const names: ReadonlyArray<string> = [
@@ -55,7 +57,7 @@ const retryCopyOf = (letter: Envelope) =>
 
 /** Sends the letters of `targets`, and takes each out of the map when it is acknowledged. Ends early when no more come. */
 const sendBack = Effect.fnUntraced(function*(input: ResendInput, subscription: string, targets: Map<string, string>) {
-  // Copies are not batched: a copy that fails again must not take its neighbours along.
+  // Copies are not batched, so that a copy that fails again doesn't redeliver the others with it.
   const sendCopies = yield* makeCopier({ sending: "chunk", sendTimeout: Client.sendTimeoutOf(input) })
   const consumer = yield* Consumer.make({
     ...patientOptions(input.timeout),

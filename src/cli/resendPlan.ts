@@ -103,7 +103,10 @@ const decide = (letter: Waiting, route: Route, targets: Targets): Decision => {
   return { letter, obstacle: obstacles[0] + hint }
 }
 
-/** A broker without batch index acknowledgement ignores the acknowledgement of a part of a batch. Others forget it at an unload. */
+/**
+ * Keeps all letters of a batch if one of them stays. A broker without batch index acknowledgement ignores a partial
+ * acknowledgement, and other brokers forget it at an unload.
+ */
 const keepBatchesWhole = (decisions: ReadonlyArray<Decision>): ReadonlyArray<Decision> => {
   const entryOf = ({ letter: { messageId } }: Decision) => `${keyOf(messageId)}:${messageId.partition}`
   const byEntry = Map.groupBy(decisions, entryOf)
@@ -136,7 +139,7 @@ export const planResend = (letters: ReadonlyArray<Waiting>, route: Route, target
     going,
     staying,
     receiversOf,
-    /** Who gets the copies, a line for each topic. */
+    /** The subscriptions that get the copies, one line per topic. */
     deliveries: Array.from(Map.groupBy(going, ({ topic }) => topic), ([topic, same]) => {
       const receivers = receiversOf(topic)
       const others = receivers.filter((name) => same.some(({ letter }) => (letter.originSubscription ?? name) !== name))
@@ -144,7 +147,7 @@ export const planResend = (letters: ReadonlyArray<Waiting>, route: Route, target
         (receivers.length === 0 ? "no subscription" : receivers.join(", ")) +
         (others.length > 0 ? `; for ${others.join(", ")} they may be duplicates, which --to-retry avoids` : "")
     }),
-    /** Why letters stay, a line for each reason. */
+    /** Why letters are not resent, one line per reason. */
     refusals: Array.from(
       Map.groupBy(staying, ({ obstacle }) => obstacle),
       ([obstacle, [{ letter }, ...more]]) =>

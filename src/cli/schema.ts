@@ -167,7 +167,7 @@ const policyOf = Effect.fnUntraced(function*(input: Input, mayRegister: boolean)
     Effect.as(Effect.logWarning(`${why}; the check assumes FULL compatibility and auto-update`), {})
   if ((yield* Client.adminUrlOf(input)) === undefined) return yield* assume("no admin API is named")
   const asked = Client.runAdmin("schema", circumstances, TopicSchema.policy(input.source))
-  // Who names the admin API wants its answer.
+  // With an explicit --admin-url, a failed request is an error. Otherwise assume the default rules.
   return yield* Option.isSome(input.adminUrl) ? asked : Effect.catch(asked, ({ message }) => assume(message))
 })
 

@@ -52,7 +52,7 @@ export const literalOf = (json: unknown, used: number, depth = 0): string => {
   return listOf("{", entries, "}", used)
 }
 
-/** What the module itself uses, and the globals that a program would miss. */
+/** Identifiers that a generated type must not take: those that the module uses, and common globals. */
 const reserved = [
   ...["Schema", "Codec", "Topic", "BigDecimal", "Array", "ReadonlyArray", "Date", "Uint8Array", "Buffer"],
   ...["Object", "Promise", "NaN", "Infinity", "__proto__", "__esModule"]

@@ -77,7 +77,7 @@ const unitNotes: Readonly<Record<string, string>> = {
   "time-micros": "Microseconds since midnight."
 }
 
-/** What a field's schema doesn't show. */
+/** A comment for a generated field, with what its schema doesn't show, such as the unit of a time. */
 const noteOf = ({ type }: Field): string | undefined => {
   const [only, ...others] = branchesOf(type).filter(({ kind }) => kind !== "null")
   const unit = only === undefined || others.length > 0 ? undefined : unitOf(only)?.name
@@ -85,17 +85,17 @@ const noteOf = ({ type }: Field): string | undefined => {
 }
 
 export class Declarations {
-  /** Each before its first use. */
+  /** The declarations, ordered so that each comes before its first use. */
   readonly blocks: Array<string> = []
-  /** Whether an interface names the type of decimals. */
+  /** Whether a generated interface refers to `BigDecimal`. */
   usesBigDecimal = false
   private readonly format: Format
   private readonly identifiers: Identifiers
   private readonly names = new Map<Type, string>()
   private readonly tags = new Map<RecordType, string>()
-  /** One key for all tags, so that it tells the cases of each union apart. */
+  /** The name of the discriminator field. All tagged union cases use the same one. */
   private readonly tagKey: string
-  /** The records whose fields are being declared, and the records that one of those holds again. */
+  /** The records whose fields are being declared. `recursive` has the records that are part of a cycle. */
   private readonly open = new Set<Type>()
   private readonly recursive = new Set<Type>()
 
@@ -130,7 +130,7 @@ export class Declarations {
     }
     const name = this.names.get(type) ?? this.define(type as Type & { readonly kind: "enum" | "record" })
     if (!this.open.has(type)) return { schema: name, type: name }
-    // TypeScript can infer no type on the way round.
+    // TypeScript can't infer the type of any record in a cycle, so mark them all.
     const around = [...this.open]
     for (const record of around.slice(around.indexOf(type))) this.recursive.add(record)
     return { schema: `Schema.suspend((): Schema.Codec<${name}> => ${name})`, type: name }

@@ -1,7 +1,6 @@
 /**
- * `effect-pulsar skip --id`: drops single messages of a backlog, or makes dead letters of them.
- *
- * A message is acknowledged after the receipt of its letter. A failure in between leaves both; no failure leaves neither.
+ * `effect-pulsar skip --id`: drops single messages of a backlog, or makes dead letters of them. A message is acknowledged
+ * after the receipt of its letter, so a failure in between can duplicate it but never lose it.
  */
 import * as Effect from "effect/Effect"
 import * as Option from "effect/Option"
@@ -36,7 +35,7 @@ interface Input extends AdminConnection, Choices {
 
 interface Found {
   readonly message: Envelope
-  /** For a letter. The schema can be had only while the message's reader is open. */
+  /** The copy for a dead letter. It is made early, because the schema is available only while the reader is open. */
   readonly copy: Copy | undefined
 }
 
@@ -69,7 +68,7 @@ const findMessages = Effect.fnUntraced(function*(input: Input, backlog: Backlog,
   )
 }, Effect.scoped)
 
-/** An encrypted batch stays one delivery. */
+/** The number of messages in a delivery. An encrypted batch is one delivery of several messages. */
 const countOf = ({ messageId, raw }: Envelope): number =>
   messageId.batchIndex < 0 ? Math.max(1, raw[0].numMessagesInBatch) : 1
 

@@ -140,7 +140,7 @@ const statsLines = (report: Report): ReadonlyArray<string> =>
     [...findingLines(report), ...doubtLines(report)]
   ].filter((section) => section.length > 0).flatMap((section, index) => index === 0 ? section : ["", ...section])
 
-/** The numbers are not whole without a broker, so a script must not trust them. */
+/** Fails if a partition has no broker, so that a script doesn't trust incomplete numbers. */
 const requireBroker = ({ findings, topic }: Report) => {
   const found = findings.find(({ cause }) => cause === "noBroker")
   return found === undefined ? Effect.void : Effect.fail(Errors.failure(`${topic}: ${found.message}`))

@@ -36,9 +36,9 @@ type Input = Command.Command.Config.Infer<typeof subject & typeof common>
 
 interface Intent {
   readonly move: Move
-  /** Continues the words "this will". */
+  /** The text that follows "this will" in the prompt. */
   readonly summary: (subject: string) => string
-  /** Continues the word "consumers". */
+  /** The text that follows "consumers" in the plan: what happens to them. */
   readonly onConsumers: string
   readonly apply: (subscriptions: PulsarAdmin.Subscriptions) => Effect.Effect<void, PulsarError | Errors.Failure>
 }
@@ -63,7 +63,7 @@ const detailsOf = (
   ].filter((line) => line !== false)
 }
 
-/** An expiry runs in the background. */
+/** How long to poll for the result of a move, because the broker expires messages in the background. */
 const patience = { schedule: Schedule.spaced("200 millis"), times: 25 }
 
 const checkMove = (plan: MovePlan, subscription: string) =>

@@ -43,7 +43,7 @@ export const table = (head: ReadonlyArray<string>, rows: ReadonlyArray<ReadonlyA
 
 export const counted = (count: number, one: string, many = `${one}s`): string => `${count} ${count === 1 ? one : many}`
 
-/** A wrong name stays as it is, for the client to refuse. */
+/** The full name of a topic. An invalid name is returned unchanged, for the client to refuse. */
 export const fullName = (topic: string): string => {
   const parsed = TopicName.parse(topic)
   return parsed._tag === "Success" ? TopicName.format(parsed.success) : topic

@@ -53,7 +53,7 @@ export const makeEncoder = Effect.fnUntraced(function*(topic: string) {
     return { payload, schema, fields: { ...fields, key: key ?? undefined, nullKey: key === null } }
   }, Effect.mapError(({ message }) => message))
   return {
-    /** The pair's key is the message's key. */
+    /** Whether the codec sets the message's key, as a separated key/value schema does. */
     setsKey: codec.encodeKey !== undefined,
     ofValue: (text: Uint8Array): Effect.Effect<Copy, string> =>
       Effect.flatMap(parse(text), (value) =>

@@ -15,7 +15,7 @@ import * as Flags from "./flags.ts"
 import * as Output from "./output.ts"
 import { fullName, shortName, table } from "./table.ts"
 
-/** `COORDINATOR:NUMBER` of an id as this client or Java writes it. */
+/** Parses a transaction id as this client or Java writes it, and returns it as `COORDINATOR:NUMBER`. */
 const parseId = (text: string) => /^\(?(\d{1,19})[:,](\d{1,19})\)?$/.exec(text)?.slice(1).join(":")
 
 const flags = {

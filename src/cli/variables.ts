@@ -17,7 +17,10 @@ import type { Connection } from "./flags.ts"
 
 type Given = Option.Option<string | Redacted.Redacted>
 
-/** A file hides the whole environment, whose addresses and credentials belong to another cluster. */
+/**
+ * The `client.conf` in use. It replaces all environment variables, whose addresses and credentials may be another
+ * cluster's.
+ */
 export const ConfigFile = Context.Reference<{ readonly name: string; readonly variables: Variables } | undefined>(
   "effect-pulsar/cli/ConfigFile",
   { defaultValue: () => undefined }

@@ -21,8 +21,8 @@ type SizeOption =
   | "threshold"
 
 /**
- * The given options type, extended to accept sizes as text, `"nack"` in `onIncomplete`, and `min` in the client's
- * `backoff`.
+ * An options type that also accepts other spellings: sizes as text like `"5 MiB"`, `"nack"` for `onIncomplete`, and `{
+ * min, max }` for the client's `backoff`.
  */
 export type Lenient<Options> = {
   readonly [K in keyof Options]: K extends SizeOption ? (number extends Options[K] ? Size | undefined : Options[K])

@@ -125,7 +125,10 @@ export interface Options {
   readonly topicWatchers?: boolean | undefined
   /** Whether lookups tell clients to connect through the service URL, as a standalone broker does. Default false. */
   readonly proxyThroughServiceUrl?: boolean | undefined
-  /** The names that clients may give as `listenerName`. Default: none; with {@link layer}, that of its client. */
+  /**
+   * The names that clients may give as `listenerName`. Default: none, except that {@link layer} allows its own client's
+   * name.
+   */
   readonly listeners?: ReadonlyArray<string> | undefined
   /** Whether producers that don't encrypt are refused. Default false. */
   readonly encryptionRequired?: boolean | undefined

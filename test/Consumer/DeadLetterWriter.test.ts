@@ -237,7 +237,7 @@ describe("dead letters", () => {
       assertAllAcked(broker)
     }))
 
-  it.effect("redeliverUnacknowledged dead-letters received last deliveries, and redelivers queued ones", () =>
+  it.effect("redeliverUnacknowledged dead-letters a received message on its last attempt, and redelivers queued ones", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const consumer = yield* consume(shared)

@@ -48,21 +48,24 @@ describe.skipIf("missing" in broker)("PulsarAdmin on a real broker", () => {
     assert.deepStrictEqual(Object.fromEntries(yield* view.entries), { a: "new", b: "b", c: "c" })
   })
 
-  test("finds a changed field incompatible", function*({ schemas }, topic) {
+  test("a schema with a changed field is reported as incompatible", function*({ schemas }, topic) {
     yield* schemas.create(topic, Codec.json(Schema.Struct({ id: Schema.String })).schemaInfo!)
     assert.isFalse(yield* schemas.isCompatible(topic, Codec.json(Schema.Struct({ id: Schema.Boolean })).schemaInfo!))
   })
 
-  test("takes a deleted idle partition for empty, and reads its topic", function*({ subscriptions, topics }, name) {
-    yield* topics.create(name, { partitions: 2 })
-    yield* send(`${name}-partition-1`, ["a"])
-    yield* topics.delete(`${name}-partition-0`)
-    assert.isEmpty((yield* PulsarAdmin.diagnose(name)).findings)
-    assert.isEmpty(yield* subscriptions.list(name))
-    assert.hasAllKeys(yield* topics.internalStats(name), [`${name}-partition-1`])
-    const reader = yield* Reader.make({ topic: texts(name), start: "earliest", createTopic: false })
-    assert.lengthOf(yield* Stream.runCollect(reader.deliveriesToEnd), 1)
-  })
+  test(
+    "an idle partition that the broker deleted counts as empty, and its topic can be read",
+    function*({ subscriptions, topics }, name) {
+      yield* topics.create(name, { partitions: 2 })
+      yield* send(`${name}-partition-1`, ["a"])
+      yield* topics.delete(`${name}-partition-0`)
+      assert.isEmpty((yield* PulsarAdmin.diagnose(name)).findings)
+      assert.isEmpty(yield* subscriptions.list(name))
+      assert.hasAllKeys(yield* topics.internalStats(name), [`${name}-partition-1`])
+      const reader = yield* Reader.make({ topic: texts(name), start: "earliest", createTopic: false })
+      assert.lengthOf(yield* Stream.runCollect(reader.deliveriesToEnd), 1)
+    }
+  )
 
   test("says that a namespace exists when the broker refuses its policies", function*({ namespaces }) {
     const namespace = `public/n-${randomUUID()}`
@@ -74,7 +77,7 @@ describe.skipIf("missing" in broker)("PulsarAdmin on a real broker", () => {
     assert.isTrue(PulsarAdmin.isConflict(error))
   })
 
-  test("marks a peeked chunk", function*({ subscriptions }, name) {
+  test("a peeked chunk has its index and the chunk count", function*({ subscriptions }, name) {
     const producer = yield* Producer.make({ topic: texts(name), sending: "chunk", maxMessageSize: 2000 })
     yield* subscriptions.create(name, "s")
     yield* producer.send("x".repeat(3000))
@@ -82,7 +85,7 @@ describe.skipIf("missing" in broker)("PulsarAdmin on a real broker", () => {
     assert.deepStrictEqual(peeked.map(({ chunk }) => chunk), [{ index: 0, count: 2 }, { index: 1, count: 2 }])
   })
 
-  test("names a blocked subscription", function*({ topics }, name) {
+  test("the diagnosis reports a subscription that is blocked by unacknowledged messages", function*({ topics }, name) {
     yield* topics.create(name)
     yield* topics.setPolicies(name, { maxUnackedPerSubscription: 5 })
     yield* Consumer.make({ topic: texts(name), subscription: "s", type: "shared" })

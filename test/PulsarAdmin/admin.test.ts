@@ -71,7 +71,7 @@ describe.each([["Node's client", PulsarAdmin.layerHttpClient()], ["fetch", Fetch
       }
     })
 
-    it.live("takes the credentials along to the broker that owns the topic", () =>
+    it.live("a redirect to the topic's owner keeps the credentials", () =>
       Effect.gen(function*() {
         const owner = yield* serve([[204]])
         const { topics } = yield* against([[307, "", { location: `${owner.adminUrl}/there?authoritative=true` }]])
@@ -89,7 +89,7 @@ describe.each([["Node's client", PulsarAdmin.layerHttpClient()], ["fetch", Fetch
         assert.notInclude(inspect(error, { depth: 20 }), "SECRET")
       }))
 
-    it.live("repeats no skip and no POST of its own after a gateway's 503", () =>
+    it.live("a skip or a custom POST is not retried after a gateway's 503", () =>
       Effect.gen(function*() {
         const gateway = yield* against([[503, "upstream reset"], [503], [204]])
         const error = yield* Effect.flip(gateway.subscriptions.skip("t-partition-0", "s", 3))
@@ -112,7 +112,7 @@ describe.each([["Node's client", PulsarAdmin.layerHttpClient()], ["fetch", Fetch
         assert.deepStrictEqual([silent.seen.length, up.seen.length], [1, 2])
       }))
 
-    it.live("takes no answer of a gateway for a broker's", () =>
+    it.live("a gateway's login page, 404 or redirect is not mistaken for a broker's response", () =>
       Effect.gen(function*() {
         const cases: ReadonlyArray<[Reply, (admin: PulsarAdmin.PulsarAdmin) => PulsarAdmin.Call<unknown>, RegExp?]> = [
           [[200, "<html>Please log in"], ({ topics }) => topics.create("t")],
@@ -142,7 +142,7 @@ describe.each([["Node's client", PulsarAdmin.layerHttpClient()], ["fetch", Fetch
         assert.strictEqual(seen.at(-1)!.headers["content-length"], `${`[${big}]`.length}`)
       }))
 
-    it.live("lets no broker count a backlog whose subscription would then stand still", () =>
+    it.live("countMessages doesn't ask a broker before 3.3, where counting would stall the subscription", () =>
       Effect.gen(function*() {
         const stats: Reply = [200, `{"subscriptions":{"s":{"msgBacklog":1}}}`]
         const { seen, subscriptions } = yield* against([stats, [200, "3.1.2"]])
@@ -150,7 +150,7 @@ describe.each([["Node's client", PulsarAdmin.layerHttpClient()], ["fetch", Fetch
         assert.lengthOf(seen, 2)
       }))
 
-    it.live("asks the next host, and keeps a path", () =>
+    it.live("a request fails over to the next host, and keeps the path of its adminUrl", () =>
       Effect.gen(function*() {
         const [down, up] = [yield* serve([[503]]), yield* serve([names])]
         const { tenants } = yield* against([], { adminUrl: `${down.adminUrl}, ${up.adminUrl}/pulsar/` })
@@ -158,7 +158,7 @@ describe.each([["Node's client", PulsarAdmin.layerHttpClient()], ["fetch", Fetch
         assert.deepStrictEqual([down.seen.length, up.seen[1].url], [1, "/pulsar/admin/v2/tenants"])
       }))
 
-    it.live("fetches a fresh token once", () =>
+    it.live("after a 401 the request is retried once with a fresh token", () =>
       Effect.gen(function*() {
         const { seen, tenants } = yield* against([[401]], { auth: { ...auth, forget: () => true } })
         assert.deepStrictEqual([(yield* Effect.flip(tenants.list)).reason._tag, seen.length], [
@@ -167,7 +167,7 @@ describe.each([["Node's client", PulsarAdmin.layerHttpClient()], ["fetch", Fetch
         ])
       }))
 
-    it.live("gives each answer its reason", () =>
+    it.live("each kind of failed response maps to its error reason", () =>
       Effect.forEach(
         [
           [[401, `{"reason":"This operation requires super-user access"}`], "AuthorizationError"],

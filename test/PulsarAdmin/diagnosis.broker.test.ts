@@ -31,7 +31,7 @@ describe.skipIf("missing" in broker).concurrent("the diagnosis on a real broker"
   const subscription = "s"
 
   for (const type of ["exclusive", "failover", "shared"] as const) {
-    test(`a handler that always fails is not acknowledging: ${type}`, function*(_, name) {
+    test(`a handler that always fails is diagnosed as notAcknowledging: ${type}`, function*(_, name) {
       const consumer = yield* Consumer.make({ topic: texts(name), subscription, type, nackDelay: "300 millis" })
       yield* Effect.forkScoped(Stream.runForEach(consumer.messages, consumer.nack))
       yield* (yield* Producer.make({ topic: texts(name) })).sendAll(Array(50).fill("x"))
@@ -42,7 +42,7 @@ describe.skipIf("missing" in broker).concurrent("the diagnosis on a real broker"
   }
 
   for (const type of ["exclusive", "failover"] as const) {
-    test(`handlers that hang until the ack timeout are not acknowledging: ${type}`, function*(_, name) {
+    test(`handlers that hang until the ack timeout are diagnosed as notAcknowledging: ${type}`, function*(_, name) {
       const consumer = yield* Consumer.make({ topic: texts(name), subscription, type, ackTimeout: "1 second" })
       yield* Effect.forkScoped(consumer.run(() => Effect.never, { concurrency: 5, drainTimeout: 0 }))
       yield* send(name, Array(5).fill("x"))

@@ -48,46 +48,49 @@ export const suite = (layer: Layer.Layer<Services, unknown>): void => {
   const test = tester(layer)
   const { isAlreadyThere, isConflict, isNotFound } = PulsarAdmin
 
-  test("makes a namespace, 16 partitions and a subscription at a time, resets it, and removes all", function*(admin) {
-    const { namespaces, subscriptions, tenants, topics } = admin
-    const tenant = `t-${randomUUID()}`
-    const namespace = `${tenant}/shop`
-    const topic = `persistent://${namespace}/orders`
-    yield* tenants.create(tenant, { adminRoles: ["ops"] })
-    assert.deepStrictEqual((yield* tenants.get(tenant)).adminRoles, ["ops"])
-    yield* namespaces.create(namespace, { retention: { time: "7 days" } })
-    assert.deepStrictEqual((yield* namespaces.policies(namespace)).retention, { time: Duration.days(7) })
-    yield* topics.create(topic, { partitions: 16 })
-    assert.deepStrictEqual(yield* namespaces.list(tenant), [namespace])
-    assert.deepStrictEqual(yield* topics.list(namespace), [topic])
+  test(
+    "creates a namespace, 16 partitions and a subscription at a timestamp, resets it, and deletes everything",
+    function*(admin) {
+      const { namespaces, subscriptions, tenants, topics } = admin
+      const tenant = `t-${randomUUID()}`
+      const namespace = `${tenant}/shop`
+      const topic = `persistent://${namespace}/orders`
+      yield* tenants.create(tenant, { adminRoles: ["ops"] })
+      assert.deepStrictEqual((yield* tenants.get(tenant)).adminRoles, ["ops"])
+      yield* namespaces.create(namespace, { retention: { time: "7 days" } })
+      assert.deepStrictEqual((yield* namespaces.policies(namespace)).retention, { time: Duration.days(7) })
+      yield* topics.create(topic, { partitions: 16 })
+      assert.deepStrictEqual(yield* namespaces.list(tenant), [namespace])
+      assert.deepStrictEqual(yield* topics.list(namespace), [topic])
 
-    yield* send(topic, Array(32).fill("early"))
-    const at = Date.now() + 1
-    yield* eventually(Effect.sync(Date.now), (now) => now > at)
-    yield* send(topic, Array(48).fill("late"))
-    yield* subscriptions.create(topic, "billing", { at: new Date(at) })
-    assert.strictEqual(yield* subscriptions.backlog(topic, "billing"), 48)
-    for (const [to, backlog] of [["earliest", 80], ["latest", 0], [{ ago: "1 hour" }, 80], [at, 48]] as const) {
-      yield* subscriptions.reset(topic, "billing", to)
-      assert.strictEqual(yield* subscriptions.backlog(topic, "billing"), backlog)
+      yield* send(topic, Array(32).fill("early"))
+      const at = Date.now() + 1
+      yield* eventually(Effect.sync(Date.now), (now) => now > at)
+      yield* send(topic, Array(48).fill("late"))
+      yield* subscriptions.create(topic, "billing", { at: new Date(at) })
+      assert.strictEqual(yield* subscriptions.backlog(topic, "billing"), 48)
+      for (const [to, backlog] of [["earliest", 80], ["latest", 0], [{ ago: "1 hour" }, 80], [at, 48]] as const) {
+        yield* subscriptions.reset(topic, "billing", to)
+        assert.strictEqual(yield* subscriptions.backlog(topic, "billing"), backlog)
+      }
+      const stats = yield* topics.stats(topic)
+      assert.deepStrictEqual([stats.msgInCounter, Object.keys(stats.partitions).length], [80, 16])
+
+      yield* assertRefused(tenants.create(tenant), isAlreadyThere)
+      yield* assertRefused(namespaces.create(namespace), isAlreadyThere)
+      yield* assertRefused(namespaces.delete(namespace), isConflict)
+      yield* assertRefused(tenants.delete(tenant), isConflict)
+      yield* subscriptions.delete(topic, "billing")
+      yield* topics.delete(topic)
+      yield* namespaces.delete(namespace)
+      yield* tenants.delete(tenant)
+      assert.notInclude(yield* tenants.list, tenant)
+      yield* assertRefused(topics.list(namespace), isNotFound)
     }
-    const stats = yield* topics.stats(topic)
-    assert.deepStrictEqual([stats.msgInCounter, Object.keys(stats.partitions).length], [80, 16])
-
-    yield* assertRefused(tenants.create(tenant), isAlreadyThere)
-    yield* assertRefused(namespaces.create(namespace), isAlreadyThere)
-    yield* assertRefused(namespaces.delete(namespace), isConflict)
-    yield* assertRefused(tenants.delete(tenant), isConflict)
-    yield* subscriptions.delete(topic, "billing")
-    yield* topics.delete(topic)
-    yield* namespaces.delete(namespace)
-    yield* tenants.delete(tenant)
-    assert.notInclude(yield* tenants.list, tenant)
-    yield* assertRefused(topics.list(namespace), isNotFound)
-  })
+  )
 
   test(
-    "tells missing, existing and busy apart, and a look creates nothing",
+    "errors distinguish missing, existing and busy resources, and a read creates nothing",
     function*({ subscriptions, topics }, topic) {
       for (const call of [topics.stats, topics.partitions, topics.delete, subscriptions.list]) {
         yield* assertRefused(call(topic), isNotFound)
@@ -136,7 +139,7 @@ export const suite = (layer: Layer.Layer<Services, unknown>): void => {
     yield* eventually(subscriptions.backlog(topic, name), (backlog) => backlog === 0)
   })
 
-  test("raises, looks up, unloads and terminates partitions", function*({ subscriptions, topics }, topic) {
+  test("adds, looks up, unloads and terminates partitions", function*({ subscriptions, topics }, topic) {
     yield* topics.create(topic, { partitions: 1 })
     yield* topics.setPartitions(topic, 2)
     yield* assertRefused(topics.setPartitions(topic, 1), isConflict)
@@ -220,7 +223,7 @@ export const suite = (layer: Layer.Layer<Services, unknown>): void => {
     assert.deepStrictEqual([(yield* schemas.versions(plus)).length, (yield* schemas.versions(blank)).length], [0, 1])
   })
 
-  test("resets to no id of another topic, and to no time in the future", function*({ subscriptions }, topic) {
+  test("reset refuses an id of another topic, and a time in the future", function*({ subscriptions }, topic) {
     yield* subscriptions.create(topic, "s")
     const [own] = yield* send(topic, ["a", "b"])
     const [foreign] = yield* send(`${topic}-other`, ["c"])
@@ -231,7 +234,7 @@ export const suite = (layer: Layer.Layer<Services, unknown>): void => {
     assert.strictEqual(yield* subscriptions.backlog(topic, "s"), 2)
   })
 
-  test("moves no existing cursor when it creates a subscription", function*({ subscriptions, topics }, topic) {
+  test("creating a subscription doesn't move an existing cursor", function*({ subscriptions, topics }, topic) {
     yield* topics.create(topic, { partitions: 2 })
     yield* subscriptions.create(`${topic}-partition-0`, "s")
     yield* send(`${topic}-partition-0`, ["a", "b", "c"])
@@ -243,12 +246,15 @@ export const suite = (layer: Layer.Layer<Services, unknown>): void => {
     yield* assertRefused(subscriptions.create(topic, "s", { at }), isAlreadyThere)
   })
 
-  test("expires nothing of a young backlog with a consumer", function*({ subscriptions }, name) {
-    yield* Consumer.make({ topic: texts(name), subscription: "s" })
-    yield* send(name, ["a"])
-    yield* subscriptions.expire(name, "s", "7 days")
-    assert.strictEqual(yield* subscriptions.backlog(name, "s"), 1)
-  })
+  test(
+    "expire drops nothing from a backlog of recent messages that has a consumer",
+    function*({ subscriptions }, name) {
+      yield* Consumer.make({ topic: texts(name), subscription: "s" })
+      yield* send(name, ["a"])
+      yield* subscriptions.expire(name, "s", "7 days")
+      assert.strictEqual(yield* subscriptions.backlog(name, "s"), 1)
+    }
+  )
 
   test("names the cause of each subscription that stands still", function*({ subscriptions, topics }, name) {
     yield* topics.create(name, { partitions: 2 })

@@ -60,30 +60,33 @@ describe.skipIf("missing" in broker || isMissing(postgresProgram, noPostgres))("
 
   describe("an outbox", () => {
     for (const deduplication of [false, true]) {
-      test(`publishes what commits, also after a later id (deduplication: ${deduplication})`, function*(sql) {
-        const namespace = `public/outbox-${randomUUID()}`
-        yield* Effect.promise(() =>
-          api.createNamespace(namespace).then(() => api.setDeduplication(namespace, deduplication))
-        )
-        const topic = Topic.make(`${namespace}/t`, { codec: Codec.string })
-        const consumer = yield* subscribe(topic)
-        const outbox = yield* SqlOutbox.make({ topic })
-        // Only a commit can wake this relay.
-        yield* Effect.forkScoped((yield* SqlOutbox.make({ topic })).relay({ pollInterval: "1 hour" }))
-        const [sent, mayCommit] = [yield* Deferred.make<void>(), yield* Deferred.make<void>()]
-        yield* Effect.forkScoped(sql.withTransaction(
-          Effect.all([outbox.send("A"), Deferred.succeed(sent, undefined), Deferred.await(mayCommit)])
-        ))
-        yield* Deferred.await(sent)
-        yield* sql.withTransaction(outbox.send("B"))
-        assert.deepStrictEqual(yield* valuesOf(consumer, 1), ["B"])
-        yield* drained()
-        yield* Deferred.succeed(mayCommit, undefined)
-        assert.deepStrictEqual(yield* valuesOf(consumer, 1), ["A"])
-        yield* Effect.flip(sql.withTransaction(Effect.andThen(outbox.send("C"), Effect.fail("rollback"))))
-        yield* sql.withTransaction(outbox.send("D"))
-        assert.deepStrictEqual(yield* valuesOf(consumer, 1), ["D"])
-      })
+      test(
+        `publishes a committed row even if a row with a later id committed first (deduplication: ${deduplication})`,
+        function*(sql) {
+          const namespace = `public/outbox-${randomUUID()}`
+          yield* Effect.promise(() =>
+            api.createNamespace(namespace).then(() => api.setDeduplication(namespace, deduplication))
+          )
+          const topic = Topic.make(`${namespace}/t`, { codec: Codec.string })
+          const consumer = yield* subscribe(topic)
+          const outbox = yield* SqlOutbox.make({ topic })
+          // Only a commit can wake this relay.
+          yield* Effect.forkScoped((yield* SqlOutbox.make({ topic })).relay({ pollInterval: "1 hour" }))
+          const [sent, mayCommit] = [yield* Deferred.make<void>(), yield* Deferred.make<void>()]
+          yield* Effect.forkScoped(sql.withTransaction(
+            Effect.all([outbox.send("A"), Deferred.succeed(sent, undefined), Deferred.await(mayCommit)])
+          ))
+          yield* Deferred.await(sent)
+          yield* sql.withTransaction(outbox.send("B"))
+          assert.deepStrictEqual(yield* valuesOf(consumer, 1), ["B"])
+          yield* drained()
+          yield* Deferred.succeed(mayCommit, undefined)
+          assert.deepStrictEqual(yield* valuesOf(consumer, 1), ["A"])
+          yield* Effect.flip(sql.withTransaction(Effect.andThen(outbox.send("C"), Effect.fail("rollback"))))
+          yield* sql.withTransaction(outbox.send("D"))
+          assert.deepStrictEqual(yield* valuesOf(consumer, 1), ["D"])
+        }
+      )
     }
 
     test("refuses bad input at the call, and stores nothing", function*(sql) {
@@ -326,31 +329,34 @@ describe.skipIf("missing" in broker || isMissing(postgresProgram, noPostgres))("
   })
 
   describe("an inbox", () => {
-    test("handles a message once, also through a retry topic, and its outbox takes part", function*(sql) {
-      const [topic, output] = [textTopic(), textTopic()]
-      const results = yield* subscribe(output)
-      const consumer = yield* Consumer.make({
-        topic,
-        subscription: "s",
-        type: "shared",
-        deadLetter: { maxRedeliverCount: 3, retryTopic: true }
-      })
-      const inbox = yield* SqlInbox.make({ name: `it's "--"`, table: "in box" })
-      const outbox = yield* SqlOutbox.make({ topic: output })
-      yield* (yield* Producer.make({ topic })).sendAll(["a", "a", "b"], (id) => ({ properties: { OUTBOX_ID: id } }))
-      const calls: Array<string> = []
-      const handler = inbox.once(({ value }: Message.Message<string>) =>
-        Effect.andThen(outbox.send(value), () => calls.push(value) === 2 ? Effect.fail("once") : Effect.void)
-      )
-      yield* Effect.forkScoped(consumer.run(handler, { onFailure: () => ({ reconsumeLater: 1 }) }))
-      yield* Effect.forkScoped(outbox.relay())
-      assert.deepStrictEqual(yield* valuesOf(results, 2), ["a", "b"])
-      assert.deepStrictEqual(calls, ["a", "b", "b"])
-      assert.deepStrictEqual(yield* sql`SELECT name, id, format FROM "in box" ORDER BY id`.values, [
-        [`it's \\"--\\"`, "a", 1],
-        [`it's \\"--\\"`, "b", 1]
-      ])
-    })
+    test(
+      "handles a message once, also through a retry topic, in one transaction with the handler's outbox sends",
+      function*(sql) {
+        const [topic, output] = [textTopic(), textTopic()]
+        const results = yield* subscribe(output)
+        const consumer = yield* Consumer.make({
+          topic,
+          subscription: "s",
+          type: "shared",
+          deadLetter: { maxRedeliverCount: 3, retryTopic: true }
+        })
+        const inbox = yield* SqlInbox.make({ name: `it's "--"`, table: "in box" })
+        const outbox = yield* SqlOutbox.make({ topic: output })
+        yield* (yield* Producer.make({ topic })).sendAll(["a", "a", "b"], (id) => ({ properties: { OUTBOX_ID: id } }))
+        const calls: Array<string> = []
+        const handler = inbox.once(({ value }: Message.Message<string>) =>
+          Effect.andThen(outbox.send(value), () => calls.push(value) === 2 ? Effect.fail("once") : Effect.void)
+        )
+        yield* Effect.forkScoped(consumer.run(handler, { onFailure: () => ({ reconsumeLater: 1 }) }))
+        yield* Effect.forkScoped(outbox.relay())
+        assert.deepStrictEqual(yield* valuesOf(results, 2), ["a", "b"])
+        assert.deepStrictEqual(calls, ["a", "b", "b"])
+        assert.deepStrictEqual(yield* sql`SELECT name, id, format FROM "in box" ORDER BY id`.values, [
+          [`it's \\"--\\"`, "a", 1],
+          [`it's \\"--\\"`, "b", 1]
+        ])
+      }
+    )
 
     test("gives a batch handler the new messages, and one bad message becomes one dead letter", function*(sql) {
       const [topic, dead] = [textTopic(), textTopic()]
@@ -409,28 +415,31 @@ describe.skipIf("missing" in broker || isMissing(postgresProgram, noPostgres))("
     })
   })
 
-  test("clients that start together create the tables, and opposite groups don't deadlock", function*(sql, url) {
-    const inboxes = yield* Effect.forEach(
-      yield* Effect.forEach([1, 2, 3, 4, 5, 6], () => Layer.build(database(url))),
-      (client) =>
-        Effect.provide(Effect.andThen(SqlOutbox.make({ topic: textTopic() }), SqlInbox.make({ name: "n" })), client),
-      { concurrency: "unbounded" }
-    )
-    // A slow insert makes the two groups overlap.
-    yield* sql`CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS $$
+  test(
+    "clients that start together create the tables, and batches in opposite order don't deadlock",
+    function*(sql, url) {
+      const inboxes = yield* Effect.forEach(
+        yield* Effect.forEach([1, 2, 3, 4, 5, 6], () => Layer.build(database(url))),
+        (client) =>
+          Effect.provide(Effect.andThen(SqlOutbox.make({ topic: textTopic() }), SqlInbox.make({ name: "n" })), client),
+        { concurrency: "unbounded" }
+      )
+      // A slow insert makes the two groups overlap.
+      yield* sql`CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS $$
       BEGIN IF NEW.id LIKE '%00' THEN PERFORM pg_sleep(0.02); END IF; RETURN NEW; END $$`
-    yield* sql`CREATE TRIGGER slow BEFORE INSERT ON pulsar_inbox FOR EACH ROW EXECUTE FUNCTION slow()`
-    const messages = Array.from({ length: 1000 }, (_, i) => withId(String(i)))
-    let effects = 0
-    yield* Effect.forEach(
-      [messages, messages.toReversed()],
-      (group, i) => inboxes[i].onceAll((fresh) => Effect.sync(() => effects += fresh.length))(group),
-      { concurrency: "unbounded" }
-    )
-    assert.strictEqual(effects, 1000)
-  })
+      yield* sql`CREATE TRIGGER slow BEFORE INSERT ON pulsar_inbox FOR EACH ROW EXECUTE FUNCTION slow()`
+      const messages = Array.from({ length: 1000 }, (_, i) => withId(String(i)))
+      let effects = 0
+      yield* Effect.forEach(
+        [messages, messages.toReversed()],
+        (group, i) => inboxes[i].onceAll((fresh) => Effect.sync(() => effects += fresh.length))(group),
+        { concurrency: "unbounded" }
+      )
+      assert.strictEqual(effects, 1000)
+    }
+  )
 
-  test("tables from a migration need no right to create", function*(sql, url) {
+  test("tables that a migration created work without the CREATE privilege", function*(sql, url) {
     for (const { createTableSql } of [SqlOutbox, SqlInbox]) yield* sql.unsafe(createTableSql())
     yield* sql`CREATE ROLE service LOGIN`
     yield* sql`REVOKE CREATE ON SCHEMA public FROM PUBLIC`

@@ -173,51 +173,57 @@ describe.skipIf("missing" in broker)("changes on a real broker", () => {
     assert.match(`${yield* cli("subscriptions", name)}`, /^s +None +1 .* 1000 +[\d.]+ KiB +\d+s +no consumer$/m)
   })
 
-  test("compacted messages are read, kept and protected", function*({ subscriptions }, name) {
-    const path = yield* folder
-    const store = ClaimCheckStore.make(
-      yield* Effect.provide(FileSystemStore.make({ folder: path }), NodeServices.layer)
-    )
-    const codec = ClaimCheck.wrap(Codec.string, { threshold: 0, store })
-    const sendKey = (key: string) =>
-      Effect.scoped(
-        Effect.flatMap(Producer.make({ topic: Topic.make(name, { codec }) }), (one) => one.send(key, { key }))
+  test(
+    "compacted messages can be read, and commands don't delete them or their claim-check objects",
+    function*({ subscriptions }, name) {
+      const path = yield* folder
+      const store = ClaimCheckStore.make(
+        yield* Effect.provide(FileSystemStore.make({ folder: path }), NodeServices.layer)
       )
-    yield* sendKey("a")
-    yield* compactAndTrim(name, sendKey("b"))
-    yield* codec.encode("never sent")
-    for (const file of Object.keys(filesIn(path))) Fs.utimesSync(join(path, file), new Date(0), new Date(0))
+      const codec = ClaimCheck.wrap(Codec.string, { threshold: 0, store })
+      const sendKey = (key: string) =>
+        Effect.scoped(
+          Effect.flatMap(Producer.make({ topic: Topic.make(name, { codec }) }), (one) => one.send(key, { key }))
+        )
+      yield* sendKey("a")
+      yield* compactAndTrim(name, sendKey("b"))
+      yield* codec.encode("never sent")
+      for (const file of Object.keys(filesIn(path))) Fs.utimesSync(join(path, file), new Date(0), new Date(0))
 
-    yield* cli("claim", "orphans", name, "--store", path, "--older-than", "1h", "--delete")
-    assert.sameMembers(Object.values(filesIn(path)), ["a", "b"].map(sha256))
-    const keysOf = (output: Buffer) => jsonLines(output).map(({ key }) => key)
-    const plain = yield* attempt("read", name, "--json")
-    assert.deepStrictEqual(keysOf(plain.stdout), ["b"])
-    assert.match(plain.stderr, /warn: older messages .* pass --compacted/)
-    assert.deepStrictEqual(keysOf(yield* runOk(["read", name, "--json", "--compacted"], { env })), ["a", "b"])
-    assertFailure(yield* attempt("unsubscribe", name, "-s", "__compaction", "-y"), 2, /broker's own.*--allow-system/)
-    assertFailure(yield* attempt("consume", name, "-s", "__compaction", "-n1"), 2, /broker's own/)
-    assert.strictEqual(`${yield* cli("letters", name, "--json")}`.trim().split("\n").length, 1)
-    assert.deepStrictEqual(yield* subscriptions.list(name), ["__compaction"])
-  })
+      yield* cli("claim", "orphans", name, "--store", path, "--older-than", "1h", "--delete")
+      assert.sameMembers(Object.values(filesIn(path)), ["a", "b"].map(sha256))
+      const keysOf = (output: Buffer) => jsonLines(output).map(({ key }) => key)
+      const plain = yield* attempt("read", name, "--json")
+      assert.deepStrictEqual(keysOf(plain.stdout), ["b"])
+      assert.match(plain.stderr, /warn: older messages .* pass --compacted/)
+      assert.deepStrictEqual(keysOf(yield* runOk(["read", name, "--json", "--compacted"], { env })), ["a", "b"])
+      assertFailure(yield* attempt("unsubscribe", name, "-s", "__compaction", "-y"), 2, /broker's own.*--allow-system/)
+      assertFailure(yield* attempt("consume", name, "-s", "__compaction", "-n1"), 2, /broker's own/)
+      assert.strictEqual(`${yield* cli("letters", name, "--json")}`.trim().split("\n").length, 1)
+      assert.deepStrictEqual(yield* subscriptions.list(name), ["__compaction"])
+    }
+  )
 
-  test("a letter stays until something keeps its copy, and holds up no other", function*(admin, name) {
-    const dlq = `${name}-DLQ`
-    yield* admin.topics.create(name)
-    yield* admin.topics.create(dlq, { partitions: 2 })
-    yield* admin.subscriptions.create(dlq, "keep")
-    const producer = yield* Producer.make({ topic: raw(dlq), sending: "chunk" })
-    for (const REAL_TOPIC of ["", name]) yield* producer.send(Buffer.from("a"), { properties: { REAL_TOPIC } })
-    const refused = yield* attempt("letters", "resend", dlq, "-y")
-    for (const why of ["names no topic", "has no subscription and no retention"]) assert.include(refused.stderr, why)
-    assert.deepStrictEqual([refused.code, yield* admin.subscriptions.backlog(dlq, "keep")], [1, 2])
-    yield* admin.topics.setPolicies(name, { retention: { time: "1 hour" } })
-    const { stderr, stdout } = yield* attempt("letters", "resend", dlq, "-y")
-    assert.deepStrictEqual([`${stdout}`, stderr.includes("warn")], ["resent 1 letter\n", false])
-    assert.deepStrictEqual([yield* stored(name), yield* admin.subscriptions.backlog(dlq, "keep")], [["a"], 1])
-  })
+  test(
+    "a dead letter is resent only if a subscription or retention keeps its copy, and it blocks no other letter",
+    function*(admin, name) {
+      const dlq = `${name}-DLQ`
+      yield* admin.topics.create(name)
+      yield* admin.topics.create(dlq, { partitions: 2 })
+      yield* admin.subscriptions.create(dlq, "keep")
+      const producer = yield* Producer.make({ topic: raw(dlq), sending: "chunk" })
+      for (const REAL_TOPIC of ["", name]) yield* producer.send(Buffer.from("a"), { properties: { REAL_TOPIC } })
+      const refused = yield* attempt("letters", "resend", dlq, "-y")
+      for (const why of ["names no topic", "has no subscription and no retention"]) assert.include(refused.stderr, why)
+      assert.deepStrictEqual([refused.code, yield* admin.subscriptions.backlog(dlq, "keep")], [1, 2])
+      yield* admin.topics.setPolicies(name, { retention: { time: "1 hour" } })
+      const { stderr, stdout } = yield* attempt("letters", "resend", dlq, "-y")
+      assert.deepStrictEqual([`${stdout}`, stderr.includes("warn")], ["resent 1 letter\n", false])
+      assert.deepStrictEqual([yield* stored(name), yield* admin.subscriptions.backlog(dlq, "keep")], [["a"], 1])
+    }
+  )
 
-  test("letters of a batch go together, and once", function*({ subscriptions }, name) {
+  test("the dead letters of a batch are resent together, and only once", function*({ subscriptions }, name) {
     const dlq = `${name}-DLQ`
     for (const topic of [name, dlq]) yield* subscriptions.create(topic, "s")
     const producer = yield* Producer.make({ topic: raw(dlq) })
@@ -242,7 +248,7 @@ describe.skipIf("missing" in broker)("changes on a real broker", () => {
     assert.deepStrictEqual([code, `${stdout}`, yield* stored(name)], [0, "resent 2 letters\n", ["b", "c"]])
   })
 
-  test("the question of a reset tells its direction and its amount", function*({ subscriptions }, name) {
+  test("the confirmation prompt of a reset shows its direction and its amount", function*({ subscriptions }, name) {
     const [older] = yield* send(`${name}-other`, ["x"])
     for (const subscription of ["s", "keep"]) yield* subscriptions.create(name, subscription)
     const ids = yield* send(name, [..."abcde"])
@@ -262,30 +268,36 @@ describe.skipIf("missing" in broker)("changes on a real broker", () => {
     assert.deepStrictEqual([code, Object.keys(yield* topics.policies(name))], [1, ["backlogQuota"]])
   })
 
-  test("--to-retry reaches the failed subscription only, and the copy knows its origin", function*(admin, name) {
-    const dlq = `${name}-billing-DLQ`
-    yield* admin.subscriptions.create(name, "shipping")
-    const consumer = yield* Consumer.make({
-      topic: texts(name),
-      subscription: "billing",
-      type: "shared",
-      deadLetter: { maxRedeliverCount: 1, retryTopic: true, initialSubscription: "keep" }
-    })
-    yield* send(name, ["a"])
-    const giveUp = Effect.tap(consumer.receive, (message) => consumer.deadLetter(message))
-    const isWaiting = eventually(
-      Effect.orElseSucceed(admin.subscriptions.backlog(dlq, "keep"), () => 0),
-      (n) => n === 1
-    )
-    yield* Effect.andThen(giveUp, isWaiting)
-    assert.match(`${yield* cli("letters", "resend", dlq, "--dry-run")}`, /for billing, shipping; for shipping they may/)
-    yield* cli("letters", "resend", dlq, "--to-retry", "-y")
-    assert.strictEqual((yield* giveUp).value, "a")
-    yield* isWaiting
-    const letter = yield* (yield* Consumer.make({ topic: raw(dlq), subscription: "keep" })).receive
-    assert.include(Consumer.letterInfo(letter), { topic: name, subscription: "billing", retries: 0 })
-    assert.strictEqual(yield* admin.subscriptions.backlog(name, "shipping"), 1)
-  })
+  test(
+    "--to-retry reaches only the failed subscription, and the copy names its original topic",
+    function*(admin, name) {
+      const dlq = `${name}-billing-DLQ`
+      yield* admin.subscriptions.create(name, "shipping")
+      const consumer = yield* Consumer.make({
+        topic: texts(name),
+        subscription: "billing",
+        type: "shared",
+        deadLetter: { maxRedeliverCount: 1, retryTopic: true, initialSubscription: "keep" }
+      })
+      yield* send(name, ["a"])
+      const giveUp = Effect.tap(consumer.receive, (message) => consumer.deadLetter(message))
+      const isWaiting = eventually(
+        Effect.orElseSucceed(admin.subscriptions.backlog(dlq, "keep"), () => 0),
+        (n) => n === 1
+      )
+      yield* Effect.andThen(giveUp, isWaiting)
+      assert.match(
+        `${yield* cli("letters", "resend", dlq, "--dry-run")}`,
+        /for billing, shipping; for shipping they may/
+      )
+      yield* cli("letters", "resend", dlq, "--to-retry", "-y")
+      assert.strictEqual((yield* giveUp).value, "a")
+      yield* isWaiting
+      const letter = yield* (yield* Consumer.make({ topic: raw(dlq), subscription: "keep" })).receive
+      assert.include(Consumer.letterInfo(letter), { topic: name, subscription: "billing", retries: 0 })
+      assert.strictEqual(yield* admin.subscriptions.backlog(name, "shipping"), 1)
+    }
+  )
 
   test("the printed id of a chunked letter works in the other commands", function*({ subscriptions }, name) {
     yield* subscriptions.create(name, "keep")
@@ -371,11 +383,14 @@ describe.skipIf("missing" in broker)("changes on a real broker", () => {
     }
   })
 
-  test("consume goes on inside a batch, and says what that needs", function*({ subscriptions }, name) {
-    yield* subscriptions.create(name, "s")
-    yield* (yield* Producer.make({ topic: texts(name) })).sendAll(["a", "b"])
-    const first = yield* attempt("consume", name, "-s", "s", "-n1")
-    assert.match(first.stderr, /warn: --count ends inside a batch/)
-    assert.strictEqual(`${first.stdout}${yield* runOk(["consume", name, "-s", "s", "-n1"], { env })}`, "a\nb\n")
-  })
+  test(
+    "consume warns when --count ends inside a batch, and the next run continues there",
+    function*({ subscriptions }, name) {
+      yield* subscriptions.create(name, "s")
+      yield* (yield* Producer.make({ topic: texts(name) })).sendAll(["a", "b"])
+      const first = yield* attempt("consume", name, "-s", "s", "-n1")
+      assert.match(first.stderr, /warn: --count ends inside a batch/)
+      assert.strictEqual(`${first.stdout}${yield* runOk(["consume", name, "-s", "s", "-n1"], { env })}`, "a\nb\n")
+    }
+  )
 })

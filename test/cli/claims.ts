@@ -60,7 +60,7 @@ const linesOf = (out: Buffer) => out.toString().split("\n").slice(0, -1)
 
 export const claims = (broker: Effect.Effect<Broker, never, Scope.Scope>): void => {
   it.live(
-    "claim show: stored, missing, damaged, inline and foreign, and one message by its id",
+    "claim show reports stored, missing, damaged, inline and foreign payloads, and finds a message by its id",
     () =>
       Effect.gen(function*() {
         const { url } = yield* broker
@@ -108,7 +108,7 @@ export const claims = (broker: Effect.Effect<Broker, never, Scope.Scope>): void 
     60_000
   )
 
-  it.live("claim show names no store that is none, and makes none", () =>
+  it.live("claim show refuses a missing folder or one that is not a store, and creates nothing", () =>
     Effect.gen(function*() {
       const { url } = yield* broker
       const somewhere = yield* folder
@@ -119,7 +119,7 @@ export const claims = (broker: Effect.Effect<Broker, never, Scope.Scope>): void 
     }))
 
   it.live(
-    "claim orphans: lists what no message needs; deletes only with a flag and an age, and nothing young",
+    "claim orphans lists unreferenced objects, and deletes only with --delete and only those above the given age",
     () =>
       Effect.gen(function*() {
         const { url } = yield* broker
@@ -179,7 +179,7 @@ export const claims = (broker: Effect.Effect<Broker, never, Scope.Scope>): void 
     60_000
   )
 
-  it.live("claim orphans: a key inside a pair is needed, and a message that may hide one stops the deletion", () =>
+  it.live("claim orphans keeps an object that a key/value pair refers to, and deletes nothing if a message may hide a key", () =>
     Effect.gen(function*() {
       const { url } = yield* broker
       const [topic, path] = [newTopic(), yield* folder]

@@ -61,7 +61,7 @@ describe.skipIf("missing" in broker)("the command line on a real broker", () => 
       "zstd"
     ]] as const
   ) {
-    it.live(`100 MiB of ${title}, compression ${compression}: SHA-256 equal, backlog 0, nobody left`, () =>
+    it.live(`100 MiB of ${title}, compression ${compression}: the file arrives intact, and leaves no backlog or client`, () =>
       Effect.gen(function*() {
         const dir = yield* folder
         const topic = `persistent://public/default/cli-large-${randomUUID()}`

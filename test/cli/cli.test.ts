@@ -40,7 +40,7 @@ describe("the command line on the embedded broker", () => {
   suite(Effect.map(embedded, adapt))
   claims(Effect.map(embedded, adapt))
 
-  it.live("claim orphans: a message that moves to a topic that was read already still needs its object", () =>
+  it.live("claim orphans keeps the object of a message that moves to an already scanned topic during the scan", () =>
     Effect.gen(function*() {
       const broker = yield* TestBroker.make()
       const path = yield* folder
@@ -84,14 +84,14 @@ describe("the command line on the embedded broker", () => {
       assertFailure(yield* child("read"), 2, /TOPIC is missing/)
     }))
 
-  it.live("topics that have to be created first: one line", () =>
+  it.live("a missing topic without auto-creation fails with one line of advice", () =>
     Effect.gen(function*() {
       const broker = yield* TestBroker.make({ autoCreateTopics: false })
       const ended = yield* run(["produce", "orders", "--url", broker.serviceUrl, "-m", "x"])
       assertFailure(ended, 1, /persistent:\/\/public\/default\/orders does not exist.*have the topic created/)
     }))
 
-  it.live("a wrong token, none, and the right one from the environment", () =>
+  it.live("a wrong or missing token fails with advice, and PULSAR_TOKEN works", () =>
     Effect.gen(function*() {
       const broker = yield* TestBroker.make({ token: "right" })
       const args = ["produce", "t", "--url", broker.serviceUrl, "-m", "x"]
@@ -108,7 +108,7 @@ describe("the command line on the embedded broker", () => {
       assertFailure(ended, 1, /no answer from pulsar:.* within 1 s; check --url, or allow more time with --timeout/)
     }))
 
-  it.live("somebody who doesn't speak Pulsar: given up after --timeout", () =>
+  it.live("a server that never answers the handshake fails the command after --timeout", () =>
     Effect.gen(function*() {
       const server = createServer((socket) => socket.on("error", () => {}))
       yield* Effect.acquireRelease(
@@ -120,7 +120,7 @@ describe("the command line on the embedded broker", () => {
       assertFailure(ended, 1, /--url/)
     }))
 
-  it.live("interrupt while a broker withholds its receipts: it can't hold up the end", () =>
+  it.live("a broker that withholds receipts can't delay the exit after an interrupt", () =>
     Effect.gen(function*() {
       const broker = yield* TestBroker.make()
       broker.withholdReceipts()
@@ -167,7 +167,7 @@ describe("the command line on the embedded broker", () => {
       assert.strictEqual(broker.stats("t").subscriptions.late.consumers.length, 0)
     }))
 
-  it.live("the reader of standard output goes away: exit code 141, no words", () =>
+  it.live("a closed standard output ends the command with exit code 141 and no message", () =>
     Effect.gen(function*() {
       const broker = yield* TestBroker.make()
       broker.createSubscription("t", "s", "earliest")
@@ -192,7 +192,7 @@ describe("the command line on the embedded broker", () => {
       assert.strictEqual(broker.backlog("t", "s"), 1)
     }))
 
-  it.live("names that no file system takes don't stop it", () =>
+  it.live("consume --output saves messages whose file names are too long or conflict", () =>
     Effect.gen(function*() {
       const broker = yield* TestBroker.make()
       const dir = yield* folder
@@ -221,7 +221,7 @@ describe("the command line on the embedded broker", () => {
     }))
 
   it.live.skipIf(noOpenssl)(
-    "TLS: with the right authority, with the wrong one, and with none asked for",
+    "TLS works with the right CA, and fails with advice for a missing or invalid CA or a plain port",
     () =>
       Effect.gen(function*() {
         const dir = yield* folder
@@ -250,7 +250,7 @@ describe("the command line on the embedded broker", () => {
       })
   )
 
-  it.live("broker: says where it listens, advertises the size it was told, ends with SIGTERM", () =>
+  it.live("broker prints its address, advertises the given message size, and exits on SIGTERM", () =>
     Effect.gen(function*() {
       const running = yield* start(["broker", "--port", "0", "--max-message-size", "65536", "--quiet"])
       yield* until(() => running.written().endsWith("\n"))

@@ -54,7 +54,7 @@ describe("client.conf", () => {
     assert.deepInclude(Result.getOrThrow(withLogin(plugin, params)), expected)
   })
 
-  it("refuses what it can't follow, without showing a secret", () => {
+  it("unsupported settings are refused without showing a secret", () => {
     const failures = [
       withLogin("AuthenticationAthenz", "SECRET"),
       withLogin("AuthenticationToken", "{SECRET"),

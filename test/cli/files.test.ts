@@ -7,7 +7,7 @@ import * as Files from "../../src/cli/files.ts"
 import { lines } from "../../src/cli/lines.ts"
 import { MessageId } from "../../src/MessageId.ts"
 
-describe("file names from strangers", () => {
+describe("untrusted file names", () => {
   const cases: ReadonlyArray<readonly [name: string, path: string | undefined]> = [
     ["a.txt", "a.txt"],
     ["a/b/c.txt", "a/b/c.txt"],
@@ -38,7 +38,7 @@ describe("file names from strangers", () => {
     it(`${JSON.stringify(name)} is ${path}`, () => assert.strictEqual(FileName.segments(name)?.join("/"), path))
   }
 
-  it("no property, no name", () => assert.isUndefined(FileName.segments(undefined)))
+  it("a message without a filename property has no path", () => assert.isUndefined(FileName.segments(undefined)))
 
   it("a long name is cut between characters and keeps its extension", () => {
     const [name] = FileName.segments(`${"ü😀".repeat(200)}.tar.gz`)!
@@ -61,7 +61,7 @@ describe("file names from strangers", () => {
     assert.strictEqual(FileName.withSuffix(".profile", 1), ".profile-1")
   })
 
-  it("a message's place is a name", () => {
+  it("a file name is built from the message id", () => {
     assert.strictEqual(FileName.fromMessageId(new MessageId(3n, 4n)), "message-3-4")
     assert.strictEqual(FileName.fromMessageId(new MessageId(3n, 4n, 2, 7, 9)), "message-3-4-p2-7")
   })
@@ -74,7 +74,7 @@ describe("lines of standard input", () => {
       (all) => all.map((line) => Buffer.from(line).toString("latin1"))
     )
 
-  it.effect("wherever the parts are cut, the lines are the same", () =>
+  it.effect("the lines are the same wherever the input is split", () =>
     Effect.gen(function*() {
       const text = "one\n\ntwo\r\n\xff\xfe\nhalf"
       const expected = ["one", "", "two", "\xff\xfe", "half"]
@@ -101,7 +101,7 @@ describe("groups of files", () => {
   const file = (size: number, i: number): Files.Found => ({ path: `${i}`, name: `${i}`, size })
   const sizes = (...all: ReadonlyArray<number>) => Files.groups(all.map(file)).map((group) => group.map((f) => f.size))
 
-  it("small neighbours together, a large one alone, all in order", () => {
+  it("consecutive small files are grouped, a large file is alone, and the order is kept", () => {
     const large = 5 * 1024 * 1024
     assert.deepStrictEqual(sizes(), [])
     assert.deepStrictEqual(sizes(1, 2, large, 3, large, large, 0), [[1, 2], [large], [3], [large], [large], [0]])

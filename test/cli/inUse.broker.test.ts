@@ -33,7 +33,7 @@ describe.skipIf("missing" in broker).concurrent("a topic in use", () => {
     Number(new RegExp(`- ${subscription} loses (\\d+) entr`).exec(plan)?.[1])
 
   for (const kind of kinds) {
-    test(`${kind}: skip --id takes out its messages only, and letters drop its letters`, function*(admin, name) {
+    test(`${kind}: skip --id and letters drop remove only the chosen messages`, function*(admin, name) {
       const { consumer } = yield* stage(kind, name)
       const { c, d, e, f } = yield* idsIn(name)
       const skip = ["skip", name, "-s", "s", "--id", c, "--id", d]
@@ -58,7 +58,7 @@ describe.skipIf("missing" in broker).concurrent("a topic in use", () => {
       yield* isEmptied(name)
     })
 
-    test(`${kind}: letters drop beside a consumer of the letters`, function*(_, name) {
+    test(`${kind}: letters drop works while a consumer is connected to the dead letter topic`, function*(_, name) {
       const { consumer } = yield* stage(kind, name)
       const { c, d } = yield* idsIn(name)
       const drop = ["letters", "drop", name, "-s", "s", "--id", c]

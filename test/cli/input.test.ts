@@ -21,7 +21,7 @@ import { isMissing, lacksOpenssl } from "../support/skipping.ts"
 import { assertFailure, begin, folder, run, runOk, start, until } from "./runCli.ts"
 
 describe("values", () => {
-  it("sizes", () => {
+  it("sizes are parsed", () => {
     assert.deepStrictEqual(["100", "5MB", "5 mib", "1.5KB", "2k", "3 bytes"].map(parseSize), [
       100,
       5e6,
@@ -33,7 +33,7 @@ describe("values", () => {
     for (const text of ["", "big", "-1", "1.5", "1,5MB", "1e3"]) assert.isUndefined(parseSize(text), text)
   })
 
-  it("durations", () => {
+  it("durations are parsed", () => {
     assert.deepStrictEqual(["500ms", "5s", "1h30m", "2 days", "1.5 min"].map(parseDuration), [
       500,
       5000,
@@ -44,7 +44,7 @@ describe("values", () => {
     for (const text of ["", "5", "3M", "1h30", "-5s", "1,5h", "2 months"]) assert.isUndefined(parseDuration(text), text)
   })
 
-  it("positions", () => {
+  it("positions are parsed", () => {
     const nine = Date.UTC(2026, 0, 31, 9)
     const parse = (text: string) => parsePosition(text, nine + 72e5)
     for (
@@ -75,7 +75,7 @@ describe("values", () => {
       ["http://a:8080,b:8080", "https://a:8443", undefined]
     ))
 
-  it("the acknowledged entries of a cursor", () => {
+  it("a cursor shows which entries are acknowledged", () => {
     const { has } = acknowledgedBy({
       markDeletePosition: "5:0",
       individuallyDeletedMessages: "[(5:1..5:3],(9:-1..9:0]]"
@@ -106,7 +106,7 @@ describe("JSON lines", () => {
   })
 
   it.effect.prop(
-    "a topic goes to lines and back, byte for byte",
+    "a topic is exported as JSON lines and imported again, byte for byte",
     { sent: Schema.NonEmptyArray(Sent) },
     ({ sent }) =>
       Effect.gen(function*() {

@@ -12,7 +12,7 @@ describe("the plan for a cursor", () => {
   const Count = Schema.Int.check(Schema.isBetween({ minimum: 0, maximum: 30 }))
 
   it.prop(
-    "counts as a list of all entries does",
+    "its counts match those of a simple list of all entries",
     { acknowledged: Schema.NonEmptyArray(Schema.NonEmptyArray(Schema.Boolean)), number: Count },
     ({ acknowledged, number }) => {
       const all = acknowledged.flatMap((ledger, i) =>
@@ -70,7 +70,7 @@ describe("the plan of a resend", () => {
       { get: (name: string) => targets[name.replace(full(""), "")] ?? "missing" } as never
     )
 
-  it("sends a letter only where something keeps the copy", () => {
+  it("resends a letter only to a topic where a subscription or retention keeps the copy", () => {
     const goes = (orders: Target, key: string | null = null, force = false) =>
       plan([letter({ key })], { orders }, { force }).going.length === 1
     assert.isFalse(goes(target([])))
@@ -107,7 +107,7 @@ describe("the plan of a resend", () => {
     }
   })
 
-  it("keeps a batch when one of its letters stays", () => {
+  it("resends no letter of a batch if one of them can't be resent", () => {
     const batch = [full("orders"), "a://b"].map((originTopic, i) =>
       letter({ originTopic, messageId: new MessageId(1n, 1n, -1, i, 2) })
     )
@@ -136,7 +136,7 @@ describe("the scan for claims", () => {
     assert.isTrue(scan({ payload: null, keyBytes: frame }).isNeeded)
   })
 
-  it("trusts a message without a frame only before the first frame", () => {
+  it("a message without a claim-check frame is trusted only if it predates the first frame", () => {
     const [plain, inline] = [{ payload: Buffer.from("plain") }, { payload: Buffer.of(0xac, 1, 0) }]
     assert.isUndefined(scan(plain, inline, { payload: null }).doubt)
     assert.match(scan(inline, plain).doubt!, /no frame/)
@@ -145,7 +145,7 @@ describe("the scan for claims", () => {
   })
 })
 
-it("each form of an id means its message", () => {
+it("each form of a typed message id matches its message", () => {
   const chunked = new MessageId(5n, 3n, 1, -1, 0, undefined, { ledgerId: 5n, entryId: 1n })
   const batched = new MessageId(5n, 7n, 1, 2, 3)
   const means = (id: MessageId) => (text: string) => isMeant(parseId(text)!, id)

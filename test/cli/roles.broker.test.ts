@@ -123,7 +123,7 @@ describe.skipIf("missing" in inject("broker"))("a broker with roles", () => {
     return { namespace, topic: `persistent://${namespace}/orders` }
   })
 
-  it.live("each command works with its smallest role, and not with a smaller one", () =>
+  it.live("each command works with its minimum permissions, and fails with fewer", () =>
     Effect.gen(function*() {
       const { namespace, topic } = yield* makeShop("commands")
       const { schemas, subscriptions } = yield* PulsarAdmin.PulsarAdmin
@@ -167,7 +167,7 @@ describe.skipIf("missing" in inject("broker"))("a broker with roles", () => {
       assert.include(data, `"letters"`)
     }).pipe(Effect.scoped, asSuperuser))
 
-  it.live("each admin call works with its smallest role, and not with a smaller one", () =>
+  it.live("each admin call works with its minimum permissions, and fails with fewer", () =>
     Effect.gen(function*() {
       const { namespace, topic } = yield* makeShop("calls")
       const [wide, spare] = [`${topic}-wide`, "calls/spare"]

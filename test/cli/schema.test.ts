@@ -64,7 +64,7 @@ export const codec = Codec.avro(Order, { definition, strict: true })
 `
 
 describe("effect-pulsar schema", () => {
-  it.live("makes a module of a file, and checks it against another", () =>
+  it.live("generates a module from a schema file, and checks its codec against another file", () =>
     Effect.gen(function*() {
       const path = yield* folder
       const [file, newer] = [join(path, "order.avsc"), join(path, "newer.avsc")]
@@ -90,7 +90,7 @@ describe("effect-pulsar schema", () => {
       assertFailure(yield* run(["schema", newer]), 1, /newer.avsc is no Avro definition/)
     }))
 
-  it.live("lists a topic's versions, checks a codec, and passes no missing topic", () =>
+  it.live("lists a topic's versions, checks a codec, and fails the check for a missing topic", () =>
     Effect.gen(function*() {
       const { serviceUrl } = yield* TestBroker.make()
       const url = ["--url", serviceUrl]

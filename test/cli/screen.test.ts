@@ -52,7 +52,7 @@ describe("names", () => {
     assert.deepStrictEqual([cut("注文の受付", 6, "start"), cut("注文の受付", 6, "end")], ["注文…", "…受付"])
   })
 
-  it("don't turn the line around", () => {
+  it("have their bidirectional overrides escaped", () => {
     assert.strictEqual(table(["NAME"], [["a\u202eb"]])[1], "a\\u202eb")
     assert.strictEqual(escapeControls(JSON.stringify("a\u202eb")), "\"a\\u202eb\"")
   })

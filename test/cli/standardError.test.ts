@@ -53,7 +53,7 @@ describe("the progress bar", () => {
     }
   })
 
-  it("a summary", () =>
+  it("the summary shows messages, bytes, time and rate", () =>
     assert.strictEqual(
       Progress.summary(state({ messages: 2, bytes: 3 * MiB }), "sent", 1500),
       "sent 2 messages, 3.0 MiB in 1.5 s (2.0 MiB/s)"
@@ -103,7 +103,7 @@ describe("failures as one line", () => {
     }
   })
 
-  it("a message that is too large says what takes it", () => {
+  it("the error for an oversized message says how to send it", () => {
     const reason = new PulsarError.MessageTooLargeError({ message: "", size: 10, limit: 5 })
     const of = (topic: string) => describe_(new PulsarError.PulsarError({ reason, operation: "send", topic })).message
     assert.match(of("persistent://a/b/c"), /10 bytes is over the limit of 5 bytes; use --sending auto/)
@@ -120,7 +120,7 @@ describe("failures as one line", () => {
     assert.include(shown("the policy maxMessageSize of the topic adminUrl"), "maxMessageSize of the topic adminUrl")
   })
 
-  it("files, bugs and other things that are thrown", () => {
+  it("file errors, defects and other thrown values each become one line", () => {
     const denied = systemError({
       module: "FileSystem",
       method: "open",
@@ -136,7 +136,7 @@ describe("failures as one line", () => {
     assert.strictEqual(describe_("text").message, "text")
   })
 
-  it("a command line that can't be read", () => {
+  it("a usage error says what is wrong with the command line", () => {
     assert.strictEqual(
       Errors.usageMessage(
         new CliError.InvalidValue({ option: "type", value: "x", expected: `"a" | "b"`, kind: "flag" })

@@ -23,7 +23,7 @@ export interface Broker {
 const newTopic = () => `persistent://public/default/cli-${randomUUID()}`
 
 export const suite = (broker: Effect.Effect<Broker, never, Scope.Scope>): void => {
-  it.live("a text with key and properties, as text and as JSON", () =>
+  it.live("a text is produced with key and properties, and consumed as text and as JSON", () =>
     Effect.gen(function*() {
       const { backlog, url } = yield* broker
       const topic = newTopic()
@@ -47,7 +47,7 @@ export const suite = (broker: Effect.Effect<Broker, never, Scope.Scope>): void =
       assert.strictEqual(yield* Effect.promise(() => backlog(topic, "json")), 0)
     }))
 
-  it.live("standard input as one message and as lines, the URL from PULSAR_URL", () =>
+  it.live("produce sends standard input as one message or line by line, to the URL in PULSAR_URL", () =>
     Effect.gen(function*() {
       const { url } = yield* broker
       const topic = newTopic()
@@ -66,7 +66,7 @@ export const suite = (broker: Effect.Effect<Broker, never, Scope.Scope>): void =
       ])
     }))
 
-  it.live("bytes that are no text as base64, in a pipe as they are", () =>
+  it.live("binary payloads are Base64 in JSON, and unchanged in a pipe", () =>
     Effect.gen(function*() {
       const { url } = yield* broker
       const topic = newTopic()
@@ -81,7 +81,7 @@ export const suite = (broker: Effect.Effect<Broker, never, Scope.Scope>): void =
     }))
 
   for (const compression of ["none", "lz4", "zlib", "zstd", "snappy"]) {
-    it.live(`a file in chunks, compression ${compression}`, () =>
+    it.live(`a file is sent in chunks and arrives intact, compression ${compression}`, () =>
       Effect.gen(function*() {
         const { backlog, entries, url } = yield* broker
         const topic = newTopic()
@@ -126,7 +126,7 @@ export const suite = (broker: Effect.Effect<Broker, never, Scope.Scope>): void =
       assert.deepStrictEqual(filesIn(join(dir, "out")), { ...filesIn(album), single: sha256("single") })
     }))
 
-  it.live("names from strangers stay in the folder, and nothing is replaced", () =>
+  it.live("untrusted file names can't escape the output folder or replace a file", () =>
     Effect.gen(function*() {
       const { url } = yield* broker
       const topic = newTopic()
@@ -196,7 +196,7 @@ export const suite = (broker: Effect.Effect<Broker, never, Scope.Scope>): void =
       assert.strictEqual(yield* Effect.promise(() => entries(topic)), 1, "the half line was sent")
     }))
 
-  it.live("interrupt during consume --output: acknowledged is what was written, neither more nor less", () =>
+  it.live("after an interrupt of consume --output, exactly the written messages are acknowledged", () =>
     Effect.gen(function*() {
       const { backlog, consumers, entries, url } = yield* broker
       const topic = newTopic()

@@ -340,8 +340,8 @@ export class AssemblyStep<M> {
   }
 
   /**
-   * Whether a message exceeds `maxTotalSize`. Its late chunks are still collected for the caller, unless they are all
-   * its chunks.
+   * Whether a message exceeds `maxTotalSize`. Late chunks of a message that was already given up don't count as too large,
+   * so that the caller still gets them, unless they make up the whole message.
    */
   private isTooLarge({ isTail, numChunks, slots, totalSize }: Assembly<M>): boolean {
     return totalSize > this.config.maxTotalSize && (!isTail || slots.count === numChunks)
