@@ -278,7 +278,7 @@ class Wrapped<A> implements ClaimCheck<A> {
       const frame = (bytes: Uint8Array | null) =>
         bytes === null
           ? Exit.succeed(null)
-          // The delegate may reuse its buffer while the store still reads it.
+          // Copy the bytes to be stored, because the wrapped codec may reuse its buffer while the store still reads it.
           : this.frame(bytes, bytes === value || bytes.length < threshold ? bytes : new Uint8Array(bytes))
       const encoded = delegate.encode(value)
       const exit = immediateExit(encoded)

@@ -136,7 +136,7 @@ export class TopicTerminatedError
  */
 export class BusyError extends Schema.TaggedError<BusyError>(`${id}/BusyError`)("BusyError", {
   message: Schema.String,
-  /** Whether a producer or a consumer is in the way. */
+  /** Which kind of client holds the name or the exclusive access: a producer or a consumer. */
   holder: Schema.Literals(["producer", "consumer"])
 }) {
   /** Whether retrying the same operation later can succeed. */

@@ -67,7 +67,7 @@ export interface Options<A> {
    * The subscription name, which only one reader can use at a time. Default: `subscriptionPrefix` and a random suffix.
    */
   readonly subscription?: string | undefined
-  /** `false`: a missing topic is a `TopicNotFoundError`, even where the broker would create it. Default true. */
+  /** Whether the broker may create a missing topic. With `false` a missing topic is a `TopicNotFoundError`. Default true. */
   readonly createTopic?: boolean | undefined
   /** The prefix of the generated subscription name. Default `"reader"`. */
   readonly subscriptionPrefix?: string | undefined

@@ -75,10 +75,9 @@ export const policy: (topic: string) => Effect.Effect<Policy, PulsarError.Pulsar
 )
 
 /**
- * Checks whether a topic's codec reads all versions of the topic, and whether it may write. Without `policy` it assumes
- * Pulsar's defaults.
- *
- * Fails with a `TopicNotFoundError` when the topic doesn't exist. A topic without a schema passes neither check.
+ * Checks whether a topic's codec can read every schema version of the topic, and whether it may write to the topic.
+ * Without `policy` it assumes Pulsar's defaults. For a topic without a schema, `canRead` and `canWrite` are both false.
+ * Fails with a `TopicNotFoundError` when the topic doesn't exist.
  *
  * @example A check for CI
  * ```ts

@@ -325,7 +325,7 @@ export interface AckStale {
   readonly _tag: "AckStale"
   /** The consumer session that received the chunks. */
   readonly source: ConsumerSource
-  /** The entry id of each chunk. */
+  /** The ids of the entries to acknowledge. */
   readonly entries: ReadonlyArray<EntryId>
 }
 
@@ -338,7 +338,7 @@ export interface AskAgain {
   readonly _tag: "AskAgain"
   /** The consumer session that received the chunks. */
   readonly source: ConsumerSource
-  /** The entry id of each chunk. */
+  /** The ids of the entries to redeliver. */
   readonly entries: ReadonlyArray<EntryId>
   /** `"now"` means at once. `"incomplete"` means after the backoff for incomplete messages. */
   readonly when: "now" | "incomplete"

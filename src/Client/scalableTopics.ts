@@ -26,7 +26,10 @@ interface Connection {
 export const mayBeScalable = (connection: Connection, topic: string): boolean =>
   connection.knowsScalableTopics && topic.startsWith("persistent:")
 
-/** `own` is a topic that was created as scalable. A live classic topic of the same name may exist beside it. */
+/**
+ * Whether a name is a scalable topic: `own` if it was created as one, `migrated` if it was a classic topic. A live classic
+ * topic of the same name may exist beside an `own` one.
+ */
 type ScalableTopic = "none" | "own" | "migrated"
 
 /**

@@ -108,7 +108,7 @@ const retryPolicies: { readonly [kind in Tag | "Handshake" | "OldCredentials" | 
   // attempt.
   AuthenticationError: retryOnReconnect,
   OldCredentials: alwaysRetry,
-  // Certificate and key files are replaced at runtime, and may be read while half written.
+  // Retry on a reconnect: certificate and key files are replaced at runtime, and may be read while half written.
   CertificateError: retryOnReconnect,
   InvalidConfigError: retryOnReconnect,
   AuthorizationError: retryOnReconnect,

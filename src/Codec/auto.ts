@@ -69,7 +69,7 @@ const readerOf = perSchema((schema): (bytes: Uint8Array, budget: Budget) => unkn
   }
 })
 
-/** `primitives` are the codecs of the types that have a fixed size. */
+/** Makes the decoder of `Codec.auto`. `primitives` are the codecs of the types that have a fixed size. */
 export const autoDecoder = (
   primitives: ReadonlyArray<Pick<Codec<unknown>, "decode" | "schemaInfo">>,
   maxSize: number | undefined

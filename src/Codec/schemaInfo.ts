@@ -45,7 +45,10 @@ export interface SchemaInfo {
   readonly type: SchemaType
   /** A name for display. The broker returns the topic's name here, whatever name was registered. */
   readonly name: string
-  /** For `JSON` and `AVRO` an Avro definition as JSON text in UTF-8; empty for the primitive types. */
+  /**
+   * The schema's definition. For `JSON` and `AVRO` it is an Avro definition as JSON text in UTF-8. Empty for the primitive
+   * types.
+   */
   readonly data: Uint8Array
   /** The properties that are stored with the schema. */
   readonly properties: Readonly<Record<string, string>>

@@ -65,7 +65,7 @@ export const withRules = <C extends Writing<any>>(codec: C, rules: TopicRules<an
   return codec
 }
 
-/** Why a codec can't read the messages of a writer's schema. Undefined stands for plain bytes. */
+/** Why a codec can't read the messages of a writer's schema. An undefined `writer` means plain bytes. */
 export const readFindingsOf = (codec: Codec<any>, writer: SchemaInfo | undefined): ReadonlyArray<Finding> => {
   const rules = rulesOf(codec)
   const [own, written] = [codec.schemaInfo?.type, writer?.type ?? "BYTES"]

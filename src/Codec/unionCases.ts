@@ -29,7 +29,10 @@ class Foreign {
   }
 }
 
-/** A private field is invisible to comparisons and copies, and far cheaper than the entry of a WeakMap. */
+/**
+ * Stores a value's mark in a private field, which comparisons and copies don't see, and which is far cheaper than a
+ * WeakMap.
+ */
 class Marked extends Foreign {
   #mark: Mark | undefined
 
@@ -93,7 +96,8 @@ const makeChoice = (union: SchemaAST.Union, format: "AVRO" | "JSON", doubts: Dou
     return {
       members,
       keys: isStruct ? new Set(keys.flat()) : undefined,
-      // In JSON a Record after a struct is a fallback. In Avro it is a separate branch.
+      // In Avro a Record is a map, and so a union branch of its own. In JSON it only catches objects that fit no earlier
+      // struct.
       isMap: format === "AVRO" && members.some(({ form }) => form === "Record"),
       isClass: members.some((member) => member.isClass)
     }

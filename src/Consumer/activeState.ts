@@ -17,7 +17,7 @@ import * as TopicName from "../TopicName.ts"
 export interface ActiveState {
   /** Whether the consumer is active on any partition. */
   readonly isActive: boolean
-  /** The indexes of the active partitions. A topic without partitions has -1. */
+  /** The indexes of the active partitions. A topic without partitions counts as partition -1. */
   readonly partitions: ReadonlySet<number>
   /** The full names of the active partitions, for a consumer of several topics. */
   readonly topics: ReadonlySet<string>

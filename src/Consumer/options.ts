@@ -94,8 +94,8 @@ export interface Options<A> {
    */
   readonly topic: Topics<A>
   /**
-   * Default `"whole"`: a chunked message is delivered when all its chunks have arrived. For streaming see
-   * {@link StreamOptions}.
+   * How chunked messages are delivered. Default `"whole"`: when all their chunks have arrived. For streaming see {@link
+   * StreamOptions}.
    */
   readonly assembly?: "whole" | undefined
   /** The subscription name. The broker creates the subscription if it doesn't exist. */

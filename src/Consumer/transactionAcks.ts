@@ -25,7 +25,7 @@ import { slices } from "./session/subscription.ts"
 
 /** The messages of one entry, or one chunked message, that the transaction acknowledges. */
 interface Note {
-  /** The id of the first message that was added. */
+  /** The id of the entry's first message that the transaction acknowledged. */
   readonly id: MessageId.MessageId
   readonly messages: Map<number, Envelope | MessageId.MessageId>
   /** The delivered entry. Undefined while all its messages were given by id. */

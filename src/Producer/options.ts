@@ -204,8 +204,8 @@ export interface SendOptions {
   /** The message key. It selects the partition, and the consumer of a Key_Shared subscription. */
   readonly key?: string | Uint8Array | undefined
   /**
-   * Marks a message without a key as a separated key/value pair whose key is null. Needed only to forward encoded
-   * bytes. Default false.
+   * Marks a message without a key as a key/value pair whose key is null, in the `"separated"` encoding of
+   * `Codec.keyValue`. Needed only to forward encoded bytes. Default false.
    */
   readonly nullKey?: boolean | undefined
   /** Selects the consumer of a Key_Shared subscription, in place of `key`. */

@@ -109,7 +109,8 @@ export const openSessions = Effect.fnUntraced(
         })
         const lastSequenceId = session.pipeline.sequenceIds.last
         if (lastSequenceId >= Number.MAX_SAFE_INTEGER) {
-          // Beyond this number the next id would be the same, and the broker would drop every message as a duplicate.
+          // Above the largest safe integer, adding 1 no longer changes the id, so the broker would drop every message as a
+          // duplicate.
           const message =
             `the last sequence id of producer ${session.name} is ${lastSequenceId}, and this client counts to ` +
             `${Number.MAX_SAFE_INTEGER} only; choose another name`

@@ -45,11 +45,11 @@ const validationError = pulsar.proto.CommandAck.ValidationError
 /**
  * A payload that can't be decompressed:
  *
- * - `UnknownCodec`: the number is newer than this client.
- * - `Corrupt`: not what the codec writes.
+ * - `UnknownCodec`: the codec's number is newer than this client.
+ * - `Corrupt`: the bytes are not valid for the codec.
  * - `SizeMismatch`: the size differs from the declared one.
  * - `TooLarge`: the announced size is over the limit; nothing was read.
- * - `NoMemory`: the codec got none. The payload may be fine.
+ * - `NoMemory`: the codec could not allocate memory. The payload may be fine.
  */
 export class CompressionError extends Data.TaggedError("CompressionError")<{
   readonly reason: "UnknownCodec" | "Corrupt" | "SizeMismatch" | "TooLarge" | "NoMemory"

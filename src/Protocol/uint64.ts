@@ -12,7 +12,7 @@ export const max: bigint = 0xffffffffffffffffn
 /** The unsigned value of a decoded 64-bit field. */
 export const toBigInt = (value: Long): bigint => (BigInt(value.high >>> 0) << 32n) | BigInt(value.low >>> 0)
 
-/** Both halves of an unsigned value, as the encoder takes them. */
+/** Splits an unsigned 64-bit value into the two 32-bit halves that the protobuf encoder takes. */
 export const fromBigInt = (
   value: bigint
 ): { readonly low: number; readonly high: number; readonly unsigned: true } => ({

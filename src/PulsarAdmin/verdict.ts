@@ -6,6 +6,8 @@
 import type { ConsumerStats, CursorStats, PartitionStats, SubscriptionStats } from "./answers.ts"
 
 /**
+ * The diagnosed state of a subscription on one partition. The states not listed here are values of `StallCause`.
+ *
  * - `ok`: the backlog is empty, or acknowledgements arrive.
  * - `unknown`: no acknowledgement arrives, and a healthy consumer could look the same.
  * - `system`: the subscription belongs to the broker.

@@ -115,7 +115,8 @@ export class Follower<A> {
       for (const session of this.stored) session.stopReadingCompacted()
       // Read on without compaction: the tombstones of deleted keys may come after the last compacted message.
       yield* this.source.forEach(note, true)
-      // The position on a quiet topic may have been trimmed long ago. On a busy topic a trim may have hidden messages.
+      // Start over after a cluster switch, or after a trim on a busy topic, which may have hidden messages. On a quiet topic
+      // the position may simply have been trimmed long ago.
       if (switches !== this.counts.switches || (!wasQuiet && trims !== this.counts.trims)) continue
       this.isCompacted ||= this.stored.some(({ settings, trimmedUpTo }) => {
         const first = oldest.get(settings.topic)

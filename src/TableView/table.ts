@@ -15,7 +15,7 @@ export type Change<A> =
 
 /** One run of `changes`. It keeps at most one change of each key, so a slow Stream can't fill the memory. */
 class Listener<A> {
-  /** `isKnown` says whether the Stream has the key. */
+  /** The newest undelivered change of each key. `isKnown` says whether the Stream has seen that key. */
   private pending = new Map<string, { readonly change: Change<A>; readonly isKnown: boolean }>()
   private readonly changed = Latch.makeUnsafe()
   private ending: Effect.Effect<never, PulsarError | Cause.Done> | undefined

@@ -7,7 +7,7 @@ export const advice = {
   trustTokenEndpoint: "if you trust that address, set tokenEndpoint to it",
   nameIssuer: "add the field, or set the option issuerUrl",
   registerNothing: "change the codec, or register nothing (Codec.withoutSchema)",
-  // After the sentence that begins with it, because the command line replaces them in this order.
+  // Keep this after `registerNothing`, which begins with the same words: the command line replaces the texts in this order.
   changeCodec: "change the codec",
   takeDefinition: "give the codec the topic's definition, or let it take that with the option register: false",
   dedicateConnection: "give the limited topic's producer dedicatedConnection: true",

@@ -199,14 +199,14 @@ describe("a second message with the same uuid, size and publish time", () => {
     new Words().word("abc", 10, unchecked).word("abc", 20).did("ack 20,21,22", "discard late")
   })
 
-  it("messages with identical metadata don't mix across the next chunk 0", () => {
+  it("chunks on either side of a new chunk 0 are not combined, even with identical metadata", () => {
     finished().word("xyz", 20).letter("abc", 0, 10).letter("xyz", 1, 21).did("redeliver 10 incomplete")
       .letter("xyz", 0, 20).letter("xyz", 2, 22).did("deliver xyz 20,21,22")
     finished().letter("abz", 0, 20).letter("abz", 1, 21).letter("abz", 2, 22)
       .letter("abc", 1, 11).did("redeliver 22 incomplete")
   })
 
-  it("messages with identical metadata don't mix through an out-of-order chunk", () => {
+  it("an out-of-order chunk doesn't combine two messages with identical metadata", () => {
     finished().letter("xyz", 0, 20).letter("xyz", 1, 22).letter("xyz", 2, 21).did("redeliver 20,22 incomplete")
     finished({ streaming: true }).letter("xyz", 0, 20).letter("abc", 1, 11)
       .did("flow lost restarted", "redeliver 20 incomplete")

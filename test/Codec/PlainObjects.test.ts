@@ -62,7 +62,7 @@ describe("a plain object", () => {
       assert.deepStrictEqual(yield* jsonOf(Tree, tree), tree)
     }))
 
-  it.effect("a plain object must pass the checks of its class", () =>
+  it.effect("encoding a plain object applies the checks of its Schema.Class", () =>
     Effect.gen(function*() {
       const Small = Line.check(Schema.makeFilter(({ count }) => count < 10 || "too many"))
       assert.include((yield* Effect.flip(jsonOf(Small, { count: 10 }))).message, "too many")

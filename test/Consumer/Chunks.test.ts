@@ -269,7 +269,7 @@ describe("acknowledging chunked messages", () => {
 })
 
 describe("reconnecting during assembly", () => {
-  it.effect("a reconnect restarts the assembly, acknowledges nothing, and grants a full window", () =>
+  it.effect("a reconnect restarts the assembly, acknowledges nothing, and grants permits for the whole receiver queue", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* stage()
       const consumer = yield* consume({ receiverQueueSize: 10 })

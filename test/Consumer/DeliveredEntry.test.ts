@@ -86,7 +86,7 @@ describe("DeliveredEntry", () => {
     assert.deepStrictEqual(calls, ["upTo 8"])
   })
 
-  it("learns of a cumulative acknowledgement, a new epoch and a seek when its state is read", () => {
+  it("a message's state reflects a later cumulative acknowledgement, reconnect or seek when it is read", () => {
     const { delivered, session } = recording()
     const [first, second, third, fourth] = [delivered([1]), delivered([2, 3]), delivered([4]), delivered([5])]
     second.ackCumulative(-1)

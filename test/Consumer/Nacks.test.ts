@@ -405,7 +405,7 @@ describe("redelivery on Exclusive and Failover", () => {
       assertPermits(broker, 10)
     }))
 
-  it.effect("non-durable: redeliverUnacknowledged delivers nothing before a start inside a batch", () =>
+  it.effect("non-durable: redeliverUnacknowledged skips the messages of a batch that precede startAfter", () =>
     Effect.gen(function*() {
       const { batch, consume, plain } = yield* stage()
       batch(letters)

@@ -62,24 +62,28 @@ describe("poolMessages", () => {
       assert.strictEqual(buffers.size, 1)
     }))
 
-  it.effect.prop("a pooled message keeps its bytes until it is acknowledged, whatever else is", {
-    steps: Schema.Array(Schema.Struct({
-      size: Schema.Int.check(Schema.isBetween({ minimum: 40, maximum: 120 })),
-      acks: Schema.Array(Schema.Int.check(Schema.isBetween({ minimum: 0, maximum: 20 })))
-    }))
-  }, ({ steps }) =>
-    Effect.scoped(Effect.gen(function*() {
-      const { consumer, next } = yield* start()
-      const all: Array<Message<string>> = []
-      const acked = new Set<Message<string>>()
-      for (const { acks, size } of steps) {
-        all.push(yield* next(size))
-        assert.isTrue(all.every((message) => acked.has(message) || isIntact(message)))
-        const chosen = acks.slice(0, 2).map((at) => all[at % all.length])
-        for (const message of chosen) acked.add(message)
-        yield* consumer.ackAll(chosen)
-      }
-    })))
+  it.effect.prop(
+    "a pooled message keeps its bytes until it is acknowledged, whichever other messages are acknowledged",
+    {
+      steps: Schema.Array(Schema.Struct({
+        size: Schema.Int.check(Schema.isBetween({ minimum: 40, maximum: 120 })),
+        acks: Schema.Array(Schema.Int.check(Schema.isBetween({ minimum: 0, maximum: 20 })))
+      }))
+    },
+    ({ steps }) =>
+      Effect.scoped(Effect.gen(function*() {
+        const { consumer, next } = yield* start()
+        const all: Array<Message<string>> = []
+        const acked = new Set<Message<string>>()
+        for (const { acks, size } of steps) {
+          all.push(yield* next(size))
+          assert.isTrue(all.every((message) => acked.has(message) || isIntact(message)))
+          const chosen = acks.slice(0, 2).map((at) => all[at % all.length])
+          for (const message of chosen) acked.add(message)
+          yield* consumer.ackAll(chosen)
+        }
+      }))
+  )
 
   it.effect("a pooled message that a Stream put back keeps its bytes for the next receiver", () =>
     Effect.gen(function*() {

@@ -341,7 +341,7 @@ describe("golden: what Java compressed", () => {
         }
       }))
 
-    it(`${compression}: ids of ${name}`, () => {
+    it(`${compression}: Java's message ids of ${name} round-trip`, () => {
       for (const { hex, text } of ids) {
         const id = Result.getOrThrow(MessageId.fromBytes(bytesOf(hex)))
         assert.strictEqual(String(id), text)

@@ -160,7 +160,7 @@ describe("a cluster of two brokers", () => {
   it.live("kill -9 of one broker under load: producers and consumers are at work again within 30 s", () =>
     killUnderLoad(() => cluster.serviceUrl, "kill"))
 
-  it.live("the broker that is killed is the first in the service URL: new handles are made within 30 s", () =>
+  it.live("new producers and consumers open within 30 s when the first broker of the service URL is killed", () =>
     Effect.gen(function*() {
       const [first, second] = cluster.brokers
       yield* Effect.promise(() => first.kill())
@@ -179,7 +179,7 @@ describe("a cluster of two brokers", () => {
       yield* Effect.promise(() => first.start())
     }))
 
-  it.live("topics that are handed to the other broker and back, under load", () =>
+  it.live("topics move to the other broker and back under load", () =>
     Effect.suspend(() => {
       const { lines, listener, note } = story()
       return onClient(
@@ -211,7 +211,7 @@ describe("a cluster of two brokers", () => {
       )
     }))
 
-  it.live("all of it through the Pulsar proxy, and a broker behind it is killed", () =>
+  it.live("producers and consumers behind a Pulsar proxy recover when a broker is killed", () =>
     killUnderLoad(() => cluster.proxy.serviceUrl, "proxy"))
 })
 

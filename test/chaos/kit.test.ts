@@ -9,7 +9,7 @@ import { ChaosProxy } from "./Proxy.ts"
 import * as Schedule from "./Schedule.ts"
 
 describe("schedule", () => {
-  it("is a pure function of the seed, in order, with a kill a minute", () => {
+  it("the fault schedule depends only on the seed, is in time order, and kills a broker once a minute", () => {
     const options = { durationMillis: 600_000 }
     for (const seed of [0, 1, 42]) {
       const faults = Schedule.schedule(seed, options)
@@ -21,7 +21,7 @@ describe("schedule", () => {
     assert.notDeepEqual(Schedule.schedule(1, options), Schedule.schedule(2, options))
   })
 
-  it("draws every kind", () => {
+  it("the fault schedule includes every kind of fault", () => {
     const kinds = new Set(Schedule.schedule(3, { durationMillis: 600_000 }).map(({ _tag }) => _tag))
     assert.strictEqual(kinds.size, 13)
   })
@@ -38,7 +38,7 @@ describe("ledger", () => {
   }
   const payload = (n: number) => payloadOf({ producer: "p", n }, 100)
 
-  it("reads what it wrote, and sees a changed or missing byte", () => {
+  it("a payload's stamp is read back, and a changed or missing byte is detected", () => {
     const bytes = payload(3)
     assert.deepStrictEqual(stampOf(bytes), { producer: "p", n: 3 })
     assert.isString(stampOf(bytes.subarray(0, bytes.length - 1)))
@@ -55,7 +55,7 @@ describe("ledger", () => {
     assert.deepStrictEqual(ledger.violations, [])
   })
 
-  it("a first delivery behind a later one breaks the order", () => {
+  it("a message that first arrives after a later one is reported as out of order", () => {
     const ledger = sent(3)
     for (const n of [0, 2, 1]) ledger.delivered("t", "s", payload(n))
     assert.strictEqual(ledger.violations.length, 1)
@@ -133,7 +133,7 @@ describe("proxy", () => {
     await stop()
   })
 
-  it("cuts in the middle of the next frame, corrupts a length, stalls one way", async () => {
+  it("can cut a connection in mid-frame, corrupt a length, and stall one direction", async () => {
     const { dial, proxy, stop } = await echo()
     const cut = await dial()
     cut.socket.write(frame(10))

@@ -10,9 +10,9 @@ import { ChaosProxy } from "./Proxy.ts"
 
 const given = inject("broker")
 
-describe.skipIf("missing" in given)("a silent cut", () => {
+describe.skipIf("missing" in given)("a connection that is cut silently", () => {
   if ("missing" in given) return
-  it.live("500 messages that are acknowledged during it don't come again", () =>
+  it.live("500 messages that are acknowledged during the cut are not redelivered", () =>
     Effect.gen(function*() {
       const proxy = yield* Effect.acquireRelease(
         Effect.promise(() => ChaosProxy.start(Number(new URL(given.serviceUrl).port))),

@@ -34,7 +34,7 @@ export const chunks = (name: string, getBroker: () => Broker) =>
 
     // ---- sending ---------------------------------------------------------------------------------------------------
 
-    test("a message of three chunks plus a byte has matching ids, and leaves no backlog", (broker) =>
+    test("a message of three chunks plus a byte has the same chunk ids in its receipt and on delivery, and leaves no backlog", (broker) =>
       Effect.gen(function*() {
         for (const compression of ["none", "lz4", "zlib", "zstd", "snappy"] as const) {
           const topic = bytesTopic()

@@ -125,7 +125,7 @@ export const continuity = (name: string, getBroker: () => Broker, getAdmin: () =
     })
 
     for (const batches of [1, 2]) {
-      test(`a reset inside the last of ${batches} batches brings all messages again`, () =>
+      test(`a subscription reset inside the last of ${batches} batches redelivers all messages`, () =>
         Effect.gen(function*() {
           const { consumer, topic } = yield* insideBatch(batches)
           yield* across(consumer, reset(topic.name))
@@ -133,7 +133,7 @@ export const continuity = (name: string, getBroker: () => Broker, getAdmin: () =
         }))
     }
 
-    test("a reset during an outage brings all messages again", (broker) =>
+    test("a subscription reset during an outage redelivers all messages", (broker) =>
       Effect.gen(function*() {
         const { address, consumer, topic } = yield* insideBatch(2)
         yield* address.pointTo(undefined)
@@ -143,7 +143,7 @@ export const continuity = (name: string, getBroker: () => Broker, getAdmin: () =
       }))
 
     for (const how of ["is finished before the consumer is back", "loses its connection too"] as const) {
-      test(`a reset brings the whole of a batch that ${how}`, (broker) =>
+      test(`a subscription reset redelivers the whole of a batch that ${how}`, (broker) =>
         Effect.gen(function*() {
           const topic = textTopic()
           const { pointTo, use } = yield* behindAddress(broker.serviceUrl, { backoff: { initial: 1000, max: 1000 } })
@@ -163,7 +163,7 @@ export const continuity = (name: string, getBroker: () => Broker, getAdmin: () =
         }))
     }
 
-    test("a lost connection inside a batch brings only the unacknowledged messages again", (broker) =>
+    test("a lost connection inside a batch redelivers only the unacknowledged messages", (broker) =>
       Effect.gen(function*() {
         const { address, consumer, topic } = yield* insideBatch(2)
         yield* across(consumer, address.pointTo(broker.serviceUrl))
@@ -172,7 +172,7 @@ export const continuity = (name: string, getBroker: () => Broker, getAdmin: () =
 
     for (const how of ["at once", "after the reconnect", "by its id"] as const) {
       for (const acknowledged of [0, 89]) {
-        test(`a message from before a reset acknowledges no others: ${how}, ${acknowledged} acknowledged`, () =>
+        test(`ackCumulative of a message from before a reset covers no others: ${how}, ${acknowledged} acknowledged`, () =>
           Effect.gen(function*() {
             const topic = textTopic()
             const consumer = yield* Consumer.make({ topic, subscription: "s", ackReceipt: true })
@@ -187,7 +187,7 @@ export const continuity = (name: string, getBroker: () => Broker, getAdmin: () =
       }
     }
 
-    test("cumulative acknowledgements count again for the messages that a reset has brought", (broker) =>
+    test("ackCumulative works on the messages that a reset has redelivered", (broker) =>
       Effect.gen(function*() {
         const { consumer, topic } = yield* insideBatch(2)
         yield* across(consumer, reset(topic.name))
@@ -195,7 +195,7 @@ export const continuity = (name: string, getBroker: () => Broker, getAdmin: () =
         yield* allAcked(broker, topic.name)
       }))
 
-    test("a reset brings the messages before the consumer's own earlier seek", () =>
+    test("a reset also redelivers the messages that the consumer had skipped with a seek", () =>
       Effect.gen(function*() {
         const topic = textTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s" })
@@ -223,7 +223,7 @@ export const continuity = (name: string, getBroker: () => Broker, getAdmin: () =
       return { topic, send, use, moveAddress: pointTo(getBroker().serviceUrl) }
     })
 
-    test("behind a changed address a consumer acknowledges nothing of the new cluster unseen", () =>
+    test("when the service URL leads to another cluster, an old message's ackCumulative is refused, and nothing is lost", () =>
       Effect.gen(function*() {
         const { moveAddress, send, topic, use } = yield* twoClusters()
         const consumer = yield* use(Consumer.make({ topic, subscription: "s", initialPosition: "earliest" }))
@@ -235,7 +235,7 @@ export const continuity = (name: string, getBroker: () => Broker, getAdmin: () =
         assert.deepStrictEqual(yield* receiveRest(consumer, topic), numbers(8))
       }))
 
-    test("behind a changed address a reader goes on, and a table view equals a new one", () =>
+    test("when the service URL leads to another cluster, a reader continues, and a table view equals a new one", () =>
       Effect.gen(function*() {
         const { moveAddress, send, topic, use } = yield* twoClusters()
         const reader = yield* use(Reader.make({ topic, start: "earliest" }))
@@ -247,7 +247,7 @@ export const continuity = (name: string, getBroker: () => Broker, getAdmin: () =
         yield* viewBecomes(view, Object.fromEntries(numbers(8).map((key) => [key, key])))
       }))
 
-    test("behind a changed address a reader and a table view go on, also if they began on an empty topic", () =>
+    test("when the service URL leads to another cluster, a reader and a table view that began on an empty topic continue", () =>
       Effect.gen(function*() {
         const { moveAddress, topic, use } = yield* twoClusters([])
         const reader = yield* use(Reader.make({ topic, start: "earliest" }))
@@ -257,7 +257,7 @@ export const continuity = (name: string, getBroker: () => Broker, getAdmin: () =
         yield* viewBecomes(view, Object.fromEntries(numbers(5).map((key) => [key, key])))
       }))
 
-    test("behind a changed address a subscription that is missing there begins at the earliest message", () =>
+    test("when the service URL leads to a cluster that lacks the subscription, it begins at the earliest message", () =>
       Effect.gen(function*() {
         const { moveAddress, topic, use } = yield* twoClusters()
         const consumer = yield* use(Consumer.make({ topic, subscription: "missing", initialPosition: "latest" }))
@@ -278,7 +278,7 @@ export const continuity = (name: string, getBroker: () => Broker, getAdmin: () =
         }))
     }
 
-    test("behind an address that leads to higher ids nobody misses a message, and a view equals a new one", (broker) =>
+    test("when the service URL leads to a cluster with higher ids, no message is missed, and a table view equals a new one", (broker) =>
       Effect.gen(function*() {
         yield* needs("3.0", "a subscribe doesn't show that its position is gone")
         const topic = textTopic()
@@ -325,7 +325,7 @@ export const continuity = (name: string, getBroker: () => Broker, getAdmin: () =
     // ---- a reader's cursor is moved ------------------------------------------------------------------------------
 
     for (const skipped of ["all", "some"] as const) {
-      test(`a reader goes back when the broker skips ${skipped} of its backlog`, () =>
+      test(`a reader still gets every message when the broker skips ${skipped} of its backlog`, () =>
         Effect.gen(function*() {
           const topic = textTopic()
           const producer = yield* Producer.make({ topic, batching: false })
@@ -361,7 +361,7 @@ export const continuity = (name: string, getBroker: () => Broker, getAdmin: () =
         assert.notMatch(log.lines.join("\n"), /raise the retention/)
       }))
 
-    test("a reader goes back each time that the broker skips its backlog", () =>
+    test("a reader resubscribes for the skipped messages each time that the broker skips its backlog", () =>
       Effect.gen(function*() {
         const topic = textTopic()
         yield* Effect.promise(() => getAdmin().createSubscription(topic.name, "keeper", "earliest"))
@@ -480,7 +480,7 @@ export const continuity = (name: string, getBroker: () => Broker, getAdmin: () =
         }
       }))
 
-    test("a reader says so when the beginning of a chunked message is not stored", (broker) =>
+    test("a reader warns when the first chunk of a chunked message is not stored", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const producer = yield* Producer.make({ topic })

@@ -26,7 +26,7 @@ describe.skipIf("missing" in given)("policies that stop a producer", () => {
     return topic
   })
 
-  test("a topic's own size limit is named for a batch and for a message, and the named cures work", () =>
+  test("the error for a topic's own size limit names it for a batch and for a message, and its advice works", () =>
     Effect.gen(function*() {
       const [topic, limit] = [bytesTopic(), 102_400]
       const plain = yield* Producer.make({ topic, initialSubscription: "s", batching: { maxDelay: "200 millis" } })
@@ -94,13 +94,20 @@ describe.skipIf("missing" in given)("policies that stop a producer", () => {
       assert.include(message, "raise the backlog quota")
     }))
 
-  test("a send behind another topic's publish rate limit names rate limits and the cure", () =>
-    Effect.gen(function*() {
-      const topic = yield* topicWith("publishRate", { publishThrottlingRateInMsg: 10, publishThrottlingRateInByte: -1 })
-      const other = yield* Producer.make({ topic: bytesTopic(), sendTimeout: "1 second" })
-      const limited = yield* Producer.make({ topic, sendTimeout: "1 second" })
-      const flood = Effect.ignore(limited.sendAll(Array.from({ length: 500 }, () => noise(1))))
-      const { message } = yield* Effect.eventually(Effect.flip(Effect.andThen(flood, other.send(noise(1)))))
-      assert.match(message, /no receipt within 1000 ms.*publish rate limit.*dedicatedConnection: true/)
-    }), { operationTimeout: "3 seconds" })
+  test(
+    "a send that another topic's publish rate limit stalls times out with advice about dedicatedConnection",
+    () =>
+      Effect.gen(function*() {
+        const topic = yield* topicWith("publishRate", {
+          publishThrottlingRateInMsg: 10,
+          publishThrottlingRateInByte: -1
+        })
+        const other = yield* Producer.make({ topic: bytesTopic(), sendTimeout: "1 second" })
+        const limited = yield* Producer.make({ topic, sendTimeout: "1 second" })
+        const flood = Effect.ignore(limited.sendAll(Array.from({ length: 500 }, () => noise(1))))
+        const { message } = yield* Effect.eventually(Effect.flip(Effect.andThen(flood, other.send(noise(1)))))
+        assert.match(message, /no receipt within 1000 ms.*publish rate limit.*dedicatedConnection: true/)
+      }),
+    { operationTimeout: "3 seconds" }
+  )
 })

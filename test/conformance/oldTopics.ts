@@ -38,7 +38,7 @@ export const oldTopics = (name: string, getBroker: () => Broker, getAdmin: () =>
 
     describe("a compacted topic whose ledgers are trimmed", () => {
       for (const newer of [0, 1]) {
-        test(`is read whole from the earliest message, with ${newer} newer`, () =>
+        test(`is read completely from the earliest message, with ${newer} messages after the compaction`, () =>
           Effect.gen(function*() {
             const { compact, put, topic, trim } = yield* table(numbers(5))
             yield* Effect.andThen(compact, trim)
@@ -78,7 +78,7 @@ export const oldTopics = (name: string, getBroker: () => Broker, getAdmin: () =>
           }))
       }
 
-      test("is read whole over reconnects", () =>
+      test("is read completely across reconnects", () =>
         Effect.gen(function*() {
           const { compact, put, topic, trim } = yield* table(numbers(40))
           yield* Effect.andThen(compact, trim)
@@ -162,7 +162,7 @@ export const oldTopics = (name: string, getBroker: () => Broker, getAdmin: () =>
         assert.deepStrictEqual(yield* Effect.andThen(compact, read), ["a2", "b2"])
       }))
 
-    test("a table view keeps trimmed keys, until the broker has trimmed its position too", () =>
+    test("a table view keeps the keys of trimmed messages, until the broker also trims the view's read position", () =>
       Effect.gen(function*() {
         yield* needs("3.0", "a topic can't be trimmed on request")
         const { put, topic, trim, trimClosed } = yield* table(["a", "b"])
@@ -246,7 +246,7 @@ export const oldTopics = (name: string, getBroker: () => Broker, getAdmin: () =>
         assert.deepStrictEqual(deliveries.map(({ _tag }) => _tag), ["Message", ...numbers(15).map(() => "Incomplete")])
       }))
 
-    test("a reader gets the stored messages that expire on its subscription", () =>
+    test("a reader still gets stored messages that the broker has expired from its subscription", () =>
       Effect.gen(function*() {
         const { topic } = yield* table(numbers(3000))
         yield* Effect.promise(() => getAdmin().createSubscription(topic.name, "keeper", "earliest"))

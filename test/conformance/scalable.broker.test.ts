@@ -93,7 +93,7 @@ describe.skipIf("missing" in given)("scalable topics", () => {
       }))
   }
 
-  test("a Stream that acknowledges after its end fails too", (broker) =>
+  test("a Stream of a migrated topic fails even if nothing is acknowledged before its end", (broker) =>
     Effect.gen(function*() {
       const { topic } = yield* filled(broker)
       yield* migrate(topic)
@@ -101,7 +101,7 @@ describe.skipIf("missing" in given)("scalable topics", () => {
       yield* fails(topic, "NotAllowedError", Stream.runCollect(consumer.messages))
     }))
 
-  test("beside a migrated topic the consumer's other topics go on, and its state tells", (broker) =>
+  test("when one topic is migrated, the consumer's other topics continue, and its connection state reports the failure", (broker) =>
     Effect.gen(function*() {
       const [{ topic }, other] = [yield* filled(broker), yield* filled(broker)]
       const consumer = yield* Consumer.make({ topic: [topic, other.topic], subscription: "s" })
@@ -162,7 +162,7 @@ describe.skipIf("missing" in given)("scalable topics", () => {
       namesIt(topic, stderr)
     }))
 
-  test("a terminated topic ends as ever, a missing one is missing, and asking creates nothing", (broker) =>
+  test("terminated and missing classic topics behave as usual, and the check creates no scalable topic", (broker) =>
     Effect.gen(function*() {
       const [{ topic }, missing] = [yield* filled(broker), textTopic()]
       yield* Effect.promise(() => broker.terminate(topic.name))

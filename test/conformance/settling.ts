@@ -236,7 +236,7 @@ export const settling = (name: string, getBroker: () => Broker) =>
         ["chunked messages", { sending: "chunk", maxMessageSize: 3000 }, 10_000, true]
       ] as const
     ) {
-      test(`transferring a payload of ${shape} ${moves ? "moves it" : "is refused"}, and leaves the others whole`, () =>
+      test(`transferring the ArrayBuffer of ${shape} ${moves ? "succeeds" : "is refused"}, and leaves other payloads intact`, () =>
         Effect.gen(function*() {
           const topic = bytesTopic()
           const consumer = yield* Consumer.make({ topic, subscription: "s", startPaused: true })
@@ -269,7 +269,7 @@ export const settling = (name: string, getBroker: () => Broker) =>
       }))
 
     for (const batching of [false, undefined] as const) {
-      test(`${batching === false ? "a message" : "a batch"} above maxUncompressedSize is undecodable, and stays`, (broker) =>
+      test(`${batching === false ? "a message" : "a batch"} above maxUncompressedSize is undecodable, and stays in the backlog`, (broker) =>
         Effect.gen(function*() {
           const topic = textTopic()
           const options = { topic, subscription: "s", type: "shared", deadLetter: {} } as const

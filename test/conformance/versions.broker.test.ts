@@ -53,7 +53,7 @@ describe.skipIf("missing" in given)("versions of Pulsar", () => {
       )
     }))
 
-  test("a pattern takes no system topic, and the broker filters by a long pattern with classes and counts", () =>
+  test("a pattern matches no system topic, and a long pattern with character classes and quantifiers works", () =>
     Effect.gen(function*() {
       const namespace = yield* newNamespace
       const [wanted, other] = [`orders-2024.${"x".repeat(60)}`, "other"].map((name) =>

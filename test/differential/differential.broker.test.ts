@@ -12,9 +12,12 @@ describe.skipIf("missing" in given)("beside the Java client", () => {
   beforeAll(async () => void (bench = await startBench(given)), 300_000)
   afterAll(() => bench?.close())
 
-  it.concurrent.for([96, 100, 158])("history %i has no difference without a rule", async (seed) => {
-    const { compared, trace, unexplained } = await bench.play(makeHistory(seed))
-    assert.deepStrictEqual(unexplained, [], trace.join("\n"))
-    assert.isAbove(compared, 50)
-  })
+  it.concurrent.for([96, 100, 158])(
+    "random history %i gives the same results in both clients, apart from the known differences",
+    async (seed) => {
+      const { compared, trace, unexplained } = await bench.play(makeHistory(seed))
+      assert.deepStrictEqual(unexplained, [], trace.join("\n"))
+      assert.isAbove(compared, 50)
+    }
+  )
 })

@@ -24,14 +24,17 @@ describe("the order of run", () => {
   }
 
   for (const type of ["shared", "exclusive"] as const) {
-    test(`${type}: run handles one message at a time, and a redelivered one after its followers`, function*(on) {
-      const { handler, log } = failingOnce()
-      on.plain("a")
-      on.batch(["b", "c"])
-      yield* fork((yield* on.consume({ ...shared, type })).run(handler))
-      yield* pass(3)
-      assert.strictEqual(log.join(" "), "+a +b -b +c -c +a -a")
-    })
+    test(
+      `${type}: run handles one message at a time, and a redelivered one after the messages that followed it`,
+      function*(on) {
+        const { handler, log } = failingOnce()
+        on.plain("a")
+        on.batch(["b", "c"])
+        yield* fork((yield* on.consume({ ...shared, type })).run(handler))
+        yield* pass(3)
+        assert.strictEqual(log.join(" "), "+a +b -b +c -c +a -a")
+      }
+    )
   }
 
   test("Effect.retry in the handler keeps the order", function*({ consume, plain }) {
@@ -223,7 +226,7 @@ describe("dead letters and retries", () => {
     assert.deepStrictEqual(on.broker.topics(), [topicName])
   })
 
-  test("a message that moves with its batch becomes a dead letter at its first failure", function*(on) {
+  test("a message that is redelivered with its batch can become a dead letter at its own first failure", function*(on) {
     // The broker keeps the counts only while the subscription has a consumer.
     yield* on.consume({ ...shared, startPaused: true })
     on.batch(["a", "b"])
@@ -317,28 +320,37 @@ describe("a subscription that changes", () => {
   })
 
   for (const what of ["a cumulative acknowledgement", "the acknowledgement of a part of a batch"] as const) {
-    test(`a reset drops ${what}, whose receipt succeeds`, function*({ batch, broker, consume, plain }) {
-      const consumer = yield* consume({ ackReceipt: true, batchIndexAck: true, ackGrouping: { maxDelay: 0 } })
-      plain("a")
-      batch(["b", "c"])
-      const [a, b, c] = yield* receive(consumer, 3)
-      yield* consumer.ack(a)
-      broker.on("ACK", 1, TestBroker.drop)
-      const acking = yield* fork(what === "a cumulative acknowledgement" ? consumer.ackCumulative(c) : consumer.ack(b))
-      yield* Effect.all([settle, reset, pass(2), Fiber.join(acking)])
-      assert.deepStrictEqual(yield* rest(consumer), abc)
-    }, { batchIndexAcks: true })
+    test(
+      `a subscription reset drops ${what} in flight, although the call succeeds`,
+      function*({ batch, broker, consume, plain }) {
+        const consumer = yield* consume({ ackReceipt: true, batchIndexAck: true, ackGrouping: { maxDelay: 0 } })
+        plain("a")
+        batch(["b", "c"])
+        const [a, b, c] = yield* receive(consumer, 3)
+        yield* consumer.ack(a)
+        broker.on("ACK", 1, TestBroker.drop)
+        const acking = yield* fork(
+          what === "a cumulative acknowledgement" ? consumer.ackCumulative(c) : consumer.ack(b)
+        )
+        yield* Effect.all([settle, reset, pass(2), Fiber.join(acking)])
+        assert.deepStrictEqual(yield* rest(consumer), abc)
+      },
+      { batchIndexAcks: true }
+    )
   }
 
-  test("a disconnected consumer can't notice a reset to its oldest unacknowledged message", function*(on) {
-    const consumer = yield* on.consume()
-    for (const value of abc) on.plain(value)
-    const [, b] = yield* receive(consumer, 3)
-    const relent = on.broker.on("SUBSCRIBE", "always", TestBroker.replyError("ServiceNotReady"))
-    on.broker.dropConnections()
-    yield* Effect.all([settle, consumer.ack(b), reset])
-    relent()
-    yield* pass(3)
-    assert.deepStrictEqual(yield* rest(consumer), ["a", "c"])
-  })
+  test(
+    "an ack made while disconnected survives a reset to the consumer's oldest unacknowledged message",
+    function*(on) {
+      const consumer = yield* on.consume()
+      for (const value of abc) on.plain(value)
+      const [, b] = yield* receive(consumer, 3)
+      const relent = on.broker.on("SUBSCRIBE", "always", TestBroker.replyError("ServiceNotReady"))
+      on.broker.dropConnections()
+      yield* Effect.all([settle, consumer.ack(b), reset])
+      relent()
+      yield* pass(3)
+      assert.deepStrictEqual(yield* rest(consumer), ["a", "c"])
+    }
+  )
 })

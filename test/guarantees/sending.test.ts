@@ -32,15 +32,18 @@ describe("the order of sends", () => {
     assert.deepStrictEqual(yield* rest(yield* consume()), [..."abcde"])
   })
 
-  test("a claimed stream takes its place in the order when its key is sent", function*({ consumeAs }) {
-    const store = yield* Effect.provide(ClaimCheckStore.ClaimCheckStore, ClaimCheckStore.layerMemory)
-    const codec = ClaimCheck.wrap(Codec.string, { store, threshold: 1 })
-    const producer = yield* Producer.make({ topic: Topic.make("t", { codec }) })
-    const slow = Stream.fromEffect(Effect.delay(Effect.succeed(Buffer.from("stream")), "1 second"))
-    const streaming = yield* fork(producer.sendStream(slow, { length: 6 }))
-    yield* Effect.all([producer.send("before"), pass(2), Fiber.join(streaming), producer.send("after")])
-    assert.deepStrictEqual(valuesOf(yield* receive(yield* consumeAs(codec), 3)), ["before", "stream", "after"])
-  })
+  test(
+    "a claim-checked stream is ordered among other sends by the time at which its key is sent",
+    function*({ consumeAs }) {
+      const store = yield* Effect.provide(ClaimCheckStore.ClaimCheckStore, ClaimCheckStore.layerMemory)
+      const codec = ClaimCheck.wrap(Codec.string, { store, threshold: 1 })
+      const producer = yield* Producer.make({ topic: Topic.make("t", { codec }) })
+      const slow = Stream.fromEffect(Effect.delay(Effect.succeed(Buffer.from("stream")), "1 second"))
+      const streaming = yield* fork(producer.sendStream(slow, { length: 6 }))
+      yield* Effect.all([producer.send("before"), pass(2), Fiber.join(streaming), producer.send("after")])
+      assert.deepStrictEqual(valuesOf(yield* receive(yield* consumeAs(codec), 3)), ["before", "stream", "after"])
+    }
+  )
 
   test("initialSubscription gets the messages from before its first consumer", function*({ consume }) {
     yield* (yield* Producer.make({ topic, initialSubscription: "s" })).sendAll(abc)
@@ -172,15 +175,19 @@ describe("deduplication", () => {
   }, { deduplication: true })
 
   for (const name of [undefined, "copy"]) {
-    test(`a restarted producer ${name ? "with a name resumes" : "without a name repeats"} its source`, function*(on) {
-      const copy = (lines: Array<string>) =>
-        Effect.scoped(Effect.gen(function*() {
-          const producer = yield* Producer.make({ topic, name, sendTimeout: 0 })
-          yield* producer.sendAll(lines.slice((yield* producer.lastSequenceId) + 1))
-        }))
-      yield* Effect.andThen(copy(["a", "b"]), copy(abc))
-      assert.deepStrictEqual(yield* rest(yield* on.consume()), name ? abc : ["a", "b", ...abc])
-    }, { deduplication: true })
+    test(
+      `a restarted producer ${name ? "with a name resumes after" : "without a name resends"} its stored messages`,
+      function*(on) {
+        const copy = (lines: Array<string>) =>
+          Effect.scoped(Effect.gen(function*() {
+            const producer = yield* Producer.make({ topic, name, sendTimeout: 0 })
+            yield* producer.sendAll(lines.slice((yield* producer.lastSequenceId) + 1))
+          }))
+        yield* Effect.andThen(copy(["a", "b"]), copy(abc))
+        assert.deepStrictEqual(yield* rest(yield* on.consume()), name ? abc : ["a", "b", ...abc])
+      },
+      { deduplication: true }
+    )
   }
 
   test("lastSequenceId is the largest id of all partitions", function*({ broker }) {

@@ -23,7 +23,7 @@ describe("withTransaction", () => {
     assert.deepStrictEqual(yield* contentOf(output), ["a"])
   })
 
-  test("reconsumeLater takes part, and Transaction.outside doesn't", function*({ broker }) {
+  test("an abort undoes reconsumeLater, but not a send in Transaction.outside", function*({ broker }) {
     const { consumer, feed, input, output, producer } = yield* pipeline({
       deadLetter: { maxRedeliverCount: 5, retryTopic: true }
     })

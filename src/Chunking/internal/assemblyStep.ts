@@ -340,8 +340,8 @@ export class AssemblyStep<M> {
   }
 
   /**
-   * Whether a message exceeds `maxTotalSize`. Late chunks of a message that was already given up don't count as too large,
-   * so that the caller still gets them, unless they make up the whole message.
+   * Whether a message exceeds `maxTotalSize`. Late chunks of a given-up or completed message are exempt, so that the
+   * caller still gets them, unless they make up the whole message.
    */
   private isTooLarge({ isTail, numChunks, slots, totalSize }: Assembly<M>): boolean {
     return totalSize > this.config.maxTotalSize && (!isTail || slots.count === numChunks)
@@ -373,7 +373,7 @@ export class AssemblyStep<M> {
   }
 
   private lost({ flow, source }: Assembly<M>, reason: FlowLost["reason"]): void {
-    // The application doesn't know of a stream that has emitted no chunk.
+    // Report a lost stream only if it has emitted a chunk. Otherwise the application doesn't know of it.
     if (flow !== undefined && flow.out > 0) this.outputs.push({ _tag: "FlowLost", source, flow: flow.id, reason })
   }
 

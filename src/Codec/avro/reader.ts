@@ -42,7 +42,7 @@ const withoutUnit = "the writer's number has no unit of time; " +
 const mayBeMicros = (count: number | bigint): boolean =>
   Math.abs(Number(count)) >= 1e14 && Math.abs(Number(count)) < 4e16
 
-/** Whether milliseconds lie before the year 10000, or are the last that a `Date` holds. */
+/** Whether a number is a plausible time in milliseconds: before the year 10000, or exactly the limit of a `Date`. */
 const mayBeMillis = (count: number | bigint): boolean =>
   Math.abs(Number(count)) < 2.54e14 || Math.abs(Number(count)) === 8.64e15
 
@@ -56,7 +56,7 @@ const recordsOf = (type: Type): ReadonlyArray<RecordType> => branchesOf(type).fi
  * type.
  */
 const branchByMeaning = (writer: Type, wanted: Type): Type | undefined => {
-  // A derived definition turns `{ _tag: "bytes", value }` into a record. No other union member may take its values.
+  // A derived definition turns `{ _tag: "bytes", value }` into a record. Leave the writer's values to that record.
   const isBoxed = ({ member }: Type) => member !== undefined && boxFor(writer, [member]) !== undefined
   const hasOwnBranch = branchesOf(wanted).some(({ kind }) => kind === writer.kind)
   if (!hasOwnBranch && recordsOf(wanted).some(isBoxed)) return undefined

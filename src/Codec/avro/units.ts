@@ -36,7 +36,7 @@ const unitsToTake = (own: Type, topic: Type): ReadonlyMap<unknown, TimeUnit | un
   // A codec that writes numbers in the schema's own unit adopts none, because it would not convert them.
   for (const { from, to } of keepsCounts(own) ? [] : timesOf(own, topic)) {
     const unit = unitOf(to)
-    // A record that is used in several fields may be paired with different units.
+    // A record that is used in several fields may meet different units on the topic. It then adopts none.
     const isAgreed = !units.has(from[source]) || units.get(from[source]) === unit
     const takes = unit !== undefined && isAgreed && unit.nanos !== nanosOf(from) && mayTake(from, unit)
     units.set(from[source], takes ? unit : undefined)

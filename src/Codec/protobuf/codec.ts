@@ -49,7 +49,7 @@ interface Serializer {
 let bufbuild: typeof Bufbuild | undefined
 
 const importBufbuild = async (): Promise<Effect.Effect<void, InvalidConfigError>> => {
-  // Bundlers let an import inside `try` stay unresolved.
+  // The `try` also keeps bundlers from failing when this optional package is not installed.
   try {
     bufbuild ??= await import("@bufbuild/protobuf")
     return Effect.void

@@ -125,7 +125,7 @@ export const filesOfType = (root: Type): ReadonlyArray<FileDescriptor> => {
       messageType,
       enumType: members.filter(isEnum).map(describeEnum),
       options: fileOptionsOf(parent),
-      // Proto2, the default, can describe the messages of an edition too.
+      // Describe a Protobuf edition as proto2, the default syntax, which can express its messages too.
       syntax: (outermost as { _edition?: string })._edition === "proto3" ? "proto3" : undefined
     })
     return name

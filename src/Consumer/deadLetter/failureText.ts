@@ -14,7 +14,7 @@ const minPayloadLength = 6
 const searchedBytes = 64 * 1024
 const gap = "…"
 
-/** A getter of a user's error may throw. */
+/** Reads a text field of a user's error. Undefined if it is missing, or if its getter throws. */
 const textOf = (error: unknown, field: string): string | undefined => {
   try {
     const value = (error as Record<string, unknown>)[field]
@@ -29,11 +29,11 @@ export const tagOf = (error: unknown): string =>
 
 const hidden: ReadonlyArray<readonly [RegExp, string]> = [
   [/-----BEGIN .*/s, gap],
-  // JSON.parse quotes its input, with the input's own quotation marks.
+  // Hide the input that a JSON.parse error quotes. That input may contain quotation marks itself.
   [/".*"(\.\.\.)? is not valid JSON/s, `${gap} is not valid JSON`],
   [/\{.*\}|\{.*/s, `{${gap}}`],
   [/, got .*/g, ""],
-  // A quoted name in brackets is the path of a schema's error.
+  // Remove quoted text, except a quoted name in brackets, which is the path of a schema's error.
   [/(\["\w{1,40}"\])|"(?:[^"\\]|\\.)*"?/g, "$1"],
   [/(:\/\/)[^\s/]+@/g, `$1${gap}@`],
   [/(:\/\/[^\s?]+\?)\S+/g, `$1${gap}`],

@@ -174,7 +174,7 @@ export const letterInfo = ({ properties }: Pick<Envelope, "properties">): Letter
 
 const errorMessageOf = ({ encryption, errorMessage }: Policy, message: Envelope, error: unknown): string => {
   if (errorMessage === false) return ""
-  // A throwing `errorMessage` function must not prevent the dead letter.
+  // Ignore an `errorMessage` function that throws: it must not prevent the dead letter.
   if (errorMessage !== undefined) {
     return Result.getOrElse(Result.try(() => FailureText.bounded(errorMessage(error))), () => "")
   }

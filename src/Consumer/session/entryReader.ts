@@ -96,7 +96,7 @@ const wantedIndexesOf = (
 export interface ReadingSession extends Session {
   /** Requests immediate redelivery of these entries. */
   redeliver(entries: ReadonlyArray<MessageId.EntryId>): void
-  /** Subscribes again from an entry before the session's start. */
+  /** Resubscribes at an entry before the reader's start position, to fetch the first chunks of a message. */
   readFrom(entry: MessageId.EntryId): void
   /** Fails the session, because it can't consume the entries that arrive. */
   fail(error: PulsarError.PulsarError): void

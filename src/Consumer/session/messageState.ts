@@ -29,9 +29,7 @@ export const State = {
   deadLettering: 6,
   /** Its dead letter or retry message is written in the background. After a failed write the message is redelivered. */
   deadLetteringDetached: 7,
-  /**
-   * Being redelivered after an ack timeout or an aborted transaction. A handler's late success still acknowledges it.
-   */
+  /** Nacked, so the broker redelivers it. An explicit `ack` still acknowledges it, but a handler's success doesn't. */
   nacked: 8,
   /** The broker redelivers it, after an ack timeout or an abort. A handler's late success still counts. */
   redelivering: 9,

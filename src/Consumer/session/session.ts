@@ -83,7 +83,7 @@ export class ConsumerSession implements Receiver, ReadingSession {
   epoch = 0
   readonly stats = new ReceiveStats()
   readonly history = new ClusterHistory()
-  /** How often the broker had deleted the entries at which a non-durable session wanted to resume. */
+  /** How often a non-durable session found that the broker had trimmed the entries at which it wanted to resume. */
   trims = 0
   /** How many of the `trims` came after the session had seen the whole topic trimmed. */
   knownTrims = 0

@@ -41,7 +41,7 @@ export class SendPipeline {
   /** The error that ended the producer. Once set, nothing more is written. */
   private ended: PulsarError.PulsarError | undefined
   private running = false
-  /** Whether `run` is resuming callers, during which the state is consistent. */
+  /** True while `run` resumes callers. The state is consistent then, so their new sends can be admitted at once. */
   private isResuming = false
   private again = false
   private readonly admission: Admission = (error) => {
