@@ -25,8 +25,7 @@ export const unit = {
   exclude: ["test/**/*.broker.test.ts", "test/install/**"],
   setupFiles: ["test/support/properties.ts"],
   testTimeout: 60_000,
-  hookTimeout: 60_000,
-  maxConcurrency: 4
+  hookTimeout: 60_000
 }
 
 /**

@@ -29,7 +29,6 @@ describe.skipIf("missing" in given)("a real Pulsar", () => {
   const broker = ofPulsar(given.serviceUrl, given.adminUrl)
   // These tests mostly wait, and each has its own topics and client.
   describe.concurrent("side by side", () => {
-    conformance("conformance on Pulsar", () => broker)
     deliveries("deliveries on Pulsar", () => broker)
     partitions("partitions on Pulsar", () => broker)
     letters("letters on Pulsar", () => broker)
@@ -40,14 +39,15 @@ describe.skipIf("missing" in given)("a real Pulsar", () => {
     observing("observing on Pulsar", () => broker)
     schemas("schemas on Pulsar", () => broker)
     redelivery("redelivery on Pulsar", () => broker)
-    ownership("ownership on Pulsar", () => broker)
     nonPersistent("non-persistent topics on Pulsar", () => broker)
     refusals("refusals of Pulsar", () => broker)
     activity("activity on Pulsar", () => broker)
     topics("topics on Pulsar", () => broker)
   })
 
-  // These move megabytes, and the storms measure the memory of the process.
+  // These keep the process busy, and the storms measure its memory.
+  conformance("conformance on Pulsar", () => broker)
+  ownership("ownership on Pulsar", () => broker)
   chunks("chunks on Pulsar", () => broker)
   encrypted("encryption on Pulsar", () => broker)
   storms("storms on Pulsar", () => broker, process.env["CHUNK_STORM"] === "full" ? full : small)
