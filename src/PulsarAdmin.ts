@@ -32,7 +32,7 @@ export { isAlreadyThere, isConflict, isNotAllowed, isNotFound } from "./PulsarAd
 export type { SubscriptionState } from "./PulsarAdmin/verdict.ts"
 
 /**
- * The admin client: the calls of Pulsar's REST API, by their subject.
+ * The admin client: the calls of Pulsar's REST API, grouped by resource.
  *
  * @category models
  * @since 0.1.0
@@ -90,8 +90,8 @@ export const layerConfig = (
   Layer.effect(PulsarAdmin, Effect.flatMap(Config.unwrap(options), make))
 
 /**
- * An `HttpClient` of Node.js that takes the `tls` option of `PulsarClient`. An Effect is asked before each request, so renewed
- * certificates need no restart. With `tls`, a request to an `http://` address fails.
+ * A Node.js `HttpClient` that takes the same `tls` option as `PulsarClient`. If `tls` is an Effect, it runs before each
+ * request, so renewed certificates need no restart. With `tls`, a request to an `http://` address fails.
  *
  * @category layers
  * @since 0.1.0

@@ -45,7 +45,7 @@ const rules = O.struct<Options>()({
     const url = URL.parse(String(value))
     const isPlain = url !== null && /^https?:$/.test(url.protocol) && url.href === url.origin + url.pathname
     return isPlain ? url.href.replace(/\/+$/, "") : undefined
-    // The URL may hold a secret.
+    // Don't show the URL in the error, because it may hold a secret.
   }, () => "not usable")),
   region: O.withDefault(
     O.rule(

@@ -165,7 +165,7 @@ export const make = Effect.fnUntraced(function*<A>(
 })
 
 /**
- * An outbox as a layer for a service of yours. The layer starts no relay.
+ * Creates a layer that provides an outbox as the given service. The layer starts no relay.
  *
  * @example
  * ```ts

@@ -24,7 +24,9 @@ const run = (example: string, ...args: ReadonlyArray<string>): string => {
 }
 
 describe("examples", () => {
-  it("incomplete.ts: retries an incomplete message once, drops it, and gets the whole one", { timeout: 60_000 }, () => {
+  it("incomplete.ts: receives a whole message, and retries an incomplete one once before dropping it", {
+    timeout: 60_000
+  }, () => {
     assert.deepStrictEqual(run("incomplete.ts").trim().split("\n"), [
       "not sent: the disk is gone",
       "good.bin: whole, 3000 bytes",

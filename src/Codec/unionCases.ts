@@ -29,10 +29,7 @@ class Foreign {
   }
 }
 
-/**
- * Stores a value's mark in a private field, which comparisons and copies don't see, and which is far cheaper than a
- * WeakMap.
- */
+/** Records a value's union branch in a private field, which comparisons and copies don't see. A WeakMap would be far slower. */
 class Marked extends Foreign {
   #mark: Mark | undefined
 

@@ -51,7 +51,7 @@ export interface Policies<Time = Duration.Duration, Size = number> {
   readonly ttl?: Time
   /** The largest backlog of a subscription in bytes, and what the broker does beyond it. */
   readonly backlogQuota?: { readonly size: Size; readonly policy: QuotaPolicy }
-  /** The highest age of a backlog, and what the broker does beyond it. */
+  /** The maximum age of the oldest message in a backlog, and what the broker does beyond it. */
   readonly backlogAgeQuota?: { readonly age: Time; readonly policy: QuotaPolicy }
   /** Whether the broker drops a message whose producer and sequence id it has seen. */
   readonly deduplication?: boolean
@@ -73,7 +73,7 @@ export interface NamespacePolicies<Time = Duration.Duration, Size = number> exte
 
 /** The policies of a topic. They override the policies of the namespace. */
 export interface TopicPolicies<Time = Duration.Duration, Size = number> extends Policies<Time, Size> {
-  /** The largest entry. The broker doesn't announce this limit to producers. */
+  /** The maximum size of an entry. The broker doesn't announce this limit to producers. */
   readonly maxMessageSize?: Size
 }
 
@@ -117,7 +117,7 @@ export interface PeekedMessage {
   readonly publishTime: number
   /** Milliseconds since 1970, if the producer has set it. */
   readonly eventTime: number | undefined
-  /** Present when the payload is only one chunk of a message. */
+  /** The chunk's index and the number of chunks, if the payload is only one chunk of a message. */
   readonly chunk: { readonly index: number; readonly count: number } | undefined
   /** Whether the message is encrypted. If so, `payload` is the encrypted entry, which may be a whole batch. */
   readonly isEncrypted: boolean
@@ -127,7 +127,7 @@ export interface PeekedMessage {
 export interface SchemaVersion {
   /** The version number that the broker assigned, starting at 0. */
   readonly version: number
-  /** `JSON`, `AVRO`, `STRING` and so on. */
+  /** The schema type: `JSON`, `AVRO`, `STRING` and so on. */
   readonly type: string
   /** The definition as text; empty for primitive types. */
   readonly data: string
@@ -141,7 +141,7 @@ export interface Clusters {
   readonly list: Call<ReadonlyArray<string>>
   /** The addresses of a cluster. */
   readonly get: (cluster: string) => Call<Cluster>
-  /** Makes another cluster known to this one. */
+  /** Registers another cluster with this one. */
   readonly create: (cluster: string, addresses: Partial<Cluster>) => Call
   /** Forgets a cluster that no namespace uses. */
   readonly delete: (cluster: string) => Call
@@ -255,11 +255,11 @@ export interface Subscriptions {
   readonly skip: (topic: string, subscription: string, entries: number) => Call
   /** Acknowledges the whole backlog. */
   readonly skipAll: (topic: string, subscription: string) => Call
-  /** Starts to acknowledge the messages above an age. The broker finishes in the background. */
+  /** Acknowledges the messages that are older than `olderThan`. The broker finishes this in the background. */
   readonly expire: (topic: string, subscription: string, olderThan: Duration.Input) => Call
   /**
-   * Moves the subscription. A message id moves its own partition only. Consumers connect again. Refuses an id of another topic
-   * and a time in the future, which would drop the backlog.
+   * Moves the subscription to a position, which makes its consumers reconnect. A message id moves only its own partition.
+   * Refuses an id of another topic and a time in the future, because either would drop the backlog.
    */
   readonly reset: (topic: string, subscription: string, to: Position) => Call
   /** The oldest messages of the backlog, one by default. Nothing is acknowledged or created. */
@@ -281,7 +281,7 @@ export interface Schemas {
 /** The HTTP methods of `request`. */
 export type Method = "GET" | "PUT" | "POST" | "DELETE"
 
-/** The calls of the admin client, by their subject. */
+/** The calls of the admin client, grouped by resource. */
 export interface Service {
   /** The address, as the options gave it. */
   readonly adminUrl: string

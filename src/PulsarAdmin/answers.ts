@@ -25,11 +25,11 @@ const ConsumerStats = Schema.Struct({
   consumerName: text,
   address: text,
   clientVersion: text,
-  /** A time in ISO 8601. */
+  /** When the consumer connected, in ISO 8601. */
   connectedSince: text,
   /** The messages that the broker may send now. A large batch can make the number negative. */
   availablePermits: number,
-  /** Brokers count these on Shared and Key_Shared subscriptions only. */
+  /** The delivered but unacknowledged messages. Brokers count them on Shared and Key_Shared subscriptions only. */
   unackedMessages: number,
   blockedConsumerOnUnackedMsgs: flag,
   /** The size of the batches that the consumer got lately. */
@@ -98,7 +98,7 @@ export interface PublisherStats extends Schema.Schema.Type<typeof PublisherStats
 
 /** Decodes the broker's answer for the statistics of a partition. */
 export const PartitionStats = Schema.Struct({
-  /** Counters begin at zero each time a broker loads the topic. */
+  /** The messages published since a broker last loaded the topic. All counters restart at zero then. */
   msgInCounter: number,
   bytesInCounter: number,
   msgOutCounter: number,
@@ -154,7 +154,7 @@ export const InternalStats = Schema.Struct({
   /** The cursors, by subscription name. */
   cursors: or(Schema.Record(Schema.String, CursorStats), {})
 })
-/** The storage of one topic or partition. */
+/** The internal statistics of one topic or partition: its ledgers and cursors. */
 export interface InternalStats extends Schema.Schema.Type<typeof InternalStats> {}
 
 /** Decodes the broker's answer for a lookup. */

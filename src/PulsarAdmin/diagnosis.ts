@@ -15,7 +15,10 @@ import type { InternalStats, PartitionStats } from "./answers.ts"
 import { entryAt, unacknowledgedOf } from "./storage.ts"
 import { connectedAt, judge, type Judgement, needsCursor } from "./verdict.ts"
 
-/** Why messages do not move. Without a subscription, `blocked` is a full backlog quota, and `notDelivering` a migrated topic. */
+/**
+ * Why messages do not move. In a finding about the whole topic, `blocked` means a full backlog quota, and `notDelivering`
+ * a migrated topic.
+ */
 export type StallCause =
   | "noBroker"
   | "noConsumer"
@@ -160,7 +163,7 @@ export const diagnose = Effect.fnUntraced(function*(
   const now = yield* Clock.currentTimeMillis
   const stalledAfterMillis = Duration.toMillis(options.stalledAfter)
   const answer = yield* topics.stats(topic, { oldestInBacklog: true }).pipe(
-    // Reading the oldest entry fails when the storage is in trouble. The other numbers matter most then.
+    // If the oldest entry can't be read, as when storage fails, ask again without it. The other numbers matter most then.
     Effect.filterOrElse((stats) => stats.missingPartitions.length === 0, () => topics.stats(topic)),
     Effect.catchReason("PulsarError", "ServerError", () => topics.stats(topic)),
     Effect.result

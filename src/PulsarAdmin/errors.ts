@@ -12,7 +12,7 @@ import type { PulsarError } from "../PulsarError.ts"
 export const isNotFound = ({ reason }: PulsarError): boolean => reason._tag === "TopicNotFoundError"
 
 /**
- * The thing to create exists already.
+ * Whether an admin call failed because the resource to create already exists.
  *
  * @category guards
  * @since 0.1.0
@@ -21,7 +21,8 @@ export const isAlreadyThere = ({ reason }: PulsarError): boolean =>
   reason._tag === "NotAllowedError" && reason.conflict === "exists"
 
 /**
- * The present state forbids the change: clients are connected, a namespace has topics, or another policy contradicts.
+ * Whether the current state forbids the change: clients are connected, a namespace has topics, or another policy
+ * conflicts.
  *
  * @category guards
  * @since 0.1.0
@@ -30,7 +31,7 @@ export const isConflict = ({ reason }: PulsarError): boolean =>
   reason._tag === "NotAllowedError" && reason.conflict === "state"
 
 /**
- * The role lacks a permission, or the broker never does what the request asks.
+ * Whether an admin call failed because the role lacks a permission, or the broker doesn't support or allow the request.
  *
  * @category guards
  * @since 0.1.0

@@ -201,7 +201,8 @@ export const changeTopic = Effect.fnUntraced(function*(rest: Rest, path: string,
     if (body === undefined) yield* rest.send("DELETE", to)
     else if (policy === table.ttl) yield* rest.send("POST", `${to}?messageTTL=${body}`)
     else yield* rest.send(policy === table.schemaCompatibility ? "PUT" : "POST", to, body)
-    // A broker writes all policies of a topic from its cache. A change that the cache lacks would be lost with the next one.
+    // Wait until the broker shows the change. It writes all policies of a topic from its cache, so the next change would undo
+    // one that the cache still lacks.
     const wanted = yield* valueOf(policy, policy.shownAs?.(body) ?? body)
     const shown = Effect.gen(function*() {
       while (!Equal.equals(yield* readOne(rest, path, policy), wanted)) yield* Effect.sleep("50 millis")

@@ -54,7 +54,7 @@ export const reasonOfStatus = (status: number, body: string): PulsarError.Reason
 
 const codeOf = (error: unknown): string => error instanceof Error && "code" in error ? String(error.code) : ""
 
-/** The HTTP client's own error is left out, because its request holds the credentials. */
+/** The reason for a network failure. It omits the HTTP client's own error, whose request holds the credentials. */
 export const reasonOfFailure = (host: string, error: HttpClientError): PulsarError.Reason => {
   let cause: unknown = "cause" in error.reason ? error.reason.cause : undefined
   if (PulsarError.isPulsarError(cause)) return cause.reason

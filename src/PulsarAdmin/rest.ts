@@ -79,7 +79,7 @@ const headersOf = ({ authData, authMethodName }: Shown): Call<Record<string, str
   if (authData === undefined || authData.length === 0) return Effect.succeed(method)
   const secret = Buffer.from(authData)
   const authorization = authMethodName === "basic" ? `Basic ${secret.toString("base64")}` : `Bearer ${secret}`
-  // An HTTP client would put the whole header into its error.
+  // Check the header here, because an HTTP client would quote the whole token in its error.
   return /[^ -~]/.test(authorization)
     ? invalid("the token of auth has characters that an HTTP header cannot hold")
     : Effect.succeed({ ...method, authorization })
@@ -195,7 +195,7 @@ export const makeRest = Effect.fnUntraced(function*(
       let last: PulsarError.Reason | undefined
       const attempts = Effect.gen(function*() {
         for (let retries = 0;; retries++) {
-          // The outcome of a change that is under way is unknown, whatever the attempt before said.
+          // Forget the previous attempt's error: while a change is in flight, its outcome is unknown.
           const before = last
           if (kind !== "read") last = undefined
           const shown = yield* credentials.show

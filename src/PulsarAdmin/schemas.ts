@@ -11,7 +11,7 @@ import * as Answers from "./answers.ts"
 import { onTopic, type Target } from "./names.ts"
 import type { Rest } from "./rest.ts"
 
-/** These routes decode the topic's own name twice. */
+/** The path of a topic's schemas. The local name is encoded twice, because these routes decode it twice. */
 const pathOf = ({ path }: Target): string =>
   TopicName.baseOf(path).replace(/^[^/]+/, "schemas").replace(/[^/]+$/, encodeURIComponent)
 

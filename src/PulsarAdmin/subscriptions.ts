@@ -159,10 +159,11 @@ export const makeSubscriptions = (rest: Rest): Subscriptions => {
           yield* requireOnePartition(topic, "a message id")
           return yield* createAt(topic, on, at)
         }
-        // The request for a missing topic may create the topic.
+        // Treat a missing topic as not partitioned: creating the subscription may create the topic.
         const count = yield* Effect.catchIf(countPartitions(rest, topic), isNotFound, () => Effect.succeed(0))
         if (count === 0) return yield* createAt(topic, on, at)
-        // The broker's own request succeeds when one partition lacks the subscription, and does not say which.
+        // Ask each partition. The request for the whole topic succeeds if any partition lacked the subscription, without
+        // naming it.
         const refusals = Object.values(
           yield* eachPartition(
             rest,
@@ -233,7 +234,8 @@ export const makeSubscriptions = (rest: Rest): Subscriptions => {
         const hasNothingOld = ({ subscriptions: { [name]: own } }: Answers.PartitionStats) =>
           own?.msgBacklog === 0 || own?.earliestMsgPublishTimeInBacklog >= limit
         yield* eachPartition(rest, topic, (part) =>
-          // A broker answers the same when it has nothing to do and when an earlier expiry is still running.
+          // Ignore a conflict. A broker reports one both when nothing is old enough and when an earlier expiry is still
+          // running.
           Effect.catchIf(
             rest.send("POST", `${on(part)}/expireMessages/${seconds}`),
             isConflict,

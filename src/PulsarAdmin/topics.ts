@@ -56,7 +56,7 @@ const countOfExisting = (rest: Rest, topic: Target): Call<number> =>
     (count) =>
       count > 0 ? Effect.void : Effect.catchIf(
         Effect.asVoid(rest.get(Answers.Names, `${topic.path}/subscriptions`)),
-        // A role that may only produce sees the statistics, which cost the broker more.
+        // Fall back to the statistics, which cost the broker more but are open to a role that may only produce.
         isNotAllowed,
         () => Effect.asVoid(rest.get(Answers.PartitionStats, `${topic.path}/stats`))
       )
@@ -83,7 +83,7 @@ export const statsOf = Effect.fnUntraced(function*(
   )
   const present = names.filter((_, index) => all[index] !== undefined)
   const parts = all.filter((part) => part !== undefined)
-  // The broker adds up producers and consumers by their index in a list, which mixes different clients.
+  // List the clients of all partitions. The broker's own totals merge them by list index, which mixes different clients.
   return {
     ...sums,
     publishers: parts.flatMap(({ publishers }) => publishers),
@@ -211,7 +211,7 @@ export const makeTopics = (rest: Rest): Topics => {
     terminate: onEach(
       "topics.terminate",
       (part) => Effect.map(rest.post(Answers.Entry, `${part.path}/terminate`), idOf(part)),
-      // A partition that is left out could be written to later.
+      // Terminate every partition, even a deleted idle one. Otherwise it could be written to later.
       eachPartition
     ),
     compact: (topic) => Effect.asVoid(onEach("topics.compact", compact)(topic)),

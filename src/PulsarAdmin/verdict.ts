@@ -107,7 +107,7 @@ const judgeMoving = (evidence: Evidence, quietSince: number): Judgement => {
   if (!isShared(subscription) || subscription.earliestMsgPublishTimeInBacklog > quietSince) return ok
   const judgements = subscription.consumers.filter((one) =>
     one.unackedMessages > 0 && Math.max(one.lastAckedTimestamp, connectedAt(one)) <= quietSince &&
-    // An idle consumer may just have got its first entry.
+    // Don't blame an idle consumer that has only just received its first entry.
     (one.lastConsumedTimestamp <= quietSince || one.unackedMessages > messagesPerEntry(subscription, one))
   ).map((holder) => judgeHolder(evidence, holder))
   return judgements.find(({ state }) => state !== "unknown") ?? judgements.at(0) ?? ok
@@ -128,7 +128,7 @@ const judgeStill = (evidence: Evidence, quietSince: number): Judgement => {
     subscription.nonContiguousDeletedMessagesRanges === 0
   const isNew = (one: ConsumerStats) => connectedAt(one) > quietSince
   const isWatched = consumedSince <= quietSince
-  // A second delivery may follow one restart of a healthy consumer.
+  // Require three deliveries, because one restart of a healthy consumer already causes a second.
   const isRedelivering = (hasNeverAcknowledged && subscription.msgOutCounter >= 3 * held) ||
     (isWatched && (subscription.msgRateRedeliver > 0 || consumers.every(isNew)))
   if (held > 0 && isRedelivering) {
@@ -171,7 +171,7 @@ export const judge = (name: string, evidence: Evidence): Judgement => {
   }
   const quietSince = now - stalledAfterMillis
   const isMoving = lastProgressOf(subscription) > quietSince
-  // A slow consumer is at the limit most of the time.
+  // Being blocked counts only without recent acknowledgements: a slow consumer is at the limit most of the time.
   const blocked = consumers.find((one) => one.blockedConsumerOnUnackedMsgs && one.lastAckedTimestamp <= quietSince)
   if ((subscription.blockedSubscriptionOnUnackedMsgs && !isMoving) || blocked !== undefined) {
     return {

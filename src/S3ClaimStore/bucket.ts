@@ -131,7 +131,7 @@ export const makeBucket = Effect.fnUntraced(function*(settings: {
     })
     const signed = yield* Effect.promise(() => signer.sign())
     const request = HttpClientRequest.make(method)(url, {
-      // Sizes and ranges must be those of the stored bytes.
+      // Ask for no content encoding, so that sizes and ranges are those of the stored bytes.
       headers: { ...Object.fromEntries(signed.headers), "accept-encoding": "identity" }
     })
     return body === undefined ? request : HttpClientRequest.bodyUint8Array(request, body)

@@ -50,7 +50,7 @@ export const openTable = Effect.fnUntraced(function*(layout: Layout, table: stri
   if (!sql.onDialectOrElse({ pg: () => true, orElse: () => false })) {
     return yield* PulsarError.invalidConfig(layout.module, "the SqlClient is not for PostgreSQL; use @effect/sql-pg")
   }
-  // The catalog is readable for everybody, so a role that only inserts needs no further right.
+  // Read the columns from the catalog, which every role may read. A role that only inserts then needs no further privilege.
   const readColumns = Effect.map(
     sql<{ name: string }>`SELECT attname::text AS name FROM pg_attribute WHERE attrelid = to_regclass(${table})`,
     (rows) => rows.map(({ name }) => name)

@@ -55,7 +55,7 @@ export const acknowledgedBy = (
 export interface Backlog {
   readonly subscription: string
   readonly stats: PulsarAdmin.TopicStats
-  /** Undefined for a partition that lacks the subscription. */
+  /** The acknowledged entries of each partition. Undefined for a partition that lacks the subscription. */
   readonly cursors: PulsarAdmin.ByPartition<ReturnType<typeof acknowledgedBy> | undefined>
 }
 

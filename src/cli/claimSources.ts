@@ -73,7 +73,7 @@ export const openStore = Effect.fnUntraced(
   }
 )
 
-/** A topic that does not exist has no messages. A dead letter topic exists only after its first letter. */
+/** Opens a reader, and treats a missing topic as empty: a dead letter topic exists only after its first letter. */
 export const openAt = (input: Look, start: "earliest" | MessageId) =>
   openReader(input, start, true).pipe(
     Effect.map((reader) => ({ stored: reader.deliveriesToEnd, compacted: compactedOnly(input) })),
@@ -84,7 +84,7 @@ export const openAt = (input: Look, start: "earliest" | MessageId) =>
     )
   )
 
-/** No consumer can get a message whose first chunk is deleted. */
+/** Whether a consumer could still get the message. It can't if the first chunk is deleted. */
 export const isDeliverable = (message: Delivery<unknown>): boolean =>
   message._tag !== "Incomplete" || message.raw[0].chunkId === 0
 

@@ -37,7 +37,7 @@ const parseParams = (text: string): Variables => {
   if (!text.startsWith("{")) {
     return Object.fromEntries(text.split(",").map((pair) => /^\s*([^:]*):?(.*)$/s.exec(pair)!.slice(1)))
   }
-  // The parser's error would quote the secret.
+  // Drop the JSON parser's error, which would quote the secret.
   const json: unknown = Result.getOrUndefined(Result.try(() => JSON.parse(text)))
   if (json === undefined) throw new Error("authParams begins with { and is not JSON")
   return Object.fromEntries(Object.entries(json as object).filter(([, value]) => typeof value === "string"))
@@ -110,5 +110,5 @@ export const variablesOf = (text: string): Result.Result<Variables, string> =>
     catch: (error) => (error as Error).message
   })
 
-/** Only a file can set this. An inherited variable must not switch off the check of certificates. */
+/** The setting that turns certificate checks off. Only a file can set it, so that an inherited variable can't. */
 export const allowInsecure = "tlsAllowInsecureConnection"

@@ -91,12 +91,12 @@ const follow = (state: Progress.State) => {
 
 const messagesAhead = 1000
 
-/** A missing topic is often a typing error, so its creation gets a warning. */
+/** Subscribes, and warns if that creates the topic, because a missing topic is often a typing error. */
 const subscribe = <A, R>(
   { create, topic }: Input,
   make: (createTopic: boolean) => Effect.Effect<A, PulsarError, R>
 ) => {
-  // A non-persistent topic exists only while somebody uses it.
+  // Always create a non-persistent topic, which exists only while it is in use.
   if (topic.startsWith("non-persistent:")) return make(true)
   if (Option.isSome(create)) return make(create.value)
   const warning = `${topic} did not exist and was created; pass --no-create to fail instead, or --create for no warning`
@@ -151,7 +151,7 @@ const receive = Effect.fnUntraced(function*(input: Input, quiet: boolean) {
         receiverQueueSize: Math.min(messagesAhead, count ?? Infinity)
       })))
     const print = (messages: ReadonlyArray<Received>) => {
-      // Waiting for a slow reader can be interrupted, and then these messages come again.
+      // Only the write to standard output can be interrupted. The messages then stay unacknowledged, and are redelivered.
       return Effect.uninterruptibleMask((restore) =>
         restore(write(messages)).pipe(
           Effect.andThen(consumer.ackAll(messages)),

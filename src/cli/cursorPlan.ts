@@ -83,7 +83,7 @@ const cutOf = Effect.fnUntraced(function*(
   const { topics } = yield* PulsarAdmin.PulsarAdmin
   const found = (yield* Effect.orElseSucceed(topics.messageIdsAt(partition, to), () => undefined))?.[partition]
   const cut = found && countBefore(storage, found)
-  // This search looks among the compacted messages only, while the change itself looks among all.
+  // The broker's search by time covers only the compacted messages, while the move itself searches all messages.
   const compaction = cursorOf(storage, compactionSubscription)
   const compacted = compaction && (unacknowledgedOf(storage, compaction).at(0)?.[0] ?? countStored(storage))
   return cut !== undefined && cut > 0 && cut < (compacted ?? 0) ? undefined : cut

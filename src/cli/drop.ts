@@ -33,7 +33,7 @@ const types: Readonly<Record<string, "shared" | "failover" | "keyShared" | undef
   Key_Shared: "keyShared"
 }
 
-/** Keeps a Failover subscription's active consumer active. */
+/** The lowest priority level, so that joining a Failover subscription doesn't displace its active consumer. */
 const lowestPriority = 1_000_000
 
 /** `ids` are those of a reader, which know their batch's size and their chunks. */

@@ -6,10 +6,10 @@
  */
 import type { MessageId } from "../MessageId.ts"
 
-/** Leaves room for a suffix in the 255 bytes that file systems give a name. */
+/** The longest name. It leaves room for a suffix within the 255 bytes that file systems allow. */
 const maxNameBytes = 200
 const maxExtensionBytes = 20
-/** With names as long as they may be, a path still fits into the 4096 bytes of Linux. */
+/** The most levels of a path. Even with the longest names it then fits into the 4096 bytes that Linux allows. */
 const maxDepth = 12
 
 /** Names that are devices in every folder of Windows. */

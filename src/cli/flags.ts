@@ -1,6 +1,4 @@
-/**
- * The flags that commands have in common, and what they say about themselves.
- */
+/** The flags that commands have in common, with their help texts. */
 import * as Argument from "effect/cli/Argument"
 import type * as Command from "effect/cli/Command"
 import * as Flag from "effect/cli/Flag"

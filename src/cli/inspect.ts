@@ -21,7 +21,7 @@ const flags = {
   ...Flags.adminConnection
 }
 
-/** As long as a consumer waits for a chunk by default. */
+/** How long to wait for a chunk: the same as a consumer's default. */
 const chunkPatienceSeconds = 60
 
 const inspectTopic = Effect.fnUntraced(function*(input: Command.Command.Config.Infer<typeof flags>) {
@@ -29,7 +29,7 @@ const inspectTopic = Effect.fnUntraced(function*(input: Command.Command.Config.I
   const { serveOnLoopback } = yield* Effect.promise(() => import("./loopback.ts"))
   const look = { ...input, topic: isMessageId(from) ? topicOf(topic, from) : topic, timeout: chunkPatienceSeconds }
   const reader = yield* openReader(look, from, isMessageId(from))
-  // The page shows a reader that has failed.
+  // Ignore the reader's failure here, because the page shows it.
   yield* Effect.forkScoped(Effect.ignore(Stream.runDrain(reader.deliveries)))
   const announce = (url: string) =>
     Effect.andThen(input.json ? Output.printJson([{ url, data: `${url}?json` }]) : Output.print([url]), Effect.never)

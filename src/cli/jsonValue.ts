@@ -45,7 +45,7 @@ const mapFields = <A>(object: PlainObject, convert: (json: unknown, key: string)
 
 const strict = new Doubts("--encode", true)
 
-/** JSON doesn't name the branch of a union. Text stays text where it can, and an object must fit one branch alone. */
+/** Chooses a union's branch, which JSON doesn't name. A string prefers a text branch, and an object must fit exactly one. */
 const branchValueOf = (json: unknown, branches: ReadonlyArray<Type>): unknown => {
   const others = branches.filter(({ kind }) => kind !== "null")
   if (others.length === 1) return avroValueOf(json, others[0])

@@ -4,6 +4,6 @@
  */
 import Module from "node:module"
 
-// Other runtimes may lack the function.
+// Runtimes other than Node.js may lack this function.
 Module.enableCompileCache?.()
 await import("./main.ts")

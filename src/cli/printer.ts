@@ -37,7 +37,7 @@ function asJson(this: Record<string, unknown>, key: string, value: unknown): unk
 
 export const formatValue = (value: unknown): string => JSON.stringify(value, asJson)
 
-/** A message that its schema cannot read keeps its bytes, and gets `valueError`. */
+/** Formats a message as a JSON line. One that its schema can't decode keeps its bytes, and gets the field `valueError`. */
 const jsonLine = Effect.fnUntraced(function*(message: Envelope) {
   const { payload } = message
   const key = message.hasNullKey ? null : message.sentKey

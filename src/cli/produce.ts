@@ -351,7 +351,7 @@ const send = Effect.fnUntraced(function*(input: Input, quiet: boolean) {
   if (readsJson) yield* sendJsonLines(input, quiet, onSent)
   else if (input.encode) yield* sendValues(input, quiet, onSent)
   else yield* sendBytes(input, files, progress, onSent)
-  // No lines are a normal result of a filter like grep.
+  // Empty input is usually no error, because a filter like grep may yield no lines.
   if (state.messages === 0 && (readsJson || Option.contains(input.empty, false))) {
     return yield* Errors.failure("standard input is empty, so nothing was sent")
   }

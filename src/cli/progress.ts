@@ -1,7 +1,6 @@
 /**
- * The progress bar: a line on the terminal that is drawn again ten times a second, and nothing at all in a pipe.
- *
- * `render` is pure. The bar knows bytes and messages; what they are is the business of whoever moves it.
+ * The progress bar: a terminal line that is redrawn ten times a second, and is not shown in a pipe. `render` is pure. The
+ * bar only counts bytes and messages, and the caller updates those counts.
  */
 import * as ByteSize from "effect/ByteSize"
 import * as Clock from "effect/Clock"
@@ -13,7 +12,7 @@ import * as Output from "./output.ts"
 
 /** How far the work is. Whoever works changes it in place. */
 export interface State {
-  /** `sending`, `receiving`. */
+  /** The word at the start of the bar, such as `sending` or `receiving`. */
   readonly verb: string
   /** What is being worked on now. */
   subject: string
@@ -23,7 +22,10 @@ export interface State {
   partial: number
   totalBytes: number | undefined
   messages: number
-  /** Messages that have arrived, the one that is under way as a fraction. At least `messages`, where it is known. */
+  /**
+   * The number of messages received, counting a partly received one as a fraction. The bar uses it if it exceeds
+   * `messages`.
+   */
   arrived: number
   totalMessages: number | undefined
   readonly since: number
@@ -85,7 +87,7 @@ export interface Progress {
   /** Whether the bar is shown. If not, nothing needs to be measured. */
   readonly visible: boolean
   readonly state: State
-  /** Leaves a summary behind. */
+  /** Replaces the bar with a summary line. */
   readonly finish: (done: string) => Effect.Effect<void>
 }
 

@@ -139,7 +139,7 @@ const printAll = Effect.fnUntraced(function*(input: Input) {
     Stream.filter(matcher(input)),
     Stream.filterEffect((message) => {
       if (message._tag === "Message") return Effect.succeed(true)
-      // A message without its first chunk began before the start.
+      // Don't count a message that lacks its first chunk: it began before the start position.
       if (message._tag === "Undecodable" || message.raw[0].chunkId === 0) unreadable++
       const why = message._tag === "Incomplete" ? `it is incomplete (${message.reason})` : message.error.message
       return Effect.as(Effect.logWarning(`message ${message.messageId} is left out: ${why}`), false)

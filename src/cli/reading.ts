@@ -45,7 +45,7 @@ type Start = Reader.Position | ((partition: { readonly topic: string; readonly p
 export const openReader = (look: Look, start: Start, inclusive = false) =>
   Reader.make({
     ...patientOptions(look.timeout),
-    // A non-persistent topic exists only while somebody uses it.
+    // Create only a non-persistent topic, which exists only while it is in use.
     createTopic: look.topic.startsWith("non-persistent:"),
     topic: rawTopic(look.topic),
     subscriptionPrefix: look.subscriptionPrefix ?? "effect-pulsar",

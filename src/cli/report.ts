@@ -70,14 +70,14 @@ const consumersOf = (stats: PulsarAdmin.TopicStats, subscription: string) =>
 
 export type Report = ReturnType<typeof reportOf>
 
-/** Without an earlier sample the rates are the broker's own. Pure. */
+/** Builds a topic's report. Without an earlier sample the rates are the broker's own. Pure. */
 export const reportOf = (
   { at, findings, stats, topic, verdicts }: Sample,
   before?: Sample,
   messages?: ReadonlyMap<string, number | undefined>
 ) => {
   const seconds = Math.max(0.001, (at - (before?.at ?? 0)) / 1000)
-  // A counter begins again when a broker loads the topic.
+  // A counter restarts when a broker loads the topic, so a smaller value gives no rate.
   const rate = (now = 0, then: number | undefined, otherwise = 0) =>
     round(then === undefined || now < then ? otherwise : (now - then) / seconds)
   const old = before?.stats

@@ -105,7 +105,7 @@ const resendLetters = Effect.fnUntraced(function*(input: ResendInput) {
   const subscription = keeper?.subscription ?? Option.getOrElse(input.subscription, () => defaultKeeper)
   const unsent = new Map(going.map(({ letter, topic }) => [String(letter.messageId), topic]))
   const sent = () => going.length - unsent.size
-  /** Undefined until the check has run. */
+  /** The letters that are still unacknowledged after the resend. Undefined until the check has run. */
   let waiting: ReadonlySet<string> | undefined
   const check = Effect.map(withAdmin(findKeeper({ ...input, subscription: Option.some(subscription) })), (now) => {
     const isAcknowledged = (id: MessageId) =>

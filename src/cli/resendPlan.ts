@@ -29,7 +29,7 @@ export interface Target {
   readonly isCompacted: boolean
 }
 
-/** A target, or why it takes no copy. */
+/** For each topic, its `Target`, or the reason why no copy can be sent there. */
 export type Targets = ReadonlyMap<string, Target | string>
 
 export type Waiting = Pick<Letter, "messageId" | "originTopic" | "originSubscription" | "key" | "obstacle">
@@ -44,7 +44,7 @@ export const lookAtTarget = Effect.fnUntraced(
     const subscriptions = Object.keys(stats.subscriptions).sort()
       .filter((name) => stats.subscriptions[name].durable && name !== compactionSubscription)
     const everywhere = subscriptions.filter(isEverywhere)
-    // Only an admin of the tenant may read policies.
+    // Assume no retention if the request fails, because only an admin of the tenant may read policies.
     const hasRetention = everywhere.length === 0 && (yield* Effect.match(topics.retention(topic), {
       onFailure: () => false,
       onSuccess: ({ size, time = Duration.infinity }) => size !== 0 && !Duration.isZero(time)

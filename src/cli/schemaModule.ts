@@ -70,7 +70,7 @@ class Module {
       name === "definition" ? name : `definition: ${name}`,
       ...this.isOfTopic ? ["register: false"] : ["strict: true"],
       ...!this.isOfTopic && format === "JSON" ? ["javaForms: true"] : [],
-      // Java chooses the conversion of an Instant by this property.
+      // Set `jsr310` for millisecond times, because Java chooses the conversion of an Instant by that property.
       ...!this.isOfTopic && format === "AVRO" && units.includes("timestamp-millis") &&
           !units.includes("timestamp-micros")
         ? ["jsr310: true"]

@@ -14,7 +14,7 @@ const escaped = (text: string): string =>
 
 export const quoted = (text: string): string => escaped(JSON.stringify(text))
 
-/** In a literal, only a computed `__proto__` is an ordinary key. */
+/** A name as the key of an object literal. `__proto__` must be a computed key, or it would set the prototype. */
 export const keyOf = (name: string): string =>
   name === "__proto__" ? `["__proto__"]` : /^[A-Za-z_]\w*$/.test(name) ? name : quoted(name)
 
@@ -63,7 +63,7 @@ export class Identifiers {
   private readonly taken = new Set(reserved)
 
   take(name: string): string {
-    // Compilers know different versions of Unicode. All know the letters of its first plane.
+    // Keep only letters of the Basic Multilingual Plane, which compilers of every Unicode version know.
     const plain = name.replace(/\P{ID_Continue}|[^\0-\uffff]/gu, "_")
     const wanted = plain.replace(/^[a-z]/, (letter) => letter.toUpperCase())
     let free = wanted

@@ -139,7 +139,7 @@ export class Declarations {
   private unionOf({ branches }: UnionType): Code {
     const others = branches.filter(({ kind }) => kind !== "null")
     if (others.length === 0) return branches.length === 0 ? code("Never", "never") : code("Null", "null")
-    // JSON doesn't say which branch a value has.
+    // Leave a JSON union untyped, because JSON doesn't say which branch a value has.
     if (others.length > 1 && this.format === "JSON") return code("Json", "Schema.Json")
     const kindOf = (type: Type) => type.kind === "enum" ? "string" : leafOf(type, this.format)?.type ?? type.kind
     const isAmbiguous = (type: Type) => others.some((it) => it !== type && kindOf(it) === kindOf(type))

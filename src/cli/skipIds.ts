@@ -113,7 +113,7 @@ const planLetters = Effect.fnUntraced(function*(input: Input, found: ReadonlyArr
   }
 })
 
-/** Gives the facts of the change, or undefined after a dry run. */
+/** Runs `skip --id`. Returns the data for the JSON output, or undefined after a dry run. */
 export const skipIds = Effect.fnUntraced(function*(input: Input) {
   const { subscription, topic } = input
   yield* protectSystem(subscription, input.allowSystem)

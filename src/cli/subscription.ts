@@ -168,7 +168,7 @@ export const skip = Command.make(
       return yield* drop(`the oldest ${entries(to.entries)}`, to, ({ skip }) => skip(topic, subscription, to.entries))
     }
     if (Option.isSome(olderThan)) {
-      // The broker counts whole seconds.
+      // Round the age up, because the broker takes whole seconds.
       const age = Duration.seconds(Math.ceil(olderThan.value / 1000))
       const to = new Date(Math.max(0, Date.now() - Duration.toMillis(age)))
       return yield* drop(

@@ -85,7 +85,7 @@ export const subscribe = Command.make(
       planned({ ...input, yes: true }, function*({ subscriptions, topics }) {
         const { at, subscription, topic } = input
         yield* protectSystem(subscription, input.allowSystem)
-        // The broker would create a mistyped topic.
+        // Check that the topic exists, or the broker would create a mistyped one.
         yield* topics.stats(topic)
         return {
           summary: `create subscription ${subscription} of ${topic} at ${typeof at === "string" ? at : at.toJSON()}`,

@@ -21,7 +21,10 @@ const latestSchema = Effect.fnUntraced(function*(name: string) {
   return stored && fromWire(stored.schema)
 }, Effect.scoped)
 
-/** Says nothing when the broker cannot be asked: the send has its own errors. */
+/**
+ * Warns when raw bytes go to a topic with a schema. Silent if the broker can't be asked, as the send reports its own
+ * errors.
+ */
 export const warnOfRawBytes = Effect.fnUntraced(function*(topic: string) {
   const type = (yield* Effect.orElseSucceed(latestSchema(topic), () => undefined))?.type
   if (type !== "AVRO" && type !== "PROTOBUF" && type !== "PROTOBUF_NATIVE") return
@@ -57,7 +60,7 @@ export const makeEncoder = Effect.fnUntraced(function*(topic: string) {
     setsKey: codec.encodeKey !== undefined,
     ofValue: (text: Uint8Array): Effect.Effect<Copy, string> =>
       Effect.flatMap(parse(text), (value) =>
-        // Parsing and writing again would change the digits of a decimal.
+        // Send JSON text unchanged. Parsing and writing it again would change the digits of a decimal.
         schema.type === "JSON" ? Effect.succeed({ payload: text, schema, fields: {} }) : encode(value, {})),
     /** Encodes the `value` of a line of `read --json` in place of its bytes. A tombstone has none. */
     ofLine: (text: Uint8Array, copy: Copy): Effect.Effect<Copy, string> =>

@@ -41,7 +41,7 @@ const decodeAnswer = Schema.decodeUnknownEffect(Schema.Record(
   })
 ))
 
-/** The oldest first. */
+/** Lists the open transactions, oldest first. */
 const list = Effect.fnUntraced(function*({ request }: PulsarAdmin.Service) {
   const content = yield* Effect.mapError(
     request("GET", "/admin/v3/transactions/slowTransactions/0"),

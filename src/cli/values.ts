@@ -16,7 +16,7 @@ export const parseSize = (text: string): number | undefined => {
 const units: ReadonlyArray<readonly [name: RegExp, millis: number]> = [
   [/^(ms|millis|milliseconds?)$/i, 1],
   [/^(s|secs?|seconds?)$/i, 1000],
-  // A capital M may mean months.
+  // Don't accept a lone capital M, which may mean months.
   [/^(m|[Mm]ins?|[Mm]inutes?)$/, 60_000],
   [/^(h|hrs?|hours?)$/i, 3_600_000],
   [/^(d|days?)$/i, 86_400_000],
@@ -43,7 +43,7 @@ export const parseId = (text: string): MessageId | undefined => {
   return new MessageId(BigInt(ledger), BigInt(entry), Number(partition), Number(index), 0, undefined, first)
 }
 
-/** An id that a shell leaves whole. */
+/** Formats an id without the `;` of a chunked id, at which a shell would end the command. */
 export const formatId = (id: MessageId): string => String(id).replace(";", "..")
 
 /** Whether a typed id means this message. An id without an index means a whole batch, and both ends of a chunked message mean it. */
@@ -60,7 +60,7 @@ export const parseTime = (text: string): Date | undefined => {
   if (match === null) return undefined
   const [, date, day, clock = "00:00", zone = ""] = match
   const time = new Date(`${date}T${clock}${zone.replace("UTC", "Z")}`)
-  // JavaScript reads the 30th of February as a day in March.
+  // Check the day, because JavaScript reads the 30th of February as a day in March.
   return time.getTime() >= 0 && new Date(date).getUTCDate() === Number(day) ? time : undefined
 }
 
@@ -71,7 +71,7 @@ export const parsePosition = (input: string, now: number): Exclude<Position, num
   const word = text.toLowerCase()
   if (word === "earliest" || word === "latest") return word
   if (/^(\d{10}|\d{13})$/.test(text)) return new Date(Number(text.padEnd(13, "0")))
-  // 12:30 and 09:30:00 are more often times of day than ids.
+  // Refuse texts like 12:30 and 09:30:00, which are more likely times of day than message ids.
   if (/^\d\d?:\d\d$|^0\d|:0\d$/.test(text) && !text.includes("-")) return undefined
   const age = parseDuration(text.replace(/\s+ago$/i, ""))
   return age === undefined ? parseId(text) ?? parseTime(text) : new Date(Math.max(0, now - age))

@@ -99,7 +99,7 @@ describe("a schema whose times are milliseconds", () => {
     assert.isFalse(TopicSchema.checkDefinitions(codec, [definition]).canWrite)
   })
 
-  it("unconverted milliseconds are refused, and only a strict codec reads them as 1970", () => {
+  it("milliseconds in a field of another time unit are refused, unless the codec is strict", () => {
     const writer = writerOf(definition)
     assert.match(whyNotDecoded(Codec.avro(x(Schema.DateFromMillis)), long(millis), writer), /x: .*definition.*strict/)
     assert.deepStrictEqual(decode(Codec.avro(x(Schema.DateFromMillis), { strict: true }), long(millis), writer), {

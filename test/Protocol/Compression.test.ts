@@ -153,7 +153,7 @@ describe("Compression", () => {
     assertBytes(Result.getOrThrow(decompress("none", textOf(10), 0, 5)), textOf(10))
   })
 
-  it("a payload that needs several decoding rounds round-trips", () => {
+  it("a 9 MiB payload of many compression blocks round-trips", () => {
     // 16 frames' worth of blocks, and more output than any of Node's buffers
     const plain = Buffer.concat([noise(3 * mebibyte), textOf(5 * mebibyte), noise(mebibyte)])
     for (const type of compressing) {

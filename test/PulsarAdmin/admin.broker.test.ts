@@ -67,7 +67,7 @@ describe.skipIf("missing" in broker)("PulsarAdmin on a real broker", () => {
     }
   )
 
-  test("says that a namespace exists when the broker refuses its policies", function*({ namespaces }) {
+  test("the error for a refused policy says that the namespace was created", function*({ namespaces }) {
     const namespace = `public/n-${randomUUID()}`
     const error = yield* Effect.flip(namespaces.create(namespace, {
       backlogQuota: { size: "2 GiB", policy: "producer_exception" },

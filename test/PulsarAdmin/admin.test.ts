@@ -80,7 +80,7 @@ describe.each([["Node's client", PulsarAdmin.layerHttpClient()], ["fetch", Fetch
         assert.include(owner.seen[0].headers, { authorization: "Bearer SECRET", "content-length": "2" })
       }))
 
-    it.live("repeats a read, and a change only when the broker has refused it", () =>
+    it.live("retries a read, but retries a change only if the broker has refused it", () =>
       Effect.gen(function*() {
         assert.deepStrictEqual(yield* (yield* against(["hang up", [429], names])).tenants.list, ["a"])
         const { seen, subscriptions } = yield* against([[503], "hang up", [204]])
@@ -242,7 +242,7 @@ describe.each([["Node's client", PulsarAdmin.layerHttpClient()], ["fetch", Fetch
   }
 )
 
-it.effect("refuses a wrong URL from Config without repeating it", () =>
+it.effect("refuses an invalid URL from Config without showing it", () =>
   Effect.forEach([
     "pulsar://SECRET:6650",
     "http://u:SECRET@h",
@@ -257,7 +257,7 @@ it.effect("refuses a wrong URL from Config without repeating it", () =>
     )))
 
 it.live.skipIf(lacksOpenssl())(
-  "uses the client's TLS options, and never leaves TLS",
+  "uses the client's TLS options, and never falls back to plain HTTP",
   () =>
     Effect.gen(function*() {
       const dir = yield* folder

@@ -54,19 +54,22 @@ describe.skipIf("missing" in broker).concurrent("the diagnosis on a real broker"
     })
   }
 
-  test("a consumer that has worked and now keeps restarting is never ok", function*({ subscriptions }, name) {
-    yield* subscriptions.create(name, subscription)
-    yield* send(name, ["good", "poison"])
-    const connect = Consumer.make({ topic: texts(name), subscription, type: "failover" })
-    yield* Effect.scoped(Effect.flatMap(connect, (consumer) => Effect.flatMap(consumer.receive, consumer.ack)))
-    yield* Effect.forkScoped(Effect.forever(Effect.scoped(Effect.andThen(connect, Effect.sleep("600 millis")))))
-    const stateOf = ({ verdicts }: PulsarAdmin.Diagnosis) => verdicts[0].state
-    let previous = yield* Effect.timeout(eventually(look(name), (one) => stateOf(one) === "unknown"), "20 seconds")
-    while (stateOf(previous) !== "redelivering") {
-      previous = yield* Effect.delay(look(name, previous), "100 millis")
-      assert.notStrictEqual(stateOf(previous), "ok")
+  test(
+    "a consumer that keeps restarting after earlier progress is never diagnosed as ok",
+    function*({ subscriptions }, name) {
+      yield* subscriptions.create(name, subscription)
+      yield* send(name, ["good", "poison"])
+      const connect = Consumer.make({ topic: texts(name), subscription, type: "failover" })
+      yield* Effect.scoped(Effect.flatMap(connect, (consumer) => Effect.flatMap(consumer.receive, consumer.ack)))
+      yield* Effect.forkScoped(Effect.forever(Effect.scoped(Effect.andThen(connect, Effect.sleep("600 millis")))))
+      const stateOf = ({ verdicts }: PulsarAdmin.Diagnosis) => verdicts[0].state
+      let previous = yield* Effect.timeout(eventually(look(name), (one) => stateOf(one) === "unknown"), "20 seconds")
+      while (stateOf(previous) !== "redelivering") {
+        previous = yield* Effect.delay(look(name, previous), "100 millis")
+        assert.notStrictEqual(stateOf(previous), "ok")
+      }
     }
-  })
+  )
 
   test("one hanging consumer is named while it still gets messages", function*(_, name) {
     const options = { topic: texts(name), subscription, type: "shared" } as const

@@ -159,7 +159,7 @@ describe.skipIf("missing" in broker)("changes on a real broker", () => {
     }
   })
 
-  test("a dry run counts messages, and a wrong position is refused before the question", function*(admin, name) {
+  test("a dry run counts messages, and an invalid position is refused before the prompt", function*(admin, name) {
     yield* admin.subscriptions.create(name, "s")
     yield* (yield* Producer.make({ topic: texts(name) })).sendAll(Array(1000).fill("x"))
     const [foreign] = yield* send(`${name}-other`, ["x"])
@@ -260,7 +260,7 @@ describe.skipIf("missing" in broker)("changes on a real broker", () => {
     assert.strictEqual(yield* subscriptions.backlog(name, "s"), 3)
   })
 
-  test("policies names the changes that are made when a later one is refused", function*({ topics }, name) {
+  test("when a policy change is refused, the error lists the earlier ones that were made", function*({ topics }, name) {
     yield* topics.create(name)
     const sets = ["--set", "backlogQuota=2GiB,producer_exception", "--set", "retention=1GiB"]
     const { code, stderr } = yield* attempt("policies", name, ...sets, "-y")
@@ -370,7 +370,7 @@ describe.skipIf("missing" in broker)("changes on a real broker", () => {
     yield* cli("produce", name, "--encode", "-m", value(1))
   })
 
-  test("JSON is encoded as Java's Protobuf, pair and JSON", function*(_, prefix) {
+  test("JSON input is encoded for Java's Protobuf, key/value and JSON schemas", function*(_, prefix) {
     for (const kind of ["protobuf-native", "kv-avro-avro-separated", "json-order"]) {
       const { messages: [{ hex }], schema } = caseOf(kind)
       const topic = Topic.make(`${prefix}-${kind}`, { codec: Codec.encodedAs("message") })

@@ -224,7 +224,7 @@ export const claims = (broker: Effect.Effect<Broker, never, Scope.Scope>): void 
     }))
 
   it.live(
-    "claim orphans: what an encrypted message claims can't be seen, so nothing is listed or deleted",
+    "claim orphans lists and deletes nothing if a message is encrypted, since its key can't be read",
     () =>
       Effect.gen(function*() {
         const { url } = yield* broker

@@ -66,7 +66,7 @@ describe("client.conf", () => {
     assert.notInclude(failures.join(), "SECRET")
   })
 
-  it.live("takes the place of the whole environment, unless only a variable names it", () =>
+  it.live("replaces all environment variables, but PULSAR_URL wins over PULSAR_CLIENT_CONF", () =>
     Effect.gen(function*() {
       const [ofFile, ofVariable] = [yield* TestBroker.make({ adminPort: 0 }), yield* TestBroker.make()]
       ofFile.publishRaw("t", {}, "file")

@@ -48,7 +48,7 @@ describe("untrusted file names", () => {
     assert.strictEqual(Buffer.byteLength(all), 200)
   })
 
-  it("a deep path keeps its end", () => {
+  it("a path that is too deep keeps its last segments", () => {
     const deep = FileName.segments(Array.from({ length: 50 }, (_, i) => `${i}`).join("/"))!
     assert.strictEqual(deep.length, 12)
     assert.strictEqual(deep[11], "49")

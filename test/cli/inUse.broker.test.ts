@@ -116,7 +116,7 @@ describe.skipIf("missing" in broker).concurrent("a topic in use", () => {
   }
 
   for (const type of ["shared", "failover", "keyShared"] as const) {
-    test(`the message that blocks is seen and dropped while a ${type} consumer holds it`, function*(_, name) {
+    test(`a blocking message can be found and dropped while a ${type} consumer holds it`, function*(_, name) {
       const { consumer } = yield* stage("chunked", name, type)
       yield* consumer.resume
       yield* consumer.receive

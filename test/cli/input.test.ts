@@ -185,7 +185,7 @@ describe("the command", () => {
       )
     }))
 
-  it.live("takes a token before the command, and prints none behind a mistyped flag", () =>
+  it.live("accepts --token before the command, and prints no token that follows a mistyped flag", () =>
     Effect.gen(function*() {
       const { serviceUrl } = yield* TestBroker.make({ token: "SECRET" })
       yield* runOk(["--token", "SECRET", "produce", "t", "-mx", "--url", serviceUrl, "--timeout", "15s"])

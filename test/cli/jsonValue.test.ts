@@ -21,7 +21,7 @@ describe("a JSON value", () => {
   const writable = cases.filter(({ schema: { properties, type } }) =>
     !["PROTOBUF", "BYTES"].includes(type) && (properties.__charset ?? "UTF-8") === "UTF-8"
   )
-  it.each(writable)("that read shows of Java's $name is encoded to the same value", ({ messages, schema }) => {
+  it.each(writable)("from read --json of Java's $name is encoded back to the same value", ({ messages, schema }) => {
     const key = jsonCodecOf(schema).encodeKey && null
     for (const { hex } of messages) {
       const text = shown(fromHex(hex), schema, key)

@@ -97,7 +97,7 @@ describe.skipIf("missing" in broker)("operating a real broker", () => {
   })
 
   test(
-    "read begins anywhere, and no look leaves a topic or a subscription",
+    "read starts at any position, and no read-only command leaves a topic or a subscription",
     function*({ subscriptions, topics }, name) {
       assertFailure(yield* run(["read", name], { env }), 1, /does not exist/)
       assertFailure(yield* run(["consume", name, "-s", "s", "--no-create"], { env }), 1, /does not exist/)
@@ -124,40 +124,43 @@ describe.skipIf("missing" in broker)("operating a real broker", () => {
     }
   )
 
-  test("stats names causes, and skip, reset and unsubscribe need a yes", function*({ subscriptions, topics }, name) {
-    yield* topics.create(name)
-    yield* topics.setPolicies(name, { maxUnackedPerConsumer: 5 })
-    const topic = texts(name)
-    yield* subscriptions.create(name, "s")
-    yield* Consumer.make({ topic, subscription: "paused", startPaused: true })
-    yield* Consumer.make({ topic, subscription: "greedy", type: "shared" })
-    yield* Effect.forkScoped(
-      (yield* Consumer.make({ topic, subscription: "hung" })).run(() => Effect.never, { drainTimeout: 0 })
-    )
-    yield* send(name, Array(20).fill("x"))
-    yield* eventually(
-      topics.stats(name),
-      ({ subscriptions: { greedy, hung } }) => greedy.unackedMessages >= 5 && hung.msgOutCounter > 0
-    )
-    const shown = `${yield* cli("stats", name, "--stalled-after", "0s", "--interval", "100ms")}`
-    for (
-      const row of [
-        /^greedy .* blocked$/m,
-        /^hung .* handlers hang$/m,
-        /^paused .* no permits$/m,
-        /^s +None +20 .* no consumer$/m
-      ]
-    ) {
-      assert.match(shown, row)
-    }
-    assert.lengthOf(`${yield* cli("top", name, "-n2", "--interval", "100ms")}`.trim().split("\n"), 1 + 2 * 4)
+  test(
+    "stats reports stall causes, and skip, reset and unsubscribe need confirmation",
+    function*({ subscriptions, topics }, name) {
+      yield* topics.create(name)
+      yield* topics.setPolicies(name, { maxUnackedPerConsumer: 5 })
+      const topic = texts(name)
+      yield* subscriptions.create(name, "s")
+      yield* Consumer.make({ topic, subscription: "paused", startPaused: true })
+      yield* Consumer.make({ topic, subscription: "greedy", type: "shared" })
+      yield* Effect.forkScoped(
+        (yield* Consumer.make({ topic, subscription: "hung" })).run(() => Effect.never, { drainTimeout: 0 })
+      )
+      yield* send(name, Array(20).fill("x"))
+      yield* eventually(
+        topics.stats(name),
+        ({ subscriptions: { greedy, hung } }) => greedy.unackedMessages >= 5 && hung.msgOutCounter > 0
+      )
+      const shown = `${yield* cli("stats", name, "--stalled-after", "0s", "--interval", "100ms")}`
+      for (
+        const row of [
+          /^greedy .* blocked$/m,
+          /^hung .* handlers hang$/m,
+          /^paused .* no permits$/m,
+          /^s +None +20 .* no consumer$/m
+        ]
+      ) {
+        assert.match(shown, row)
+      }
+      assert.lengthOf(`${yield* cli("top", name, "-n2", "--interval", "100ms")}`.trim().split("\n"), 1 + 2 * 4)
 
-    assertFailure(yield* run(["skip", name, "-s", "s", "--all"], { env }), 2, /would skip all .*20 entries.*--yes/)
-    assert.include((yield* json("skip", name, "-s", "s", "-n5", "-y"))[0], { backlogBefore: 20, backlog: 15 })
-    assert.include((yield* json("reset", name, "-s", "s", "--to", "1h", "-y"))[0], { backlog: 20 })
-    yield* cli("unsubscribe", name, "-s", "s", "--yes")
-    assert.deepStrictEqual((yield* json("subscriptions", name)).map(({ name }) => name), ["greedy", "hung", "paused"])
-  })
+      assertFailure(yield* run(["skip", name, "-s", "s", "--all"], { env }), 2, /would skip all .*20 entries.*--yes/)
+      assert.include((yield* json("skip", name, "-s", "s", "-n5", "-y"))[0], { backlogBefore: 20, backlog: 15 })
+      assert.include((yield* json("reset", name, "-s", "s", "--to", "1h", "-y"))[0], { backlog: 20 })
+      yield* cli("unsubscribe", name, "-s", "s", "--yes")
+      assert.deepStrictEqual((yield* json("subscriptions", name)).map(({ name }) => name), ["greedy", "hung", "paused"])
+    }
+  )
 
   test("stats shows the age of a message whose handler hangs while the others go on", function*(admin, name) {
     const consumer = yield* Consumer.make({ topic: texts(name), subscription: "s", type: "shared" })
@@ -173,7 +176,7 @@ describe.skipIf("missing" in broker)("operating a real broker", () => {
     assert.deepStrictEqual((yield* json("read", name, "-s", "s")).map(({ text }) => text), ["hangs"])
   })
 
-  test("stats and top name a quota of size and one of age, beside a healthy consumer", function*(admin, name) {
+  test("stats and top report an exceeded size or age quota, beside a healthy consumer", function*(admin, name) {
     yield* admin.subscriptions.create(name, "s")
     yield* Effect.forkScoped(
       (yield* Consumer.make({ topic: texts(name), subscription: "well" })).run(() => Effect.void)
@@ -189,73 +192,79 @@ describe.skipIf("missing" in broker)("operating a real broker", () => {
     assert.include(`${yield* cli("top", name, "-n1", "--interval", "100ms")}`, "over quota")
   })
 
-  test("letters of five kinds say why, and go back whole", function*({ subscriptions, topics }, name) {
-    const [each, large] = isFull ? [248, 8] : [3, 1]
-    const total = 4 * each + large
-    const dlq = `${name}-s-DLQ`
-    const store = ClaimCheckStore.make(
-      yield* Effect.provide(FileSystemStore.make({ folder: yield* folder }), NodeServices.layer)
-    )
-    const claims = ClaimCheck.wrap(Codec.withoutSchema(Codec.string), { threshold: 0, store })
-    let serial = 0
-    const sendKind = Effect.fnUntraced(
-      function*<A>(kind: string, codec: Codec.Codec<A>, values: Array<A>, more?: Producer.SendOptions) {
-        const producer = yield* Producer.make({
-          topic: Topic.make(name, { codec }),
-          sending: kind === "batched" ? "batch" : "chunk"
-        })
-        yield* producer.sendAll(values, () => ({ ...more, properties: { kind, n: `${++serial}` }, eventTime: serial }))
-      }
-    )
-    const words = Array.from({ length: each }, (_, i) => `word ${i}`)
-    yield* subscriptions.create(name, "s")
-    yield* sendKind("batched", Codec.json(Schema.Struct({ word: Schema.String })), words.map((word) => ({ word })))
-    yield* sendKind("plain", Codec.bytes, words.map((word) => Buffer.from(word)))
-    yield* sendKind("chunked", Codec.bytes, Array.from({ length: large }, () => randomBytes(12e6)))
-    yield* sendKind("claimed", claims, words)
-    yield* sendKind("keyed", Codec.bytes, words.map(() => randomBytes(9)), {
-      key: Uint8Array.of(255),
-      orderingKey: Uint8Array.of(1)
-    })
-    const originals = yield* stored(name)
-
-    const consumer = yield* Consumer.make({
-      topic: raw(name),
-      subscription: "s",
-      type: "shared",
-      nackDelay: "200 millis",
-      deadLetter: { initialSubscription: "keep" }
-    })
-    const isDone = eventually(subscriptions.backlog(name, "s"), (backlog) => backlog === 0)
-    const failing = yield* Effect.forkScoped(
-      consumer.run(({ properties }) => new Declined({ message: `no ${properties.kind}` }), {
-        onFailure: () => "deadLetter"
+  test(
+    "dead letters of five kinds show their reason, and are resent intact",
+    function*({ subscriptions, topics }, name) {
+      const [each, large] = isFull ? [248, 8] : [3, 1]
+      const total = 4 * each + large
+      const dlq = `${name}-s-DLQ`
+      const store = ClaimCheckStore.make(
+        yield* Effect.provide(FileSystemStore.make({ folder: yield* folder }), NodeServices.layer)
+      )
+      const claims = ClaimCheck.wrap(Codec.withoutSchema(Codec.string), { threshold: 0, store })
+      let serial = 0
+      const sendKind = Effect.fnUntraced(
+        function*<A>(kind: string, codec: Codec.Codec<A>, values: Array<A>, more?: Producer.SendOptions) {
+          const producer = yield* Producer.make({
+            topic: Topic.make(name, { codec }),
+            sending: kind === "batched" ? "batch" : "chunk"
+          })
+          yield* producer.sendAll(
+            values,
+            () => ({ ...more, properties: { kind, n: `${++serial}` }, eventTime: serial })
+          )
+        }
+      )
+      const words = Array.from({ length: each }, (_, i) => `word ${i}`)
+      yield* subscriptions.create(name, "s")
+      yield* sendKind("batched", Codec.json(Schema.Struct({ word: Schema.String })), words.map((word) => ({ word })))
+      yield* sendKind("plain", Codec.bytes, words.map((word) => Buffer.from(word)))
+      yield* sendKind("chunked", Codec.bytes, Array.from({ length: large }, () => randomBytes(12e6)))
+      yield* sendKind("claimed", claims, words)
+      yield* sendKind("keyed", Codec.bytes, words.map(() => randomBytes(9)), {
+        key: Uint8Array.of(255),
+        orderingKey: Uint8Array.of(1)
       })
-    )
-    yield* Effect.andThen(isDone, Fiber.interrupt(failing))
-    const letters = yield* json("letters", dlq)
-    assert.lengthOf(letters, total)
-    assert.include(letters[0], {
-      originTopic: name,
-      originSubscription: "s",
-      reason: "requested",
-      errorTag: "Declined"
-    })
+      const originals = yield* stored(name)
 
-    const handled: typeof originals = []
-    yield* Effect.forkScoped(consumer.run(Effect.fnUntraced(function*(message) {
-      if (message.properties.kind === "claimed") assert.include(words, yield* claims.decode(message.payload))
-      handled.push(fieldsOf(message))
-    })))
-    if (!isFull) {
-      assert.lengthOf(yield* json("letters", "resend", dlq, "--error", "no keyed", "--yes"), each)
-      assert.match(`${yield* cli("letters", dlq)}`, /requested: Declined: no plain\n[^]*\n10 letters: 10 Declined\n$/)
+      const consumer = yield* Consumer.make({
+        topic: raw(name),
+        subscription: "s",
+        type: "shared",
+        nackDelay: "200 millis",
+        deadLetter: { initialSubscription: "keep" }
+      })
+      const isDone = eventually(subscriptions.backlog(name, "s"), (backlog) => backlog === 0)
+      const failing = yield* Effect.forkScoped(
+        consumer.run(({ properties }) => new Declined({ message: `no ${properties.kind}` }), {
+          onFailure: () => "deadLetter"
+        })
+      )
+      yield* Effect.andThen(isDone, Fiber.interrupt(failing))
+      const letters = yield* json("letters", dlq)
+      assert.lengthOf(letters, total)
+      assert.include(letters[0], {
+        originTopic: name,
+        originSubscription: "s",
+        reason: "requested",
+        errorTag: "Declined"
+      })
+
+      const handled: typeof originals = []
+      yield* Effect.forkScoped(consumer.run(Effect.fnUntraced(function*(message) {
+        if (message.properties.kind === "claimed") assert.include(words, yield* claims.decode(message.payload))
+        handled.push(fieldsOf(message))
+      })))
+      if (!isFull) {
+        assert.lengthOf(yield* json("letters", "resend", dlq, "--error", "no keyed", "--yes"), each)
+        assert.match(`${yield* cli("letters", dlq)}`, /requested: Declined: no plain\n[^]*\n10 letters: 10 Declined\n$/)
+      }
+      yield* cli("letters", "resend", dlq, "--yes")
+      yield* isDone
+      assert.deepStrictEqual(handled.sort((a, b) => a.eventTime! - b.eventTime!), originals)
+      assert.strictEqual(yield* subscriptions.backlog(dlq, "keep"), 0)
+      assert.strictEqual(`${yield* cli("letters", "resend", dlq, "--yes")}`, "resent 0 letters\n")
+      yield* topics.delete(dlq, { force: true })
     }
-    yield* cli("letters", "resend", dlq, "--yes")
-    yield* isDone
-    assert.deepStrictEqual(handled.sort((a, b) => a.eventTime! - b.eventTime!), originals)
-    assert.strictEqual(yield* subscriptions.backlog(dlq, "keep"), 0)
-    assert.strictEqual(`${yield* cli("letters", "resend", dlq, "--yes")}`, "resent 0 letters\n")
-    yield* topics.delete(dlq, { force: true })
-  })
+  )
 })

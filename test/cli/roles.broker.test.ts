@@ -83,7 +83,7 @@ describe.skipIf("missing" in inject("broker"))("a broker with roles", () => {
       return stdout
     })
 
-  it.live("a role that may consume reads and changes under its prefix, and resends where it may produce", () =>
+  it.live("a consume role works on subscriptions with its prefix, and resends where it may produce", () =>
     Effect.gen(function*() {
       const { namespaces, request, subscriptions } = yield* PulsarAdmin.PulsarAdmin
       const [orders, dlq] = ["public/other/orders", "public/prefixed/dlq"]

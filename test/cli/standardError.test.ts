@@ -23,7 +23,7 @@ describe("the progress bar", () => {
   })
   const MiB = 1024 * 1024
 
-  it("shows what is known", () => {
+  it("shows the numbers that are known", () => {
     assert.strictEqual(
       Progress.render(state({ bytes: 10 * MiB, partial: 15 * MiB, totalBytes: 100 * MiB, totalMessages: 1 }), 90, 1000),
       "sending big.bin [########......................] 25%, 25.0 MiB of 100.0 MiB, 25.0 MiB/s"
@@ -39,7 +39,7 @@ describe("the progress bar", () => {
     )
   })
 
-  it("never fills a line, whatever the width, the name and the numbers", () => {
+  it("never reaches the terminal's last column, whatever the width, name and numbers", () => {
     for (let width = 10; width < 200; width++) {
       for (const subject of ["", "a", "x".repeat(300)]) {
         for (const totalBytes of [undefined, 0, 1, 7e12]) {
@@ -70,7 +70,7 @@ describe("failures as one line", () => {
       ...some
     })
 
-  it("every reason of the client has a line without a stack, and exit code 1 or 2", () => {
+  it("every PulsarError reason gives one line without a stack, and exit code 1 or 2", () => {
     const message = "first\r\n    at second (x.ts:1)\u001b[31m"
     const reasons: ReadonlyArray<PulsarError.Reason> = [
       new PulsarError.ConnectionError({ message }),
