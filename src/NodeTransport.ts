@@ -23,7 +23,8 @@ const lingerMillis = 1000
 const readBytes = 256 * 1024
 
 /**
- * Use `onread` only on Node itself. Effect's socket listens for `readable`, and Bun reads a socket with both only once.
+ * Use `onread` only on Node itself. Effect's socket also listens for `readable`, and on Bun a socket that has both
+ * `onread` and that listener stops after its first read.
  */
 const hasOnread = !("Bun" in globalThis || "Deno" in globalThis)
 

@@ -31,7 +31,7 @@ export interface Options {
   readonly bucketUrl: string
   /** The region that requests are signed for. Default `"us-east-1"`. */
   readonly region?: string | undefined
-  /** An object's name is this prefix and the key, as in `claims/`. Default: none. */
+  /** The text that precedes the key in each object's name, such as `claims/`. Default: none. */
   readonly prefix?: string | undefined
   /**
    * The keys that sign requests, or an Effect that is run for each request to get them. The store looks for credentials

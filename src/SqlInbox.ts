@@ -56,11 +56,11 @@ export interface Options<A = unknown> {
  * @since 0.1.0
  */
 export interface SqlInbox<A = unknown> {
-  /** For `consumer.run`. Calls the handler in an SQL transaction, unless the message is a duplicate. */
+  /** Wraps a handler for `consumer.run`. It calls the handler in an SQL transaction, unless the message is a duplicate. */
   readonly once: <B extends A, E, R>(
     handler: (message: Message<B>) => Effect.Effect<unknown, E, R>
   ) => (message: Message<B>) => Effect.Effect<void, E | SqlError | PulsarError.PulsarError, R>
-  /** For `consumer.runBatches`. Calls the handler in one SQL transaction with the new messages, if there are any. */
+  /** Wraps a handler for `consumer.runBatches`. It calls the handler in one SQL transaction with the new messages, if any. */
   readonly onceAll: <B extends A, E, R>(
     handler: (messages: ReadonlyArray<Message<B>>) => Effect.Effect<unknown, E, R>
   ) => (messages: ReadonlyArray<Message<B>>) => Effect.Effect<void, E | SqlError | PulsarError.PulsarError, R>

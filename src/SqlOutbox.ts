@@ -45,7 +45,7 @@ export interface Options<A> {
 }
 
 /**
- * The options of a producer's `send`, without `sequenceId`. `deliverAfter` counts from the call.
+ * The options of the outbox's `send`: those of a producer's, without `sequenceId`. `deliverAfter` counts from the call.
  *
  * @category models
  * @since 0.1.0

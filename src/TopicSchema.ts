@@ -101,10 +101,9 @@ export const check = <A>(
   Effect.map(versions(topic.name), (all) => checkVersions(topic.codec, all, policy))
 
 /**
- * Runs {@link check} without a broker, against definitions such as the text of `.avsc` files, the oldest first. They
- * count as versions of the codec's own format.
- *
- * Throws a `PulsarError` with an `InvalidConfigError` for a broken definition.
+ * Runs {@link check} without a broker, against definitions such as the text of `.avsc` files, the oldest first. Each is
+ * treated as a schema version of the same type as the codec's. Throws a `PulsarError` with an `InvalidConfigError` for a
+ * broken definition.
  *
  * @category checks
  */

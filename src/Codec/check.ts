@@ -62,7 +62,7 @@ export interface Finding {
 export interface Report {
   /** Whether a consumer is accepted and reads all versions. Warnings don't count. */
   readonly canRead: boolean
-  /** Whether a producer is accepted, and its values keep their meaning. Warnings don't count. */
+  /** Whether a producer is accepted, and other clients would read its values correctly. Warnings don't count. */
   readonly canWrite: boolean
   /** All errors and warnings that the check found. */
   readonly findings: ReadonlyArray<Finding>

@@ -11,8 +11,8 @@ import { Doubts } from "./doubts.ts"
 export interface DecodeLimit {
   /**
    * The maximum memory for the objects and lists of one decoded message, in bytes. The size is estimated, and a message
-   * above the limit is undecodable. Default: an eighth of the JavaScript heap; in a large heap also 32 times the
-   * message.
+   * above the limit is undecodable. Default: an eighth of the JavaScript heap. In a large heap, a large message may take
+   * more: up to 32 times its encoded size.
    */
   readonly maxDecodedSize?: number | undefined
 }

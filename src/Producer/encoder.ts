@@ -22,7 +22,10 @@ import { fieldsOf, sendOptionNames, type SendOptions } from "./options.ts"
  * @since 0.1.0
  */
 export interface EncodedMessage extends Encoded {
-  /** The checked options, with the codec's key. `deliverAfter` has become `deliverAt`, and times are milliseconds. */
+  /**
+   * The validated send options, including any key that the codec derives from the value. `deliverAfter` is converted to
+   * `deliverAt`, and times are in milliseconds.
+   */
   readonly options: SendOptions
 }
 
@@ -35,7 +38,7 @@ export interface EncodedMessage extends Encoded {
 export interface Encoder<A> {
   /** The topic's full name. */
   readonly topic: string
-  /** Takes the arguments of `sendAll`, and fails as it does for a wrong value or option. */
+  /** Encodes several messages. It takes the arguments of `sendAll`, and fails like it for an invalid value or option. */
   readonly encodeAll: (
     values: ReadonlyArray<A>,
     options?: SendOptions | ((value: A, index: number) => SendOptions)

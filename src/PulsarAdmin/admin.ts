@@ -19,11 +19,14 @@ export type ByPartition<A> = Readonly<Record<string, A>>
 
 /** How to reach the admin API. */
 export interface Options {
-  /** `http://host:8080` or `https://host:8443`. Separate several hosts with commas. A path is put before each request's path. */
+  /**
+   * The admin API's address: `http://host:8080` or `https://host:8443`. Separate several hosts with commas. A path in the
+   * URL is prepended to the path of each request.
+   */
   readonly adminUrl: string
-  /** The same value as the client's `auth`. Default `Auth.none`. */
+  /** The authentication method, as in the `auth` option of `PulsarClient`. Default `Auth.none`. */
   readonly auth?: Auth | undefined
-  /** The time for one request, with its retries and redirects. Default 30 seconds. */
+  /** The time limit for one request, including its retries and redirects. Default 30 seconds. */
   readonly operationTimeout?: Duration.Input | undefined
   /** How often a request is repeated at most. Default: until `operationTimeout`. */
   readonly maxRetries?: number | undefined
@@ -45,7 +48,10 @@ export type SchemaCompatibility =
 
 /** The policies that namespaces and topics have in common. When you read them, times are `Duration`s and sizes are bytes. */
 export interface Policies<Time = Duration.Duration, Size = number> {
-  /** How long acknowledged messages stay, rounded up to minutes and MiB. A limit that is left out is no limit. */
+  /**
+   * How long, and up to what size, acknowledged messages are kept. Rounded up to minutes and MiB. An omitted limit means
+   * no limit.
+   */
   readonly retention?: { readonly time?: Time | undefined; readonly size?: Size | undefined }
   /** The age at which the broker acknowledges a message by itself, rounded up to seconds. Zero means never. */
   readonly ttl?: Time
@@ -143,7 +149,7 @@ export interface Clusters {
   readonly get: (cluster: string) => Call<Cluster>
   /** Registers another cluster with this one. */
   readonly create: (cluster: string, addresses: Partial<Cluster>) => Call
-  /** Forgets a cluster that no namespace uses. */
+  /** Deletes a cluster's registration. No namespace may still use the cluster. */
   readonly delete: (cluster: string) => Call
 }
 
@@ -210,9 +216,12 @@ export interface Topics {
   readonly lookup: (topic: string) => Call<ByPartition<Owner>>
   /** The id of the last message of each partition. */
   readonly lastMessageIds: (topic: string) => Call<ByPartition<MessageId>>
-  /** The first entry that was published at this time or later, or else the position after the last entry. */
+  /**
+   * For each partition, the id of the first entry published at or after this time, or else the position after its last
+   * entry.
+   */
   readonly messageIdsAt: (topic: string, time: Date) => Call<ByPartition<MessageId>>
-  /** The messages of one stored entry. On a partitioned topic, name the partition. */
+  /** Reads the messages of one stored entry. On a partitioned topic, name the partition. */
   readonly peek: (topic: string, entry: EntryId) => Call<ReadonlyArray<PeekedMessage>>
   /**
    * The topic's statistics. `oldestInBacklog` adds the publish time of each backlog's oldest entry, which the broker must
@@ -283,7 +292,7 @@ export type Method = "GET" | "PUT" | "POST" | "DELETE"
 
 /** The calls of the admin client, grouped by resource. */
 export interface Service {
-  /** The address, as the options gave it. */
+  /** The `adminUrl` option, unchanged. */
   readonly adminUrl: string
   /** Lists, creates and deletes clusters. */
   readonly clusters: Clusters

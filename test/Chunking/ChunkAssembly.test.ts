@@ -216,7 +216,7 @@ describe("duplicates and gaps", () => {
     assert.strictEqual(consumer.permits, 5)
   })
 
-  it("a redelivered chunk of an abandoned attempt stays stale", () => {
+  it("a redelivered chunk of an abandoned send attempt doesn't become part of the message", () => {
     const consumer = new Consumer().chunk("u", 0, 3).chunk("u", 1, 3).chunk("u", 0, 3)
     consumer.redeliver(1).redeliver(0).chunk("u", 2, 3)
     // The first attempt's chunk 1 does not complete the second attempt.
@@ -510,7 +510,7 @@ describe("epochs", () => {
 describe("broker stalls", () => {
   const stalled = (before: number, topic = source.topic) => ({ _tag: "Stalled", topic, before }) as const
 
-  it("a stall drops the messages without progress, and requests all their entries", () => {
+  it("a stall drops the messages without progress, and requests redelivery of their entries", () => {
     const consumer = new Consumer().chunk("u", 0, 3).chunk("u", 1, 3).chunk("u", 1, 3)
     consumer.now = 1000
     consumer.chunk("v", 0, 2).event(stalled(999))

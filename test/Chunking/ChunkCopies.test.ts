@@ -101,7 +101,7 @@ describe("duplicate chunks of a completed message", () => {
     words.sweep(50_000).letter("abc", 0, 20).sweep(60_000).did("ack 20")
   })
 
-  it("duplicates that are not redelivered after a stall expire without an empty acknowledgement", () => {
+  it("duplicates that a stall had requested again expire without sending an empty ACK", () => {
     finished().letter("abc", 0, 20).stall().sweep(60_000).did()
   })
 
@@ -173,7 +173,7 @@ describe("another message with the same uuid", () => {
     })
   }
 
-  it("chunks of an acknowledged message become stale in a new message with the same uuid", () => {
+  it("chunks of an acknowledged message are not used for a new message with the same uuid", () => {
     finished().ack().letter("abc", 0, 10).word("xyz", 20, later).did("deliver xyz 10,20,21,22")
   })
 })

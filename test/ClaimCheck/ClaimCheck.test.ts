@@ -197,7 +197,7 @@ describe("ClaimCheck", () => {
         })
       ))
 
-    it.effect("an object under a foreign key is fetched, and only the wrapped codec validates it", () =>
+    it.effect("an object whose key has another format is fetched, and only the wrapped codec validates it", () =>
       withStore((store) =>
         Effect.gen(function*() {
           yield* store.put("theirs/1", text(`{"id":"1"}`))

@@ -205,7 +205,7 @@ describe("Codec.avro", () => {
     }
   })
 
-  it("Codec.avro reads blocks that have a byte size, and skips a foreign header", () => {
+  it("Codec.avro reads blocks that have a byte size, and skips a Kafka Connect header", () => {
     const codec = Codec.avro(Schema.Array(Int32))
     assert.deepStrictEqual(decode(codec, "03040204020600"), [1, 2, 3])
     assert.deepStrictEqual(

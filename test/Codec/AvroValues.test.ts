@@ -200,14 +200,14 @@ describe("Codec.avro", () => {
     assert.deepStrictEqual(decode(Codec.auto, "02", writer).value, { x: 1 })
   })
 
-  it("an undefined item is written as null if the definition allows it, or else gives advice", () => {
+  it("an undefined item is written as null if the definition allows it, or else fails with advice", () => {
     const schema = x(Schema.Array(Schema.UndefinedOr(Schema.Int)))
     const codec = Codec.avro(schema, { definition: recordOf({ x: { type: "array", items: ["null", "long"] } }) })
     assert.deepStrictEqual(decode(codec, encode(codec, { x: [undefined, 1] })), { x: [undefined, 1] })
     assert.match(whyNotEncoded(Codec.avro(schema), { x: [undefined] }), /x: an item is undefined.*Schema.NullOr/)
   })
 
-  it("errors name a field that is recursive without a struct, and report too deep a value", () => {
+  it("errors name a field that is recursive without a struct, and report excessive nesting", () => {
     const Nested: Schema.Codec<any> = Schema.Union([Schema.String, Schema.Array(Schema.suspend(() => Nested))])
     assert.throws(() => Codec.avro(x(Nested)), /x: .*holds itself without a struct/)
     const Chain: Schema.Codec<any> = Schema.Struct({ x: Schema.NullOr(Schema.suspend(() => Chain)) })

@@ -43,12 +43,12 @@ describe("a pair", () => {
   )
   const pair = { key: "k", value: "v" }
 
-  it("a pair that fits both encodings is decoded by the schema's stored one", () => {
+  it("a pair that fits both encodings is decoded by the one that its schema names", () => {
     const context = { schema: inline.schemaInfo, key: fromHex("6f") }
     assert.deepStrictEqual(Effect.runSync(separated.decode(fromHex(encode(inline, pair)), context)), pair)
   })
 
-  it("a pair is decoded by the codec's encoding when the stored one fails", () => {
+  it("a pair is decoded by the codec's encoding when its schema's encoding fails", () => {
     const numbers = Codec.keyValue(Codec.string, Codec.int64, { encoding: "separated" })
     const context = { schema: Codec.keyValue(Codec.string, Codec.int64).schemaInfo, key: fromHex("6b") }
     assert.deepStrictEqual(Effect.runSync(numbers.decode(new Uint8Array(8), context)), { key: "k", value: 0n })

@@ -137,7 +137,7 @@ describe.each(["avro", "json"] as const)("unions in Codec.%s", (format) => {
     }
   })
 
-  it("a union of structs keeps the fields of the larger one", () => {
+  it("a value that fits two structs of a union keeps all its fields", () => {
     const codec = codecOf(eventOf(Schema.Struct(Base.fields), Schema.Struct(Sub.fields)))
     assert.deepStrictEqual(decode(codec, encode(codec, { op: { id: "a", more: "b" } })), { op: { id: "a", more: "b" } })
   })
@@ -158,7 +158,7 @@ describe("structs without names", () => {
     assert.deepStrictEqual(decode(Codec.avro(eventOf(b, a)), encode(first, { op }), first.schemaInfo), { op })
   })
 
-  it("an unnamed struct in a union doesn't capture a map or a time", () => {
+  it("a map or a time in a union is not mistaken for an unnamed struct", () => {
     const codec = Codec.avro(eventOf(Schema.Struct({ x: maybe }), Schema.Record(Schema.String, Int32), Schema.Date))
     for (const op of [{ x: 1, y: 2 }, new Date(5)]) assert.deepStrictEqual(decode(codec, encode(codec, { op })), { op })
   })

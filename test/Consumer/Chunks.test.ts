@@ -96,7 +96,7 @@ describe("receiving chunked messages", () => {
       assert.deepStrictEqual(uuids, ["3", "1", "0"])
     }))
 
-  it.effect("a thousand messages whose middle is lost don't stop the next good one", () =>
+  it.effect("1,000 messages with a lost middle chunk don't stop the next good one", () =>
     Effect.gen(function*() {
       const { broker, chunk, consume } = yield* stage()
       const consumer = yield* consume({ receiverQueueSize: 10, nackDelay: "1 day" })

@@ -137,7 +137,7 @@ describe("the properties of dead letters and retry messages", () => {
     assert.strictEqual(Object.getOwnPropertyDescriptor(properties, "__proto__")?.value, "x")
   })
 
-  it("RECONSUMETIMES counts retries up to maxRedeliverCount, and restarts from an invalid value", () => {
+  it("RECONSUMETIMES counts retries up to maxRedeliverCount, and an invalid value resets the count", () => {
     const policy = { ...policyOf({ maxRedeliverCount: 2, retryTopic: true }), retryTopic: topicName }
     const of = (before: string | undefined) => {
       const message = messageOf(before === undefined ? {} : { RECONSUMETIMES: before })

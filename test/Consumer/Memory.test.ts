@@ -259,7 +259,7 @@ describe("memory that a view keeps", () => {
     ))
 
   for (const compression of ["none", "zlib", "zstd", "lz4", "snappy"] as const) {
-    it.live(`the buffer of a small payload is not Node's pool, with compression ${compression}`, () =>
+    it.live(`a small payload is not a view into Node's buffer pool, with compression ${compression}`, () =>
       onSockets(() =>
         Effect.gen(function*() {
           yield* (yield* Producer.make({ topic, compression, batching: false })).send(new Uint8Array(6))

@@ -32,7 +32,7 @@ class Permits {
 
 describe("FlowControl", () => {
   it.prop(
-    "summing returned permits grants the same, at the same time, as returning each one",
+    "returning permits in bulk causes the same FLOW commands as returning each one",
     {
       window: int(0, 60),
       maxBytes: int(0, 2000),
@@ -179,7 +179,7 @@ describe("Permits", () => {
     assert.strictEqual(permits.account.queuedBytes, 0)
   })
 
-  it("a batch that overdraws the permits leaves the broker with no more than the window", () => {
+  it("after a batch with more messages than permits, the broker never has more than the queue size", () => {
     const permits = new Permits(5, 0)
     assert.strictEqual(permits.open(100), 5)
     permits.spend(1, 1)

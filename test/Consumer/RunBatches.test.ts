@@ -88,7 +88,7 @@ describe("runBatches", () => {
       }
     }))
 
-  it.effect("runBatches leaves the messages that the handler has settled out of the halves", () =>
+  it.effect("when runBatches halves a group, it omits the messages that the handler has settled", () =>
     Effect.gen(function*() {
       const { broker, calls } = yield* start("abcd", (messages, consumer) =>
         messages.length < 4

@@ -255,7 +255,7 @@ describe("golden: the conversation", () => {
     )
   })
 
-  it("seek closes the consumer first", () => {
+  it("in a recorded seek, the broker closes the consumer before it answers", () => {
     const at = golden.conversation.findIndex((frame) => frame.command === "SEEK")
     assert.deepStrictEqual(
       golden.conversation.slice(at, at + 3).map((frame) => frame.command),

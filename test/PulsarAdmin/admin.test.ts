@@ -186,7 +186,7 @@ describe.each([["Node's client", PulsarAdmin.layerHttpClient()], ["fetch", Fetch
         })
       ))
 
-    it.live("tolerates unknown and missing fields, and names a partition that the answer lacks", () =>
+    it.live("stats tolerates unknown and missing fields, and lists a missing partition", () =>
       Effect.gen(function*() {
         const name = "persistent://public/default/t-partition-"
         const part = { novel: 1, ownerBroker: null, msgRateIn: "NaN", subscriptions: { s: { consumers: [{}] } } }
@@ -196,7 +196,7 @@ describe.each([["Node's client", PulsarAdmin.layerHttpClient()], ["fetch", Fetch
         assert.strictEqual(stats.subscriptions.s.consumers[0].availablePermits, 0)
       }))
 
-    it.live("names a topic without a broker, and one stuck consumer among working ones", () =>
+    it.live("diagnose reports a topic without a broker, and one stuck consumer among working ones", () =>
       Effect.gen(function*() {
         const findings = Effect.fnUntraced(function*(reply: Reply) {
           const admin = yield* against([[200, "{}"], reply], { maxRetries: 0 })

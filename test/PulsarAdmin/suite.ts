@@ -111,7 +111,7 @@ export const suite = (layer: Layer.Layer<Services, unknown>): void => {
     }
   )
 
-  test("peeks, skips, resets to an id and expires, with odd names", function*({ subscriptions, topics }, base) {
+  test("peek, skip, reset to an id and expire work with unusual names", function*({ subscriptions, topics }, base) {
     const [topic, name] = [`${base} ü+?#`, "a b+ü?%"]
     yield* topics.create(topic)
     yield* subscriptions.create(topic, name)

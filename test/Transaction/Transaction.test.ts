@@ -239,7 +239,7 @@ describe("ending a transaction", () => {
     }
   })
 
-  test("an unanswered commit has an unknown outcome, retryable only with acknowledgements", function*(broker) {
+  test("an unanswered commit has an unknown outcome, retryable only if it acknowledged messages", function*(broker) {
     const { consumer, feed, move, output, producer } = yield* pipeline()
     yield* feed("a")
     const message = yield* consumer.receive

@@ -47,7 +47,7 @@ describe("ledger", () => {
     assert.isString(stampOf(changed))
   })
 
-  it("a message with a receipt that nobody got is missing; one that came twice isn't a fault", () => {
+  it("a confirmed message that never arrives is missing, and a duplicate delivery is no fault", () => {
     const ledger = sent(3)
     for (const n of [0, 1, 1]) ledger.delivered("t", "s", payload(n))
     assert.deepStrictEqual(ledger.missing(), [{ topic: "t", subscription: "s", stamp: { producer: "p", n: 2 } }])
@@ -61,7 +61,7 @@ describe("ledger", () => {
     assert.strictEqual(ledger.violations.length, 1)
   })
 
-  it("what is stored twice is a fault where the broker deduplicates", () => {
+  it("a message that is stored twice is a fault if the broker deduplicates", () => {
     const contents = [0, 1, 1, 2].map(payload)
     const atLeast = sent(3)
     atLeast.audit("t", contents)

@@ -92,27 +92,30 @@ describe.skipIf("missing" in broker).concurrent("a topic in use", () => {
       assert.strictEqual(yield* take(consumer, 7), "abcdefg")
     })
 
-    test(`${kind}: a TTL and a deletion drop what their plans count`, function*({ subscriptions, topics }, name) {
-      const { sendLetters } = yield* stage(kind, name)
-      const backlog = yield* subscriptions.backlog(name, "s")
-      const ttl = ["policies", name, "--set", "ttl=1s"]
-      // A broker spares a small backlog with a consumer until it is half as old again as the TTL.
-      yield* Effect.sleep("1600 millis")
-      const plan = yield* planOf(...ttl)
-      assert.deepStrictEqual([lossOf(plan, "s"), lossOf(plan, "other")], [backlog, backlog], plan)
-      yield* change(...ttl, "-y")
-      yield* Effect.andThen(isEmptied(name), isEmptied(name, "other"))
-      yield* change("policies", name, "--remove", "ttl", "-y")
+    test(
+      `${kind}: a TTL and a deletion drop as many messages as their plans say`,
+      function*({ subscriptions, topics }, name) {
+        const { sendLetters } = yield* stage(kind, name)
+        const backlog = yield* subscriptions.backlog(name, "s")
+        const ttl = ["policies", name, "--set", "ttl=1s"]
+        // A broker spares a small backlog with a consumer until it is half as old again as the TTL.
+        yield* Effect.sleep("1600 millis")
+        const plan = yield* planOf(...ttl)
+        assert.deepStrictEqual([lossOf(plan, "s"), lossOf(plan, "other")], [backlog, backlog], plan)
+        yield* change(...ttl, "-y")
+        yield* Effect.andThen(isEmptied(name), isEmptied(name, "other"))
+        yield* change("policies", name, "--remove", "ttl", "-y")
 
-      yield* sendLetters("gh")
-      assertFailure(yield* attempt("delete", name, "-y"), 1, /2 clients are connected/)
-      const left = yield* subscriptions.backlog(name, "other")
-      assert.deepStrictEqual([lossOf(yield* planOf("delete", name, "--force"), "other"), left > 0], [left, true])
-      assert.strictEqual((yield* attempt("delete", name, "--force", "-y")).code, 0)
-      // The clients may have made the topic again.
-      const now = yield* Effect.catchIf(topics.stats(name), PulsarAdmin.isNotFound, () => Effect.undefined)
-      assert.notProperty(now?.subscriptions ?? {}, "other")
-    })
+        yield* sendLetters("gh")
+        assertFailure(yield* attempt("delete", name, "-y"), 1, /2 clients are connected/)
+        const left = yield* subscriptions.backlog(name, "other")
+        assert.deepStrictEqual([lossOf(yield* planOf("delete", name, "--force"), "other"), left > 0], [left, true])
+        assert.strictEqual((yield* attempt("delete", name, "--force", "-y")).code, 0)
+        // The clients may have made the topic again.
+        const now = yield* Effect.catchIf(topics.stats(name), PulsarAdmin.isNotFound, () => Effect.undefined)
+        assert.notProperty(now?.subscriptions ?? {}, "other")
+      }
+    )
   }
 
   for (const type of ["shared", "failover", "keyShared"] as const) {
@@ -129,19 +132,26 @@ describe.skipIf("missing" in broker).concurrent("a topic in use", () => {
     })
   }
 
-  test("skip --id takes one message of a batch, and refuses what it can't do", function*({ subscriptions }, name) {
-    yield* stage("batched", name, "exclusive")
-    const { a, c } = yield* idsIn(name)
-    const skip = (subscription: string, ...rest: Array<string>) => attempt("skip", name, "-s", subscription, ...rest)
-    assertFailure(yield* skip("s", "--id", a, "--dead-letter", "-y"), 1, /Exclusive consumer.*stop that consumer first/)
-    const [foreign] = yield* send(`${name}-foreign`, ["x"])
-    assertFailure(yield* skip("other", "--id", a, "--id", `${foreign}`, "-y"), 1, /no message .* waits/)
-    assertFailure(yield* skip("other", "--id", "1:1:3", "-y"), 2, /names no partition/)
-    assertFailure(yield* skip("other", "--id", a), 2, /other loses 1 message; .* part of a batch.*--yes/)
-    assert.strictEqual(yield* subscriptions.backlog(name, "other"), 3)
+  test(
+    "skip --id drops one message of a batch, and refuses unsupported cases with advice",
+    function*({ subscriptions }, name) {
+      yield* stage("batched", name, "exclusive")
+      const { a, c } = yield* idsIn(name)
+      const skip = (subscription: string, ...rest: Array<string>) => attempt("skip", name, "-s", subscription, ...rest)
+      assertFailure(
+        yield* skip("s", "--id", a, "--dead-letter", "-y"),
+        1,
+        /Exclusive consumer.*stop that consumer first/
+      )
+      const [foreign] = yield* send(`${name}-foreign`, ["x"])
+      assertFailure(yield* skip("other", "--id", a, "--id", `${foreign}`, "-y"), 1, /no message .* waits/)
+      assertFailure(yield* skip("other", "--id", "1:1:3", "-y"), 2, /names no partition/)
+      assertFailure(yield* skip("other", "--id", a), 2, /other loses 1 message; .* part of a batch.*--yes/)
+      assert.strictEqual(yield* subscriptions.backlog(name, "other"), 3)
 
-    assert.match((yield* skip("other", "--id", a, "-y")).stderr, /warn: 1 message is only a part of a batch/)
-    yield* change("skip", name, "-s", "other", "--id", c.replace(/:0$/, ""), "-y")
-    assert.strictEqual(yield* take(yield* Consumer.make({ topic: texts(name), subscription: "other" }), 3), "bef")
-  })
+      assert.match((yield* skip("other", "--id", a, "-y")).stderr, /warn: 1 message is only a part of a batch/)
+      yield* change("skip", name, "-s", "other", "--id", c.replace(/:0$/, ""), "-y")
+      assert.strictEqual(yield* take(yield* Consumer.make({ topic: texts(name), subscription: "other" }), 3), "bef")
+    }
+  )
 })

@@ -146,7 +146,7 @@ describe("a generated module", () => {
     ]
   }
 
-  it("reads and writes each recorded message of Java, and keeps a definition's texts as text", async () => {
+  it("reads and writes each recorded message of Java, and runs no code from a hostile definition", async () => {
     const [own, ...modules] = await compileAndLoad(
       "recorded-modules",
       [writerOf(hostile), ...recorded.map(({ schema }) => schema)].map((schema) =>

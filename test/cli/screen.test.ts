@@ -59,7 +59,7 @@ describe("names", () => {
 })
 
 describe("hints", () => {
-  it.live("tell a time of day from a message id, and name the dead letter topics of a topic", () =>
+  it.live("explain that a time needs its date, and name a topic's dead letter topics", () =>
     Effect.gen(function*() {
       const broker = yield* TestBroker.make({ adminPort: 0 })
       broker.createSubscription("orders", "billing", "earliest")

@@ -110,7 +110,7 @@ describe("failures as one line", () => {
     assert.match(of("non-persistent://a/b/c"), /use a persistent topic/)
   })
 
-  it("advice names flags, and other text stays as it is", () => {
+  it("advice about options is rewritten to name flags, and other text is unchanged", () => {
     const shown = (message: string) =>
       describe_(
         new PulsarError.PulsarError({ reason: new PulsarError.NotAllowedError({ message }), operation: "send" })

@@ -344,7 +344,7 @@ export const continuity = (name: string, getBroker: () => Broker, getAdmin: () =
         }))
     }
 
-    test("a reader that an operator resets back repeats nothing, and warns of no loss", () =>
+    test("a reader that an operator rewinds repeats nothing, and warns of no loss", () =>
       Effect.gen(function*() {
         const topic = textTopic()
         const producer = yield* Producer.make({ topic, batching: false })
@@ -380,7 +380,7 @@ export const continuity = (name: string, getBroker: () => Broker, getAdmin: () =
 
     // ---- following a table view -----------------------------------------------------------------------------------
 
-    test("a view's changes begin with its entries, and refresh waits for what is stored", (broker) =>
+    test("a table view's changes begin with a snapshot, and refresh waits for stored messages", (broker) =>
       Effect.gen(function*() {
         const topic = Topic.make(topicName(), { codec: Codec.nullable(Codec.string) })
         const producer = yield* Producer.make({ topic })
@@ -409,7 +409,7 @@ export const continuity = (name: string, getBroker: () => Broker, getAdmin: () =
         }
       }))
 
-    test("ten listeners that join during writes have the view's entries, and a refreshed view is never stale", () =>
+    test("ten changes Streams that start during writes match the table view, and refresh is never stale", () =>
       Effect.gen(function*() {
         const topic = Topic.make(topicName(), { codec: Codec.nullable(Codec.string) })
         yield* Effect.promise(() => getAdmin().createPartitionedTopic(topic.name, 2))

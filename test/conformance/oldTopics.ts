@@ -97,7 +97,7 @@ export const oldTopics = (name: string, getBroker: () => Broker, getAdmin: () =>
     })
 
     for (const isTrimmed of [false, true]) {
-      test(`a table view loses a key whose tombstone was ${isTrimmed ? "trimmed" : "compacted"} during an outage`, () =>
+      test(`a table view deletes a key whose tombstone was ${isTrimmed ? "trimmed" : "compacted"} during an outage`, () =>
         Effect.gen(function*() {
           if (isTrimmed) yield* needs("3.0", "a subscribe doesn't show that its position was trimmed")
           const { compact, remove, topic, trim } = yield* table(["a", "b"])

@@ -129,7 +129,7 @@ describe.skipIf("missing" in given)("scalable topics", () => {
       }
     }))
 
-  test("stats names a migration, and the scalable topic behind a short name", (broker) =>
+  test("the stats command reports a migrated topic, and a short name that means a scalable topic", (broker) =>
     Effect.gen(function*() {
       const [{ topic }, scalable] = [yield* Effect.scoped(filled(broker, 2)), textTopic()]
       yield* Effect.all([migrate(topic), createScalable(scalable)])

@@ -170,7 +170,7 @@ export const transactions = (name: string, getBroker: () => Broker) =>
       assert.deepStrictEqual(yield* contentOf(output), ["a"])
     })
 
-    test("an acknowledgement whose answer is lost aborts, and is not written again", function*(broker, wire) {
+    test("a lost ACK response aborts the transaction, and the ACK is not resent", function*(broker, wire) {
       const { consumer, feed, input, move, output } = yield* pipeline()
       yield* feed("a")
       const work = committed(Effect.flatMap(consumer.receive, move))

@@ -106,7 +106,7 @@ describe("messages that stay unacknowledged", () => {
 
   for (const batchIndexAck of [false, true]) {
     test(
-      `a stop inside a batch redelivers ${batchIndexAck ? "its rest with batchIndexAck" : "all of it"}`,
+      `stopping inside a batch redelivers ${batchIndexAck ? "its rest with batchIndexAck" : "all of it"}`,
       function*(on) {
         on.batch(abc)
         yield* Effect.scoped(Effect.gen(function*() {

@@ -141,7 +141,7 @@ describe.skipIf(missing)("chunked messages between us and Java 4.2.4", () => {
   )
 
   test(
-    "with room for one message only, both drop the older one of two that are interleaved",
+    "with room for one pending message, both clients drop the older of two interleaved ones",
     Effect.gen(function*() {
       const topic = newTopic("full")
       const ours = yield* Consumer.make({

@@ -190,7 +190,7 @@ describe("TestBroker: producers", () => {
       )
     }))
 
-  it.effect("TestBroker refuses a producer name in use, unless for a successor or when its holder is dead", () =>
+  it.effect("TestBroker refuses a producer name in use, unless the producer reconnects or the holder is dead", () =>
     Effect.gen(function*() {
       const { open } = yield* start()
       const a = yield* open

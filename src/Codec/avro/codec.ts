@@ -49,7 +49,7 @@ export interface AvroOptions extends FormatOptions {
    * the topic's definition.
    */
   readonly definition?: AvroDefinition | undefined
-  /** Java's `withJSR310ConversionEnabled`: a `Date` is in milliseconds. Default `false`: in microseconds. */
+  /** Whether a `Date` is written in milliseconds, like Java's `withJSR310ConversionEnabled`. Default `false`: microseconds. */
   readonly jsr310?: boolean | undefined
   /** Java's `withAlwaysAllowNull`: the definition lets text, bytes, times, lists, maps and records be null. Default `true`. */
   readonly alwaysAllowNull?: boolean | undefined

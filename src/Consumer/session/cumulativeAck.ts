@@ -12,7 +12,7 @@
 import { before, compareEntries as compare, type EntryId, firstOf, keyOf, lastOf } from "../../MessageId.ts"
 import * as EntrySet from "../../MessageId/entrySet.ts"
 
-/** An entry with messages that the application has not received. */
+/** A delivered entry, of which the application has not received every message. */
 export interface Delivered {
   readonly entries: ReadonlyArray<EntryId>
   readonly stale: ReadonlyArray<EntryId>

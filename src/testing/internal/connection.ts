@@ -289,7 +289,7 @@ export class Connection implements BrokerConnection, Session {
 
   producerFenced(producerId: number): void {
     this.producers.delete(producerId)
-    // A producer that still waits for exclusive access is not notified either.
+    // Also drop a producer that still waits for exclusive access, without notifying its client.
     this.creating.delete(`producer ${producerId}`)
   }
 
