@@ -573,8 +573,8 @@ export class TransactionUnknownError
 /**
  * The error of a transaction that did not commit, or whose outcome is unknown. It has the tag and the fields of a
  * {@link PulsarError}, so `Effect.catchReason("PulsarError", "TransactionAbortedError", ...)` catches it. It is a
- * separate type because no other operation has these two reasons. Code that matches every {@link Reason} needs no case
- * for them.
+ * separate type because only a transaction has the reasons `TransactionAbortedError` and `TransactionUnknownError`.
+ * Code that matches every {@link Reason} needs no case for them.
  *
  * @category errors
  */

@@ -48,7 +48,7 @@ describe("NodeTransport", () => {
       yield* eventually("the socket is gone", () => sockets() <= before + 1)
     }))
 
-  it.live("a socket never reads into a target buffer that has become outdated", () =>
+  it.live("a socket never reads into the frame buffer that an earlier pull offered", () =>
     Effect.gen(function*() {
       const broker = yield* TestBroker.make()
       const socket = yield* (yield* Transport).connect({ host: broker.host, port: broker.port, tls: undefined })

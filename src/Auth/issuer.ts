@@ -205,7 +205,7 @@ export const makeIssuer = (
     const { takesSecretInBody, url } = endpoint
     known = undefined
     const id = unquote(clientId)
-    // Only the line end of a file is dropped: a secret may begin or end with any other character.
+    // Strip only a byte order mark and trailing line breaks: a secret may begin or end with any other character.
     const secret = Redacted.value(clientSecret).replace(/^\ufeff|[\r\n]+$/g, "")
     const basic = btoa(`${formEncoded(id)}:${formEncoded(secret)}`)
     const request = HttpClientRequest.bodyUrlParams(

@@ -96,7 +96,8 @@ export class UnconfirmedEntries<E extends Pending> {
         else if (found !== undefined) break
       }
       if (found === undefined) return { _tag: "Late" }
-      // Removing the head is the cheap case. Many duplicates may come in a row when an application replays its source.
+      // Take the cheap path for the head of the queue: many duplicates may come in a row when an application resends its
+      // input.
       if (found === this.entries.peek()) this.entries.shift()
       else this.entries.removeUnless((entry) => entry !== found)
       return { _tag: "Completed", entry: found }

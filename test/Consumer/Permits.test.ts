@@ -254,7 +254,7 @@ describe("Permits", () => {
 
   // Entry sizes are random. Chunks return their permits on arrival, and the application may pause.
   it.prop(
-    "with a byte limit, permits stay within the window, and a waiting application always has one",
+    "with a byte limit, permits stay within the window, and a waiting receiver always has a permit",
     {
       window: int(0, 60),
       maxBytes: int(1, 2000),

@@ -228,7 +228,7 @@ export const chunks = (name: string, getBroker: () => Broker) =>
         yield* allAcked(broker, topic.name)
       }))
 
-    test("a message with a missing chunk waits for it, in any order on the topic", (broker) =>
+    test("a message waits for a missing chunk, in whatever order its chunks are stored", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
         const consumer = yield* Consumer.make({ topic, subscription: "s" })
