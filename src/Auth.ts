@@ -49,6 +49,8 @@ const encodeToken = (token: Redacted.Redacted) => encode(cleanToken(Redacted.val
  * token is needed. If the Effect fails, the connection attempt fails with an `AuthenticationError` whose cause is that
  * failure.
  *
+ * White space and quotes around the token are dropped, and so is `Bearer ` or `token:` in front of it.
+ *
  * @example A token from the environment
  * ```ts
  * import { Config } from "effect"

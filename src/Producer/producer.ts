@@ -76,11 +76,11 @@ export interface Producer<A> {
    * import { Effect, FileSystem } from "effect"
    * import type { Producer } from "effect-pulsar"
    *
-   * const sendFile = (producer: Producer.Producer<Uint8Array>, pipeline: string) =>
+   * const sendFile = (producer: Producer.Producer<Uint8Array>, path: string) =>
    *   Effect.gen(function*() {
    *     const fs = yield* FileSystem.FileSystem
-   *     const { size } = yield* fs.stat(pipeline)
-   *     return yield* producer.sendStream(fs.stream(pipeline), { length: Number(size) })
+   *     const { size } = yield* fs.stat(path)
+   *     return yield* producer.sendStream(fs.stream(path), { length: Number(size) })
    *   })
    * ```
    */

@@ -22,8 +22,8 @@ const latestSchema = Effect.fnUntraced(function*(name: string) {
 }, Effect.scoped)
 
 /**
- * Warns when raw bytes go to a topic with a schema. Silent if the broker can't be asked, as the send reports its own
- * errors.
+ * Warns when raw bytes go to a topic with an Avro or Protobuf schema. Silent if the broker can't be asked, as the send
+ * reports its own errors.
  */
 export const warnOfRawBytes = Effect.fnUntraced(function*(topic: string) {
   const type = (yield* Effect.orElseSucceed(latestSchema(topic), () => undefined))?.type

@@ -283,7 +283,10 @@ export interface Call {
   readonly warned?: Set<string> | undefined
 }
 
-/** The most warnings to log per call. The limit matters only for a program that spreads its data into options. */
+/**
+ * The most warnings to log for all calls that share a `warned` set. The limit matters only for a program that spreads
+ * its data into options.
+ */
 export const maxWarned = 100
 
 /** Logs a warning about the options of a call, unless it has been logged. */

@@ -439,7 +439,7 @@ export class AssemblyStep<M> {
 
   /**
    * Restarts a message at a new chunk 0. The held chunks become stale, unless they belong to another message that
-   * awaits redelivery.
+   * may await redelivery. Then they are requested again.
    */
   private restart(assembly: Assembly<M>, chunk: Chunk<M>, isOther: boolean): boolean {
     this.discarded(chunk.source, chunk.uuid, "restarted", assembly.slots.count, assembly.numChunks)

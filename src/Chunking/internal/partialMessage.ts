@@ -91,7 +91,7 @@ export interface Past {
 export interface State<out M> {
   /** The state of each topic, by its full name. */
   readonly topics: HashMap.HashMap<string, OfTopic<M>>
-  /** The sum of `heldBytes` of all messages under assembly. */
+  /** The sum of `heldBytes` of all messages under assembly. Within a step, only `put` and `drop` change it. */
   readonly bytes: number
   /** A counter that orders the messages by their last progress. */
   readonly turn: number
