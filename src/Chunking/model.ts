@@ -173,7 +173,8 @@ export interface Stalled {
   /** The full name of the topic or partition. */
   readonly topic: string
   /**
-   * Messages whose last progress was at or before this time count as stalled. In milliseconds, on the clock of `now`.
+   * Messages whose last progress was at or before this time count as stalled. In milliseconds, on the same clock as
+   * `Chunk.now`.
    */
   readonly before: number
 }

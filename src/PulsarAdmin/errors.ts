@@ -4,7 +4,7 @@
 import type { PulsarError } from "../PulsarError.ts"
 
 /**
- * The cluster, tenant, namespace, topic, subscription or schema does not exist.
+ * Whether an admin call failed because the cluster, tenant, namespace, topic, subscription or schema does not exist.
  *
  * @category guards
  * @since 0.1.0

@@ -44,7 +44,7 @@ export const makeStore = (
     call: (name: string) => Effect.Effect<A, S3Failure>
   ) => Effect.flatMap(nameOf(key), (name) => Effect.mapError(call(name), failed(operation, key)))
 
-  /** After a lost connection it asks for the rest of the same object. */
+  /** Streams an object. After a lost connection it requests the rest of the same object. */
   const read = (name: string, offset = 0, etag?: string, retries = 0): Stream.Stream<Uint8Array, S3Failure> =>
     Stream.unwrap(Effect.gen(function*() {
       const headers = offset === 0 ? {} : { range: `bytes=${offset}-`, ...(etag && { "if-match": etag }) }

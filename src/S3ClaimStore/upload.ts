@@ -62,7 +62,7 @@ export const makeUploads = (bucket: Bucket, prefix: string, limits: Limits) => {
       Effect.flatMap(sendInTime({ method: "POST", name, query: { uploads: "" } }), ({ xml }) =>
         Effect.all({
           uploadId: expect(textOf(xml, "UploadId"), "UploadId"),
-          // A bucket's URL doesn't tell its name reliably.
+          // Take the bucket's name from the response, because it can't be derived reliably from the URL.
           bucketName: expect(textOf(xml, "Bucket"), "Bucket")
         })),
       ({ uploadId }) => isComplete ? Effect.void : cleanUp(name, { uploadId })

@@ -223,7 +223,7 @@ describe.skipIf("missing" in broker || isMissing(weedProgram, noSeaweed))("the S
     }
   )
 
-  test("the S3 store tells a wrong bucket, secret and key apart, and never shows the secret", function*() {
+  test("the S3 store has distinct errors for a wrong bucket, secret and key, and never shows the secret", function*() {
     const calls = ({ get, getStream, has, list, put }: Effect.Success<ReturnType<typeof storeOf>>) =>
       Effect.forEach([
         get("a"),
