@@ -11,6 +11,7 @@ import * as Latch from "effect/Latch"
 import * as Metric from "effect/Metric"
 import * as References from "effect/References"
 import * as Schedule from "effect/Schedule"
+import * as Stream from "effect/Stream"
 import * as Codec from "../Codec.ts"
 import { metered } from "../internal/meter.ts"
 import * as O from "../internal/options.ts"
@@ -132,6 +133,20 @@ const producerOptionsOf = (topic: string, given: ProducerOptions, sendTimeout: D
   } as Producer.Options<Codec.Encoded>
 }
 
+/** A round would wait for the broker too, but with a database connection that the application needs for its own writes. */
+const reconnected = (producer: Producer.Producer<Codec.Encoded>, duration: Duration.Duration) =>
+  Effect.timeoutOrElse(
+    Stream.runHead(Stream.filter(producer.connection.changes, ({ _tag }) => _tag !== "Reconnecting")),
+    {
+      duration,
+      orElse: () =>
+        Effect.flatMap(producer.connection.state, (state) => {
+          const why = state._tag === "Reconnecting" && state.lastError ? `: ${state.lastError.message}` : ""
+          return Effect.fail(new Error(`its producer is reconnecting${why}`))
+        })
+    }
+  )
+
 export const relay = <A>(rows: Rows, codec: Codec.Codec<A>, given: RelayOptions | undefined) =>
   Effect.gen(function*() {
     const { table, topic } = rows
@@ -156,6 +171,7 @@ export const relay = <A>(rows: Rows, codec: Codec.Codec<A>, given: RelayOptions 
 
     let limit = maxRows
     let failures = 0
+    let isHeldUp = false
     let taken: ReadonlyArray<StoredRow> = []
 
     const round = (producer: Producer.Producer<Codec.Encoded>) =>
@@ -172,7 +188,10 @@ export const relay = <A>(rows: Rows, codec: Codec.Codec<A>, given: RelayOptions 
 
     const afterRound = Effect.suspend(() => {
       const isIdle = taken.length === 0
-      const recovered = failures > 0 ? Effect.logInfo(`${topic}: the relay of ${table} works again`) : Effect.void
+      // A small round that is full may have stopped just before the bad row.
+      const hasRecovered = isHeldUp && (taken.length < limit || limit === maxRows)
+      if (hasRecovered) isHeldUp = false
+      const recovered = hasRecovered ? Effect.logInfo(`${topic}: the relay of ${table} works again`) : Effect.void
       taken = []
       failures = 0
       if (isIdle) return Effect.andThen(recovered, Effect.timeoutOption(self.wake.await, options.pollInterval))
@@ -188,6 +207,7 @@ export const relay = <A>(rows: Rows, codec: Codec.Codec<A>, given: RelayOptions 
       yield* Effect.logWarning(`${topic}: the relay of ${table} is held up${where}, and will retry: ${reasonOf(cause)}`)
       taken = []
       limit = 1
+      isHeldUp = true
       yield* Effect.sleep(Math.min(minPauseMillis * 2 ** failures++, maxPauseMillis))
     })
 
@@ -198,6 +218,10 @@ export const relay = <A>(rows: Rows, codec: Codec.Codec<A>, given: RelayOptions 
       while (true) {
         const state = yield* producer.connection.state
         if (state._tag === "Failed") return yield* state.error
+        if (state._tag === "Reconnecting") {
+          yield* Effect.catchCause(reconnected(producer, sendTimeout), afterFailure)
+          continue
+        }
         self.wake.closeUnsafe()
         yield* Effect.matchCauseEffect(round(producer), { onSuccess: () => afterRound, onFailure: afterFailure })
       }

@@ -2,12 +2,12 @@
  * The outbox and the inbox on a real PostgreSQL and a real Pulsar. Each test has a database of its own.
  */
 import { assert, describe, it } from "@effect/vitest"
-import { Context, Deferred, Effect, Exit, Fiber, Layer, Metric, Schema, Scope } from "effect"
+import { Context, Deferred, Effect, Exit, Fiber, Layer, Metric, Schema, Scope, Stream } from "effect"
 import { SqlClient } from "effect/sql"
 import { randomBytes, randomUUID } from "node:crypto"
 import { join } from "node:path"
 import { afterAll, beforeAll, inject } from "vitest"
-import { Codec, Consumer, type Message, Producer, type PulsarClient, type PulsarError, Topic } from "../../src/index.ts"
+import { Codec, Consumer, type Message, Producer, PulsarClient, type PulsarError, Topic } from "../../src/index.ts"
 import * as SqlInbox from "../../src/SqlInbox.ts"
 import * as SqlOutbox from "../../src/SqlOutbox.ts"
 import { bytesTopic, receiveN, textTopic, topicName } from "../conformance/support.ts"
@@ -15,6 +15,7 @@ import { admin } from "../pulsar/admin.ts"
 import { run } from "../pulsar/cache.ts"
 import { noPostgres, type Postgres, postgresProgram, startPostgres } from "../servers/postgres.ts"
 import { logs } from "../support/logs.ts"
+import { start } from "../support/memoryClient.ts"
 import { isMissing } from "../support/skipping.ts"
 import { startProcess, storm } from "./storm.ts"
 import { count, database, newDatabase, ordersTopic, pulsar, until } from "./support.ts"
@@ -274,6 +275,33 @@ describe.skipIf("missing" in broker || isMissing(postgresProgram, noPostgres))("
       yield* logged(log, /held up at row 4, .*format 2/)
       yield* sql`UPDATE pulsar_outbox SET format = 1`
       assert.deepStrictEqual(yield* valuesOf(consumer, 2), ["4", "5"])
+      yield* logged(log, /works again/)
+      assert.strictEqual(log.lines.findIndex((line) => line.includes("works again")), log.lines.length - 1)
+    })
+
+    test("leaves the database's connections to the service while the broker is down", function*(_, url) {
+      const { broker, client } = yield* start()
+      const oneConnection = yield* Layer.build(Layer.fresh(database(url, { maxConnections: 1 })))
+      const sql = Context.get(oneConnection, SqlClient.SqlClient)
+      const outbox = yield* Effect.provide(SqlOutbox.make({ topic: textTopic() }), oneConnection)
+      yield* Effect.forkScoped(Effect.provideService(outbox.relay(), PulsarClient.PulsarClient, client))
+      yield* Effect.andThen(sql.withTransaction(outbox.send("before")), drained())
+      yield* broker.stop
+      yield* Stream.runHead(Stream.filter(client.connection.changes, ({ _tag }) => _tag === "Reconnecting"))
+      // A round would keep the connection for its send timeout of 30 seconds.
+      yield* Effect.timeout(Effect.replicateEffect(sql.withTransaction(outbox.send("during")), 5), "10 seconds")
+      yield* Effect.andThen(broker.start, drained())
+    })
+
+    test("warns while its producer reconnects", function*(sql) {
+      const { broker, client } = yield* start()
+      const outbox = yield* SqlOutbox.make({ topic: textTopic() })
+      const log = logs()
+      const relay = outbox.relay({ pollInterval: 10, producer: { sendTimeout: 200 } })
+      yield* Effect.forkScoped(log.within(Effect.provideService(relay, PulsarClient.PulsarClient, client)))
+      yield* Effect.andThen(sql.withTransaction(outbox.send("before")), drained())
+      yield* Effect.andThen(broker.stop, logged(log, /is held up, and will retry: its producer is reconnecting/))
+      yield* Effect.andThen(broker.start, logged(log, /works again/))
     })
 
     test("waits for a broker that is down at the start, and ends with its client", function*(sql) {
