@@ -39,8 +39,14 @@ export const evaluate = (option: MessageProperties, topic: string): Effect.Effec
     return Effect.isEffect(effect) ? effect : Effect.die(new TypeError("the function returned no Effect"))
   })
   return Effect.matchCauseEffect(called, {
-    onFailure: (cause) =>
-      Effect.fail(new EncodeError({ message: "the function messageProperties failed", cause: Cause.squash(cause) })),
+    onFailure: (failure) => {
+      const cause = Cause.squash(failure)
+      // The logs of a relay and of a dead letter show only the message.
+      const why = cause instanceof Error ? cause.message || cause.name : typeof cause === "string" ? cause : ""
+      return Effect.fail(
+        new EncodeError({ message: `the function messageProperties failed${why && `: ${why}`}`, cause })
+      )
+    },
     onSuccess: (result) => {
       const checked = O.read(resultRule, result, "messageProperties()")
       return checked._tag === "Success"

@@ -106,7 +106,7 @@ describe("messageProperties", () => {
         for (const call of [send("a"), sendAll(["a", "b"]), sendStream(Stream.make(filled(1)), { length: 1 })]) {
           const error = yield* Effect.flip(Effect.asVoid<unknown, Effect.Error<typeof call>, never>(call))
           assert.strictEqual(error.reason._tag, "EncodeError")
-          assert.include(error.message, "messageProperties")
+          assert.match(error.message, /messageProperties.*(no tenant|no Effect|text)/)
         }
         isBroken = false
         yield* send("c")
