@@ -84,7 +84,13 @@ export const makeStore = (
     if (!xml.includes("</ListBucketResult>")) {
       return yield* new S3Failure({ message: "the answer is no list of objects; check that bucketUrl names a bucket" })
     }
-    const objects = elementsOf(xml, "Contents").map((object) => ({
+    const contents = elementsOf(xml, "Contents")
+    if (!contents.every((object) => textOf(object, "Key")?.startsWith(prefix))) {
+      return yield* new S3Failure({
+        message: `the server lists names outside the prefix ${shown(prefix)}; some drop a leading "/"`
+      })
+    }
+    const objects = contents.map((object) => ({
       key: textOf(object, "Key")?.slice(prefix.length) ?? "",
       size: Number(textOf(object, "Size")),
       putAt: Date.parse(textOf(object, "LastModified") ?? "") || undefined

@@ -58,19 +58,20 @@ export const makeUploads = (bucket: Bucket, prefix: string, limits: Limits) => {
   /** An upload that is aborted when the scope closes, unless it has been completed. */
   const beginUpload = Effect.fnUntraced(function*(name: string) {
     let isComplete = false
-    const { bucketName, uploadId } = yield* Effect.acquireRelease(
+    const { bucketName, fullName, uploadId } = yield* Effect.acquireRelease(
       Effect.flatMap(sendInTime({ method: "POST", name, query: { uploads: "" } }), ({ xml }) =>
         Effect.all({
           uploadId: expect(textOf(xml, "UploadId"), "UploadId"),
           // Take the bucket's name from the response, because it can't be derived reliably from the URL.
-          bucketName: expect(textOf(xml, "Bucket"), "Bucket")
+          bucketName: expect(textOf(xml, "Bucket"), "Bucket"),
+          fullName: Effect.succeed(textOf(xml, "Key"))
         })),
       ({ uploadId }) => isComplete ? Effect.void : cleanUp(name, { uploadId })
     )
     const parts: Array<string> = []
     return {
-      /** How a copy names this object. */
-      source: `/${bucketName}/${encodeName(name)}`,
+      /** How a copy names this object. The name has more folders if the bucket's URL ends in some. */
+      source: `/${bucketName}/${encodeName(fullName?.endsWith(`/${name}`) ? fullName.replace(/^\//, "") : name)}`,
       /** Uploads the next part. Calls must not overlap. */
       addPart: Effect.fnUntraced(function*(content: Pick<Request, "body" | "headers">) {
         const partNumber = String(parts.length + 1)

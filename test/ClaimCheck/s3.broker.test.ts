@@ -151,6 +151,18 @@ describe.skipIf("missing" in broker || isMissing(weedProgram, noSeaweed))("the S
     }
   })
 
+  test("the S3 store copies a stream of several parts when bucketUrl ends in a folder", function*(folder) {
+    const store = yield* storeOf({ bucketUrl: `${seaweed.bucketUrl}/${folder}` })
+    const key = yield* store.putStream(Stream.make(Buffer.alloc(8 * MiB + 1)), keyOf)
+    assert.deepStrictEqual(yield* names(folder), [folder + key])
+  })
+
+  test("the S3 store lists no wrong keys when the server changes the prefix", function*(prefix) {
+    const store = yield* storeOf({ prefix: `/${prefix}` })
+    yield* store.put("key", Buffer.from("a"))
+    assert.include((yield* Effect.flip(Stream.runCollect(store.list))).message, "outside the prefix")
+  })
+
   test("the S3 store lists page by page, and skips names that are not keys", function*(prefix) {
     const keys = Array.from({ length: 1003 }, (_, i) => `k${String(i).padStart(4, "0")}`)
     const put = (key: string) => Effect.promise(() => seaweed.request("PUT", `/${prefix}${key}`))
