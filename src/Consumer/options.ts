@@ -74,9 +74,9 @@ export interface StreamOptions extends
    */
   readonly assembly: "stream"
   /**
-   * Whether a {@link ByteStream} reuses the memory of each array once you pull the next. That minimizes memory use if
-   * you write each array at once to a file or socket. Copy the arrays before you keep them, as `Stream.runCollect` and
-   * `Stream.buffer` do. Default false: each array is a copy.
+   * Whether a {@link ByteStream} reuses the memory of each array once you pull the next. That minimizes memory use if you
+   * write each array at once to a file or socket. Copy each array before anything keeps it: `Stream.runCollect` and
+   * `Stream.buffer` keep arrays without copying them. Default false: each array is a copy.
    */
   readonly reuseBuffers?: boolean | undefined
 }

@@ -210,7 +210,7 @@ export interface Topics {
   readonly unload: (topic: string) => Call
   /** Terminates the topic, which forbids further sends for ever. Returns the id of each partition's last entry. */
   readonly terminate: (topic: string) => Call<ByPartition<MessageId>>
-  /** Starts a compaction and waits for its end, without a time limit. An interruption does not stop the broker. */
+  /** Starts a compaction and waits for its end, without a time limit. Interrupting the call does not stop the compaction. */
   readonly compact: (topic: string) => Call
   /** The broker that serves each partition. */
   readonly lookup: (topic: string) => Call<ByPartition<Owner>>

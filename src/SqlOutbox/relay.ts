@@ -26,7 +26,7 @@ import { messagesOf } from "./row.ts"
 import type { Rows, StoredRow } from "./rows.ts"
 
 /**
- * The options of the relay's producer. It has no name, so that any number of relays can run.
+ * The options of the relay's producer. The producer has no name, so that any number of relays can run.
  *
  * @category models
  * @since 0.1.0
@@ -49,7 +49,10 @@ export interface RelayOptions {
   readonly producer?: ProducerOptions | undefined
   /** How often the relay looks for rows of other processes. A commit in its own process wakes it at once. Default 1 second. */
   readonly pollInterval?: Duration.Input | undefined
-  /** How long a frozen relay holds up the others. It must be longer than the producer's `sendTimeout`. Default 1 minute. */
+  /**
+   * How long an unresponsive relay keeps its lock before another takes over. It must be longer than the producer's
+   * `sendTimeout`. Default 1 minute.
+   */
   readonly lockTimeout?: Duration.Input | undefined
 }
 
