@@ -500,9 +500,12 @@ describe.skipIf("missing" in broker || isMissing(postgresProgram, noPostgres))("
     assert.strictEqual(stdout, "invoices for the paid order: 1\ninvoices for the declined order: 0\n")
   })
 
-  test("each commit has one effect, while processes are killed and both servers fail", function*(_, databaseUrl) {
-    const plan = { ...broker, databaseUrl, transactions: 600, processes: 2 }
-    const { effects } = yield* storm({ ...plan, crashDatabase: postgres.crash, disturbBroker: api.unload })
-    assert.strictEqual(effects, 540)
-  })
+  test(
+    "each commit takes effect exactly once, while processes are killed and both servers fail",
+    function*(_, databaseUrl) {
+      const plan = { ...broker, databaseUrl, transactions: 600, processes: 2 }
+      const { effects } = yield* storm({ ...plan, crashDatabase: postgres.crash, disturbBroker: api.unload })
+      assert.strictEqual(effects, 540)
+    }
+  )
 })

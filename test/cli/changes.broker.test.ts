@@ -60,7 +60,7 @@ describe.skipIf("missing" in broker)("changes on a real broker", () => {
     assert.deepStrictEqual([yield* topics.partitions(name), yield* subscriptions.list(name)], [3, ["audit"]])
   })
 
-  test("read ends at a time, and shows details", function*({ subscriptions, topics }, name) {
+  test("read stops at a given time, and can show each message's metadata", function*({ subscriptions, topics }, name) {
     yield* topics.create(name, { partitions: 3 })
     yield* subscriptions.create(name, "keep")
     const producer = yield* Producer.make({ topic: texts(name), name: "shop", batching: false })
@@ -312,27 +312,30 @@ describe.skipIf("missing" in broker)("changes on a real broker", () => {
     assert.deepStrictEqual([dropped.entries, (yield* subscriptions.peek(name, "keep"))[0].chunk?.index], [1, 0])
   })
 
-  test("a copy keeps its order, its key's consumer and its delivery time", function*({ subscriptions }, name) {
-    const options = { topic: raw(name), subscription: "s", type: "keyShared" } as const
-    const consumers = yield* Effect.forEach([0, 1, 2], () => Consumer.make(options))
-    yield* subscriptions.create(name, "keep")
-    const deliverAt = new Date(Date.now() + 86_400_000).toJSON()
-    const lines = [
-      { text: "later", deliverAt },
-      ...Array.from({ length: 600 }, (_, i) => ({ text: `${i}`, key: `${i % 17}` }))
-    ]
-    yield* runOk(["produce", name, "--json"], { env, stdin: lines.map((line) => JSON.stringify(line)).join("\n") })
-    const pairs = yield* Stream.runCollect(Stream.take(
-      Stream.mergeAll(consumers.map((one, i) => Stream.map(one.messages, ({ key }) => `${key} ${i}`)), {
-        concurrency: 3
-      }),
-      600
-    ))
-    assert.strictEqual(new Set(pairs).size, 17)
-    const copied = jsonLines(yield* cli("read", name, "--json"))
-    assert.deepStrictEqual(copied.map(({ text }) => text), lines.map(({ text }) => text))
-    assert.deepStrictEqual([copied[0].deliverAt, copied[1].deliverAt], [deliverAt, undefined])
-  })
+  test(
+    "a copied message keeps its order, its Key_Shared consumer and its delivery time",
+    function*({ subscriptions }, name) {
+      const options = { topic: raw(name), subscription: "s", type: "keyShared" } as const
+      const consumers = yield* Effect.forEach([0, 1, 2], () => Consumer.make(options))
+      yield* subscriptions.create(name, "keep")
+      const deliverAt = new Date(Date.now() + 86_400_000).toJSON()
+      const lines = [
+        { text: "later", deliverAt },
+        ...Array.from({ length: 600 }, (_, i) => ({ text: `${i}`, key: `${i % 17}` }))
+      ]
+      yield* runOk(["produce", name, "--json"], { env, stdin: lines.map((line) => JSON.stringify(line)).join("\n") })
+      const pairs = yield* Stream.runCollect(Stream.take(
+        Stream.mergeAll(consumers.map((one, i) => Stream.map(one.messages, ({ key }) => `${key} ${i}`)), {
+          concurrency: 3
+        }),
+        600
+      ))
+      assert.strictEqual(new Set(pairs).size, 17)
+      const copied = jsonLines(yield* cli("read", name, "--json"))
+      assert.deepStrictEqual(copied.map(({ text }) => text), lines.map(({ text }) => text))
+      assert.deepStrictEqual([copied[0].deliverAt, copied[1].deliverAt], [deliverAt, undefined])
+    }
+  )
 
   test("JSON for an Avro topic is encoded on request, and gets a warning otherwise", function*(admin, name) {
     const codec = Codec.avro(Schema.Struct({ id: Schema.BigInt, data: Schema.Uint8Array }))
