@@ -35,6 +35,10 @@ export const statsWith = Effect.fnUntraced(function*(topic: string, subscription
     : yield* Errors.failure(`${topic} has no subscription ${subscription}; it has ${known.join(", ") || "none"}`)
 })
 
+/** An open transaction hides its own and all later messages from readers, although the backlog has them. */
+export const hasOpenTransaction = (stats: PulsarAdmin.TopicStats): boolean =>
+  [stats, ...Object.values(stats.partitions)].some(({ ongoingTxnCount }) => ongoingTxnCount > 0)
+
 /** The acknowledged entries of a cursor. Pure. */
 export const acknowledgedBy = (
   cursor: Pick<PulsarAdmin.CursorStats, "markDeletePosition" | "individuallyDeletedMessages">

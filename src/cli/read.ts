@@ -11,7 +11,7 @@ import type { Envelope } from "../Message.ts"
 import { isMessageId, type MessageId } from "../MessageId.ts"
 import * as PulsarAdmin from "../PulsarAdmin.ts"
 import * as PulsarClient from "../PulsarClient.ts"
-import { findBacklog, isWaiting, openBehindMarks } from "./backlog.ts"
+import { findBacklog, hasOpenTransaction, isWaiting, openBehindMarks } from "./backlog.ts"
 import * as Client from "./client.ts"
 import * as Errors from "./errors.ts"
 import * as Flags from "./flags.ts"
@@ -63,6 +63,10 @@ const warnOfCompacted = (input: Input) =>
           : Effect.logWarning("older messages exist only in the compacted topic, and are left out; pass --compacted")
     })
 
+const transactionWarning = Effect.logWarning(
+  "a transaction is open, and hides all later messages; transactions --topic shows it"
+)
+
 /**
  * Warns of an open transaction. Only the admin API shows one, so this asks it only if its URL was given, and for 2 seconds
  * at most.
@@ -71,9 +75,7 @@ const warnOfTransaction = Effect.fnUntraced(function*(input: Input) {
   if ((yield* Client.namedAdminUrlOf(input)) === undefined) return
   const ask = Client.runAdmin("read", input, PulsarAdmin.PulsarAdmin.use(({ topics }) => topics.stats(input.topic)))
   const stats = yield* Effect.orElseSucceed(Effect.timeout(ask, "2 seconds"), () => undefined)
-  if ([stats, ...Object.values(stats?.partitions ?? {})].some((one) => (one?.ongoingTxnCount ?? 0) > 0)) {
-    yield* Effect.logWarning("a transaction is open, and hides all later messages; transactions --topic shows it")
-  }
+  if (stats !== undefined && hasOpenTransaction(stats)) yield* transactionWarning
 })
 
 /** Warns if the read doesn't start at the requested id. A broker that lacks that message starts at the next one. */
@@ -92,6 +94,7 @@ const warnIfMissed = <A extends Envelope, E>(deliveries: Stream.Stream<A, E>, fr
 const deliveriesOf = Effect.fnUntraced(function*(input: Input) {
   if (Option.isSome(input.subscription)) {
     const backlog = yield* Client.runAdmin("read", input, findBacklog(input.topic, input.subscription.value))
+    if (!input.follow && hasOpenTransaction(backlog.stats)) yield* transactionWarning
     const reader = yield* openBehindMarks(input, backlog)
     return Stream.filter(input.follow ? reader.deliveries : reader.deliveriesToEnd, (one) => isWaiting(backlog, one))
   }

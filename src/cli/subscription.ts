@@ -12,7 +12,7 @@ import { isMessageId } from "../MessageId.ts"
 import * as PulsarAdmin from "../PulsarAdmin.ts"
 import { compactionSubscription } from "../PulsarAdmin/verdict.ts"
 import type { PulsarError } from "../PulsarError.ts"
-import { protectSystem, statsWith } from "./backlog.ts"
+import { hasOpenTransaction, protectSystem, statsWith } from "./backlog.ts"
 import { changeFlags, type Outcome, planned, printDone, unless } from "./change.ts"
 import * as Client from "./client.ts"
 import { countLeft, describeAmount, entries, type Move, type MovePlan, planMove } from "./cursorPlan.ts"
@@ -54,6 +54,8 @@ const detailsOf = (
   return [
     subscription === compactionSubscription && "the topic loses compacted messages for good",
     `${subscription} loses ${describeAmount(plan.dropped)}`,
+    plan.dropped.entries !== 0 && hasOpenTransaction(stats) &&
+    "a transaction is open, so the loss may include messages that read does not show",
     move.rewinds && `${subscription} gets ${describeAmount({ entries: plan.repeated, messages: null })} again`,
     plan.parts.some(({ place }) => place === "before") &&
     "the id is older than all stored messages: its message is deleted, or it is of another topic",

@@ -335,6 +335,9 @@ describe.skipIf("missing" in inject("broker"))("a broker with roles", () => {
       const shown = `${yield* outputAs("sender", "stats", name, "--stalled-after", "0s", "--interval", "0")}`
       assert.match(shown, /^s .* open transaction$/m)
       assert.match((yield* as("admin", "read", name, "--last", "3")).stderr, /warn: a transaction is open, and hides/)
+      assert.match((yield* as("admin", "read", name, "-s", "s")).stderr, /warn: a transaction is open, and hides/)
+      const skipPlan = yield* outputAs("admin", "skip", name, "-s", "s", "--all", "--dry-run")
+      assert.include(`${skipPlan}`, "may include messages that read does not show")
 
       // The superuser finds it and ends it, with Pulsar's own configuration file.
       const config = join(yield* folder, "client.conf")
