@@ -6,6 +6,7 @@
  */
 import * as Effect from "effect/Effect"
 import * as Consumer from "../Consumer.ts"
+import type { Envelope } from "../Message.ts"
 import { MessageId } from "../MessageId.ts"
 import { type Backlog, findBacklog, isWaiting, partitionOf } from "./backlog.ts"
 import * as Client from "./client.ts"
@@ -16,6 +17,10 @@ import { rawTopic } from "./reading.ts"
 import { counted } from "./table.ts"
 
 export const entryOf = ({ entryId, ledgerId, partition }: MessageId) => new MessageId(ledgerId, entryId, partition)
+
+/** The number of messages in a delivery. An encrypted batch is one delivery of several messages. */
+export const countOf = ({ messageId, raw }: Envelope): number =>
+  messageId.batchIndex < 0 ? Math.max(1, raw[0].numMessagesInBatch) : 1
 
 /** Sorts the ids of messages into whole entries and parts of batches. Pure. */
 export const splitBatches = (ids: ReadonlyArray<MessageId>) => {

@@ -12,13 +12,14 @@ import * as Consumer from "../Consumer.ts"
 import type { Envelope } from "../Message.ts"
 import * as PulsarAdmin from "../PulsarAdmin.ts"
 import { compactionSubscription } from "../PulsarAdmin/verdict.ts"
+import * as PulsarClient from "../PulsarClient.ts"
 import { type Backlog, findBacklog, openBehindMarks } from "./backlog.ts"
-import { entryOf } from "./drop.ts"
+import { countOf, entryOf } from "./drop.ts"
 import * as Errors from "./errors.ts"
 import * as Flags from "./flags.ts"
 import { timeOf } from "./jsonLine.ts"
-import { matcher } from "./reading.ts"
-import { isMeant } from "./values.ts"
+import { byTime, matcher } from "./reading.ts"
+import { formatId, isMeant } from "./values.ts"
 
 export const choice = {
   topic: Flags.topic,
@@ -73,6 +74,8 @@ const letterOf = (message: Envelope) => {
     key: message.key ?? null,
     properties: Consumer.sentWith(message).properties,
     size: message.payload?.length ?? 0,
+    /** More than 1 for an encrypted batch. */
+    messages: countOf(message),
     /** Why the letter cannot be resent. */
     obstacle: isIncomplete
       ? "it holds only a part of a chunked message"
@@ -85,8 +88,9 @@ const letterOf = (message: Envelope) => {
 export const whyOf = ({ errorMessage, errorTag, reason }: Letter): string =>
   [reason, errorTag, errorMessage].filter(Boolean).join(": ")
 
-/** The letters that the flags select. Without a subscription, all stored letters count as unacknowledged. */
-export const chosenLetters = Effect.fnUntraced(function*(input: Choice, keeper: Backlog | undefined) {
+const firstOf = ({ count }: Choice) => Option.getOrElse(count, () => Number.MAX_SAFE_INTEGER)
+
+const chosenOfPartition = Effect.fnUntraced(function*(input: Choice, keeper: Backlog | undefined) {
   const reader = yield* openBehindMarks(input, keeper)
   const oldest = (yield* Clock.currentTimeMillis) - Option.getOrElse(input.since, () => Infinity)
   const text = Option.getOrElse(input.error, () => "").toLowerCase()
@@ -98,8 +102,28 @@ export const chosenLetters = Effect.fnUntraced(function*(input: Choice, keeper: 
     ),
     Stream.map(letterOf),
     Stream.filter((letter) => whyOf(letter).toLowerCase().includes(text)),
-    Stream.take(Option.getOrElse(input.count, () => Number.MAX_SAFE_INTEGER))
+    Stream.take(firstOf(input))
   )
+}, Stream.unwrap)
+
+/**
+ * The letters that the flags select, oldest first. Without a subscription, all stored letters count as unacknowledged.
+ *
+ * The order does not depend on which partition answers first, so `--count` chooses the same letters in a list and in a change.
+ */
+export const chosenLetters = Effect.fnUntraced(function*(input: Choice, keeper: Backlog | undefined) {
+  const partitions = yield* PulsarClient.partitions(input.topic)
+  if (partitions.length === 1) return chosenOfPartition(input, keeper)
+  const parts = yield* Effect.forEach(
+    partitions,
+    (topic) =>
+      // A broker deletes an idle partition, and the topic stays.
+      Effect.catchIf(Stream.runCollect(chosenOfPartition({ ...input, topic }, keeper)), PulsarAdmin.isNotFound, () =>
+        Effect.succeed([])),
+    { concurrency: 8 }
+  )
+  const all = byTime(parts, ({ publishTime }) => Date.parse(publishTime ?? "") || 0)
+  return Stream.fromArray(all.slice(0, firstOf(input)))
 }, Stream.unwrap)
 
 /** Selects the letters for a resend or drop once, so that a copy that is dead-lettered again isn't resent in a loop. */
@@ -108,6 +132,12 @@ export const chooseLetters = Effect.fnUntraced(
     const chosen = yield* Stream.runCollect(chosenLetters(input, keeper))
     if (chosen.length === 0 && input.id.length > 0) {
       return yield* Errors.failure(`no letter with this --id waits in ${input.topic}`)
+    }
+    const missing = input.id.filter((id) => !chosen.some(({ messageId }) => isMeant(id, messageId)))
+    if (missing.length > 0) {
+      yield* Effect.logWarning(
+        `no letter that waits and fits the flags has the id ${missing.map(formatId).join(" or ")}`
+      )
     }
     if (!input.wholeBatches || chosen.length === 0) return chosen
     const entries = new Set(chosen.map(({ messageId }) => String(entryOf(messageId))))

@@ -5,6 +5,7 @@ import * as Command from "effect/cli/Command"
 import * as Effect from "effect/Effect"
 import * as Stream from "effect/Stream"
 import * as PulsarAdmin from "../PulsarAdmin.ts"
+import * as TopicName from "../TopicName.ts"
 import { carryOut, changeFlags } from "./change.ts"
 import * as Client from "./client.ts"
 import { planDrop, splitBatches } from "./drop.ts"
@@ -32,11 +33,13 @@ const deadLetterTopicsOf = Effect.fnUntraced(function*(topic: string) {
   return all.filter((one) => one.startsWith(`${name}-`) && one.slice(name.length + 1).endsWith("-DLQ")).map(shortName)
 })
 
+const totalOf = (letters: ReadonlyArray<Letter>): number => letters.reduce((sum, { messages }) => sum + messages, 0)
+
 /** Counts letters by their error. */
 const summaryOf = (letters: ReadonlyArray<Letter>): string => {
   const groups = Map.groupBy(letters, ({ errorTag, reason }) => errorTag ?? reason ?? "without a reason")
-  const counts = Array.from(groups, ([why, same]) => `${same.length} ${why}`).join(", ")
-  return counted(letters.length, "letter") + (counts && `: ${counts}`)
+  const counts = Array.from(groups, ([why, same]) => `${totalOf(same)} ${why}`).join(", ")
+  return counted(totalOf(letters), "letter") + (counts && `: ${counts}`)
 }
 
 const showLetters = Effect.fnUntraced(function*(input: Command.Command.Config.Infer<typeof listFlags>) {
@@ -88,6 +91,15 @@ const dropLetters = Effect.fnUntraced(function*(input: Command.Command.Config.In
     )
   }
   const letters = yield* chooseLetters(input, keeper)
+  // The name of a topic in place of its dead letter topic's would drop a backlog that is in use.
+  const isNamed = input.id.length > 0 || TopicName.baseOf(fullName(input.topic)).endsWith("-DLQ")
+  const stranger = isNamed ? undefined : letters.find(({ originTopic }) => originTopic === null)
+  if (stranger !== undefined) {
+    return yield* Errors.failure(
+      `message ${formatId(stranger.messageId)} names no origin, so ${input.topic} may be no dead letter topic; ` +
+        "check the name, choose letters with --id, or use skip"
+    )
+  }
   const ids = letters.map(({ messageId }) => messageId)
   const [part] = splitBatches(ids).parts
   if (part !== undefined) {
@@ -99,13 +111,13 @@ const dropLetters = Effect.fnUntraced(function*(input: Command.Command.Config.In
   if (letters.length > 0 || input.dryRun) {
     const { check, details, join } = yield* planDrop("letters", input, keeper, ids)
     const plan = {
-      summary: `drop ${counted(letters.length, "letter")} of ${input.topic} on ${yield* Client.urlOf(input)}`,
+      summary: `drop ${counted(totalOf(letters), "letter")} of ${input.topic} on ${yield* Client.urlOf(input)}`,
       details: [`subscription ${keeper.subscription} loses ${summaryOf(letters)}`, ...details],
       json: letters
     }
     if (!(yield* carryOut({ plan, act: Effect.scoped(Effect.flatten(join)), check }, input))) return
   }
-  yield* input.json ? Output.printJson(letters) : Output.print([`dropped ${counted(letters.length, "letter")}`])
+  yield* input.json ? Output.printJson(letters) : Output.print([`dropped ${counted(totalOf(letters), "letter")}`])
 })
 
 const drop = Command.make("drop", dropFlags, (input) => Client.run("letters", input, () => dropLetters(input))).pipe(

@@ -99,6 +99,13 @@ function* startsBefore({ entryId, ledgerId, partition }: MessageId.MessageId, co
   yield "earliest" as const
 }
 
+/** Merges partitions by time. Producers' clocks differ, so it sorts by the highest time so far, which keeps each partition's order. */
+export const byTime = <A>(partitions: ReadonlyArray<ReadonlyArray<A>>, timeOf: (item: A) => number): Array<A> =>
+  partitions.flatMap((items) => {
+    let time = 0
+    return items.map((item) => ({ item, time: time = Math.max(time, timeOf(item)) }))
+  }).sort((a, b) => a.time - b.time).map(({ item }) => item)
+
 type Raw = Delivery<Uint8Array | null>
 
 const lastOfPartition = Effect.fnUntraced(
@@ -114,9 +121,7 @@ const lastOfPartition = Effect.fnUntraced(
         }))
       if (found.length >= count) break
     }
-    // Producers' clocks differ. Sorting by the highest publish time so far keeps each partition's order.
-    let time = 0
-    return found.slice(-count).map((message) => ({ message, time: time = Math.max(time, message.publishTime) }))
+    return found.slice(-count)
   }
 )
 
@@ -131,5 +136,5 @@ export const lastMessages = (
     Effect.forEach(ends, ({ messageId, topic }) => lastOfPartition({ ...look, topic }, messageId, count, isWanted), {
       concurrency: 8
     }),
-    (parts) => parts.flat().sort((a, b) => a.time - b.time).slice(-count).map(({ message }) => message)
+    (parts) => byTime(parts, ({ publishTime }) => publishTime).slice(-count)
   )

@@ -14,7 +14,7 @@ import { type Backlog, findBacklog, isWaiting, protectSystem } from "./backlog.t
 import { carryOut, type Choices } from "./change.ts"
 import * as Client from "./client.ts"
 import { type Copy, copyOf, makeCopier } from "./copies.ts"
-import { entryOf, planDrop } from "./drop.ts"
+import { countOf, entryOf, planDrop } from "./drop.ts"
 import * as Errors from "./errors.ts"
 import type { AdminConnection } from "./flags.ts"
 import { defaultKeeper } from "./letterList.ts"
@@ -67,10 +67,6 @@ const findMessages = Effect.fnUntraced(function*(input: Input, backlog: Backlog,
     } waits in subscription ${input.subscription}; read --subscription --details shows the ids`
   )
 }, Effect.scoped)
-
-/** The number of messages in a delivery. An encrypted batch is one delivery of several messages. */
-const countOf = ({ messageId, raw }: Envelope): number =>
-  messageId.batchIndex < 0 ? Math.max(1, raw[0].numMessagesInBatch) : 1
 
 const planLetters = Effect.fnUntraced(function*(input: Input, found: ReadonlyArray<Found>) {
   const { subscription } = input

@@ -202,7 +202,9 @@ export const deleteTopic = Command.make(
           )
         }
         return {
-          summary: `delete ${topic} with its messages, subscriptions and schemas`,
+          summary: TopicName.partitionIn(fullName(topic)) < 0
+            ? `delete ${topic} with its messages, subscriptions and schemas`
+            : `delete only the partition ${topic}, with its messages and subscriptions,`,
           details: yield* lossesOf(topic, stats, "latest"),
           facts: { topic, clients },
           act: topics.delete(topic, { force }),

@@ -22,6 +22,7 @@ import {
 import { caseOf, fromHex } from "../Codec/golden.ts"
 import { clientsOf } from "../PulsarAdmin/real.ts"
 import { eventually, send, tester, texts } from "../PulsarAdmin/suite.ts"
+import { makePair, sourceOf } from "../support/keys.ts"
 import { assertFailure, filesIn, folder, jsonLines, run, runOk, sha256 } from "./runCli.ts"
 
 const broker = inject("broker")
@@ -246,6 +247,50 @@ describe.skipIf("missing" in broker)("changes on a real broker", () => {
     const { code, stderr, stdout } = yield* attempt("letters", "resend", dlq, "-y", "--timeout", "3")
     assert.match(stderr, /warn: 1 letter had been acknowledged already/)
     assert.deepStrictEqual([code, `${stdout}`, yield* stored(name)], [0, "resent 2 letters\n", ["b", "c"]])
+  })
+
+  test("the first letters are the oldest of all partitions, in a list and in a change", function*(admin, name) {
+    const dlq = `${name}-DLQ`
+    yield* admin.topics.create(dlq, { partitions: 4 })
+    yield* admin.subscriptions.create(dlq, "s")
+    yield* admin.topics.delete(`${dlq}-partition-3`)
+    const ids: Array<string> = []
+    for (const partition of [2, 0, 1, 2, 0]) ids.push(`${(yield* send(`${dlq}-partition-${partition}`, ["x"]))[0]}`)
+    const idsOf = (...args: ReadonlyArray<string>) =>
+      Effect.map(cli("letters", ...args, dlq, "--json"), (lines) => jsonLines(lines).map(({ messageId }) => messageId))
+    assert.deepStrictEqual(yield* idsOf("list"), ids)
+    assert.deepStrictEqual(yield* idsOf("drop", "-n3", "-y"), ids.slice(0, 3))
+    assert.deepStrictEqual(yield* idsOf("list"), ids.slice(3))
+  })
+
+  test("letters drop spares a topic that holds no letters", function*({ subscriptions }, name) {
+    yield* subscriptions.create(name, "s")
+    yield* send(name, ["a", "b"])
+    assertFailure(yield* attempt("letters", "drop", name, "-y"), 1, /may be no dead letter topic/)
+    assert.strictEqual(yield* subscriptions.backlog(name, "s"), 2)
+  })
+
+  test("letters drop names an id that it does not find", function*({ subscriptions }, name) {
+    yield* subscriptions.create(name, "s")
+    const [id] = yield* send(name, ["a"])
+    const { code, stderr } = yield* attempt("letters", "drop", name, "--id", `${id}`, "--id", "0:7:-1", "-y")
+    assert.match(stderr, /warn: no letter .* has the id 0:7:-1\n/)
+    assert.strictEqual(code, 0)
+  })
+
+  test("letters drop counts each letter of an encrypted batch", function*({ subscriptions }, name) {
+    const dlq = `${name}-DLQ`
+    yield* subscriptions.create(dlq, "s")
+    const encryption = { keyNames: ["k"] as const, keys: sourceOf({ k: makePair("P-256") }) }
+    yield* (yield* Producer.make({ topic: texts(dlq), encryption })).sendAll([..."abc"])
+    assert.match(`${(yield* attempt("letters", "drop", dlq, "--dry-run")).stdout}`, /s loses 3 letters: 3 without/)
+  })
+
+  test("the plan to delete a partition says that it is only one", function*({ topics }, name) {
+    yield* topics.create(name, { partitions: 2 })
+    yield* send(`${name}-partition-1`, ["a"])
+    const plan = `${yield* cli("delete", `${name}-partition-1`, "--dry-run")}`
+    assert.match(plan, /delete only the partition \S+, with its messages and subscriptions, on/)
   })
 
   test("the confirmation prompt of a reset shows its direction and its amount", function*({ subscriptions }, name) {
