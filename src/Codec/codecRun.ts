@@ -12,6 +12,7 @@ import * as Exit from "effect/Exit"
 import * as Stream from "effect/Stream"
 import type { ByteSource, Codec, DecodeContext } from "../Codec.ts"
 import { immediateExit, isEffect } from "../internal/immediateExit.ts"
+import { sentBefore } from "../internal/sentBefore.ts"
 import * as PulsarError from "../PulsarError.ts"
 import { pooledFormOf } from "./pooledEncoding.ts"
 
@@ -135,7 +136,7 @@ const isRefused = ({ reason }: PulsarError.PulsarError, count: number): boolean 
       return true
     case "MessageTooLargeError":
     case "QueueFullError":
-      return count === 1
+      return count === 1 && !sentBefore.has(reason)
     default:
       return false
   }

@@ -2,6 +2,7 @@
  * Resends the pending entries on a new connection. Entries are split again for a broker with a smaller size limit, and
  * a partly confirmed chunked message restarts on another cluster.
  */
+import { sentBefore } from "../../internal/sentBefore.ts"
 import type * as PulsarError from "../../PulsarError.ts"
 import { type Entry, entrySize, plainOf, refitPending } from "../entryWriter.ts"
 import type { UnbatchedMessage } from "../unbatchedMessage.ts"
@@ -91,15 +92,10 @@ export class Resending {
       ...failed.map((entry) => entrySize(entry.frame)),
       ...also.map((unbatched) => unbatched.chunkSize)
     )
-    this.state.failEntries(
-      failed,
-      this.deps.entries.tooLarge(
-        size,
-        limit,
-        `the broker that took over accepts ${limit} bytes only; ${size} were under way`
-      ),
-      also
-    )
+    const why = `the broker that took over accepts ${limit} bytes only; ${size} were in flight`
+    const error = this.deps.entries.tooLarge(size, limit, why)
+    sentBefore.add(error.reason)
+    this.state.failEntries(failed, error, also)
   }
 
   /**
@@ -124,6 +120,7 @@ export class Resending {
       this.deps.events.started(unbatched)
       return true
     }
+    sentBefore.add(error.reason)
     this.state.failUnbatched(unbatched, error)
     return false
   }
