@@ -13,6 +13,7 @@ import type * as Scope from "effect/Scope"
 import type { SqlClient } from "effect/sql/SqlClient"
 import type { SqlError } from "effect/sql/SqlError"
 import { createHash } from "node:crypto"
+import { declinedMessages } from "./internal/declinedMessages.ts"
 import * as O from "./internal/options.ts"
 import type { Message } from "./Message.ts"
 import * as PulsarError from "./PulsarError.ts"
@@ -175,11 +176,20 @@ export const make = Effect.fnUntraced(function*<A = unknown>(
       (rows) => new Set(rows.map(({ id }) => id))
     )
 
+  /** Takes back the ids of messages that will be redelivered although their handler has succeeded. */
+  const forget = (ids: ReadonlyArray<string>) =>
+    ids.length === 0 ? Effect.void : Effect.asVoid(sql`
+      DELETE FROM ${sql.literal(table)}
+      WHERE name = ${storedForm(name)} AND id IN (SELECT json_array_elements_text(${JSON.stringify(ids)}::text::json))`)
+
   const onceAll: SqlInbox<A>["onceAll"] = (handler) => (messages) =>
     Effect.flatMap(Effect.forEach(messages, idOf), (ids) =>
       sql.withTransaction(Effect.flatMap(record(ids), (fresh) => {
         const firstCopies = messages.filter((_, index) => fresh.delete(ids[index]))
-        return firstCopies.length === 0 ? Effect.void : Effect.asVoid(handler(firstCopies))
+        if (firstCopies.length === 0) return Effect.void
+        const handled = new Set(firstCopies)
+        return Effect.andThen(handler(firstCopies), () =>
+          forget(ids.filter((_, index) => handled.has(messages[index]) && declinedMessages.has(messages[index]))))
       })))
 
   const once: SqlInbox<A>["once"] = (handler) => (message) => onceAll(() => handler(message))([message])

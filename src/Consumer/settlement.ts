@@ -7,6 +7,7 @@
 import * as Deferred from "effect/Deferred"
 import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
+import { declinedMessages } from "../internal/declinedMessages.ts"
 import * as O from "../internal/options.ts"
 import { recordOf } from "../internal/properties.ts"
 import type { Envelope } from "../Message.ts"
@@ -108,7 +109,10 @@ export class Settlement {
     this.settle(
       "nack",
       [message],
-      this.deps.messageDelivery.nack,
+      (message) => {
+        declinedMessages.add(message)
+        this.deps.messageDelivery.nack(message)
+      },
       (session, id) => session.negativeAcknowledgeId(id),
       (session, id) => session.unfitForNack(id)
     )
@@ -184,6 +188,7 @@ export class Settlement {
       if (typeof session === "string") return this.notAllowed(operation, session)
       const { letters } = this.deps
       if (letters === undefined) return this.notAllowed(operation, missingTopicFor(operation))
+      declinedMessages.add(message)
       const transaction = fiber.getRef(CurrentTransaction)
       if (transaction === undefined) {
         return isForeign(session, message)

@@ -386,6 +386,26 @@ describe.skipIf("missing" in broker || isMissing(postgresProgram, noPostgres))("
       }
     )
 
+    test("handles a message again that a successful handler has nacked or sent to the retry topic", function*() {
+      const topic = textTopic()
+      const deadLetter = { maxRedeliverCount: 5, retryTopic: true } as const
+      const consumer = yield* Consumer.make({ topic, subscription: "s", type: "shared", nackDelay: 10, deadLetter })
+      const inbox = yield* SqlInbox.make<string>({ name: "n", id: ({ value }) => value })
+      yield* (yield* Producer.make({ topic })).send("a")
+      let calls = 0
+      yield* Effect.forkScoped(
+        consumer.run(inbox.once((message) =>
+          ++calls === 1
+            ? consumer.nack(message.messageId)
+            : calls === 2
+            ? consumer.reconsumeLater(message, 1)
+            : Effect.void
+        ))
+      )
+      yield* until(Effect.sync(() => calls), (count) => count === 3)
+      yield* until(count("pulsar_inbox"), (rows) => rows === 1)
+    })
+
     test("gives a batch handler the new messages, and one bad message becomes one dead letter", function*(sql) {
       const [topic, dead] = [textTopic(), textTopic()]
       const letters = yield* subscribe(dead)

@@ -1,0 +1,5 @@
+/**
+ * The messages that the application has nacked, dead-lettered or sent to the retry topic. A handler may do that and still
+ * succeed, and the inbox must not count such a message as handled.
+ */
+export const declinedMessages = new WeakSet<object>()
