@@ -161,7 +161,7 @@ describe("negative acknowledgement", () => {
   it.effect("an ack before nackDelay cancels the redelivery", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
-      const consumer = yield* consume({ nackDelay: "1 second" })
+      const consumer = yield* consume({ type: "shared", nackDelay: "1 second" })
       for (const value of letters) plain(value)
       const [a, b] = yield* receive(consumer, 2)
       yield* consumer.nack(a)

@@ -152,6 +152,7 @@ export const oldTopics = (name: string, getBroker: () => Broker, getAdmin: () =>
 
     test("compaction keeps the last message of each key, also inside batches, and no tombstone", () =>
       Effect.gen(function*() {
+        yield* needs("3.0", "the broker can't read its last compacted entry if that is a compressed batch")
         const { compact, topic } = yield* table([])
         const producer = yield* Producer.make({ topic, compression: "lz4" })
         const keys = ["a", "b", "a", undefined, "c", "c", "d", "d"]

@@ -36,7 +36,8 @@ export const settling = (name: string, getBroker: () => Broker) =>
               return how === "before onFailure chooses ack" ? Effect.andThen(nack, Effect.fail("no")) : nack
             }, { onFailure: () => "ack" }))
             yield* allAcked(broker, topic.name)
-            assert.deepStrictEqual(seen, ["a", "later", "b", "later"])
+            // On a slow machine the redelivery may come before "b" is handled.
+            assert.deepStrictEqual(seen.toSorted(), ["a", "b", "later", "later"])
           }))
       }
     }
