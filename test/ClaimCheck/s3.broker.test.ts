@@ -55,11 +55,17 @@ describe.skipIf("missing" in broker || isMissing(weedProgram, noSeaweed))("the S
     )
   /** The names of objects, or of open uploads. */
   const names = (prefix: string, query: "list-type=2" | "uploads" = "list-type=2") =>
-    Effect.map(
-      Effect.promise(() => seaweed.request("GET", `?${query}`)),
-      (xml) =>
-        Array.from(xml.matchAll(/<Key>(.*?)<\/Key>/g), ([, name]) => name).filter((name) => name.includes(prefix))
-    )
+    Effect.promise(async () => {
+      const found: Array<string> = []
+      // One test fills more than a page of the bucket's list.
+      for (let page: string | undefined = ""; page !== undefined;) {
+        const xml: string = await seaweed.request("GET", `?${query}${page}`)
+        found.push(...Array.from(xml.matchAll(/<Key>(.*?)<\/Key>/g), ([, name]) => name))
+        const token = /<NextContinuationToken>(.+?)</.exec(xml)?.[1]
+        page = token && `&continuation-token=${encodeURIComponent(token)}`
+      }
+      return found.filter((name) => name.includes(prefix))
+    })
 
   /** `intercept` answers a request itself and gives true, or lets it pass. */
   const proxy = (intercept: (incoming: IncomingMessage, outgoing: ServerResponse, pass: Pass) => unknown) =>

@@ -378,7 +378,8 @@ export const deliveries = (name: string, getBroker: () => Broker) =>
     test("a non-durable consumer resumes after its last message on an unload, also within a batch", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
-        const producer = yield* Producer.make({ topic })
+        // Without a durable subscription the broker may trim the messages at the unload.
+        const producer = yield* Producer.make({ topic, initialSubscription: "keeper" })
         yield* producer.sendAll(["a", "b", "c"])
         yield* producer.sendAll(["d", "e"])
         const options = { topic, durable: false, initialPosition: "earliest", receiverQueueSize: 10 } as const

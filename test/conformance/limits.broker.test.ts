@@ -8,7 +8,7 @@ import { inject } from "vitest"
 import { Codec, Producer, Reader, Topic } from "../../src/index.ts"
 import { admin } from "../pulsar/admin.ts"
 import { ofPulsar } from "./broker.ts"
-import { bytesTopic, noise, testOn } from "./support.ts"
+import { bytesTopic, needs, noise, testOn } from "./support.ts"
 
 const given = inject("broker")
 
@@ -98,6 +98,7 @@ describe.skipIf("missing" in given)("policies that stop a producer", () => {
     "a send that another topic's publish rate limit stalls times out with advice about dedicatedConnection",
     () =>
       Effect.gen(function*() {
+        yield* needs("3.0", "this flood doesn't reliably stall another topic for a second")
         const topic = yield* topicWith("publishRate", {
           publishThrottlingRateInMsg: 10,
           publishThrottlingRateInByte: -1
