@@ -7,7 +7,7 @@ import * as Schema from "effect/Schema"
 import * as SchemaAST from "effect/SchemaAST"
 import * as SchemaParser from "effect/SchemaParser"
 import { isClass } from "./members.ts"
-import { copy, mapChildren, oncePerNode } from "./schemaNodes.ts"
+import { copy, mapChildren, mapEncoding, oncePerNode } from "./schemaNodes.ts"
 import { makeParser, type Parse } from "./schemaParser.ts"
 
 /** The parser of a class's fields, which are its one type parameter. */
@@ -26,8 +26,8 @@ const openDeclaration = (node: SchemaAST.Declaration): SchemaAST.AST => {
 /** The same schema, whose classes check the fields of a value instead of its prototype. */
 const openClasses = oncePerNode((node): SchemaAST.AST => {
   const opened = node._tag === "Declaration" ? openDeclaration(node) : mapChildren(node, openClasses)
-  const links = node.encoding?.map(({ to, transformation }) => new SchemaAST.Link(openClasses(to), transformation))
-  return links === undefined ? opened : copy(opened, { encoding: links as unknown as SchemaAST.Encoding })
+  const encoding = mapEncoding(node, openClasses)
+  return encoding === undefined ? opened : copy(opened, { encoding })
 })
 
 /** Makes the encoder. The slower plain-object path runs only for a value that the schema itself rejects. */

@@ -41,3 +41,10 @@ export const mapChildren = (node: SchemaAST.AST, change: Change): SchemaAST.AST 
       return node
   }
 }
+
+/** A node's encoding with each target changed. Undefined for a node without one. */
+export const mapEncoding = ({ encoding }: SchemaAST.AST, change: Change): SchemaAST.Encoding | undefined => {
+  if (encoding === undefined) return undefined
+  const [first, ...rest] = encoding.map(({ to, transformation }) => new SchemaAST.Link(change(to), transformation))
+  return [first, ...rest]
+}

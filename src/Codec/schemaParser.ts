@@ -6,10 +6,10 @@
  */
 import type * as Result from "effect/Result"
 import * as Schema from "effect/Schema"
-import * as SchemaAST from "effect/SchemaAST"
+import type * as SchemaAST from "effect/SchemaAST"
 import type { Issue } from "effect/SchemaIssue"
 import * as SchemaParser from "effect/SchemaParser"
-import { copy, mapChildren, oncePerNode } from "./schemaNodes.ts"
+import { copy, mapChildren, mapEncoding, oncePerNode } from "./schemaNodes.ts"
 
 /** A parser that fails with an issue. Creating a `SchemaError` is slow, and wasted when the codec has a fallback. */
 export type Parse<A> = (input: unknown, options?: SchemaAST.ParseOptions) => Result.Result<A, Issue>
@@ -19,11 +19,10 @@ export const callsBeforeCompiling = 100
 
 const privateCopyOf = (root: SchemaAST.AST): SchemaAST.AST => {
   const change = oncePerNode((node): SchemaAST.AST => {
-    const links = node.encoding?.map(({ to, transformation }) => new SchemaAST.Link(change(to), transformation))
     const changed = node._tag === "Declaration"
       ? copy(node, { typeParameters: node.typeParameters.map(change) })
       : mapChildren(node, change)
-    return copy(changed, { encoding: links as unknown as SchemaAST.Encoding | undefined })
+    return copy(changed, { encoding: mapEncoding(node, change) })
   })
   return change(root)
 }

@@ -16,7 +16,7 @@ import * as SchemaParser from "effect/SchemaParser"
 import type { Doubts } from "./doubts.ts"
 import { areTagged, isClass, type Member, membersOf, propertiesOf, titleOf } from "./members.ts"
 import { hasFields, type PlainObject } from "./plainData.ts"
-import { copy, mapChildren, oncePerNode } from "./schemaNodes.ts"
+import { copy, mapChildren, mapEncoding, oncePerNode } from "./schemaNodes.ts"
 
 /** The full name of a branch of an Avro union, or the schema of a member. */
 export type Mark = string | SchemaAST.AST
@@ -160,8 +160,7 @@ const makeChoice = (union: SchemaAST.Union, format: "AVRO" | "JSON", doubts: Dou
 
 export const withExactCases = (root: SchemaAST.AST, format: "AVRO" | "JSON", doubts: Doubts): SchemaAST.AST => {
   const change = oncePerNode((node): SchemaAST.AST => {
-    const links = node.encoding?.map(({ to, transformation }) => new SchemaAST.Link(change(to), transformation))
-    const encoding = links as unknown as SchemaAST.Encoding | undefined
+    const encoding = mapEncoding(node, change)
     if (node._tag === "Declaration") return copy(node, { typeParameters: node.typeParameters.map(change), encoding })
     const isChoice = node._tag === "Union" && node.options?.mode !== "oneOf" &&
       node.types.filter((type) => membersOf(type).some(isObjectLike)).length > 1 &&

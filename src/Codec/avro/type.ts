@@ -14,6 +14,7 @@ export const source = Symbol("source")
 /** Converts between Avro's values and those of a class such as `Option` or `BigDecimal`. */
 export interface Adapter {
   readonly is: (value: unknown) => boolean
+  // The parameters are `any`, because each adapter takes only the values of its own class or Avro type.
   readonly fromAvro: (value: any) => unknown
   readonly toAvro: (value: any) => unknown
 }

@@ -46,7 +46,7 @@ export interface Subscribed {
   readonly broker: string
 }
 
-const isBefore = (a: EntryId, b: EntryId): boolean => comparePositions(a, b) < 0
+export const isBefore = (a: EntryId, b: EntryId): boolean => comparePositions(a, b) < 0
 const later = (a: EntryId | undefined, b: EntryId): EntryId => a === undefined || isBefore(a, b) ? b : a
 
 /** Whether a start position follows an entry of a ledger that the topic has not reached, as an id of another cluster may. */

@@ -16,7 +16,7 @@ import type { SilenceCause } from "../../ConnectionState.ts"
 import { comparePositions, type EntryId, further, isEntry } from "../../MessageId.ts"
 import type { PulsarError } from "../../PulsarError.ts"
 import type { Settings } from "../settings.ts"
-import type { Last } from "./continuity.ts"
+import { isBefore, type Last } from "./continuity.ts"
 import { probe } from "./probe.ts"
 import type { SessionBuffer } from "./sessionBuffer.ts"
 import type { BrokerView, Subscription } from "./subscription.ts"
@@ -246,5 +246,3 @@ export class SilenceWatch {
     )
   }
 }
-
-const isBefore = (entry: EntryId, other: EntryId): boolean => comparePositions(entry, other) < 0

@@ -10,7 +10,7 @@
 import * as Effect from "effect/Effect"
 import { before, comparePositions, type EntryId, isEntry, keyOf } from "../../MessageId.ts"
 import { isEnd } from "../position.ts"
-import type { Last } from "./continuity.ts"
+import { isBefore, type Last } from "./continuity.ts"
 import type { Cursor, Gap } from "./cursor.ts"
 import type { SessionBuffer } from "./sessionBuffer.ts"
 import type { Subscription } from "./subscription.ts"
@@ -44,8 +44,6 @@ interface SuspectGap extends Gap {
 const maxReturns = 3
 /** A broker checks for expired messages at most once a minute. The same gap after that long may be a second skip. */
 const recheckMillis = 30_000
-
-const isBefore = (a: EntryId, b: EntryId): boolean => comparePositions(a, b) < 0
 
 const nameOf = (previous: EntryId, entry: EntryId): string => `${keyOf(previous)} ${keyOf(entry)}`
 
