@@ -24,12 +24,12 @@ import { defaultConfig, initial, step, without } from "./reducer.ts"
  */
 export interface ChunkOptions {
   /**
-   * The most messages under assembly at once, per partition. Beyond that, the message that has waited longest for a
-   * chunk is given up with reason `queue_full`. 0 means no limit. Default 10.
+   * The most chunked messages that may be under assembly at once, per partition. Beyond that, the message that has
+   * waited longest for a chunk is given up with reason `queue_full`. 0 means no limit. Default 10.
    */
   readonly maxPendingChunkedMessages?: number | undefined
   /**
-   * The most bytes of chunks that wait for the rest of their messages, for all partitions together. Beyond that, the
+   * The memory limit for the chunks of incomplete messages, in bytes, for all partitions together. Beyond that, the
    * messages that have waited longest are given up with reason `memory_limit`. One message per partition is always
    * kept, however large. 0 means no limit. Default 64 MiB.
    */
@@ -45,18 +45,19 @@ export interface ChunkOptions {
    */
   readonly maxIncompleteAge?: Duration.Input | undefined
   /**
-   * How long the broker of a Shared subscription may deliver nothing in the middle of a chunked message, although the
-   * topic has more entries. The consumer then requests redelivery of the received chunks, because the broker may have
-   * lost track of the message. Detection takes up to twice this time. 0 turns it off. Default 5 seconds.
+   * How long a consumer of a Shared subscription waits when the broker stops delivering in the middle of a chunked
+   * message, although the topic has more entries. The broker may have lost track of the message, so the consumer then
+   * requests redelivery of the received chunks. Detection takes up to twice this time. 0 turns it off. Default 5
+   * seconds.
    */
   readonly stallTimeout?: Duration.Input | undefined
   /**
-   * How often the consumer checks for expired messages. With `false` or `Duration.infinity` no message expires. Default
-   * 30 seconds.
+   * How often the consumer checks for incomplete chunked messages that have expired. With `false` or
+   * `Duration.infinity` no message expires. Default 30 seconds.
    */
   readonly cleanupInterval?: Duration.Input | false | undefined
   /**
-   * What happens to a message that was given up:
+   * What happens to a chunked message that was given up before all its chunks arrived:
    *
    * - `"redeliver"`, the default, requests its chunks again, after `nackDelay` and then with growing delays.
    * - `"ack"` acknowledges its chunks, so the message is lost.
@@ -89,7 +90,7 @@ const why: Record<FlowLost["reason"], string> = {
 }
 
 /**
- * The text for why a chunked message is incomplete. It names the option that is involved, if any.
+ * Explains why a chunked message is incomplete, for an error message. The text names the option involved, if any.
  *
  * @category getters
  */
@@ -99,13 +100,13 @@ export const explain = (reason: FlowLost["reason"], totalSize: number, maxTotalS
     : why[reason]
 
 /**
- * {@link ChunkOptions}, checked.
+ * The consumer's {@link ChunkOptions} after validation, with the defaults filled in.
  *
  * @category options
  */
 export interface Resolved {
   readonly config: Config
-  /** The time between sweeps in milliseconds. Undefined turns the sweep off. */
+  /** The time between two checks for expired messages, in milliseconds. Undefined turns the checks off. */
   readonly cleanupInterval: number | undefined
   /** The stall timeout in milliseconds. `Infinity` turns stall detection off. */
   readonly stallTimeout: number
@@ -183,15 +184,15 @@ export const resolve = (
   })
 
 /**
- * Applies the outputs of a reducer step.
+ * A callback that carries out the outputs of a reducer step, such as delivering a message or acknowledging entries.
  *
  * @category models
  */
 export type OnOutputs<M> = (outputs: ReadonlyArray<Output<M>>) => void
 
 /**
- * Applies an event and returns the reducer's outputs. It is synchronous, and therefore atomic. The new state is stored
- * first, so applying an output may call it again.
+ * A function that passes an event to the reducer and returns the outputs. It is synchronous, and therefore atomic. The
+ * new state is stored first, so code that handles an output may safely call the function again.
  *
  * A chunk's payload is kept without copying. A small frame is a view into the buffer of a socket read, so the caller
  * should copy a payload that is much smaller than its buffer.
@@ -201,7 +202,8 @@ export type OnOutputs<M> = (outputs: ReadonlyArray<Output<M>>) => void
 export type Step<M> = (event: Event<M>) => ReadonlyArray<Output<M>>
 
 /**
- * Assembles the chunks of all topics and partitions of one consumer. The topics share only the byte budget.
+ * Assembles the chunks of all topics and partitions of one consumer. The topics share only the memory limit
+ * `maxPendingChunkBytes`.
  *
  * @category models
  */
@@ -210,9 +212,10 @@ export interface ChunkAssembler<in out M> {
   /** The reducer's state, for reading only. */
   readonly state: Ref.Ref<State<M>>
   /**
-   * Registers a topic until the scope closes, and returns its step function. `onOutputs` gets the outputs that no event
-   * of this topic caused: expiry by the sweep, and eviction for other topics. Closing the scope drops the held chunks,
-   * which the broker redelivers. `now` replaces the clock for the expiry.
+   * Registers a topic until the scope closes, and returns the function that feeds its events to the reducer.
+   * `onOutputs` gets the outputs that no event of this topic caused: messages that expired, or were evicted to free
+   * memory for other topics. Closing the scope drops the held chunks, which the broker redelivers. `now` replaces the
+   * clock for the expiry.
    */
   readonly join: (
     topic: string,
@@ -269,7 +272,7 @@ export const make = <M>(options: Resolved): ChunkAssembler<M> => {
           const outputs = stepUnsafe({ _tag: "Sweep", topic, now: time() })
           if (outputs.length > 0) onOutputs(outputs)
         })
-        // A defect in what the session does with one sweep must not end all later ones.
+        // Log a defect in the handling of expired messages and go on. Otherwise no message would ever expire again.
         const guarded = Effect.catchCause(
           sweep,
           (cause) => Effect.logError("sweeping incomplete chunked messages", cause)

@@ -2,10 +2,10 @@
  * Copies the chunks of a message into one buffer as they arrive. So the message needs no concatenation at the end, and
  * each chunk's frame buffer can be reused.
  *
- * Only the untrusted metadata gives the buffer's size. So it is allocated only once a part of the message has arrived,
- * and a false size costs at most {@link credit} times the received bytes.
+ * The buffer's size comes from the chunks' metadata, which may be false. So the buffer is allocated only after a part
+ * of the message has arrived, and is at most {@link credit} times as large as the received bytes.
  *
- * A filled slot is never overwritten. The reducer decides later whether a duplicate chunk replaces it.
+ * A duplicate chunk never overwrites the first copy in the buffer. The reducer decides later which of the two counts.
  */
 import * as HashMap from "effect/HashMap"
 import * as Option from "effect/Option"
@@ -17,18 +17,18 @@ import type { Chunk, Config, State } from "./reducer.ts"
 import type { SpareBuffers } from "./spareBuffers.ts"
 
 /**
- * The buffer may be this many times larger than the received bytes. A message of up to this many chunks gets it at
- * once.
+ * A message's buffer is allocated only when it is at most this many times larger than the bytes received so far. So a
+ * message of up to this many chunks gets its buffer with the first chunk.
  */
 const credit = 16
 
-/** The assembly buffers, each with the size of its message and of its full chunks. */
+/** The buffers in which messages are assembled, each with the message's total size and chunk size. */
 const made = new WeakMap<ArrayBufferLike, { readonly chunkSize: number; readonly totalSize: number }>()
 
-/** Whether a payload lies in a buffer that holds nothing but its message. */
+/** Whether a chunk's payload was copied into the buffer in which its message is assembled. */
 export const isPlaced = (payload: Uint8Array): boolean => made.has(payload.buffer)
 
-/** Allocates a message's buffer when this chunk brings the received bytes up to the required share. */
+/** Allocates the buffer for a whole message, if with this chunk enough of the message has arrived (see `credit`). */
 const bufferFor = (
   { numChunks, payload, totalSize }: Chunk<unknown>,
   arrived: number,
@@ -48,7 +48,8 @@ const bufferFor = (
 }
 
 /**
- * Copies a chunk into its message's buffer, and returns that view. Returns the payload itself if there is no buffer.
+ * Copies a chunk into its message's buffer, and returns a view of the copy. Returns the original payload if the message
+ * has no buffer.
  */
 export const place = <M>(config: Config, state: State<M>, chunk: Chunk<M>, spare?: SpareBuffers): Uint8Array => {
   const { chunkId, payload, totalSize } = chunk
@@ -62,7 +63,7 @@ export const place = <M>(config: Config, state: State<M>, chunk: Chunk<M>, spare
   if (buffer === undefined) return payload
   const cut = made.get(buffer)!
   const start = chunkId * cut.chunkSize
-  // A chunk of another length belongs to an attempt with a different chunk size.
+  // A chunk of an unexpected length doesn't fit this buffer: the producer resent the message with another chunk size.
   if (cut.totalSize !== totalSize || payload.length !== Math.min(cut.chunkSize, totalSize - start)) return payload
   const placed = new Uint8Array(buffer, start, payload.length)
   placed.set(payload)

@@ -36,8 +36,8 @@ const maxUint64 = { low: -1, high: -1, unsigned: true }
  */
 export class ChunkSplitError extends Data.TaggedError("ChunkSplitError")<{
   /**
-   * `MetadataTooLarge`: the key, properties and other metadata alone fill an entry. `MessageTooLarge`: the message
-   * exceeds {@link maxTotalSize}.
+   * What is too large. `MetadataTooLarge`: the key, properties and other metadata leave no room for payload within the
+   * broker's size limit. `MessageTooLarge`: the message exceeds {@link maxTotalSize}.
    */
   readonly kind: "MetadataTooLarge" | "MessageTooLarge"
   /** A description of the failure. */
@@ -76,7 +76,8 @@ export const metadataSize = (metadata: MessageMetadataInput): number =>
     publishTime: maxUint64,
     ...identityOf(
       metadata,
-      // A placeholder of the longest uuid. It keeps the real producer name, which may have multi-byte characters.
+      // Without a uuid, count the longest possible one. Use the real producer name in it, which may have multi-byte
+      // characters.
       metadata.uuid ?? `${metadata.producerName}-${"0".repeat(maxSequenceIdLength)}-${"0".repeat(instanceLength)}`
     ),
     numChunksFromMsg: maxTotalSize,
@@ -91,11 +92,10 @@ const isEncrypted = (metadata: MessageMetadataInput): boolean =>
   metadata.encryptionKeys != null && metadata.encryptionKeys.length > 0
 
 /**
- * Computes the payload bytes per chunk: the broker's limit minus the metadata and any encryption tag, and at most
- * `option`.
+ * Computes the payload bytes per chunk: the broker's size limit, minus the metadata and any encryption tag.
  *
- * `maxMessageSize` is the limit of the *current* connection, so call this again after a reconnect. `option` is the
- * producer's `maxMessageSize`, and must be above 0.
+ * `maxMessageSize` is the broker's limit on the *current* connection, so call this again after a reconnect. `option` is
+ * the user's own limit on a chunk (the producer option `maxMessageSize`). It caps the result, and must be above 0.
  *
  * @category sizes
  */
@@ -205,12 +205,14 @@ const identityOf = (metadata: MessageMetadataInput, uuid: string): Partial<Messa
  * Builds the metadata of one chunk: that of the message, plus the chunk fields. Each call returns a new object, so
  * encrypting one chunk doesn't affect the next.
  *
- * Only the last chunk names the producer. When a deduplicating broker loads a topic, it takes each producer's last
- * sequence id from the entries, and counts any chunk as the whole message (Pulsar 4.0.8). A message in flight would
- * then get a receipt and yet be lost. The chunks of a resent message would make the broker forget later sequence ids.
+ * Only the last chunk carries the producer name, to protect deduplication. A broker that loads a topic takes each
+ * producer's last sequence id from the stored entries, and counts any chunk as a whole message (Pulsar 4.0.8). It would
+ * then drop the resend of a half-written message as a duplicate, or forget later sequence ids.
  *
- * Key_Shared routes a message without a key by producer name and sequence id, which would separate such chunks. So they
- * get the uuid as their ordering key. {@link restore} undoes both changes.
+ * The chunks of a message without a key get the uuid as their ordering key. Otherwise Key_Shared would route them by
+ * producer name and sequence id, and send the last chunk to another consumer than the rest.
+ *
+ * On the consumer's side, {@link restore} undoes both changes.
  *
  * @category constructors
  */

@@ -19,7 +19,7 @@ export interface TopicSource {
 }
 
 /**
- * The consumer of an event. All events of a session share one such object.
+ * The consumer that a telemetry event comes from. All events of a consumer session share one such object.
  *
  * @category models
  */
@@ -31,7 +31,7 @@ export interface ConsumerSource extends TopicSource {
 }
 
 /**
- * The producer of an event. All events of a session share one such object.
+ * The producer that a telemetry event comes from. All events of a producer session share one such object.
  *
  * @category models
  */

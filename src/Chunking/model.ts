@@ -5,9 +5,9 @@ import type { EntryId } from "../MessageId.ts"
 import type { ConsumerChunkEvent, ConsumerSource } from "./chunkTelemetry.ts"
 
 /**
- * What happens to a message that can't be completed. The reducer itself applies `"redeliver"`, and `"ack"`, which loses
- * the message. The caller applies `"deadLetter"`, and `"handOver"`, which delivers the received chunks to the
- * application.
+ * What happens to a chunked message that can't be completed. `"redeliver"` requests its chunks again, and `"ack"`
+ * acknowledges them, which loses the message. `"deadLetter"` writes them to the dead letter topic, and `"handOver"`
+ * delivers them to the application. The reducer's outputs carry out the first two; its caller must do the others.
  *
  * @category models
  */
@@ -17,7 +17,7 @@ export type OnIncomplete = "redeliver" | "ack" | "deadLetter" | "handOver"
  * Why a chunked message was given up:
  *
  * - `"queue_full"`: too many messages were under assembly.
- * - `"memory_limit"`: the held chunks exceeded the byte budget, or the message exceeds the size limit.
+ * - `"memory_limit"`: the held chunks exceeded `maxPendingChunkBytes`, or the message exceeds the size limit.
  * - `"expired"`: the next chunk, or the whole message, did not arrive in time.
  * - `"invalid"`: its chunks contradict each other.
  *
@@ -34,35 +34,37 @@ export interface Config {
   /** The most messages under assembly at once, per topic. 0 means no limit. */
   readonly maxPendingChunkedMessages: number
   /**
-   * The most bytes held for all topics together. One message per topic is always kept, however large. 0 means no limit.
+   * The memory limit for the chunks of incomplete messages, in bytes, for all topics together. One message per topic is
+   * always kept, however large. 0 means no limit.
    */
   readonly maxPendingChunkBytes: number
   /** How long a message may wait for its next chunk. `Infinity` means no limit. */
   readonly expireIncompleteAfter: number
   /** How long the assembly of a message may take from its first chunk on. `Infinity` means no limit. */
   readonly maxIncompleteAge: number
-  /** The largest `num_chunks_from_msg` to accept. */
+  /** The most chunks that a message may have. One that declares more is given up with reason `invalid`. */
   readonly maxChunks: number
-  /** The largest `total_chunk_msg_size` to accept. */
+  /** The largest total size that a message may have. One that declares more is given up with reason `memory_limit`. */
   readonly maxTotalSize: number
-  /** How many completed or given-up messages are remembered, to recognize their late chunks. */
+  /** How many completed or given-up messages are remembered, to recognize chunks of them that arrive later. */
   readonly rememberedMessages: number
   /** What happens to a message that is given up. */
   readonly onIncomplete: OnIncomplete
   /** Whether uncompressed, unencrypted messages are emitted chunk by chunk, as {@link Flow}. */
   readonly streaming: boolean
   /**
-   * Whether duplicate chunks of a completed message are always acknowledged together, as a Shared subscription needs.
-   * Otherwise each is acknowledged on arrival, unless it may belong to another message with the same uuid.
+   * Whether the duplicate chunks of a completed message are collected and acknowledged together. Set it for a Shared
+   * subscription, whose broker can stall if only some are acknowledged. With `false` each duplicate is acknowledged on
+   * arrival, unless it may belong to another message with the same uuid.
    */
   readonly gathersCopies: boolean
-  /** Whether the reducer produces {@link Emit} outputs. */
+  /** Whether the reducer produces telemetry events, as {@link Emit} outputs. */
   readonly telemetry: boolean
 }
 
 /**
- * The event for a chunk that has arrived. `M` is the caller's data per chunk, which the reducer returns unread with the
- * message.
+ * The event for a chunk that has arrived. `M` is the type of any data that the caller attaches to a chunk. The reducer
+ * doesn't read that data, and passes it back with the assembled message.
  *
  * @category events
  */
@@ -82,7 +84,8 @@ export interface Chunk<out M> {
   /** The number of chunks of the whole message. */
   readonly numChunks: number
   /**
-   * The size of all chunk payloads together: `total_chunk_msg_size`, plus the tags of chunks that are still encrypted.
+   * The size of all chunk payloads of the message together, in bytes: `total_chunk_msg_size`, plus a 16-byte
+   * authentication tag per chunk if the chunks are still encrypted.
    */
   readonly totalSize: number
   /**
@@ -95,24 +98,24 @@ export interface Chunk<out M> {
    */
   readonly checksum?: number | undefined
   /**
-   * Whether the consumer reads the compacted topic. Compaction keeps only a message's last chunk, so if that arrives
-   * first, no other will follow.
+   * Whether the consumer reads the compacted topic. Compaction keeps only a message's last chunk, so a message whose
+   * last chunk arrives first is then given up at once.
    */
   readonly isCompactedRead?: boolean | undefined
   /** Whether the payload is neither compressed nor encrypted. */
   readonly isPlain: boolean
   /**
-   * `num_messages_in_batch`, for which the broker has used permits. Chunks are never batched, so more than 1 is
-   * invalid.
+   * The entry's `num_messages_in_batch`, which is the number of flow permits that the broker used for it. Chunks are
+   * never batched, so more than 1 makes the chunk invalid.
    */
   readonly batchSize: number
   /** The id of the chunk's entry. */
   readonly entry: EntryId
   /** The chunk's payload, not decompressed. It is kept without copying, so a view keeps its whole buffer in memory. */
   readonly payload: Uint8Array
-  /** The bytes that the chunk counts against the budget: its payload and its metadata. */
+  /** The bytes that the chunk counts against `maxPendingChunkBytes`: the size of its payload and its metadata. */
   readonly heldBytes: number
-  /** The caller's data for this chunk. */
+  /** Any data that the caller attaches to this chunk. The reducer passes it back in `Parts.metadata`. */
   readonly metadata: M
   /** The broker's redelivery count of the entry. */
   readonly redeliveryCount: number
@@ -121,7 +124,8 @@ export interface Chunk<out M> {
 }
 
 /**
- * The event that expires a topic's overdue messages. Each topic may have its own clock.
+ * The event that makes the reducer give up a topic's expired messages. Send it periodically for each topic, with a time
+ * from the same clock as that topic's chunks.
  *
  * @category events
  */
@@ -146,8 +150,9 @@ export interface Epoch {
 }
 
 /**
- * The event for the acknowledgement of a delivered message. From then on all duplicates of its chunks are stale. Until
- * then, duplicates before its last entry are kept, because a redelivery may need them.
+ * The event that tells the reducer that an assembled message was acknowledged. From then on, the reducer has every
+ * duplicate chunk of that message acknowledged. Until then it accepts duplicates that precede the message's last entry,
+ * because it may need them to assemble a redelivery.
  *
  * @category events
  */
@@ -162,9 +167,9 @@ export interface Acknowledged {
 }
 
 /**
- * The event for a broker that has stopped delivering in the middle of a chunked message, as happens on Shared
- * subscriptions. Messages without progress since `before` are dropped and redelivered, which ends the stall. Their
- * waiting time is remembered, so they can still expire.
+ * The event that reports that the broker has stopped delivering in the middle of a chunked message, as happens on
+ * Shared subscriptions. The reducer drops the messages without progress since `before`, and requests their redelivery,
+ * which ends the stall. The redelivery doesn't restart their expiry time.
  *
  * @category events
  */
@@ -193,7 +198,7 @@ export interface Taken {
   readonly producerName: string
   /** The id that all chunks of the message share. */
   readonly uuid: string
-  /** The id of the stream, as in {@link Flow}. */
+  /** The id of the streamed message that the chunk belongs to, from its {@link Flow} output. */
   readonly flow: number
   /** The chunk's index in its message, from 0. */
   readonly chunkId: number
@@ -209,8 +214,8 @@ export interface Taken {
 export type Event<M> = Chunk<M> | Sweep | Epoch | Acknowledged | Stalled | Taken
 
 /**
- * The received chunks of a message, in the order of their chunk ids. `payloads`, `entries` and `metadata` run in
- * parallel.
+ * The received chunks of a message, in the order of their chunk ids. The same index in `payloads`, `entries` and
+ * `metadata` refers to the same chunk.
  *
  * @category models
  */
@@ -229,11 +234,11 @@ export interface Parts<out M> {
   readonly payloads: ReadonlyArray<Uint8Array>
   /** The entry id of each chunk. */
   readonly entries: ReadonlyArray<EntryId>
-  /** The caller's data of each chunk. Use the first as the metadata of the message. */
+  /** The data that the caller attached to each chunk as `Chunk.metadata`. Use the first for the whole message. */
   readonly metadata: ReadonlyArray<M>
   /** The entries of duplicate chunks. Acknowledge or redeliver them together with `entries`. */
   readonly stale: ReadonlyArray<EntryId>
-  /** The sum of `heldBytes` of all chunks. */
+  /** The memory that the message's chunks take, in bytes: the sum of their `heldBytes`. */
   readonly heldBytes: number
   /** The highest redelivery count of any chunk. */
   readonly redeliveryCount: number
@@ -250,7 +255,10 @@ export interface Parts<out M> {
  */
 export interface Deliver<out M> extends Parts<M> {
   readonly _tag: "Deliver"
-  /** The permits of the final chunk. Return them when the message is received or dropped. */
+  /**
+   * The flow permits that the message's final chunk used. Give them back to the broker once the application has
+   * received the message, or the message is dropped.
+   */
   readonly permits: number
 }
 
@@ -266,44 +274,49 @@ export interface Incomplete<out M> extends Parts<M> {
   /** The chunk id of each payload. */
   readonly chunkIds: ReadonlyArray<number>
   /**
-   * Who acknowledges or redelivers the entries: the reducer, through other outputs of this step (`"policy"`), or the
-   * caller (`"shell"`).
+   * Who acknowledges or redelivers the message's entries. With `"policy"` the same step has an {@link AckStale} or
+   * {@link AskAgain} output for them. With `"shell"` it has none, and the reducer's caller must do it.
    */
   readonly settledBy: "policy" | "shell"
 }
 
 /**
  * The output for the next chunk of a streamed message. Chunks are emitted once each, in order, and the first begins the
- * message. A chunk's bytes count as held until the {@link Taken} event.
+ * message. A chunk counts against `maxPendingChunkBytes` until the caller reports with {@link Taken} that it was read.
  *
  * @category outputs
  */
 export interface Flow<out M> {
   readonly _tag: "Flow"
-  /** The id of this stream. It is unique across topics, and a restarted message gets a new one. */
+  /**
+   * The id of the streamed message that this chunk belongs to. It is unique across topics. If the message starts over
+   * from its first chunk, it gets a new id.
+   */
   readonly flow: number
   /** The chunk, with its payload. */
   readonly chunk: Chunk<M>
   /** The arrival time of the message's first chunk, in milliseconds. */
   readonly firstArrival: number
-  /** The permits to return when the application reads the chunk. */
+  /** The flow permits to give back to the broker when the application reads the chunk. */
   readonly permits: number
 }
 
 /**
- * The output after the last chunk of a streamed message. Its `payloads` is empty, and its entries are settled together.
+ * The output that follows the last chunk of a streamed message. `payloads` is empty, because the chunks were already
+ * emitted. Acknowledge or redeliver all the message's `entries` together.
  *
  * @category outputs
  */
 export interface FlowEnd<out M> extends Parts<M> {
   readonly _tag: "FlowEnd"
-  /** The id of the stream, as in {@link Flow}. */
+  /** The id of the streamed message that has ended, as in its {@link Flow} outputs. */
   readonly flow: number
 }
 
 /**
  * The output for a streamed message that will not be completed, because it was given up, restarted or dropped for
- * redelivery. Other outputs settle its entries.
+ * redelivery. It only tells the caller to fail the stream: acknowledging or redelivering the entries is left to other
+ * outputs.
  *
  * @category outputs
  */
@@ -311,14 +324,15 @@ export interface FlowLost {
   readonly _tag: "FlowLost"
   /** The consumer session that received the chunks. */
   readonly source: ConsumerSource
-  /** The id of the stream, as in {@link Flow}. */
+  /** The id of the streamed message that was lost, as in its {@link Flow} outputs. */
   readonly flow: number
   /** Why the message was not completed. */
   readonly reason: IncompleteReason | "restarted" | "epoch" | "stalled" | "settled"
 }
 
 /**
- * The output that tells the caller to acknowledge unneeded entries, in one command.
+ * The output that tells the caller to acknowledge entries that won't be delivered, such as duplicate chunks.
+ * Acknowledge them all in one command.
  *
  * @category outputs
  */
@@ -341,14 +355,17 @@ export interface AskAgain {
   readonly source: ConsumerSource
   /** The ids of the entries to redeliver. */
   readonly entries: ReadonlyArray<EntryId>
-  /** `"now"` means at once. `"incomplete"` means after the backoff for incomplete messages. */
+  /**
+   * When to request the redelivery: at once (`"now"`), or after a delay that grows each time the message turns out
+   * incomplete (`"incomplete"`).
+   */
   readonly when: "now" | "incomplete"
   /** The highest redelivery count of these entries. */
   readonly redeliveryCount: number
 }
 
 /**
- * The output that tells the caller to return permits at once.
+ * The output that tells the caller to give flow permits back to the broker at once.
  *
  * @category outputs
  */
@@ -356,7 +373,7 @@ export interface Permits {
   readonly _tag: "Permits"
   /** The consumer session that received the chunks. */
   readonly source: ConsumerSource
-  /** The number of permits to return. */
+  /** The number of flow permits to give back. */
   readonly permits: number
 }
 

@@ -16,7 +16,7 @@ const missingOf = ({ numChunks, slots }: Assembly<unknown>): ReadonlyArray<reado
   return missing
 }
 
-/** The messages under assembly, the oldest first. Late chunks of finished or abandoned messages are left out. */
+/** Describes a topic's messages under assembly, oldest first. Chunks of completed or given-up messages are left out. */
 export const progressOf = (state: State<unknown>, topic: string, now: number) =>
   Array.from(HashMap.values(ofTopic(state, topic).pending))
     .filter(({ isCopy, isTail }) => !isCopy && !isTail)

@@ -5,7 +5,7 @@
  * immutable and share their structure. Payloads are never copied, and a step costs about the same for any number of
  * chunks. The caller concatenates, decrypts, decompresses and decodes, and drops entries of earlier epochs.
  *
- * **Permits.** Each {@link Chunk} event returns its entry's permit exactly once, normally at once as {@link Permits}.
+ * **Permits.** The flow permit of each {@link Chunk} is given back exactly once, normally at once as {@link Permits}.
  * The permit of a message's final chunk goes with {@link Deliver}, and that of a streamed chunk with {@link Flow}.
  *
  * **Entries.** Each entry is held until it leaves in exactly one output: {@link Deliver}, {@link FlowEnd},
@@ -61,8 +61,9 @@ export type {
 } from "./model.ts"
 
 /**
- * The default configuration: 10 pending messages, 64 MiB, 60 seconds per chunk, no age limit, 65,536 chunks and 1 GiB
- * per message, and 1,000 remembered messages. Incomplete messages are redelivered, and all flags are off.
+ * The reducer's default configuration. Up to 10 messages and 64 MiB may be under assembly, and a message may wait 60
+ * seconds for its next chunk, with no limit on its total time. A message may have 65,536 chunks and 1 GiB, and 1,000
+ * past messages are remembered. Incomplete messages are redelivered, and all boolean options are off.
  *
  * @category constants
  */
@@ -93,8 +94,8 @@ const encryptionTagBytes = 16
 const isPlain = (header: MessageMetadata): boolean => header.compression === 0 && header.encryptionKeys.length === 0
 
 /**
- * Whether the metadata's two sizes agree for an uncompressed, unencrypted chunk. `uncompressed_size` may also be
- * absent, or the chunk's own size (Elixir client before 3.0).
+ * Whether `uncompressed_size` is plausible for an uncompressed, unencrypted chunk. It must be the message's total size,
+ * or absent, or the chunk's own size (as the Elixir client before 3.0 writes it).
  */
 const agrees = (header: MessageMetadata, chunkSize: number): boolean =>
   !isPlain(header) || [0, chunkSize, header.totalChunkMsgSize].includes(header.uncompressedSize)
@@ -115,7 +116,7 @@ export const chunk = <M>(
   uuid: header.uuid,
   chunkId: Object.hasOwn(header, "chunkId") && agrees(header, rest.payload.length) ? header.chunkId : -1,
   numChunks: header.numChunksFromMsg,
-  // Each chunk is encrypted separately, and `total_chunk_msg_size` doesn't include the tags.
+  // Add the authentication tag of each encrypted chunk, which `total_chunk_msg_size` doesn't include.
   totalSize: header.totalChunkMsgSize +
     (header.encryptionKeys.length > 0 ? encryptionTagBytes * Math.max(0, header.numChunksFromMsg) : 0),
   publishTime: Uint64.toNumber(header.publishTime),
@@ -130,7 +131,7 @@ export const chunk = <M>(
 })
 
 /**
- * The empty state.
+ * The reducer's initial state, which holds no chunks.
  *
  * @category constructors
  */
@@ -165,7 +166,7 @@ export const isIdle = <M>(state: State<M>, topic: string): boolean => {
 export const pendingBytes = <M>(state: State<M>): number => state.bytes
 
 /**
- * The latest entry that a topic's pending messages hold. Undefined if none is pending.
+ * The id of the furthest entry on the topic among the chunks that the reducer holds. Undefined if it holds none.
  *
  * @category getters
  */
@@ -190,7 +191,7 @@ export const without = (topic: string) => <M>(state: State<M>): State<M> => {
 }
 
 /**
- * The messages of a topic that are under assembly, each with its first entry.
+ * Lists a topic's messages under assembly, each with the id of its earliest received entry.
  *
  * @category getters
  */
@@ -207,8 +208,9 @@ export const pendingOf = <M>(
     }))
 
 /**
- * Applies an event, and returns the next state and the outputs. The outputs are independent of each other, and in the
- * order of their causes. When the byte budget evicts messages, outputs may concern other topics than the event.
+ * Applies an event to the reducer's state, and returns the next state and the outputs for the caller to carry out. The
+ * outputs come in the order in which they arose, and none depends on another. They may concern other topics than the
+ * event's, because a chunk can evict any topic's messages to stay within `maxPendingChunkBytes`.
  *
  * @category reducing
  */

@@ -31,15 +31,18 @@ import {
 } from "./partialMessage.ts"
 import * as Slots from "./slots.ts"
 
-/** The average number of entry ranges that a remembered message may have. One is typical. */
+/**
+ * The memory allowance per completed message that the reducer remembers, counted in ranges of consecutive entry ids.
+ * Most messages need one range. If the average exceeds this allowance, the oldest messages are forgotten early.
+ */
 const runsPerMessage = 16
 
-/** The permits that the broker has used for a chunk's entry. */
+/** The number of flow permits that the broker used up by delivering this chunk. */
 export const permitsOf = (chunk: Chunk<unknown>): number => Math.max(1, chunk.batchSize)
 
 /**
- * Whether a chunk belongs to this completed message. Many producers have no random part in their uuids, and reuse them
- * after a restart for *other*, later messages. The later message may complete first, if the earlier one was nacked.
+ * Whether a chunk belongs to this completed message. The uuid alone doesn't tell: many producers have no random part in
+ * their uuids, and reuse them for *other* messages after a restart. So sizes and publish times are compared too.
  */
 const belongsTo = (
   { known, published: [first, last], totalSize, twinHeads }: NonNullable<Past["finished"]>,
@@ -49,14 +52,18 @@ const belongsTo = (
     ? EntrySet.has(known, chunk.entry)
     : chunk.totalSize === totalSize && chunk.publishTime >= first && chunk.publishTime <= last
 
-/** Whether a chunk has the uuid, size and publish time of a completed message, but a different checksum. */
+/**
+ * Whether a chunk belongs to a different message that only looks like this completed one: it has the same uuid, size
+ * and publish time, but another checksum.
+ */
 const belongsToTwin = (finished: NonNullable<Past["finished"]>, chunk: Chunk<unknown>): boolean =>
   belongsTo(finished, chunk) && chunk.checksum !== undefined && finished.checksums.length === chunk.numChunks &&
   finished.checksums[chunk.chunkId] !== chunk.checksum
 
 /**
- * Whether a chunk is an unneeded duplicate of a completed message: either that message is acknowledged, or the chunk is
- * after all its entries. An earlier duplicate of an unacknowledged message may be needed to assemble a redelivery.
+ * Whether a chunk is a duplicate that a completed message no longer needs. That is so if the message is acknowledged,
+ * or if the chunk comes after all the message's entries. Any earlier duplicate may still be needed to assemble the
+ * message again when it is redelivered.
  */
 const isUnneededCopy = (finished: NonNullable<Past["finished"]>, chunk: Chunk<unknown>): boolean =>
   belongsTo(finished, chunk) &&
@@ -64,7 +71,7 @@ const isUnneededCopy = (finished: NonNullable<Past["finished"]>, chunk: Chunk<un
     ? !EntrySet.has(finished.known, chunk.entry)
     : EntrySet.isBehind(finished.known, chunk.entry))
 
-/** The most first chunks to remember of different messages that share a uuid. */
+/** When different messages share a uuid, the position of each one's first chunk is remembered, up to this many. */
 const maxTwinHeads = 64
 
 /**
@@ -79,12 +86,15 @@ const fitsPosition = (assembly: Assembly<unknown>, chunk: Chunk<unknown>, heads:
 }
 
 /**
- * The key under which duplicates of a completed message are collected. The message's own key may be in use for a
- * redelivery.
+ * The map key for collecting the duplicate chunks of a completed message. It differs from the message's own key, which
+ * is needed if the message is redelivered meanwhile.
  */
 const copiesOf = (key: string): string => `${key}\n`
 
-/** The memory weight of a remembered message: one per entry range, and one per sixteen checksums. */
+/**
+ * Estimates the memory that the record of a remembered message takes, to limit the total. One unit stands for a range
+ * of consecutive entry ids, or for sixteen checksums.
+ */
 const weightOf = ({ asked, finished }: Past): number =>
   (finished === undefined ? 0 : finished.known.runs.length + (finished.checksums.length >> 4)) +
   (asked?.seen.runs.length ?? 0)
@@ -117,13 +127,15 @@ export class AssemblyStep<M> {
     return { topics: HashMap.set(state.topics, topic, { pending, past }), bytes, turn }
   }
 
-  /** Processes a chunk, and returns its permit unless a `Deliver` or `Flow` output carries it. */
+  /**
+   * Processes a chunk, and gives its flow permit back at once unless a `Deliver` or `Flow` output carries the permit.
+   */
   chunk(chunk: Chunk<M>): void {
     if (this.accept(chunk)) return
     this.outputs.push({ _tag: "Permits", source: chunk.source, permits: permitsOf(chunk) })
   }
 
-  /** Routes a chunk to its message. Returns true if a `Deliver` or `Flow` output carries its permit. */
+  /** Adds a chunk to its message. Returns true if a `Deliver` or `Flow` output carries the chunk's flow permit. */
   private accept(chunk: Chunk<M>): boolean {
     const key = keyOf(chunk.producerName, chunk.uuid)
     this.noticeTwin(key, chunk)
@@ -142,10 +154,12 @@ export class AssemblyStep<M> {
       )
       this.late(chunk)
     } else if (past?.givenUp !== undefined && chunk.chunkId !== 0) {
-      // Only chunk 0 restarts a given-up message. Any other chunk can't complete it, and must not evict a pending one.
+      // This message was given up, and only its chunk 0 can restart it. Don't start a pending message for a later
+      // chunk: that could not complete, and might evict a message that can.
       this.remember(key, past)
       if (!this.settle(chunk.source, [chunk.entry], chunk.redeliveryCount)) {
-        // The caller settles incomplete messages, so collect the late chunks and pass them on in one piece.
+        // Under this `onIncomplete` policy the reducer's caller handles incomplete messages. Collect the late chunks,
+        // so that it gets them together.
         return this.begin({ ...this.open(key, chunk), isTail: true }, chunk)
       }
       this.late(chunk)
@@ -156,8 +170,9 @@ export class AssemblyStep<M> {
   }
 
   /**
-   * Detects another message with a completed message's uuid, size and publish time. Chunks taken for duplicates may
-   * have been its identical start. Their bytes are dropped, so they are redelivered.
+   * Detects a new message that has the same uuid, size and publish time as a completed one. If both begin with the same
+   * bytes, the new message's first chunks were mistaken for duplicates and their payloads dropped. So this requests
+   * their redelivery.
    */
   private noticeTwin(key: string, chunk: Chunk<M>): void {
     const past = Memory.get(this.past, key)
@@ -179,9 +194,9 @@ export class AssemblyStep<M> {
   }
 
   /**
-   * Collects the duplicates of a completed message, to acknowledge them together at their last chunk or at expiry.
-   * Acknowledging only some can stall the broker of a Shared subscription. At most `maxPendingChunkedMessages` groups
-   * are kept.
+   * Collects the duplicate chunks of a completed message, to acknowledge them together when the last one arrives or
+   * they expire. Acknowledging only some can stall the broker of a Shared subscription. Duplicates are collected for at
+   * most `maxPendingChunkedMessages` messages at once.
    */
   private collectCopies(key: string, chunk: Chunk<M>, entries: EntrySet.EntrySet, isEnd: boolean): void {
     const mayBeTwin = chunk.checksum !== undefined && (chunk.chunkId === 0 || this.held(key) !== undefined)
@@ -200,7 +215,10 @@ export class AssemblyStep<M> {
     if (maxPendingChunkedMessages > 0 && all.length > maxPendingChunkedMessages) this.acknowledge(all[0])
   }
 
-  /** Removes an entry from the collected duplicates, because a redelivery of the message needs it. */
+  /**
+   * Takes an entry off the list of duplicate chunks to acknowledge, because it is needed to assemble a redelivered
+   * message.
+   */
   private reclaim(key: string, entry: EntryId): void {
     const copies = this.held(key)
     if (copies === undefined || !EntrySet.has(copies.stale, entry)) return
@@ -227,7 +245,8 @@ export class AssemblyStep<M> {
   }
 
   /**
-   * Drops the stalled messages and requests their immediate redelivery. Messages that wait for the application stay.
+   * Drops the messages whose chunks the broker has stopped delivering, and requests their immediate redelivery. A
+   * streamed message is kept while the application has yet to read some of its chunks.
    */
   stalled(before: number): void {
     for (const assembly of this.byProgress()) {
@@ -236,7 +255,7 @@ export class AssemblyStep<M> {
       this.drop(key)
       const entries = allEntriesOf(assembly)
       if (assembly.isCopy) {
-        // Keep the empty record, so that the duplicates still expire on time.
+        // Keep a record of the dropped duplicates. Otherwise their redelivery would restart their expiry time.
         this.put({ ...assembly, stale: EntrySet.empty, seen: EntrySet.union(seen, entries) })
         if (entries.size > 0) this.requestRedelivery(source, EntrySet.toArray(entries), "now", 0)
         continue
@@ -269,7 +288,9 @@ export class AssemblyStep<M> {
     })
   }
 
-  /** Records that a completed message is acknowledged, and drops the chunks of its redelivery. */
+  /**
+   * Records that a completed message is acknowledged. If a second delivery of it is being assembled, that is dropped.
+   */
   acknowledged(key: string): void {
     const past = Memory.get(this.past, key)
     if (past?.finished === undefined) return
@@ -278,13 +299,13 @@ export class AssemblyStep<M> {
     const assembly = this.held(key)
     if (assembly === undefined || !collect(assembly, (chunk) => belongsTo(finished, chunk)).every(Boolean)) return
     const entries = allEntriesOf(assembly)
-    // All redelivered entries were acknowledged with the message. Otherwise more chunks of a resent copy are still to
-    // come.
+    // If the held chunks are only redeliveries of the acknowledged entries, acknowledge them now. Otherwise they are
+    // from a copy that the producer resent, and more of its chunks will follow.
     if (EntrySet.without(entries, finished.known).size === 0) {
       this.lost(assembly, "settled")
       this.acknowledge(assembly)
     } else if ((assembly.flow?.out ?? 0) > 0) {
-      // The application already has this copy as a stream, and must settle it itself.
+      // The application is already receiving this duplicate message as a stream, and must acknowledge it itself.
       return
     } else {
       this.drop(key)
@@ -340,8 +361,8 @@ export class AssemblyStep<M> {
   }
 
   /**
-   * Whether a message exceeds `maxTotalSize`. Late chunks of a given-up or completed message are exempt, so that the
-   * caller still gets them, unless they make up the whole message.
+   * Whether a message exceeds `maxTotalSize`. Chunks that arrive after their message was given up or completed don't
+   * count as too large, so that they still reach the `onIncomplete` handling. They do count once all chunks are there.
    */
   private isTooLarge({ isTail, numChunks, slots, totalSize }: Assembly<M>): boolean {
     return totalSize > this.config.maxTotalSize && (!isTail || slots.count === numChunks)
@@ -352,8 +373,8 @@ export class AssemblyStep<M> {
   }
 
   /**
-   * Stores a pending message, and emits its next chunks if it is streamed. Returns true if `chunk` was emitted with its
-   * permit.
+   * Stores a pending message. If the message is streamed, also emits the chunks that are next in order. Returns true if
+   * `chunk` is among them, so that its `Flow` output carries its flow permit.
    */
   private storeAndStream(assembly: Assembly<M>, chunk: Chunk<M>): boolean {
     const { firstArrival, flow, numChunks, slots } = assembly
@@ -373,7 +394,7 @@ export class AssemblyStep<M> {
   }
 
   private lost({ flow, source }: Assembly<M>, reason: FlowLost["reason"]): void {
-    // Report a lost stream only if it has emitted a chunk. Otherwise the application doesn't know of it.
+    // Report the loss of a streamed message only if a chunk of it was emitted. Otherwise the application never saw it.
     if (flow !== undefined && flow.out > 0) this.outputs.push({ _tag: "FlowLost", source, flow: flow.id, reason })
   }
 
@@ -398,36 +419,39 @@ export class AssemblyStep<M> {
     const twinHeads = this.twinHeadsOf(assembly.key)
     if (twinHeads !== undefined && !fitsPosition(assembly, chunk, twinHeads)) return this.separateTwins(assembly, chunk)
     if (isBeforeHead && chunk.publishTime < head.publishTime) {
-      // The chunk belongs to an earlier message with the same uuid. Only one is assembled at a time, so redeliver it
-      // later.
+      // The chunk belongs to an earlier message with the same uuid. Only one message per uuid is assembled at a time,
+      // so have the chunk redelivered later.
       this.requestRedelivery(chunk.source, [chunk.entry], "incomplete", chunk.redeliveryCount)
       this.late(chunk)
       return false
     }
     if (chunk.chunkId === 0 && order > 0) {
-      // Chunk 0 is never published after the rest of its message. If this one was, the held chunks belong to an earlier
-      // message with the same uuid.
+      // A message's chunk 0 is never published after its other chunks. So if the held chunks have an earlier publish
+      // time than this chunk 0, they belong to an earlier message with the same uuid.
       const isOther = collect(assembly, (part) => part.publishTime < chunk.publishTime).some(Boolean)
       if (held !== undefined || isOther) return this.restart(assembly, chunk, isOther)
     }
     if (chunk.numChunks !== assembly.numChunks || chunk.totalSize !== assembly.totalSize) {
-      // A producer may split a message again for a smaller limit. A chunk before the held chunk 0 belongs to an older
-      // attempt.
+      // The chunks disagree on the message's size or chunk count. That is harmless if this chunk precedes the held
+      // chunk 0 on the topic: the producer has since resent the message with another chunk size.
       return isBeforeHead ? this.stale(assembly, chunk) : this.contradiction(assembly, chunk)
     }
-    // A duplicate is stale if it is earlier than the held chunk, or if that chunk was already streamed.
+    // Of two copies of a chunk, use the later one on the topic, unless the application already got the other in a
+    // stream.
     if (order < 0 || chunk.chunkId < (assembly.flow?.out ?? 0)) return this.stale(assembly, chunk)
     const filled = withChunk(assembly, chunk, ++this.turn)
     if (filled.payloadBytes > filled.totalSize) return this.contradiction(assembly, chunk)
-    // With chunk 0, collected late chunks become a pending message again, which can complete.
+    // Chunk 0 restarts a message that was given up, so the chunks collected since then count as a pending message
+    // again.
     return assembly.isTail && chunk.chunkId === 0
       ? this.enter({ ...filled, isTail: false }, chunk)
       : this.progress(filled, chunk)
   }
 
   /**
-   * Separates two messages with the same uuid, size and publish time. The held chunks are redelivered, since they may
-   * not be duplicates.
+   * Starts a new assembly for a chunk of another message that has the same uuid, size and publish time as the one under
+   * assembly. The chunks held so far are redelivered, not acknowledged, because they may be the only copy of their
+   * message.
    */
   private separateTwins(assembly: Assembly<M>, chunk: Chunk<M>): boolean {
     this.drop(assembly.key)
@@ -438,8 +462,9 @@ export class AssemblyStep<M> {
   }
 
   /**
-   * Restarts a message at a new chunk 0. The held chunks become stale, unless they belong to another message that
-   * may await redelivery. Then they are requested again.
+   * Restarts a message because a new chunk 0 has arrived. The chunks held so far are treated as duplicates, and
+   * acknowledged with the message. But if they may belong to another unacknowledged message with the same uuid, their
+   * redelivery is requested instead.
    */
   private restart(assembly: Assembly<M>, chunk: Chunk<M>, isOther: boolean): boolean {
     this.discarded(chunk.source, chunk.uuid, "restarted", assembly.slots.count, assembly.numChunks)
@@ -471,7 +496,8 @@ export class AssemblyStep<M> {
     }
     this.received(chunk)
     if (assembly.slots.count < assembly.numChunks) return this.keep(assembly, chunk)
-    // Chunks of two attempts with different chunk sizes can fill all slots. The total size reveals that.
+    // All chunk ids are there, but the chunks may come from two sends of the message with different chunk sizes. Then
+    // their sizes don't add up to the total.
     if (assembly.payloadBytes !== assembly.totalSize) {
       this.giveUp(assembly, "invalid", chunk.now)
       return false
@@ -498,7 +524,8 @@ export class AssemblyStep<M> {
   }
 
   /**
-   * Keeps a message pending. Gives it up if it has more stale duplicates than `maxChunks`, which bounds their memory.
+   * Keeps a message pending, or gives it up if more than `maxChunks` duplicate chunks of it have arrived. That limits
+   * the memory for their entry ids.
    */
   private keep(assembly: Assembly<M>, chunk: Chunk<M>): boolean {
     if (assembly.stale.size <= this.config.maxChunks) return this.storeAndStream(assembly, chunk)
@@ -513,7 +540,8 @@ export class AssemblyStep<M> {
   giveUp(assembly: Assembly<M>, reason: IncompleteReason, now: number): void {
     if (assembly.isCopy) return this.acknowledge(assembly)
     this.drop(assembly.key)
-    // Keep the record of a completed message whose redelivery is given up, to still recognize its duplicates.
+    // The message may be a redelivery of one that completed earlier. Keep the record of that completion, so that
+    // duplicate chunks are still recognized.
     const finished = Memory.get(this.past, assembly.key)?.finished
     this.remember(assembly.key, { finished, givenUp: reason })
     this.lost(assembly, reason)
@@ -535,8 +563,8 @@ export class AssemblyStep<M> {
   }
 
   /**
-   * Applies the `redeliver` or `ack` policy to a given-up message's entries. Returns false if the caller must settle
-   * them.
+   * Redelivers or acknowledges the entries of a given-up message, as `onIncomplete` says. Returns false for the other
+   * policies, which the reducer's caller applies.
    */
   private settle(source: ConsumerSource, entries: ReadonlyArray<EntryId>, redeliveryCount: number): boolean {
     switch (this.config.onIncomplete) {

@@ -1,5 +1,5 @@
 /**
- * Enforces the byte budget for chunks under assembly, which all topics of a consumer share.
+ * Enforces `maxPendingChunkBytes`, the memory limit for chunks under assembly, which all topics of a consumer share.
  *
  * One message per topic is always kept, however large. Chunks of many partitions arrive side by side, and few messages
  * would complete if they evicted each other.
@@ -10,8 +10,9 @@ import { AssemblyStep } from "./assemblyStep.ts"
 import { type Assembly, byProgress, isRead, type State } from "./partialMessage.ts"
 
 /**
- * The message of a topic that is never evicted: the oldest one that exceeds the whole budget, or else the one with the
- * latest progress. Otherwise any small message between its chunks would evict an oversized message, every time.
+ * Picks the one message per topic that the memory limit never evicts: the oldest message that is larger than the whole
+ * limit, or else the message with the latest progress. Without that preference, any small message that arrives in
+ * between would evict the large one, which could then never complete.
  */
 const staying = <M>(held: ReadonlyArray<Assembly<M>>, budget: number): Assembly<M> | undefined => {
   const pending = held.filter(({ isTail }) => !isTail)
@@ -20,13 +21,14 @@ const staying = <M>(held: ReadonlyArray<Assembly<M>>, budget: number): Assembly<
 }
 
 /**
- * Gives up messages until the held bytes fit the budget: late chunks first, then the message longest without progress.
+ * Gives up messages until the held chunks fit `maxPendingChunkBytes`. Chunks of messages that were already given up go
+ * first, then the messages that have gone longest without progress.
  */
 export const fit = <M>(config: Config, state: State<M>, now: number, outputs: Array<Output<M>>): State<M> => {
   const { maxPendingChunkBytes } = config
   if (maxPendingChunkBytes === 0 || state.bytes <= maxPendingChunkBytes) return state
   const victims = Array.from(HashMap.values(state.topics)).flatMap((topic) => {
-    // Duplicates of completed messages hold no bytes.
+    // Skip the duplicate chunks of completed messages: their payloads aren't kept, so evicting them would free nothing.
     const pending = byProgress(HashMap.values(topic.pending)).filter(({ isCopy }) => !isCopy)
     const one = staying(pending, maxPendingChunkBytes)
     return pending.filter((assembly) => assembly !== one && !isRead(assembly))

@@ -8,7 +8,7 @@ import * as HashMap from "effect/HashMap"
 import * as Option from "effect/Option"
 
 interface Slot<A> {
-  /** The value of the map's counter when this key was last put. */
+  /** When this key was last stored, as the value of a counter that grows with each `put`. */
   readonly turn: number
   readonly weight: number
   readonly value: A
@@ -17,13 +17,18 @@ interface Slot<A> {
 export interface Memory<A> {
   readonly byKey: HashMap.HashMap<string, Slot<A>>
   readonly byTurn: HashMap.HashMap<number, string>
-  /** No slot has a `turn` below `first`. The next `put` gets the turn `next`. */
+  /**
+   * The range of the `turn` numbers in use: eviction looks for the oldest key from `first` on, and `put` assigns
+   * `next`.
+   */
   readonly first: number
   readonly next: number
   readonly weight: number
 }
 
-/** The most messages and the most total weight to keep. A single heavier message is kept alone. */
+/**
+ * The map's limits: its number of values, and their total weight. The newest value stays even if it alone is too heavy.
+ */
 export interface Bounds {
   readonly size: number
   readonly weight: number

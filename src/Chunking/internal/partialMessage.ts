@@ -22,28 +22,30 @@ export interface Assembly<out M> {
   readonly slots: Slots.Slots<Chunk<M>>
   readonly stale: EntrySet.EntrySet
   /**
-   * Sums over `slots`, changed only by `withChunk` and `withoutBytes`. `payloadBytes` includes streamed chunks that
-   * were already read.
+   * The total payload size of the received chunks, including streamed chunks that were already read and freed. Only
+   * `withChunk` and `withoutBytes` change this sum and `heldBytes`.
    */
   readonly payloadBytes: number
   readonly heldBytes: number
   readonly firstArrival: number
   readonly lastProgress: number
   /**
-   * The values of the state's `turn` counter at this message's start and at its last progress. They order the messages.
+   * When this message began (`begun`) and last made progress (`turn`), as values of the counter `State.turn`. They
+   * decide which message is evicted first.
    */
   readonly begun: number
   readonly turn: number
   /**
-   * The entries that were held before a stall made the consumer request them again. Their redelivery is not progress.
+   * The entries that had already arrived before the broker stalled and the consumer requested them again. Their
+   * redelivery doesn't restart the message's expiry time.
    */
   readonly seen: EntrySet.EntrySet
   /**
-   * Whether these are late chunks of a given-up or completed message. They never evict a pending message, and are
-   * evicted first.
+   * Whether these chunks arrived after their message was given up or completed. Such chunks never evict a pending
+   * message, and are evicted first.
    */
   readonly isTail: boolean
-  /** Whether these are duplicates of a completed message. Only their entries are kept, in `stale`. */
+  /** Whether these chunks are duplicates of a completed message. Only their entry ids are kept, in `stale`. */
   readonly isCopy: boolean
   /** For a streamed message: its stream id, and how many chunks were emitted and read. */
   readonly flow: { readonly id: number; readonly out: number; readonly taken: number } | undefined
@@ -51,7 +53,7 @@ export interface Assembly<out M> {
 
 /**
  * What is remembered of a completed or given-up message. It can be both, if a redelivery of the completed message was
- * given up. `known` has all entries that it was delivered with.
+ * given up. `finished.known` holds the entry ids of the completed message.
  */
 export interface Past {
   readonly finished:
@@ -65,8 +67,8 @@ export interface Past {
       /** The checksum of each chunk. Empty if the entries have no checksums. */
       readonly checksums: ReadonlyArray<number>
       /**
-       * Set once a *twin* has arrived: another message with the same uuid, size and publish time. These are the first
-       * chunks seen since, which are the only boundaries between the twins.
+       * Set once another message with the same uuid, size and publish time (a *twin*) has arrived. It holds the entry
+       * id of each chunk 0 seen since, because only these positions show where one twin ends and the next begins.
        */
       readonly twinHeads: EntrySet.EntrySet | undefined
       readonly acknowledged: boolean
@@ -74,8 +76,8 @@ export interface Past {
     | undefined
   readonly givenUp: IncompleteReason | undefined
   /**
-   * Set when the message was requested again after a broker stall. It keeps the times, so that the message can still
-   * expire.
+   * Set when the message's chunks were dropped and requested again because the broker stalled. It keeps their arrival
+   * times, so that the redelivery doesn't restart the message's expiry time.
    */
   readonly asked?:
     | { readonly seen: EntrySet.EntrySet; readonly firstArrival: number; readonly lastProgress: number }
@@ -91,9 +93,11 @@ export interface Past {
 export interface State<out M> {
   /** The state of each topic, by its full name. */
   readonly topics: HashMap.HashMap<string, OfTopic<M>>
-  /** The sum of `heldBytes` of all messages under assembly. Within a step, only `put` and `drop` change it. */
+  /** The memory that all messages under assembly hold, in bytes. Read it with `pendingBytes`. */
   readonly bytes: number
-  /** A counter that orders the messages by their last progress. */
+  /**
+   * A counter that grows whenever a message makes progress. Each message records it, which gives the order of eviction.
+   */
   readonly turn: number
 }
 
@@ -105,7 +109,7 @@ export interface State<out M> {
 export interface OfTopic<out M> {
   /** The messages under assembly, by producer name and uuid. */
   readonly pending: HashMap.HashMap<string, Assembly<M>>
-  /** The remembered messages that were completed or given up. */
+  /** The recent messages that were completed or given up. They are remembered to recognize chunks that arrive late. */
   readonly past: Memory.Memory<Past>
 }
 
@@ -116,7 +120,8 @@ export const ofTopic = <M>(state: State<M>, topic: string): OfTopic<M> =>
   Option.getOrElse(HashMap.get(state.topics, topic), () => nothing)
 
 /**
- * Sorts messages in eviction order: late chunks first, then pending messages, each by longest time without progress.
+ * Sorts messages in the order of eviction. Chunks that arrived after their message was given up or completed come
+ * first, then pending messages. Within each kind, the longest time without progress comes first.
  */
 export const byProgress = <M>(pending: Iterable<Assembly<M>>): Array<Assembly<M>> =>
   Array.from(pending).sort((a, b) => a.isTail === b.isTail ? a.turn - b.turn : a.isTail ? -1 : 1)
@@ -124,7 +129,10 @@ export const byProgress = <M>(pending: Iterable<Assembly<M>>): Array<Assembly<M>
 /** The key of a message within its topic. The length prefix keeps producer names from colliding with uuids. */
 export const keyOf = (producerName: string, uuid: string): string => `${producerName.length}\n${producerName}${uuid}`
 
-/** Whether a chunk's metadata is valid in itself. Check it before any lookup or allocation. */
+/**
+ * Whether a chunk's metadata is plausible, such as a chunk id below the chunk count. Check this before using its
+ * numbers as an index or a size.
+ */
 export const isSound = (config: Config, chunk: Chunk<unknown>): boolean =>
   chunk.uuid !== "" &&
   chunk.batchSize <= 1 &&
@@ -134,7 +142,10 @@ export const isSound = (config: Config, chunk: Chunk<unknown>): boolean =>
   chunk.chunkId < chunk.numChunks &&
   chunk.payload.length <= chunk.totalSize
 
-/** Creates an empty assembly for this chunk's message. With `asked` it keeps the times from before a stall. */
+/**
+ * Creates an empty assembly for this chunk's message. If the message is redelivered after a broker stall, `asked`
+ * supplies its original arrival times.
+ */
 export const open = <M>(
   config: Config,
   key: string,
@@ -162,7 +173,9 @@ export const open = <M>(
   flow: config.streaming && chunk.isPlain ? { id: turn, out: 0, taken: 0 } : undefined
 })
 
-/** Puts a chunk into its slot. A chunk that was already there becomes stale. */
+/**
+ * Adds a chunk to its message. If it replaces another copy of the same chunk, that copy's entry id moves to `stale`.
+ */
 export const withChunk = <M>(assembly: Assembly<M>, chunk: Chunk<M>, turn: number): Assembly<M> => {
   const replaced = Slots.get(assembly.slots, chunk.chunkId)
   return {
@@ -211,7 +224,7 @@ export const collect = <M, A>(assembly: Assembly<M>, f: (chunk: Chunk<M>) => A):
 
 export const entriesOf = <M>(assembly: Assembly<M>): Array<EntryId> => collect(assembly, (chunk) => chunk.entry)
 
-/** All entries of a message, stale duplicates included. */
+/** The entry ids of all received chunks of a message, including duplicates that were replaced. */
 export const allEntriesOf = <M>(assembly: Assembly<M>): EntrySet.EntrySet =>
   EntrySet.addAll(assembly.stale, entriesOf(assembly))
 

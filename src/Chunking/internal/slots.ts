@@ -10,7 +10,9 @@
 type Node<A> = ReadonlyArray<Node<A> | A | undefined>
 
 export interface Slots<A> {
-  /** The bits by which an index is shifted to get its position in `root`. */
+  /**
+   * How many bits to shift a chunk id right to get the index of its child in `root`. It grows with the tree's depth.
+   */
   readonly shift: number
   readonly root: Node<A>
   /** The number of filled slots. */
