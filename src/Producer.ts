@@ -46,7 +46,8 @@ export type { Producer }
 const sinkMessages = 1000
 
 /**
- * Waits for the caller's transactional sends whose partition is still being registered. They are in no pipeline yet.
+ * Waits for the caller's transactional sends that are still held back while their partition is registered with the
+ * transaction. A flush of the pipelines alone would miss them.
  */
 const waitingSends = Effect.flatMap(CurrentTransaction, (transaction) => transaction?.gate.passed ?? Effect.void)
 

@@ -1,8 +1,8 @@
 /**
  * The properties that the client and the producer add to each message of a call.
  *
- * A send doesn't wait for a slow `messageProperties` function before it joins the wait queue. Like a value that is
- * still being encoded, it keeps its order, and `flush` waits for it.
+ * A send joins the wait queue at once, even while a slow `messageProperties` function is still running. So it keeps its
+ * order among the sends, and `flush` waits for it.
  */
 import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
@@ -25,8 +25,9 @@ const merged = (records: ReadonlyArray<Properties>): Pairs =>
   pairsOf(records.reduce((all, one) => ({ ...all, ...one })))
 
 /**
- * Combines the client's and the producer's `messageProperties`; later ones win. Returns undefined if none is set.
- * `timeout` limits the evaluation for calls whose send timeout has not started yet.
+ * Combines the client's and the producer's `messageProperties`; the producer's win. Returns undefined if neither is
+ * set. `timeout` limits how long a `messageProperties` function may run, for calls whose send timeout has not started
+ * yet.
  */
 export const withAddedProperties = (
   given: ReadonlyArray<MessageProperties | undefined>,

@@ -90,20 +90,22 @@ export interface BatchCollector {
   /** The total size of the collected payloads, in bytes. */
   readonly bytes: number
   readonly isFull: boolean
-  /** The earliest time of last progress among the collected messages, from which their send timeout counts. */
+  /** The time from which the batch's send timeout counts: the earliest `progressedAt` of its messages. */
   readonly progressedAt: number
   /**
    * Whether another message fits. `size` is its payload size, and `metadataSize` the size of its own metadata. `limit`
    * is the maximum entry size without the outer metadata. An empty container accepts any message.
    */
   hasRoomFor(size: number, metadataSize: number, limit: number, fields: Fields | undefined): boolean
-  /** Adds message `index` of a group. Its sequence id must be higher than those added before. */
+  /**
+   * Adds the message at `index` of a send group to the batch. Its sequence id must be higher than those added before.
+   */
   add(group: SendGroup, index: number, sequenceId: number): void
   /** Empties the container, and returns its batches in the order in which they must be sent. */
   takeAll(): ReadonlyArray<TakenBatch>
 }
 
-/** Consecutive messages of one group, with consecutive sequence ids. */
+/** Consecutive messages of one send group that lie in the same batch, with consecutive sequence ids. */
 export interface Range extends Messages {
   /** The sequence id of the range's first message. */
   readonly sequenceId: number
@@ -126,14 +128,17 @@ export interface TakenBatch {
   readonly first: Fields | undefined
 }
 
-/** The earliest time of last progress among these messages, from which their send timeout counts. */
+/** The time from which the send timeout of these messages counts: the earliest `progressedAt` among them. */
 export const progressedAtOf = (ranges: ReadonlyArray<Range>): number => {
   let progressedAt = Infinity
   for (const { group } of ranges) progressedAt = Math.min(progressedAt, group.progressedAt)
   return progressedAt
 }
 
-/** Stores the receipt of each message of an entry in its group. Without an id, the broker deduplicated the entry. */
+/**
+ * Builds the receipt of each message of a confirmed entry, and stores it in the message's send group. An undefined
+ * entry id means that the broker deduplicated the entry.
+ */
 export const giveReceipts = (
   ranges: ReadonlyArray<Range>,
   id: MessageIdData | undefined,
@@ -159,7 +164,9 @@ export class BatchContainer implements BatchCollector {
   private ranges: Array<Range> = []
   private payloadBytes = 0
   private lastSize = 0
-  /** The bytes that the first message's keys take again in the entry's outer metadata. */
+  /**
+   * The bytes to reserve for the first message's key and ordering key, which are repeated in the entry's own metadata.
+   */
   private outerKeys = 0
   private firstSequenceId = -1
   private lastSequenceId = -1

@@ -1,6 +1,7 @@
 /**
  * The source of `sendStream`: a buffer for the stream's bytes, and the fiber that fills it. The pipeline requests the
- * bytes of its next chunk, and the reader fiber supplies that many and waits. Each side wakes the other by a callback.
+ * bytes of its next chunk, and the fiber reads that many from the stream and then waits. Each side wakes the other by a
+ * callback.
  *
  * Reading starts only when it is the message's turn, and is never more than one chunk ahead.
  */
@@ -131,7 +132,7 @@ export class ByteStreamSource {
   error: PulsarError.PulsarError | undefined
   /** Called whenever the stream delivers bytes, ends or fails. */
   onProgress: (() => void) | undefined
-  /** Wakes the reader fiber when the pipeline may want more bytes, or only the stream's end. */
+  /** Wakes the fiber that reads the stream, when the pipeline needs more bytes or waits for the stream to end. */
   onRoom: (() => void) | undefined
   private readonly parts: Array<Uint8Array> = []
   private tail: Uint8Array | undefined
@@ -192,7 +193,7 @@ export class ByteStreamSource {
    * collected.
    */
   recycle(chunk: Uint8Array): void {
-    // Reuse only whole buffers: the rest of a shared buffer may still be in use.
+    // Reuse a chunk's buffer only if the chunk fills all of it. Otherwise its other bytes may still be in use.
     if (this.spare.length < maxSpare && chunk.length === chunk.buffer.byteLength) this.spare.push(chunk)
   }
 
@@ -232,7 +233,9 @@ export class ByteStreamSource {
     return out
   }
 
-  /** Returns taken bytes to the front of the buffer, in their original order. */
+  /**
+   * Puts the bytes of unconfirmed chunks back at the front of the buffer, so that they can be split into chunks again.
+   */
   putBack(taken: ReadonlyArray<Uint8Array>): void {
     this.seal()
     const parts = taken.filter((part) => part.length > 0)

@@ -108,7 +108,7 @@ export const makeEncoder = Effect.fnUntraced(function*<A>(
     const own = recordOf(options?.properties)
     const payload = yield* encode(value, undefined)
     return {
-      // Copies, because the codec and the caller may reuse their buffers.
+      // Copy the payload and the key, because the codec and the caller may reuse their buffers.
       payload: payload && new Uint8Array(payload),
       schema: autoProduce === undefined ? codec.schemaInfo : autoProduce.schemaOf(value),
       options: {

@@ -1,9 +1,9 @@
 /**
  * The data key with which a producer encrypts its entries, shared by all its partitions, and the renewal of that key.
  *
- * Encrypting never waits; admitting a message to the pipeline may. When the data key is too old, a new one is
- * requested, and waiting pipelines are notified of the key or of the failure. A message is encrypted with the key that
- * was current when it was admitted.
+ * When the data key is too old, a new one is requested. New messages stay in the wait queue until their pipeline is
+ * notified of the key or of the failure. A message is encrypted with the key that was current when it left that queue,
+ * so encrypting itself never waits.
  */
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
@@ -19,8 +19,8 @@ import type { TelemetryEvent } from "../Telemetry.ts"
 import type { EncryptionSettings } from "./options.ts"
 
 /**
- * Creates a producer's encryption with its first data key, so that creating a producer fails without its recipients'
- * keys.
+ * Creates a producer's encryption, including its first data key. So a missing public key fails the creation of the
+ * producer, not its first send.
  */
 export const makePayloadEncryption = Effect.fnUntraced(function*(
   { keyNames, keys, onFailure, renewMillis, timeout }: EncryptionSettings,
@@ -97,8 +97,8 @@ export class PayloadEncryption {
   }
 
   /**
-   * Whether messages may be admitted now. If not, the data key is being renewed, and `admission` is called once
-   * afterwards.
+   * Whether new messages may leave the wait queue now. If not, the data key is being renewed, and `admission` is called
+   * once when the renewal has finished.
    */
   admits(admission: Admission): boolean {
     const now = this.deps.now()

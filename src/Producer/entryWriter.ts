@@ -71,8 +71,8 @@ export const refitPending = (pending: ReadonlyArray<Entry>, limit: number): Arra
 /** One entry on the wire: a batch or a single message, or a chunk of one. */
 export interface Entry extends Pending {
   /**
-   * A batch's serialized messages, before compression. A resplit uses this copy, because callers may have reused their
-   * buffers.
+   * A batch's serialized messages, before compression. If the batch must be split for a smaller size limit, its
+   * messages are taken from this copy, because the callers may have reused their buffers.
    */
   readonly batchBody?: Uint8Array | undefined
   frame: Frame.EntryFrame
@@ -80,7 +80,7 @@ export interface Entry extends Pending {
   schemaVersion: Uint8Array | undefined
   /** The ciphertext, IV and data key, if the entry's payload is encrypted. */
   readonly sealed: Sealed | undefined
-  /** The bytes that the entry holds of the memory budget: its payload size before encryption. */
+  /** The bytes that the entry counts against the client's `memoryLimit`: its payload size before encryption. */
   readonly bytes: number
   /** The messages of a batch. Empty for an unbatched message or a chunk. */
   readonly ranges: ReadonlyArray<Range>
@@ -88,7 +88,7 @@ export interface Entry extends Pending {
   readonly count: number
   /** Whether the entry is a key-based batch, whose sequence ids interleave with those of adjacent entries. */
   readonly isKeyed: boolean
-  /** The bytes that the entry holds of the chunk window. */
+  /** The bytes that the entry counts against the limit on chunk bytes in flight. */
   readonly windowed: number
   readonly unbatched: UnbatchedMessage | undefined
   readonly transaction: OpenTransaction | undefined
@@ -179,7 +179,8 @@ export class EntryWriter {
     if (batching === undefined || fields?.deliverAtTime !== undefined || fields?.replicateTo !== undefined) {
       return "alone"
     }
-    // Don't mix keys in an encrypted batch: compaction can't open it, and would drop all of it by its first key.
+    // Don't mix keys in an encrypted batch. Compaction can't decrypt it, so it would drop the whole batch once the
+    // first message's key gets a newer value.
     if (this.encryption !== undefined && fields?.partitionKey !== undefined && batching.byKey !== true) return "alone"
     return size + encodedSize(fields) + this.allowance > this.maxMessageSize ||
         (this.settings.maxMessageSize !== undefined && size > this.settings.maxMessageSize)
@@ -272,7 +273,7 @@ export class EntryWriter {
     return undefined
   }
 
-  /** The data key for messages that are admitted now. */
+  /** The data key with which to encrypt the messages that leave the wait queue now. */
   get dataKey(): DataKey | undefined {
     return this.encryption?.dataKey
   }
@@ -280,8 +281,8 @@ export class EntryWriter {
   unbatchedOf(group: SendGroup, index: number, sequenceId: number, dataKey: DataKey | undefined): UnbatchedMessage {
     const item = protect(group.item(index))
     const { fields, payload } = item
-    // If a fully written chunked message had this sequence id, use a fresh uuid. A retry of a partly written one keeps
-    // its uuid.
+    // If an earlier chunked message with this sequence id may be completely written, use a fresh uuid, so that
+    // consumers can tell the two apart. The retry of a partly written message keeps its uuid.
     const instance = sequenceId <= this.lastChunkedId ? uuidV4() : this.settings.instance
     const uuid = ChunkSplitter.uuid(this.producerName, sequenceId, instance)
     if (item.alone !== undefined) {
@@ -359,7 +360,7 @@ export class EntryWriter {
     // The plaintext buffer can be reused at once, because a resend uses the ciphertext.
     if (sealed !== undefined) unbatched.source?.recycle(payload)
     const chunked = unbatched.isChunked
-    // The schema version may have changed since the message was admitted.
+    // Use the current schema version: a reconnect may have changed it since the message was queued.
     const schemaVersion = this.schemaVersionOf(unbatched.item.fields)
     const whole = schemaVersion === unbatched.metadata.schemaVersion
       ? unbatched.metadata
@@ -399,7 +400,9 @@ export class EntryWriter {
     }
   }
 
-  /** Builds the entry for a batch. `dataKey` is the key that was current when its messages were admitted. */
+  /**
+   * Builds the entry for a batch. `dataKey` is the encryption key that was current when its messages joined the batch.
+   */
   batchEntry(taken: TakenBatch, dataKey: DataKey | undefined): Entry {
     const { first, firstSequenceId, lastSequenceId } = taken
     const { transaction } = taken.ranges[0].group

@@ -36,7 +36,10 @@ const failures = Metric.counter("pulsar_producer_failures", {
   description: "Messages that failed, by reason",
   incremental: true
 })
-/** The failure counters of these reasons start at zero, so that an alert on their increase sees the first failure. */
+/**
+ * The failure reasons whose counters are exported from the start, at zero. An alert on a counter's increase would
+ * otherwise miss the first failure.
+ */
 const usualReasons = [
   "TimeoutError",
   "QueueFullError",

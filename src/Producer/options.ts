@@ -204,8 +204,8 @@ export interface SendOptions {
   /** The message key. It selects the partition, and the consumer of a Key_Shared subscription. */
   readonly key?: string | Uint8Array | undefined
   /**
-   * Marks a message without a key as a key/value pair whose key is null, in the `"separated"` encoding of
-   * `Codec.keyValue`. Needed only to forward encoded bytes. Default false.
+   * Marks the message as a key/value pair whose key is null, in the `"separated"` encoding of `Codec.keyValue`. That
+   * codec sets the mark itself, so you need this only to forward such a message as raw bytes. Default false.
    */
   readonly nullKey?: boolean | undefined
   /** Selects the consumer of a Key_Shared subscription, in place of `key`. */
@@ -245,12 +245,13 @@ const accessModes = {
 }
 
 /**
- * The limit on chunk bytes in flight. It covers any round trip on one connection, and stays below the default memory
- * limit.
+ * The most bytes of chunks that may await their receipts at once. That is enough to keep one connection busy despite
+ * the round-trip time, and stays below the default `memoryLimit`.
  */
 const chunkWindowBytes = 32 * 1024 * 1024
 /**
- * The limit on a streamed message's bytes in flight: two of the largest chunks, or 240 MiB/s at a round trip of 50 ms.
+ * The most bytes of a streamed message that may await their receipts at once. That fits two chunks of 5 MiB, and allows
+ * 240 MiB/s at a round trip of 50 ms.
  */
 const streamWindowBytes = 12 * 1024 * 1024
 
@@ -278,7 +279,8 @@ export const sendOptionNames = Object.keys(
 )
 
 /**
- * Converts send options to their wire form, or returns an error text. It runs for each send, so it uses no rule table.
+ * Converts send options to their wire form, or returns an error text. It checks them by hand, because the generic
+ * option validation is too slow to run for each send.
  */
 export const fieldsOf = (options: SendOptions | undefined, clock: Clock.Clock): Fields | undefined | string => {
   if (options === undefined || options === null) return undefined
@@ -352,7 +354,7 @@ export interface Checked extends Omit<Settings, "producerId" | "instance"> {
   readonly messageProperties: MessageProperties | undefined
 }
 
-/** {@link Encryption.ProducerOptions}, checked, with the defaults filled in. */
+/** The producer's {@link Encryption.ProducerOptions} after validation, with the defaults filled in. */
 export interface EncryptionSettings {
   readonly keyNames: ReadonlyArray<string>
   readonly keys: Encryption.PublicKeys

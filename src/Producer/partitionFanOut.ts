@@ -74,7 +74,10 @@ export class SendParts {
 interface Part {
   readonly pipeline: SendPipeline
   readonly group: SendGroup
-  /** The indexes of these messages among all messages of the call. Undefined if they are all of them. */
+  /**
+   * The indexes of this partition's messages among all messages of the call. Undefined if the call has only one
+   * partition.
+   */
   readonly indexes: ReadonlyArray<number> | undefined
 }
 
@@ -127,8 +130,8 @@ class SendCall {
   }
 
   /**
-   * Resumes the caller once, with all receipts or the first failure. Messages that have no queue slot yet are
-   * withdrawn.
+   * Ends the call, and resumes the caller once with all receipts or the first failure. After a failure, the messages
+   * that are still in the wait queue are not sent.
    */
   private end(receipts: Receipts): void {
     if (this.isOver) return
@@ -200,14 +203,15 @@ export const submit = (parts: SendParts): Receipts => {
   const { encoding, items, pipelines, transaction } = parts
   const waits = transaction !== undefined || encoding.length > 0
   if (!waits && !Array.isArray(pipelines)) return enterPipeline(pipelines as SendPipeline, items)
-  // These messages wait before they reach their pipeline, so guard their buffers here. The pipeline guards all others.
+  // These messages wait for their encoding or their transaction before they reach a pipeline. Protect their payloads
+  // now, in case the caller reuses its buffers. The pipeline does that for all other messages.
   if (waits) items.forEach(protect)
   return Effect.contextWith((context: Context.Context<never>) =>
     Effect.callback((resume) => {
       let call: SendCall | undefined
       let isInterrupted = false
-      // A send that is interrupted while its partition is added to the transaction still enters the pipeline, as it
-      // would have without that wait.
+      // If the caller is interrupted while the partition is being registered with the transaction, still send the
+      // message. An interrupted send then behaves the same whether or not its partition was already registered.
       const enter = (error?: PulsarError.PulsarError) => {
         if (error !== undefined) return resume(Effect.fail(error))
         call = new SendCall(parts, resume)

@@ -98,8 +98,8 @@ export const makeSender = Effect.fnUntraced(
     const context = yield* Effect.context<never>()
     const encode = CodecRun.encoder(codec, context, fail)
     /**
-     * The encoder for `sendAll`, which encodes all values before batching any. It copies bytes that the codec may
-     * overwrite.
+     * The value encoder for `sendAll`. All values are encoded before any is batched, so it copies each result if the
+     * codec may reuse its buffer for the next value.
      */
     const encodeOneOfMany: typeof encode =
       codec.encode === bytesCodec.encode || pooledFormOf(codec.encode) !== undefined
@@ -193,7 +193,7 @@ export const makeSender = Effect.fnUntraced(
       if (exit?._tag === "Success") {
         return itemFor(session, value, addProperties(fields ?? noFields, exit.value), encoded)
       }
-      // The caller may reuse its buffer while the properties are being computed.
+      // Protect the payload now, because the caller may reuse its buffer while `messageProperties` is being evaluated.
       const held = Effect.mapEager(encoded, (payload) => protect({ payload, fields, alone: undefined }))
       return Effect.flatMapEager(held, (item) =>
         Effect.flatMap(added, (pairs) =>

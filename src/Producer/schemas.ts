@@ -67,8 +67,8 @@ export class ProducerSchemas {
       )
     }
     return Effect.gen({ self: this }, function*() {
-      // With `encodedAs("topic")`, keep the schema across reconnects, so that the application's bytes keep their
-      // meaning.
+      // With `encodedAs("topic")`, don't fetch the topic's latest schema again on a reconnect. The application goes on
+      // encoding its bytes for the schema that the producer started with.
       if (autoProduce.from === "message" || this.current === undefined) this.current = yield* this.latest(connection)
       const answer = yield* request(toWire(this.current))
       if (!hasSends()) this.registered.clear()
@@ -125,7 +125,10 @@ export class ProducerSchemas {
     ).pipe(Effect.tap((version) => this.checkHeader(connection, schema, version)))
   }
 
-  /** Rejects a schema version whose consumers would skip a header of a different length than this codec writes. */
+  /**
+   * Fails if this codec and the topic's stored schema version disagree on the length of the header before each payload.
+   * Consumers would then skip the wrong number of bytes.
+   */
   private checkHeader(connection: Connection, own: SchemaInfo | undefined, versionBytes: Uint8Array): Asking<void> {
     const { topic } = this.settings
     const version = versionOf(versionBytes)

@@ -77,7 +77,10 @@ export class ProducerSession implements ProducerHandler {
   private timer: Fiber.Fiber<void> | undefined
   private readonly runFork: (effect: Effect.Effect<void>) => Fiber.Fiber<void>
   private outage: Outage | undefined
-  /** Whether a fatal send error has arrived, and the broker is being asked if the topic was migrated. */
+  /**
+   * Whether a fatal send error has arrived, and the producer is about to fail. It first asks the broker whether the
+   * topic has become a scalable topic, to give a better error.
+   */
   private isEnding = false
 
   constructor(
@@ -193,8 +196,8 @@ export class ProducerSession implements ProducerHandler {
   }
 
   /**
-   * Ends the reconnect backoff when a send is waiting on a full backlog quota. Only a new attempt shows if the quota
-   * has cleared.
+   * After a backlog quota error, completes as soon as a send is waiting, which ends the reconnect backoff early. Only a
+   * new attempt to connect shows whether the quota has cleared.
    */
   untilWanted(failure: PulsarError.PulsarError): Effect.Effect<void> {
     if (!isQuotaException(failure)) return Effect.never

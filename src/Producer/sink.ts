@@ -22,7 +22,8 @@ export const make = <A>(
       const send = (some: ReadonlyArray<A>) =>
         Effect.andThen(
           room.take(some.length),
-          // A failed send keeps its permits, so that the final wait for all permits can't complete as a success.
+          // Only a successful send releases its semaphore permits. After a failure, the final wait for all permits then
+          // can't finish first and make the Sink succeed.
           FiberSet.run(sending, Effect.tap(sendAll(some), room.release(some.length)))
         )
       // Send at most half the limit at once, so that one half is in flight while the other gets its receipts.

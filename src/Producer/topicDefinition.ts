@@ -18,8 +18,8 @@ const codecFor = Effect.fnUntraced(function*<A>(topic: string, codec: Codec<A>) 
   const { internals } = yield* PulsarClient
   const decide = (count: number) =>
     fetchSchemas(internals, topic, count).pipe(
-      // Go on without schemas: the topic may not exist yet, and a codec with its own definition needs no permission to
-      // read them.
+      // Go on as if the topic had no schemas if it doesn't exist yet. Do the same without permission to read them, if
+      // the codec has its own definition.
       Effect.catchIf(
         ({ reason }) =>
           reason._tag === "TopicNotFoundError" ||

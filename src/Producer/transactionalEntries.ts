@@ -1,6 +1,6 @@
 /**
- * Tracks the entries that one pipeline has written in transactions: which are in flight, and which are stored exactly
- * once.
+ * Tracks the entries that one pipeline has written in transactions: which are still in flight, and whether each was
+ * stored exactly once.
  *
  * The pipeline forgets an entry whose send has failed, although its frame may still reach the broker. This record keeps
  * it, because a transaction must not end before that frame arrives. Non-transactional entries are not tracked.
@@ -78,8 +78,8 @@ export class TransactionalEntries {
   }
 
   /**
-   * Writes an entry, and tracks it if it is transactional. An entry of an ended transaction blocks later entries until
-   * the abort withdraws it.
+   * Writes an entry, and tracks it if it is transactional. Returns false for an entry whose transaction is aborting or
+   * about to expire. That entry then holds up later ones, until the abort removes it from the pending queue.
    */
   write(entry: Entry, write: (frame: Entry["frame"]) => boolean): boolean {
     const { frame, transaction } = entry
@@ -126,7 +126,8 @@ export class TransactionalEntries {
   }
 
   /**
-   * Forgets an entry that the broker rejected, unless it was written more than once: an earlier write may be stored.
+   * Stops tracking an entry that the broker rejected. An entry that was written more than once stays tracked, because
+   * an earlier write may have been stored.
    */
   onRefused(entry: Entry): void {
     const writes = entry.transaction && this.sendsOf(entry.transaction).writes

@@ -24,8 +24,8 @@ export class UnbatchedMessage {
   /** The message's metadata without the chunk fields. */
   readonly metadata: MessageMetadataInput
   /**
-   * The data key for all chunks of this message, even if the producer renews its key meanwhile. The metadata lists its
-   * recipients.
+   * The data key that encrypts all chunks of this message, even if the producer renews its key meanwhile. It can't
+   * change, because the message's metadata already carries this key, encrypted for each recipient.
    */
   readonly dataKey: DataKey | undefined
   /** The payload bytes per chunk. For a message that isn't chunked, the whole payload size. */

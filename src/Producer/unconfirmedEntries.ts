@@ -13,9 +13,8 @@ export interface Pending {
   /** The last sequence id of a batch; the same as `sequenceId` otherwise. */
   readonly highestSequenceId: number
   /**
-   * The earliest time of last progress among the entry's messages, in milliseconds. It is a function, not a getter: V8
-   * allocates an object literal's getter in the old generation, where it would retain all receipts until a full
-   * collection.
+   * The time from which the entry's send timeout counts, in milliseconds. It is a function, not a getter: V8 allocates
+   * an object literal's getter in the old generation, where it would retain all receipts until a full collection.
    */
   readonly progressedAt: () => number
   /** The number of the connection on which the entry was last written. */
@@ -84,9 +83,9 @@ export class UnconfirmedEntries<E extends Pending> {
   }
 
   /**
-   * Matches a receipt to an entry. A broker reports a duplicate at once, ahead of the receipts for entries that it is
-   * still storing. So a receipt that `isOutOfTurn` matches its entry anywhere in the queue. For a chunked message that
-   * is the last chunk, the only one that deduplicates.
+   * Matches a receipt to a pending entry, normally the oldest. But a broker reports a duplicate at once, ahead of the
+   * receipts for entries that it is still storing. So with `isOutOfTurn` the whole queue is searched. Of a chunked
+   * message the last chunk matches then, because the broker deduplicates only that one.
    */
   receipt(sequenceId: number, isOutOfTurn = false): ReceiptOutcome<E> {
     if (isOutOfTurn) {

@@ -1,9 +1,9 @@
 /**
- * Accounts for the capacity that a producer's messages hold until their receipts: queue slots, bytes of the client's
- * memory budget, and the window of chunks in flight.
+ * Accounts for the capacity that a producer's messages hold until their receipts: queue slots (`maxPendingMessages`),
+ * bytes of the client's `memoryLimit`, and bytes of the limit on chunks in flight.
  *
- * It only counts, and never blocks. The memory budget is shared with other producers. Freed bytes are returned at the
- * start of a pipeline turn. Waiting producers are woken at its end, when it is safe to run their code.
+ * It only counts, and never blocks. Other producers share the memory limit, and freeing memory can run their code. So
+ * that happens only at the start and end of a *turn*, one pass of the loop in `SendPipeline.run`, when it is safe.
  */
 import type { MemoryBudget, Waiter } from "../../Client/memoryBudget.ts"
 import { QueueFullError } from "../../PulsarError.ts"
@@ -19,7 +19,7 @@ export class SendLimits {
   private readonly settings: Pick<Settings, "maxPendingMessages" | "chunkWindow" | "streamWindow">
   private readonly budget: MemoryBudget
   private readonly waiter: Waiter
-  /** Whether a memory reservation failed in the current or the latest pipeline turn. */
+  /** Whether a memory reservation failed in the current or the latest pass of `SendPipeline.run`. */
   lacksMemory = false
 
   /** `onMemory` is called when memory may be available after a failed reservation. */
@@ -29,7 +29,7 @@ export class SendLimits {
     this.waiter = { wake: onMemory }
   }
 
-  /** The number of messages that hold a queue slot. */
+  /** The number of messages that count against `maxPendingMessages`. */
   get places(): number {
     return this.taken
   }
@@ -39,7 +39,7 @@ export class SendLimits {
     return this.inWindow
   }
 
-  /** The freed bytes that return to the memory budget in the next pipeline turn. */
+  /** The bytes that were freed, and go back to the client's memory budget in the next pass of `SendPipeline.run`. */
   get freed(): number {
     return this.toGiveBack
   }
@@ -78,8 +78,8 @@ export class SendLimits {
   }
 
   /**
-   * Reserves memory. On failure the producer waits in the budget's queue, until a turn ends without a failed
-   * reservation.
+   * Reserves bytes of the client's memory budget. If they aren't free, returns false and queues this producer for them.
+   * `endTurn` takes it off that queue once it no longer lacks memory.
    */
   takeMemory(bytes: number): boolean {
     const taken = this.budget.take(this.waiter, bytes)
@@ -91,19 +91,22 @@ export class SendLimits {
     this.toGiveBack += bytes
   }
 
-  /** Whether the chunk window has capacity for `bytes` more of this message. An unchunked message needs no window. */
+  /** Whether `bytes` more of this message fit the limit on chunk bytes in flight. An unchunked message always fits. */
   hasWindow({ source, isChunked }: UnbatchedMessage, bytes: number): boolean {
     const { chunkWindow, streamWindow } = this.settings
     return !isChunked || this.inWindow === 0 ||
       this.inWindow + bytes <= (source === undefined ? chunkWindow : streamWindow)
   }
 
-  /** Counts an entry against the chunk window. Its memory was reserved earlier. */
+  /** Counts an entry against the limit on chunk bytes in flight. Its memory was reserved earlier. */
   hold({ windowed }: Entry): void {
     this.inWindow += windowed
   }
 
-  /** Frees an entry's window and memory. Its messages' queue slots are freed separately, by `leave`. */
+  /**
+   * Frees an entry's share of the memory budget and of the limit on chunk bytes in flight. Its messages' queue slots
+   * are freed separately, by `leave`.
+   */
   release({ bytes, windowed }: Entry): void {
     this.inWindow -= windowed
     this.toGiveBack += bytes
@@ -114,8 +117,8 @@ export class SendLimits {
   // accepted when nothing is ahead of it, and is then sent in parts.
 
   /**
-   * The error for `size` messages that would queue after `waiting` others, if they don't fit. `isStuck` means that the
-   * first waiting call has only some of its slots.
+   * Returns a `QueueFullError` if a new call of `size` messages doesn't fit behind the `waiting` messages of the wait
+   * queue. `isStuck` means that the first waiting call is already blocked by a limit, so nothing more fits.
    */
   checkAfterWaiting(waiting: number, size: number, isStuck: boolean): QueueFullError | undefined {
     const before = this.taken + waiting
@@ -123,7 +126,9 @@ export class SendLimits {
     return this.lacksMemory ? noMemoryError(this.budget) : noSlotError(before, this.settings.maxPendingMessages)
   }
 
-  /** The error for the messages of a call at the head of the wait queue, if they don't fit now. */
+  /**
+   * Returns a `QueueFullError` if the first call in the wait queue exceeds `maxPendingMessages` or `memoryLimit` now.
+   */
   checkAtHead(items: ReadonlyArray<Item>, largestEntry: number): QueueFullError | undefined {
     return this.checkSlots(this.taken, items.length) ?? this.checkMemory(items, largestEntry)
   }
@@ -136,7 +141,8 @@ export class SendLimits {
   }
 
   /**
-   * Checks the memory for a call. A chunked message reserves memory per chunk, so it counts as at most `largestEntry`.
+   * Returns a `QueueFullError` if a call's messages don't fit the client's `memoryLimit`. A chunked message reserves
+   * memory one chunk at a time, so it counts as at most `largestEntry` bytes.
    */
   private checkMemory(items: ReadonlyArray<Item>, largestEntry: number): QueueFullError | undefined {
     const { limit, used, waiting } = this.budget

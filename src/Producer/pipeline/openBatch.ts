@@ -12,9 +12,12 @@ import type { Deps, SendState } from "./state.ts"
 
 export class OpenBatch {
   readonly container: BatchCollector
-  /** The serial number of the batch's first send group. */
+  /** The serial number of the oldest send in the batch. It tells whether a `flush` is waiting for this batch. */
   serial = 0
-  /** The transaction of all messages in the batch. They can't be mixed, because an abort discards whole entries. */
+  /**
+   * The transaction of all messages in the batch. Transactions can't share a batch, because an abort discards whole
+   * entries.
+   */
   transaction: OpenTransaction | undefined
   private dataKey: DataKey | undefined
   /** The schema of all messages in the batch, because an entry carries one schema version. */
@@ -48,7 +51,7 @@ export class OpenBatch {
     this.schema = fields?.schema
   }
 
-  /** Adds a group's next message to the batch. Its memory must already be reserved. */
+  /** Adds the next message of a send group to the batch. The message's memory must already be reserved. */
   add(group: SendGroup, sequenceId: number): void {
     this.state.limits.takeSlot()
     if (this.container.count === 0) this.serial = group.serial
@@ -59,7 +62,8 @@ export class OpenBatch {
 
   /** Adds a single send that bypassed the wait queue. Its memory must already be reserved. */
   addSingle(item: Item, resume: Resume<SendReceipt>): void {
-    // Key-based batches get their receipts at different times, so their sends can't share a group and its deadline.
+    // Single sends in one batch share a send group, and so a timeout. With key-based batching each needs its own group,
+    // because they end up in different entries.
     if (this.singles === undefined || this.deps.settings.batching!.byKey) {
       this.singles = this.state.sends.begin(new SingleSends(this.deps.now()))
     }

@@ -1,5 +1,6 @@
 /**
- * Pending messages, and the callers that wait for them. A send group is one call, or the single sends of one batch.
+ * Pending messages, and the callers that wait for them. A *send group* holds the messages of one `send` or `sendAll`
+ * call, or those of several `send` calls that went straight into the same batch.
  *
  * Each caller is resumed exactly once, whatever happens to its messages. A group only prepares that callback: the
  * pipeline runs it when its state is consistent.
@@ -54,12 +55,14 @@ export interface Item {
   /** The encoded value, or `null` for a tombstone. It is already compressed if `alone` is set. */
   payload: Uint8Array | null
   /**
-   * `"own"` if the payload is the producer's copy, or its fingerprint (`payloadGuard.ts`). Undefined while the caller
-   * may still change it.
+   * How the payload is protected against a caller that reuses its buffer: `"own"` if the producer has a copy, or a
+   * fingerprint that reveals a change (`payloadGuard.ts`). Undefined if it is not protected yet.
    */
   protection?: "own" | number | undefined
   readonly fields: Fields | undefined
-  /** The size before compression. Set only for a message that is not batched. */
+  /**
+   * For a message that is sent unbatched, its payload size before compression. Undefined for a message that is batched.
+   */
   readonly alone: number | undefined
   /** The source of a streamed message. Such a message is not batched, and its `payload` is empty. */
   readonly source?: ByteStreamSource | undefined
@@ -70,12 +73,14 @@ export const nothing = new Uint8Array(0)
 /** A message's payload, with empty bytes for a tombstone. */
 export const payloadOf = (item: Item): Uint8Array => item.payload ?? nothing
 
-/** A shared placeholder for any message without metadata fields whose bytes have been copied into a batch. */
+/**
+ * A shared, empty item that replaces a message without metadata once a batch has copied its bytes, to free its memory.
+ */
 const batched: Item = { payload: nothing, fields: undefined, alone: undefined, protection: "own" }
 
 export type Resume<A> = (effect: Effect.Effect<A, PulsarError>) => void
 
-/** @internal Consecutive messages of one group. */
+/** @internal A range of consecutive messages within one send group. */
 export interface Messages {
   readonly group: SendGroup
   readonly start: number
@@ -83,8 +88,8 @@ export interface Messages {
 }
 
 /**
- * @internal Messages that share a send timeout. Internal, because published declarations import this file and must not
- * reach a session.
+ * @internal Messages that are sent together and share a send timeout. The class is left out of the published type
+ * declarations, which import this file and would otherwise pull in the session types.
  */
 export abstract class SendGroup {
   /** The number of messages in the group. */
@@ -101,16 +106,19 @@ export abstract class SendGroup {
   /** The group's number, in the order of the send calls. */
   serial = 0
   readonly receipts: Array<SendReceipt>
-  /** The index of the first message that has no queue slot yet. */
+  /** The index of the group's first message that is still in the wait queue. */
   next = 0
   /** Whether the caller has been resumed or was interrupted. */
   settled = false
   /** The transaction that the group's messages belong to. */
   transaction: OpenTransaction | undefined = undefined
-  /** Links in the list of unfinished groups. A Set would be rehashed constantly. */
+  /**
+   * The previous group in the linked list of unfinished send groups. A Set would be slower, because constant adding and
+   * deleting makes it rehash.
+   */
   older: SendGroup | undefined = undefined
   newer: SendGroup | undefined = undefined
-  /** The number of messages whose outcome is still open. */
+  /** The number of the group's messages that are neither confirmed nor failed yet. */
   protected left: number
 
   constructor(size: number, since: number) {
@@ -121,7 +129,7 @@ export abstract class SendGroup {
     this.receipts = new Array(size)
   }
 
-  /** The number of messages that have no queue slot yet. */
+  /** The number of the group's messages that are still in the wait queue. */
   get waiting(): number {
     return this.size - this.next
   }
@@ -152,8 +160,8 @@ export abstract class SendGroup {
   }
 
   /**
-   * Returns the callback that resumes the callers, if one is due now that these messages are stored or have failed with
-   * `error`.
+   * Called when these messages are stored, or have failed with `error`. Returns the callback that resumes their
+   * callers, or undefined if no caller is to be resumed now.
    */
   abstract answerFor(messages: Messages, error?: PulsarError): (() => void) | undefined
 }
@@ -175,8 +183,8 @@ export class CallGroup extends SendGroup {
 }
 
 /**
- * @internal The single sends that went straight into one batch. They share their timestamps, because a batch times out
- * with its oldest message. Each send then costs only three array slots until its receipt.
+ * @internal The messages of separate `send` calls that went straight into one batch. They share their timestamps,
+ * because a batch times out with its oldest message. Each send then costs only three array slots until its receipt.
  */
 export class SingleSends extends SendGroup {
   private readonly callers: Array<Resume<SendReceipt>> = []

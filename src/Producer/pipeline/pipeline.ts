@@ -82,8 +82,9 @@ export class SendPipeline {
   }
 
   /**
-   * Counts that tests compare after every event. `places` (slots held) must equal `placed`, the messages in the open
-   * batch, the pending queue and `current`. `bytes` is the memory that the open batch and the pending entries hold.
+   * The pipeline's counters beside a recount of what it really holds, so that tests can detect leaks. `places` (queue
+   * slots taken) must equal `placed` (messages found). `bytes` is the memory that the open batch and the pending
+   * entries hold.
    */
   get inventory(): {
     readonly places: number
@@ -132,7 +133,7 @@ export class SendPipeline {
     return true
   }
 
-  /** Whether a new message could be admitted without waiting, apart from the memory check. */
+  /** Whether a new message could skip the wait queue and go straight into the batch, provided that memory is free. */
   private get isClear(): boolean {
     return this.refused === undefined && (!this.running || this.isResuming) && this.state.current === undefined &&
       this.state.queue.isEmpty && this.state.limits.hasSlot &&
@@ -142,8 +143,8 @@ export class SendPipeline {
 
   /**
    * Appends a call of `size` messages to the wait queue, without reserving anything. The messages need not be encoded
-   * yet: `ready` supplies them, and later sends wait after them. The send timeout starts now, or with `hasOwnTimeout` at
-   * `ready`. An interrupted caller must call `abandon`.
+   * yet: the caller supplies them later with `ready`, and later sends wait behind them. The send timeout starts now, or
+   * at `ready` if the codec `hasOwnTimeout`. An interrupted caller must call `abandon`.
    */
   enter(
     size: number,
@@ -164,7 +165,7 @@ export class SendPipeline {
     return group
   }
 
-  /** Supplies a group's encoded messages, so that they can be admitted. */
+  /** Supplies the encoded messages for a call that `enter` has queued, so that they can be sent. */
   ready(group: SendGroup, items: Array<Item>): void {
     if (group.settled) return
     group.items = items
@@ -172,13 +173,14 @@ export class SendPipeline {
     for (const { source } of items) if (source !== undefined) source.onProgress = () => this.progressed(source)
     if (this.isResuming) this.admitAtOnce(group)
     this.run()
-    // Guard the buffers of the messages that still wait. Those already admitted have been copied into a batch.
+    // Protect the payloads of the messages that still wait, in case the caller reuses its buffers. The others have
+    // already been copied into a batch.
     for (let i = group.next; i < group.size; i++) protect(items[i])
   }
 
   /**
-   * Admits a send made from a receipt callback, which is common. It joins the batch at once, so it needs no defensive
-   * copy.
+   * Batches a send at once when its caller was just resumed by a receipt, as in a loop of sends. Its payload then needs
+   * no defensive copy.
    */
   private admitAtOnce(group: SendGroup): void {
     if (this.ended !== undefined || this.deps.settings.onQueueFull === "fail" || this.state.queue.next() !== group) {
@@ -189,12 +191,12 @@ export class SendPipeline {
     this.isResuming = true
   }
 
-  /** Restarts a group's send timeout, because another of its values has been encoded. */
+  /** Restarts the send timeout of a `sendAll`, because another of its values has been encoded. */
   moved(group: SendGroup): void {
     if (group.progressedAt < Infinity) group.progressedAt = this.deps.now()
   }
 
-  /** Fails a group whose values could not be encoded. */
+  /** Fails a queued send whose values could not be encoded. */
   giveUp(group: SendGroup, error: PulsarError.PulsarError): void {
     if (group.settled) return
     this.state.failGroup(group, error)
@@ -202,8 +204,8 @@ export class SendPipeline {
   }
 
   /**
-   * Handles an interrupted caller. Messages without a queue slot are withdrawn. Admitted messages are still sent in
-   * order, except an unfinished stream, which nobody reads any more.
+   * Handles an interrupted caller. Its messages that are still in the wait queue are dropped. The others are still sent
+   * in order, except an unfinished `sendStream`, whose stream nobody reads any more.
    */
   abandon(group: SendGroup): void {
     if (group.settled) return
@@ -224,7 +226,7 @@ export class SendPipeline {
    */
   private queueFullError(size: number): PulsarError.PulsarError | undefined {
     if (this.deps.settings.onQueueFull === "wait" || this.state.queue.isEmpty) return undefined
-    // A call that has only some of its queue slots is waiting for the rest.
+    // If the first waiting call was admitted only in part, it is blocked by a limit, and the new call would be too.
     const isStuck = (this.state.queue.next()?.next ?? 0) > 0
     const full = this.state.limits.checkAfterWaiting(this.state.queue.messages, size, isStuck)
     return full && this.state.error(full)
@@ -250,8 +252,9 @@ export class SendPipeline {
   }
 
   /**
-   * Releases freed capacity, advances waiting sends and resumes callers, until nothing is left to do. Every event ends
-   * here. Events that resumed callers cause are handled by the same loop, without recursion.
+   * Releases freed capacity, advances waiting sends and resumes callers, until nothing is left to do. It is called
+   * after every event, such as a send or a receipt. If a resumed caller sends again, the same loop handles that without
+   * recursion.
    */
   run(): void {
     this.again = true
@@ -290,14 +293,16 @@ export class SendPipeline {
       this.state.queue.next() !== undefined || this.state.sends.isFlushing(this.batch.serial) ||
       this.batch.container.isFull
     ) {
-      // Flush now: a send or a flush is waiting for receipts, and must not wait for the batch timer as well.
+      // Send the batch without waiting for its timer: it is full, or a blocked send or a `flush` needs its receipts.
       this.batch.flush()
     } else if (this.batch.container.count > 0) {
       this.batch.linger()
     }
   }
 
-  /** Admits as many messages of a group as there is capacity for. Returns false if the next one must wait. */
+  /**
+   * Moves a send's messages out of the wait queue while there is capacity. Returns false if the next message must wait.
+   */
   private admitAll(group: SendGroup, now: number): boolean {
     while (group.waiting > 0 && this.state.current === undefined) {
       if (this.deps.encryption?.admits(this.admission) === false || !this.admit(group, now)) return false
@@ -315,16 +320,17 @@ export class SendPipeline {
     }
     const sequenceId = item.fields?.sequenceId ?? this.state.sequenceIds.next
     const isOld = sequenceId < this.state.sequenceIds.next || sequenceId <= this.state.sequenceIds.stored
-    // Hold a reused sequence id until earlier sends are confirmed. While the broker is still storing those, its
-    // deduplication can't decide, and it would make the producer reconnect.
+    // Hold back a message with a reused sequence id until all earlier sends are confirmed. While the broker is still
+    // storing those, it can't tell whether the message is a duplicate, and would make the producer reconnect.
     if (isOld && sequenceId > this.state.sequenceIds.stored && this.state.limits.places > 0) return false
     const size = payloadOf(item).length
-    // Check the placement again: the message may have been prepared for a batch under a previous broker's larger limit.
+    // Check again whether the message fits a batch: it may have been prepared under a previous broker's larger size
+    // limit.
     if (item.alone !== undefined || this.deps.entries.placement(size, item.fields) === "alone") {
       return this.admitUnbatched(group, sequenceId, now)
     }
-    // Give a reused sequence id its own batch. The broker deduplicates by a batch's lowest id, and would drop new
-    // messages with it.
+    // Give a message with a reused sequence id its own batch. The broker deduplicates a whole batch by its lowest id,
+    // and would drop the new messages in it too.
     if (isOld) this.batch.flush()
     this.batch.makeRoomFor(item, group.transaction)
     if (!this.state.limits.takeMemory(size)) return false
@@ -335,8 +341,9 @@ export class SendPipeline {
   }
 
   /**
-   * Admits an unbatched message. The memory for its first entry is reserved with its slot, so an earlier interruption
-   * holds nothing. A streamed message reserves memory later, and its stream is read from here on.
+   * Takes an unbatched message from the wait queue, and starts to write it. Its queue slot and the memory for its first
+   * entry are reserved together, so a send that is interrupted while it waits holds neither. A streamed message
+   * reserves memory later, as its bytes arrive.
    */
   private admitUnbatched(group: SendGroup, sequenceId: number, now: number): boolean {
     const unbatched = this.deps.entries.unbatchedOf(group, group.next, sequenceId, this.deps.entries.dataKey)
@@ -365,8 +372,8 @@ export class SendPipeline {
   }
 
   /**
-   * Writes a message's next chunks while bytes, window and memory are available. Returns true when the message is fully
-   * written or has failed.
+   * Writes a message's next chunks, as long as their bytes have arrived and the limits on memory and on chunks in
+   * flight allow. Returns true when the message is fully written or has failed.
    */
   private writeChunks(unbatched: UnbatchedMessage, now: number): boolean {
     const { source } = unbatched
@@ -393,7 +400,8 @@ export class SendPipeline {
   private pushNext(unbatched: UnbatchedMessage, now: number): void {
     const { group, next: chunkId } = unbatched
     const entry = this.deps.entries.nextEntry(unbatched)
-    // Only a send with several parts restarts its timeout. A single unchunked message is timed from its call.
+    // Writing restarts the send timeout only for a send with several parts (chunks, a stream, many messages). A single
+    // unchunked message is timed from its call.
     if (unbatched.isChunked || unbatched.source !== undefined || group.size > 1) group.progressedAt = now
     this.state.limits.hold(entry)
     this.deps.events.sent(unbatched, chunkId, entry.bytes)

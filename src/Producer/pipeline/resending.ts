@@ -79,7 +79,8 @@ export class Resending {
         }
       }
     }
-    // The message being chunked may have no pending entry, and yet its next chunk may exceed the new limit.
+    // Also check the message whose chunks are being written. It may have no pending entry at the moment, and yet its
+    // next chunk may exceed the new limit.
     const { current } = this.state
     const cut = current !== undefined && !done.has(current) && !this.state.isPending(current) &&
         !this.deps.entries.nextFits(current)
@@ -99,8 +100,8 @@ export class Resending {
   }
 
   /**
-   * Splits a message again, and queues its entries. If it is the message being written, the pipeline continues it
-   * instead.
+   * Splits a message into chunks again, and queues them for resending. For the message that is still being written it
+   * queues nothing, because the pipeline goes on to write those chunks.
    */
   private startAgain(unbatched: UnbatchedMessage): void {
     const isUnfinished = this.state.current === unbatched
@@ -113,7 +114,9 @@ export class Resending {
     }
   }
 
-  /** Recomputes the chunks of an admitted message. If it can't be sent any more, fails it and returns false. */
+  /**
+   * Recomputes the chunk size of a pending message. If the message can't be sent any more, fails it and returns false.
+   */
   private splitAgain(unbatched: UnbatchedMessage): boolean {
     const error = this.deps.entries.cut(unbatched)
     if (error === undefined) {
@@ -126,8 +129,8 @@ export class Resending {
   }
 
   /**
-   * The messages to resend for these entries: one unbatched message from its first byte, or each message of the
-   * batches.
+   * Turns entries back into the messages to resend. Chunks become their one message again, and a batch is taken apart
+   * into unbatched messages.
    */
   private piecesOf(entries: ReadonlyArray<Entry>): Array<UnbatchedMessage> {
     const { unbatched } = entries[0]

@@ -52,7 +52,10 @@ export class SendState {
   readonly limits: SendLimits
   /** The message whose chunks are being written. Nothing else is written before its last chunk. */
   current: UnbatchedMessage | undefined
-  /** The callbacks into outside code that `run` must call next. */
+  /**
+   * The callbacks that `SendPipeline.run` calls once the state is consistent, such as those that resume finished
+   * senders.
+   */
   answers: Array<() => void> = []
   private readonly topic: string
 
@@ -80,14 +83,14 @@ export class SendState {
     if (answer !== undefined) this.answers.push(answer)
   }
 
-  /** Fails the messages of a group that have no queue slot yet. */
+  /** Fails the messages of a send group that are still in the wait queue. */
   failGroup(group: SendGroup, error: PulsarError.PulsarError): void {
     this.failMessages({ group, start: group.next, count: 0 }, error)
   }
 
   /**
-   * Fails these messages, and withdraws the messages of their group that have no queue slot yet. Its other messages
-   * continue.
+   * Fails these messages, and drops the rest of their send group from the wait queue. Messages of the group that are
+   * already batched or written are still sent.
    */
   failMessages(messages: Messages, error: PulsarError.PulsarError): void {
     const { count, group } = messages
@@ -123,8 +126,8 @@ export class SendState {
   }
 
   /**
-   * Fails the messages of entries that were removed from the pending queue, and the messages in `also`, which had no
-   * entry there.
+   * Fails the messages of entries that were removed from the pending queue. `also` adds chunked messages that must fail
+   * although none of their chunks is among those entries.
    */
   failEntries(
     entries: ReadonlyArray<Entry>,

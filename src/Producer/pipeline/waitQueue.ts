@@ -9,14 +9,14 @@ import type { PulsarError } from "../../PulsarError.ts"
 import type { SendGroup } from "./pendingSend.ts"
 
 /**
- * The wait queue: the sends that have no queue slot yet, in call order. A send whose values are still being encoded
- * blocks those after it.
+ * The wait queue: the sends that are not batched or written yet, in call order. They wait for capacity, or for their
+ * values to be encoded. A send that waits blocks those after it.
  */
 export class WaitQueue {
   private readonly groups = new Fifo<SendGroup>()
   /**
-   * Counts withdrawn groups, which are removed in bulk. Otherwise interrupting thousands of sends would take quadratic
-   * time.
+   * The number of cancelled sends that are still in the queue. They are removed in bulk, because otherwise interrupting
+   * thousands of sends would take quadratic time.
    */
   private withdrawn = 0
 
@@ -46,13 +46,16 @@ export class WaitQueue {
     this.groups.push(group)
   }
 
-  /** The send to admit next, or undefined while the head is being encoded. Fully admitted sends are skipped. */
+  /**
+   * The first send that still has messages to batch or write. Undefined if there is none, or if it is still being
+   * encoded.
+   */
   next(): SendGroup | undefined {
     const { first } = this
     return first?.items === undefined ? undefined : first
   }
 
-  /** Withdraws a group's messages that have no queue slot yet, and returns their number. */
+  /** Cancels the messages of a send group that are still in the wait queue, and returns their number. */
   withdraw(group: SendGroup): number {
     const { waiting } = group
     group.next = group.size
@@ -79,7 +82,7 @@ export class WaitQueue {
 export interface Flush {
   /** The flush waits for the groups with a smaller serial number than this. */
   readonly serial: number
-  /** The first failure among those groups since the flush began. */
+  /** The first failure of a send that this flush waits for. */
   error: PulsarError | undefined
   readonly resume: (effect: Effect.Effect<void, PulsarError>) => void
 }
