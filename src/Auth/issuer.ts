@@ -19,7 +19,7 @@ export interface ClientCredentials {
   readonly issuerUrl: string
   readonly clientId: string
   readonly clientSecret: Redacted.Redacted
-  /** The scope to request when the option `scope` is not set. */
+  /** The scope to request when the user has not set the OAuth 2 option `scope`. */
   readonly scope?: string | undefined
 }
 
@@ -34,7 +34,10 @@ export interface IssuerOptions {
   readonly scope?: string | undefined
   readonly wellKnownPath?: string | undefined
   readonly tokenEndpoint?: string | undefined
-  /** Whether `http://` to another machine is allowed. If undefined, it is allowed with one warning. */
+  /**
+   * Whether the issuer may be reached by plain `http://` on another machine. If undefined, that is allowed with one
+   * warning.
+   */
   readonly allowInsecure?: boolean | undefined
 }
 
@@ -44,7 +47,8 @@ interface Endpoint {
 }
 
 /**
- * The timeout of one token request. New connections join a request in flight, so their own timeouts may never end it.
+ * The timeout of one token request. The connections' own timeouts are not enough: new connections keep joining the
+ * request in flight, so a hanging request might never end.
  */
 const requestSeconds = 30
 const maxRedirects = 10
@@ -113,7 +117,8 @@ export const makeIssuer = (
   const execute = (request: HttpClientRequest.HttpClientRequest) =>
     Effect.catch(
       executeWithoutRedirects(http, HttpClientRequest.acceptJson(request)),
-      // The application's HttpClient may turn a status into an error.
+      // The application's HttpClient may be set up to fail on an error status. Recover the response, to read the
+      // issuer's error.
       (error) => error.reason._tag === "StatusCodeError" ? Effect.succeed(error.reason.response) : Effect.fail(error)
     )
 
@@ -187,8 +192,8 @@ export const makeIssuer = (
     const configuration = yield* ask("its configuration", HttpClientRequest.get(location.href))
     const { issuer, token_endpoint, token_endpoint_auth_methods_supported: methods } = configuration
     const named = httpUrl(issuer)
-    // RFC 8414 forbids using a configuration that names another issuer. Issuers behind a gateway or with many tenants
-    // send one anyway, so this is only a warning.
+    // The discovered configuration may name another issuer than the one asked. RFC 8414 forbids using it then, but
+    // issuers behind a gateway or with many tenants do this, so only warn.
     if (named !== undefined && shown(configurationUrl(named, wellKnownPath)) !== shown(location)) {
       yield* warnOnce(
         `the OAuth 2 configuration at ${shown(location)} belongs to the issuer ${quoted(shown(named))}; check issuerUrl`

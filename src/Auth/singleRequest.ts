@@ -8,9 +8,9 @@ import type * as HttpClient from "effect/http/HttpClient"
 import type * as HttpClientRequest from "effect/http/HttpClientRequest"
 
 /**
- * Providing a `RequestInit` would replace that of the HTTP client's layer, which may set a proxy or a certificate
- * authority. Only fetch sees the layer's value, so a stub fetch captures it first. Other HTTP clients never call the
- * stub, and send the request at once.
+ * Sends a request with redirects turned off. For fetch that needs a `RequestInit`, but providing one would replace the
+ * application's own, which may set a proxy or a certificate authority. So the request first runs against a stub fetch
+ * that captures the application's `RequestInit`. Other HTTP clients ignore the stub, and send the request at once.
  */
 export const executeWithoutRedirects = Effect.fnUntraced(function*(
   http: HttpClient.HttpClient,

@@ -12,7 +12,7 @@ type Token = IssuedToken["token"]
 
 /** A token is renewed this long before it expires, or a tenth of its lifetime before if that is longer. */
 const earlyMillis = 10_000
-/** How long a renewal may hold up a connection that could use the old token. */
+/** How long a connection waits for a token renewal before it uses the old token, if that is still valid. */
 const patienceMillis = 1000
 
 interface Renewal {
@@ -25,7 +25,10 @@ export const makeTokenCache = (fetchToken: Effect.Effect<IssuedToken, PulsarErro
   readonly data: Effect.Effect<Token, PulsarError>
   readonly forget: (token: Token) => boolean
 } => {
-  /** The times are those of the wall clock, which also runs while the machine sleeps. */
+  /**
+   * The cached token, with its renewal and expiry times. They are wall-clock times, which advance while the machine
+   * sleeps.
+   */
   let kept: { readonly token: Token; readonly renewAt: number; readonly endsAt: number } | undefined
   let renewal: Renewal | undefined
   /** Tokens that came from the cache. If a broker refuses one of them, a fresh token may help. */
@@ -57,8 +60,8 @@ export const makeTokenCache = (fetchToken: Effect.Effect<IssuedToken, PulsarErro
       Effect.andThen(Effect.sleep(Math.max(0, joined.since + patienceMillis - now)), livingTokenOr(Effect.never))
     ).pipe(Effect.onInterrupt(() =>
       Effect.sync(() => {
-        // When the last waiting connection gives up, the request is dropped. The next connection must not join one that
-        // hangs.
+        // Cancel the token request when no connection waits for it any more. It may hang, and the next connection must
+        // not join it.
         if (--joined.waiters > 0) return
         if (renewal === joined) renewal = undefined
         joined.fiber.interruptUnsafe()
@@ -78,7 +81,8 @@ export const makeTokenCache = (fetchToken: Effect.Effect<IssuedToken, PulsarErro
     }),
     forget: (token) => {
       if (kept?.token === token) kept = undefined
-      // Another connection may have a fresh token already.
+      // A retry may help if the rejected token came from the cache, or if another connection has since fetched a new
+      // one.
       return reused.has(token) || kept !== undefined
     }
   }

@@ -2,7 +2,7 @@
  * The cluster that a client currently uses, and the switch to another one. `clusterSource.ts` decides when to switch.
  *
  * Open transactions get a moment to finish. The switch itself is one synchronous step: the old connections close, every
- * session drops its state of the old cluster, and then the supervisors continue with the new link.
+ * session drops its state of the old cluster, and then the sessions reconnect to the new cluster.
  */
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
@@ -35,9 +35,15 @@ export interface ActiveCluster {
   hasStandby: boolean
   /** The latest settings of a cluster in the failover list, so that probes and sessions use the same ones. */
   readonly listed: (key: string) => CheckedCluster | undefined
-  /** Calls `forget` during each cluster switch, until the scope closes. The caller has no connection at that moment. */
+  /**
+   * Registers a session's callback for cluster switches, until the scope closes. `forget` is called after the old
+   * cluster's connections have closed and before the session reconnects, so that it can drop its state of that cluster.
+   */
   readonly onSwitch: (forget: (change: ClusterSwitch) => void) => Effect.Effect<void, never, Scope.Scope>
-  /** Allocates an owner id for dedicated connections, valid on every cluster. Its connections close with the scope. */
+  /**
+   * Allocates the id under which a producer or consumer gets dedicated connections, on any cluster. Those connections
+   * close with the scope.
+   */
   readonly newOwner: Effect.Effect<Owner, never, Scope.Scope>
   /** Switches to a cluster, and logs `why`. Switching to the current cluster only updates its credentials. */
   readonly switchTo: (
@@ -107,7 +113,8 @@ export const make = Effect.fnUntraced(function*(
 
     yield* link.coordinators.leave(message)
     current = yield* open(to)
-    // Copy the listeners first: code that receives the error may open new sessions at once, and those need no reset.
+    // Copy the listeners before failing the connections. Code that sees that failure may open new sessions at once, and
+    // those have no state of the old cluster to drop.
     const sessions = [...listeners]
     link.coordinators.abandon(message)
     link.pool.abandon(error)

@@ -27,7 +27,7 @@ export interface CheckedCluster extends Pick<ConnectionPool.Options, "auth" | "t
 }
 
 export const checkCluster = (cluster: Cluster): Effect.Effect<CheckedCluster, PulsarError.PulsarError> => {
-  // Don't trust the type: a Stream of clusters may come from a file or a web service.
+  // Validate the cluster despite its type: a Stream of clusters may come from a file or a web service.
   const parsed = ServiceUrl.parse(cluster?.serviceUrl)
   if (parsed._tag === "Failure") return Effect.fail(PulsarError.invalidConfig("client", parsed.failure))
   const url = parsed.success
@@ -55,7 +55,10 @@ export interface LinkSettings extends Pick<Supervisor.Options, "backoff" | "outa
 export interface ClusterLink extends Supervisor.Route {
   readonly cluster: CheckedCluster
   readonly coordinators: Coordinators.Coordinators
-  /** Replaces the settings for the same service URL. Later connections and lookups use them. */
+  /**
+   * Replaces the cluster's settings, such as its credentials, without changing the service URL. Later connections and
+   * lookups use the new ones.
+   */
   readonly update: (cluster: CheckedCluster) => void
 }
 

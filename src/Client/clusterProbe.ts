@@ -35,7 +35,10 @@ export interface ProbeSettings extends Pick<LinkSettings, "connections" | "looku
 /** One probe, which fails if the cluster is down. `wasBroken` means that the previous probe's connection was lost. */
 export type Probe = Effect.Effect<{ readonly wasBroken: boolean }, PulsarError, Transport>
 
-/** Whether a lookup error still shows a working broker. A cluster that lacks the client's listener counts as down. */
+/**
+ * Whether a failed lookup still proves that the cluster is usable, as "topic not found" does. A rejection of the
+ * client's `listenerName` doesn't, because no lookup would work there.
+ */
 const provesBrokerUp = (error: PulsarError): boolean =>
   ["TopicNotFoundError", "AuthorizationError", "NotAllowedError"].includes(error.reason._tag) &&
   !isMissingListener(error)

@@ -112,7 +112,10 @@ export class Connection {
   state: "Handshaking" | "Ready" | "Lost" = "Handshaking"
   /** The error that ended the connection, once it is lost. */
   lost: PulsarError.PulsarError | undefined
-  /** Set by a handler during a socket read to yield afterwards, so that application fibers run before the next read. */
+  /**
+   * A handler sets this during a socket read to make the read loop yield afterwards. Application fibers then run before
+   * the next read.
+   */
   yieldsAfterRead = false
 
   readonly handlers = new Handlers((command) => this.onCommand(command))
@@ -405,8 +408,8 @@ export class Connection {
   })
 
   /**
-   * Tests the connection after the process was frozen: a broker or a router may have dropped it without a reset. Bytes from
-   * before the drop may wait in the socket, so only an answer to a new ping ends the test.
+   * Tests the connection after the process was frozen: a broker or a router may have dropped it without a reset. Old
+   * bytes may still wait in the socket, so only the answer to a new ping proves that the connection is alive.
    */
   recheck(): void {
     const test = Effect.gen({ self: this }, function*() {
@@ -457,7 +460,7 @@ export class Connection {
     this.state = "Lost"
     this.lost = error
     this.outbox.close()
-    // Leave the pool before notifying anyone: a notified session may ask the pool for a connection at once.
+    // Remove the connection from the pool before notifying anyone: a notified session may ask the pool for one at once.
     this.options.onLost()
     resolve(this.handshake, Effect.fail(error))
     for (const { onAnswer } of this.requests.values()) callUserCode(() => onAnswer(Exit.fail(error)))

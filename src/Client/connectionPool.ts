@@ -122,8 +122,8 @@ export const make = Effect.fnUntraced(function*(
         if (abandoned !== undefined) connection.die(abandoned)
         yield* Effect.acquireRelease(Effect.sync(() => open.add(connection)), () =>
           Effect.sync(() => open.delete(connection)))
-        // This finalizer is added last, so it runs first when an idle connection closes. Closing may take a moment, and
-        // `get` must not return the connection meanwhile.
+        // Remove an idle connection from the pool before it closes (the finalizer added last runs first). Closing may
+        // take a moment, and `get` must not return the connection meanwhile.
         yield* Effect.addFinalizer(() =>
           Effect.sync(() => leave(key))
         )

@@ -122,8 +122,8 @@ export class Coordinators {
       onState: (change) => {
         if (change._tag === "Reconnecting" && change.failed) session.failure = change.error
       },
-      // A rejection ends the session, so that its callers fail at once. The next caller starts a new session.
-      // Exception: credentials that worked before may be rejected briefly while they are renewed.
+      // A permanent error ends the coordinator session, so that its callers fail at once; the next caller starts a new
+      // one. But keep retrying credentials that worked before: they may be rejected briefly while they are renewed.
       isFinal: (error) =>
         !error.isRetryable && ServerError.retryPolicyOf(error).create === "fails" &&
         !(session.wasConnected && error.reason._tag === "AuthenticationError"),

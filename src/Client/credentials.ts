@@ -73,8 +73,8 @@ export class Credentials {
   }
 
   /**
-   * A likely configuration mistake behind a rejection. It isn't reported earlier: a broker without authentication
-   * accepts anything.
+   * Guesses the configuration mistake behind rejected credentials. This is not checked before connecting, because a
+   * broker without authentication accepts any credentials.
    */
   private hint(): string | undefined {
     if (this.auth.method === "none") return "the client has no credentials, set its option auth"

@@ -37,7 +37,7 @@ export const watch = (
       const wallBefore = clock.currentTimeMillisUnsafe()
       yield* Effect.sleep(tickMillis)
       const blocked = monotonicMillis(clock) - before
-      // The monotonic clock stands still while a machine is suspended.
+      // Check the wall clock too, because the monotonic clock stands still while the machine is suspended.
       if (Math.max(blocked, clock.currentTimeMillisUnsafe() - wallBefore) >= longPauseMillis) pool().recheck()
       const count = pool().size()
       if (blocked < blockedMillis || count === 0) continue

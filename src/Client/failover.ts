@@ -104,7 +104,8 @@ export const runFailover = Effect.fnUntraced(function*(active: ActiveCluster, se
     const { link } = active
     const usedSince = monotonicMillis(clock)
     const isInUse = ({ key }: (typeof listed)[number]) => key === link.cluster.key
-    // A cluster from `switchTo` that is not in the list has the lowest preference.
+    // If the application has switched by hand to a cluster outside the failover list, probe it too, as the least
+    // preferred.
     const watched = listed.some(isInUse) ? listed : [...listed, yield* watchCluster(() => link.cluster, settings)]
     const current = watched.findIndex(isInUse)
     while (active.link === link) {

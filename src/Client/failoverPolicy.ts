@@ -4,7 +4,9 @@
 
 export interface Health {
   readonly isUp: boolean
-  /** The time of the first probe in the current run of equal results, in milliseconds. */
+  /**
+   * Since when the cluster has been up, or down, without a break: the time of the first such probe, in milliseconds.
+   */
   readonly since: number
 }
 
@@ -18,8 +20,8 @@ export const afterProbe = (before: Health | undefined, isUp: boolean, wasBroken:
   before?.isUp === isUp && !wasBroken ? before : { isUp, since: now }
 
 /**
- * The index of the cluster to use. `health` is in the order of preference. `usedSince` is the time of the last switch: a
- * cluster that the application chose stays in use for the whole `switchBackMillis`.
+ * Chooses the cluster to use, and returns its index. `health` is in the order of preference. `usedSince` is the time of
+ * the last switch: the client doesn't switch back to a preferred cluster until `switchBackMillis` after it.
  */
 export const chooseCluster = (
   health: ReadonlyArray<Health>,

@@ -29,7 +29,8 @@ export interface ProducerHandler {
 export interface ConsumerHandler {
   readonly reader: { onMessage(command: CommandMessage, body: Uint8Array | undefined): void }
   /**
-   * Called after the last message of a socket read, so that the consumer can deliver, ack and grant permits in bulk.
+   * Its `onReadEnd` is called after the last message of a socket read, so that the consumer can deliver, ack and grant
+   * permits in bulk.
    */
   readonly buffer: { onReadEnd(): void }
   onClosed(command: CommandCloseConsumer): void

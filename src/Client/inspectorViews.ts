@@ -65,8 +65,8 @@ export interface ConsumerView {
   /** The size of the messages in the receive queue, in bytes. */
   readonly queuedBytes: number
   /**
-   * An estimate of the unacknowledged messages, including queued ones. Null after a cumulative ack, or an ack or nack
-   * by id.
+   * An estimate of the number of unacknowledged messages, including those in the receive queue. Null once the consumer
+   * can't count them any more: after a cumulative ack, or an ack or nack by message id.
    */
   readonly unacknowledged: number | null
   /** The number of running handlers. */

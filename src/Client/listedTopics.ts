@@ -25,7 +25,7 @@ export const makeIsListed = (
           const topics = yield* Effect.orElseSucceed(list(namespace), () => undefined)
           lists.set(namespace, { serial, topics: topics && new Set(topics) })
         }
-        // Without a list, assume that the topic exists: a role may use a topic without permission to list its
+        // If listing failed, assume that the topic exists: a role may use a topic without permission to list its
         // namespace.
         return lists.get(namespace)!.topics?.has(topic) ?? true
       }))

@@ -58,8 +58,8 @@ export interface Lookup {
   /** False if the last broker asked is too old to report a missing topic, which then shows only in the topic list. */
   readonly reportsMissingTopics: () => boolean
   /**
-   * Lists the matching topics. With `known` it is a background request, and returns that same object if nothing
-   * changed.
+   * Lists the matching topics. `known` is the previous result of a periodic check, and is returned if nothing has
+   * changed. A failure of such a check doesn't count towards closing the connection.
    */
   readonly topics: (query: TopicQuery, known?: TopicList) => Effect.Effect<TopicList, PulsarError.PulsarError>
   /**
@@ -102,8 +102,8 @@ export const make = (pool: ConnectionPool, options: Options): Lookup => {
   const turns = Semaphore.makeUnsafe(options.maxConcurrent)
   const home: Cluster = { hosts: ServiceHosts.make(options.serviceUrl.hosts) }
   /**
-   * Whether the service URL points to a proxy. All brokers are then reached through it, also those that other brokers
-   * name.
+   * Whether the service URL points to a proxy. All brokers are then reached through the proxy, including a topic's new
+   * owner that a broker announces when it closes a session.
    */
   let proxied = false
   /** Whether the last broker asked can report a missing topic. */
@@ -117,7 +117,8 @@ export const make = (pool: ConnectionPool, options: Options): Lookup => {
     Effect.scoped(Effect.gen(function*() {
       const connection = yield* pool.get(target)
       reportsMissingTopics = connection.reportsMissingTopics
-      // Take the permit only for the request itself, so that a slow connect blocks no other lookup.
+      // Count against the limit on concurrent lookups only once connected, so that a slow connect blocks no other
+      // lookup.
       return yield* turns.withPermit(request(connection)).pipe(
         Effect.tapError((error) =>
           Effect.map(Clock.Clock, (clock) => {
@@ -198,7 +199,8 @@ export const make = (pool: ConnectionPool, options: Options): Lookup => {
       (answer) => {
         const response = answer.lookupTopicResponse!
         const { brokerServiceUrl, brokerServiceUrlTls, proxyThroughServiceUrl } = response
-        // A proxy may give its brokers' plain addresses to a TLS client. They serve only as names for the proxy.
+        // Through a proxy, a TLS client may be given only a broker's plain address. Accept it: the client never
+        // connects to that address, and only passes it to the proxy.
         const url = tls && (brokerServiceUrlTls !== "" || !proxyThroughServiceUrl)
           ? brokerServiceUrlTls
           : brokerServiceUrl
@@ -338,7 +340,7 @@ interface Path {
 
 const outcomeOf = (error: PulsarError.PulsarError, { redirects }: Path): ServiceHosts.Outcome => {
   if (redirects === 0 && ServerError.isHostFailure(error)) return "failed"
-  // A permanent error (rejected credentials, a missing topic) would be the same on every host, so it counts as an
-  // answer.
+  // A permanent error (rejected credentials, a missing topic) would be the same on every host, so it is no reason to
+  // try another host.
   return error.isRetryable ? "refused" : "answered"
 }

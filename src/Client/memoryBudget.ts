@@ -86,14 +86,14 @@ export class MemoryBudget {
   }
 
   /**
-   * Wakes the waiters at the front of the queue that fit, in order. A waiter that reserves its bytes only after `wake`
-   * has returned must call this again for the next waiter.
+   * Wakes the senders at the front of the queue whose bytes now fit the budget, in order. It stops at a sender that
+   * doesn't reserve its bytes at once. That sender must call `wake` again after it has reserved them.
    */
   wake(): void {
     while (this.queue.length > 0 && this.fits(this.queue[0].bytes)) {
       const entry = this.queue[0]
       entry.waiter.wake()
-      // The waiter will reserve or cancel later. It keeps its turn until then.
+      // The woken sender has not reserved its bytes yet. Stop here, so that no later sender overtakes it.
       if (this.queue[0] === entry) return
     }
   }

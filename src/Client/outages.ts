@@ -135,8 +135,8 @@ export interface Outages {
   readonly back: (who: object) => void
   readonly gone: (who: object) => void
   /**
-   * Creates the log of a periodic check. A failure is a warning, unless an outage is in progress or it repeats the last
-   * one.
+   * Creates the logger for a periodic check, such as the one for new partitions. It logs a failed check as a warning,
+   * except during an outage or when the previous check failed in the same way.
    */
   readonly looking: (what: string) => {
     readonly failed: (cause: Cause.Cause<PulsarError>) => Effect.Effect<void>

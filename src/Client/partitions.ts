@@ -1,9 +1,10 @@
 /**
- * Detects changes in a topic's number of partitions. New partitions are opened. Fewer partitions mean that the topic
- * was deleted. Reconnecting would then recreate each partition as a standalone topic, which no other client finds.
+ * Detects changes in a topic's number of partitions, and opens new partitions. Fewer partitions mean that the topic was
+ * deleted. The sessions must not reconnect then: that would recreate each partition as a standalone topic, which no
+ * other client finds.
  *
- * A non-partitioned topic is not watched. It can gain partitions only by being deleted, and then its session
- * reconnects.
+ * A non-partitioned topic is not polled. It can gain partitions only by being deleted and recreated, which its session
+ * detects when it reconnects.
  */
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
@@ -17,7 +18,8 @@ import type { Outages } from "./outages.ts"
 export const updateIntervalRule = O.withDefault(O.positiveDuration, "1 minute")
 
 /**
- * Fetches a topic's partition count. Fails with a `TopicNotFoundError` if, compared with `known`, it shows a deletion.
+ * Fetches a topic's partition count, and compares it with the earlier count `known`. Fails with a `TopicNotFoundError`
+ * if the topic must have been deleted: it has fewer partitions now, or was non-partitioned before.
  */
 const countUnlessDeleted = (
   lookup: Pick<Lookup, "existingPartitions">,
@@ -48,8 +50,8 @@ export const guardOf = (
   known: number
 ) =>
   Effect.gen(function*() {
-    // Wait and see: a broker deletes a topic's partitions first and the topic last, but also deletes single idle
-    // partitions.
+    // If the partition is missing, poll to learn why. The whole topic may be being deleted, which removes its
+    // partitions first. Or the broker has deleted just this idle partition, which may be recreated.
     for (let waited = 0; waited < deletionMillis; waited += lookMillis) {
       yield* countUnlessDeleted(lookup, baseTopic, known)
       if (known === 0 || topic.startsWith("non-persistent:")) return
@@ -57,7 +59,8 @@ export const guardOf = (
         Effect.as(true),
         Effect.catchIf(isGone, () => Effect.succeed(false))
       )
-      // An old broker still lists a partition while deleting it, and would recreate it. So ask such a broker twice.
+      // An old broker reports a partition as existing while it is being deleted, and reconnecting would recreate it. So
+      // ask such a broker a second time, after a pause.
       if (isThere && (waited > 0 || lookup.reportsMissingTopics())) return
       yield* Effect.sleep(lookMillis)
     }
@@ -74,7 +77,10 @@ export interface Options {
   readonly outages: Outages
   /** Opens one new partition. A failure must leave nothing open, and is retried at the next check. */
   readonly add: (partition: number) => Effect.Effect<void, PulsarError.PulsarError>
-  /** Called when the topic was deleted. Sessions that reconnected during the deletion are on orphaned partitions. */
+  /**
+   * Called when the topic was deleted. A session that reconnected during the deletion may have recreated its partition
+   * as a standalone topic.
+   */
   readonly onDeleted: (error: PulsarError.PulsarError) => void
 }
 

@@ -40,7 +40,10 @@ const { Success } = pulsar.proto.CommandPartitionedTopicMetadataResponse.LookupT
 
 const errorIn = (body: Exclude<Objection, "queued">) => Object.hasOwn(body, "error") && body
 
-/** The row of a scalable topic lookup, whose request id is its session id. Only the first update is a response. */
+/**
+ * How to read the response to a scalable topic lookup. Its session id serves as the request id. The broker's first
+ * SCALABLE_TOPIC_UPDATE is the response, and later ones are ignored.
+ */
 const scalableTopicRow = {
   request: CommandType.SCALABLE_TOPIC_LOOKUP,
   answer: CommandType.SCALABLE_TOPIC_UPDATE as number,

@@ -33,8 +33,9 @@ export const mayBeScalable = (connection: Connection, topic: string): boolean =>
 type ScalableTopic = "none" | "own" | "migrated"
 
 /**
- * Looks up a scalable topic by its classic name, because a permission for that name doesn't cover the `topic://` name.
- * If no scalable topic exists, the broker synthesizes a layout in which every segment is a classic topic.
+ * Asks the broker whether a topic is scalable. It asks by the `persistent://` name, because a permission for that name
+ * doesn't cover the `topic://` name. The broker answers for a classic topic too, with a list of segments that are all
+ * classic topics.
  */
 const findScalable = (connection: Connection, topic: string): Effect.Effect<ScalableTopic, PulsarError.PulsarError> =>
   Effect.suspend(() => {
@@ -49,7 +50,7 @@ const findScalable = (connection: Connection, topic: string): Effect.Effect<Scal
         return classic === segments.length ? "none" : classic > 0 ? "migrated" : "own"
       }),
       Effect.catchReason("PulsarError", "TopicNotFoundError", () => Effect.succeed("none" as const)),
-      // Close the lookup session, or the broker would keep watching the layout for this connection.
+      // Close the lookup session, or the broker would keep watching the topic's segments for this connection.
       Effect.ensuring(Effect.sync(() => {
         if (sessionId === undefined) return
         connection.send({ type: CommandType.SCALABLE_TOPIC_CLOSE, scalableTopicClose: { sessionId } })
@@ -67,8 +68,8 @@ export const findMigration = (
   isTerminated: boolean
 ): Effect.Effect<PulsarError.PulsarError | undefined, PulsarError.PulsarError> =>
   Effect.map(findScalable(connection, topic), (found) => {
-    // The broker eventually drops the old topic from the layout, so "own" with a terminated classic topic is a
-    // migration too.
+    // A migrated topic eventually looks as if it had been created scalable ("own"), because the broker drops the
+    // classic topic from its segments. So a terminated classic topic of the same name counts as migrated too.
     if (found === "none" || (found === "own" && !isTerminated)) return undefined
     const reason = new PulsarError.NotAllowedError({ message: TopicName.migratedText(topic) })
     return PulsarError.make("receive", reason, TopicName.baseOf(topic))

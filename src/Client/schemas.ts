@@ -90,7 +90,10 @@ export const listSchemas = Effect.fnUntraced(
 /** A codec's schema in wire form. With `register: false` it is never added to a topic. */
 export type OwnSchema = Schema & { readonly register?: false | undefined }
 
-/** Compares schema definitions and explains their differences, which this file can't do itself. */
+/**
+ * The functions that compare schema definitions and explain their differences. The caller supplies them, because this
+ * file doesn't parse definitions.
+ */
 export interface Judge {
   readonly isProducer: boolean
   readonly meansTheSame: (own: Schema, stored: Schema) => boolean

@@ -84,7 +84,8 @@ interface RetryPolicy {
 
 const alwaysRetry: RetryPolicy = { create: "again", reconnect: "again" }
 /**
- * Fail at once on creation, so that the caller needn't wait for the timeout. Retry on a reconnect: it worked before.
+ * The policy for errors that usually mean a wrong configuration. Creation fails at once, so that the caller needn't
+ * wait for the timeout. A reconnect is retried, because the same configuration worked before.
  */
 const retryOnReconnect: RetryPolicy = { create: "fails", reconnect: "again" }
 const neverRetry: RetryPolicy = { create: "fails", reconnect: "ends" }
@@ -102,7 +103,8 @@ const retryPolicies: { readonly [kind in Tag | "Handshake" | "OldCredentials" | 
   // The backlog quota policy decides whether a new producer waits or fails.
   QuotaExceededError: alwaysRetry,
   ProducerException: retryOnReconnect,
-  // A peer that accepts the connection and never answers, or answers in HTTP, is not a broker that is starting.
+  // Don't retry a failed handshake on creation: a peer that accepts the connection and then stays silent, or answers in
+  // HTTP, is most likely not a broker.
   Handshake: retryOnReconnect,
   // Retrying rejected credentials doesn't help on creation, unless they were cached: those are replaced on the next
   // attempt.
@@ -188,16 +190,17 @@ export const isAccessFailure = (error: PulsarError.PulsarError): boolean =>
   (error.operation === "connect" || error.reason._tag === "AuthenticationError" || isMissingListener(error))
 
 /**
- * Whether the broker reports the error of this consumer's earlier failed subscribe. With this response the broker
- * forgets that attempt, so the next one is evaluated again. The error code is the earlier attempt's.
+ * Whether the broker rejected a subscribe only because it still remembers this consumer's earlier, failed subscribe.
+ * The error code is then that of the earlier failure. The broker forgets it with this response, so a retry can succeed.
  */
 export const isOfEarlierAttempt = ({ reason }: PulsarError.PulsarError): boolean =>
   reason.message.startsWith("Consumer that failed is already present on the connection")
 
 /**
- * Whether a producer was fenced by an exclusive producer of the same name. On a reconnect, that producer is its own
- * lost connection, which the broker notices eventually. (4.0.8 doesn't probe that connection here, as it does for a
- * name clash.) If another client has the name, the topic epoch reveals it once that client is gone.
+ * Whether a producer was fenced by an exclusive producer of the same name. On a reconnect, that is usually this same
+ * producer, still registered on its lost connection until the broker notices the loss. (Pulsar 4.0.8 doesn't probe the
+ * old connection in this case.) If it is really another client, the topic epoch reveals that once the other client is
+ * gone.
  */
 export const isFencedByName = ({ reason }: PulsarError.PulsarError, name: string): boolean =>
   reason._tag === "ProducerFencedError" && reason.message.endsWith(`existing exclusive producer: ${name}`)

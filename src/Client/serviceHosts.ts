@@ -20,8 +20,8 @@ export interface ServiceHosts {
  * The result of a request to a host.
  *
  * - `answered`: the host responded, with a success or a permanent error.
- * - `refused`: the host sent a retryable error. One moving topic is no reason to leave a host, but constant rejections
- *   are.
+ * - `refused`: the host sent a retryable error. That may only mean that a topic is moving, so the host counts as failed
+ *   only if it keeps rejecting every request.
  * - `failed`: the host is unreachable or silent.
  */
 export type Outcome = "answered" | "refused" | "failed"

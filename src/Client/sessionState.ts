@@ -48,7 +48,8 @@ export const next = <C>(state: State<C>, event: Event<C>): readonly [state: Stat
     case "Refused":
       return [state._tag === "Opening" ? after : state]
     case "Lost":
-      // An unanswered open may still succeed on the broker, so send it a close.
+      // The broker may still open the session after the client has stopped waiting for its response, so send it a close
+      // command.
       return state._tag === "Opening" ? [after, on] : [after]
     case "Ask":
       return [state]
@@ -99,7 +100,10 @@ export class SessionState {
   /** Waits until the session is open, and returns its connection. Fails if the session has ended. */
   readonly ready: Effect.Effect<Connection, PulsarError> = Effect.suspend(() => Deferred.await(this.made))
 
-  /** Waits until the current attempt or open session is lost. A later reopening doesn't affect the wait. */
+  /**
+   * Waits until the session is lost, or the current attempt to open it is. It reports that loss even if the session has
+   * been reopened since.
+   */
   untilLost(): Effect.Effect<Lost> {
     return Deferred.await(this.lost)
   }

@@ -61,7 +61,10 @@ export interface Options {
   readonly owner?: Owner | undefined
   readonly outages: Outages
   readonly backoff: Backoff.Backoff
-  /** The deadline for the first open. If absent, no caller waits, and the first open is retried like a reconnect. */
+  /**
+   * The deadline for opening the session the first time. If absent, failures of that first attempt are retried like
+   * those of a reconnect, without a time limit.
+   */
   readonly deadline: Deadline | undefined
   /** Whether an error ends the session permanently, when no deadline applies. Default: the error's retry policy. */
   readonly isFinal?: ((error: PulsarError) => boolean) | undefined
@@ -70,9 +73,14 @@ export interface Options {
   readonly sessionState: Pick<SessionState, "untilLost" | "ended">
   /** Opens the session on a connection, within this time. Succeeds with whether it is open; see `SessionState.open`. */
   readonly open: (connection: Connection, within: Duration.Duration) => Effect.Effect<boolean, PulsarError>
-  /** Runs before a lost session is reopened, because reopening would recreate a deleted topic. */
+  /**
+   * Checks that the topic still exists before a lost session is reopened, because reopening would recreate a deleted
+   * topic.
+   */
   readonly verify?: Effect.Effect<void, PulsarError> | undefined
-  /** Returns an effect whose completion cuts short the backoff after the given failure. */
+  /**
+   * Lets the session end the backoff after a failure early: the next attempt starts when the returned effect completes.
+   */
   readonly untilWanted?: ((failure: PulsarError) => Effect.Effect<void>) | undefined
   /** Called when the session connects, is lost, fails to reconnect, or fails permanently. */
   readonly onState?: ((change: Change) => void) | undefined
@@ -106,14 +114,15 @@ const retryDefect = (cause: Cause.Cause<PulsarError>): Effect.Effect<never, Puls
 const lastAttemptMillis = 1000
 
 /**
- * The time by which an attempt that starts now must end. Otherwise each silent host would use up a whole request
- * timeout.
+ * The time by which a connection attempt that starts now must end: the creation's deadline, or slightly later. Without
+ * this limit, each unresponsive host would add a whole request timeout.
  */
 const endOf = (deadline: Deadline, clock: Clock.Clock): number =>
   Math.max(deadline.at, monotonicMillis(clock) + lastAttemptMillis)
 
 /**
- * Limits a creation step to the time `end`. `late` gives the error, and prefers an earlier failure to a plain timeout.
+ * Runs one step of creating a producer or consumer, such as the lookup. At the time `end` it fails with the error from
+ * `late`.
  */
 const until = <A, R>(
   end: number,
@@ -126,7 +135,7 @@ const until = <A, R>(
     orElse: () => Effect.fail(late())
   })
 
-/** Runs the last step of a creation within the time that remains until the deadline. */
+/** Runs the last step of creating a producer, consumer or reader, within the time that remains until the deadline. */
 export const lastStep = <A, R>(
   step: Effect.Effect<A, PulsarError, R>,
   deadline: Deadline,
@@ -137,12 +146,12 @@ export const lastStep = <A, R>(
     until(endOf(deadline, clock), step, clock, () => tooLate(operation, deadline.after, topic))
   )
 
-/** Whether an error fails a creation immediately, without retrying until the deadline. */
+/** Whether an error makes the creation of a producer or consumer fail at once, without retrying until the deadline. */
 const failsAtOnce = (error: PulsarError, clusters: Clusters | undefined): boolean =>
   ServerError.retryPolicyOf(error).create === "fails" &&
   !(clusters?.hasStandby === true && ServerError.isAccessFailure(error))
 
-/** The fraction of a backoff that always elapses, even if another session connects meanwhile. */
+/** A reconnect backoff ends early when another session connects, but only after this fraction of it has elapsed. */
 const leastWait = 0.25
 
 /** The error for a broker that closes a session while it is being opened, without giving a reason. */
@@ -154,8 +163,8 @@ const isUnprepared = ({ reason }: PulsarError): boolean =>
   reason._tag === "TopicNotFoundError" || reason._tag === "IncompatibleSchemaError"
 
 /**
- * The check before a session first opens on another cluster. The partition lookup lets that cluster auto-create the
- * topic.
+ * Checks the topic's partitions before a session first opens on another cluster. It starts with a partition lookup,
+ * which lets that cluster auto-create the topic.
  */
 const verifyOnArrival = (lookup: Lookup, topic: string, verify: Effect.Effect<void, PulsarError>) =>
   Effect.flatMap(lookup.partitions(TopicName.baseOf(topic)), (count) =>
@@ -178,7 +187,7 @@ export const run = Effect.fnUntraced(function*(
     topic
   } = options
   const created = yield* Deferred.make<void, PulsarError>()
-  /** Defined while the creator waits for the first open. */
+  /** The deadline for creating the producer or consumer. Undefined once the session has opened for the first time. */
   let deadline = options.deadline
   /** Whether the latest attempt opened the session. */
   let isOpen = false
@@ -202,8 +211,8 @@ export const run = Effect.fnUntraced(function*(
   const open = Effect.fnUntraced(function*(assigned: Target | undefined) {
     if (deadline === undefined) {
       const connection = yield* connect(yield* locate(assigned))
-      // Skip the check if the broker assigned a new owner (the topic exists) or the topic migrated (it may need
-      // creating).
+      // Check that the topic still exists before reopening. Skip that if the broker named a new owner (so the topic
+      // exists), or if the topic migrated to another cluster (where it may have to be created).
       if (options.verify !== undefined && wasOpen && (assigned ?? cluster) === undefined) {
         yield* isArriving ? verifyOnArrival(route.lookup, topic, options.verify) : options.verify
       }
@@ -219,8 +228,8 @@ export const run = Effect.fnUntraced(function*(
     return yield* options.open(connection, Duration.millis(Math.max(0, end - now()))).pipe(
       Effect.mapError((error) => {
         if (error.reason._tag === "TimeoutError") return late(error.operation)
-        // Only a producer that the broker has queued can outlast the deadline. If it loses its queue slot, restart the
-        // deadline.
+        // A producer that waits for exclusive access may legitimately wait past the deadline. If that wait fails, give
+        // its retries a new deadline.
         if (now() > end) deadline = deadlineFromNow(after)
         return error
       })
@@ -292,7 +301,7 @@ export const run = Effect.fnUntraced(function*(
       outages.lost(options, topic, failure ?? lost.error)
       yield* Effect.logDebug(`${topic}: not connected, trying again`, (failure ?? lost.error)?.message ?? "")
       const delay = Backoff.delayMillis(options.backoff, attempt++, yield* Random.next)
-      // The last attempt before the deadline is made at the deadline, not skipped.
+      // Shorten the backoff so that it ends at the deadline, which leaves one last attempt.
       const wait = deadline === undefined ? delay : Math.min(delay, Math.max(0, deadline.at - now()))
       // If the broker was unreachable, end the backoff early when another session connects. Keep a minimum wait: with a
       // broker that accepts and drops connections, two sessions would otherwise wake each other forever.
@@ -328,7 +337,8 @@ export const run = Effect.fnUntraced(function*(
     Effect.ensuring(supervise, Effect.sync(() => outages.gone(options))),
     { startImmediately: true }
   )
-  // If the creator is interrupted before the session opens, stop trying, even though the scope stays open.
+  // If the fiber that creates the producer or consumer is interrupted before the session opens, stop trying, even
+  // though the scope stays open.
   yield* Effect.onInterrupt(Deferred.await(created), () => Fiber.interrupt(supervisor))
 })
 

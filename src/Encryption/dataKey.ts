@@ -144,7 +144,7 @@ export const recover = (
 const all = (failed: ReadonlyArray<EncryptionError>): EncryptionError =>
   failed.length === 1 ? failed[0] : new EncryptionError({
     message: failed.map(({ message }) => message).join("; "),
-    // A retry can help if any key source failed.
+    // Report the failure as retryable if the key source failed for any recipient, because the source may recover.
     kind: failed.some(({ kind }) => kind === "source") ? "source" : "key",
     cause: failed[0]
   })

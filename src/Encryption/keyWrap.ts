@@ -36,7 +36,7 @@ const curves: Readonly<Record<string, string>> = {
 /** The sizes of the derived MAC key and of the MAC, in bytes. */
 const macKeySize = 16
 const macSize = 20
-/** The MAC also covers the length of the ECIES encoding parameter, which is always empty. */
+/** The length of the ECIES encoding parameter, as eight bytes that the MAC also covers. It is always zero here. */
 const noParameter = new Uint8Array(8)
 
 const oaep = { padding: constants.RSA_PKCS1_OAEP_PADDING, oaepHash: "sha1" }
@@ -114,7 +114,7 @@ const keyOfPoint = (curve: string, point: Uint8Array): KeyObject => {
   })
 }
 
-/** `size` bytes of KDF2 with SHA-1. */
+/** Derives `size` key bytes from the ECDH shared secret, by KDF2 with SHA-1. */
 const derive = (point: Uint8Array, shared: Uint8Array, size: number): Uint8Array => {
   const blocks: Array<Uint8Array> = []
   for (let counter = 1; blocks.length * macSize < size; counter++) {

@@ -1,6 +1,4 @@
-/**
- * The rules and defaults of the option `encryption`.
- */
+/** The validation rules and defaults of the option `encryption`. */
 import type * as Encryption from "../Encryption.ts"
 import * as O from "../internal/options.ts"
 

@@ -13,7 +13,10 @@ interface Run {
   readonly last: bigint
 }
 
-/** `runs` are sorted, and neither overlap nor adjoin. `size` counts entries. */
+/**
+ * A set of entry ids. `runs` are ranges of consecutive ids, which are sorted and neither overlap nor adjoin. `size`
+ * counts the entries.
+ */
 export interface EntrySet {
   readonly runs: ReadonlyArray<Run>
   readonly size: number
@@ -31,7 +34,7 @@ export const compare = (a: EntryId, b: EntryId): number =>
 
 export const equals = (a: EntryId, b: EntryId): boolean => a.entryId === b.entryId && a.ledgerId === b.ledgerId
 
-/** The index of the first run that does not end before `entry`. */
+/** Finds the index of the first range of ids that contains `entry` or comes after it. */
 const search = (runs: ReadonlyArray<Run>, entry: EntryId): number => {
   let low = 0
   let high = runs.length
@@ -60,7 +63,7 @@ const sizeOf = ({ first, last }: Run): number => Number(last - first) + 1
 
 const ofRuns = (runs: ReadonlyArray<Run>): EntrySet => ({ runs, size: runs.reduce((sum, run) => sum + sizeOf(run), 0) })
 
-/** Appends a run. No run in `runs` may start after it. */
+/** Appends a range of ids, and merges it with the last range if they touch. No range in `runs` may start after it. */
 const append = (runs: Array<Run>, run: Run): void => {
   const top = runs[runs.length - 1]
   if (top === undefined || top.ledgerId !== run.ledgerId || top.last + 1n < run.first) runs.push(run)
@@ -81,7 +84,7 @@ export const fromEntries = (entries: ReadonlyArray<EntryId>): EntrySet => {
   return ofRuns(runs)
 }
 
-/** The runs to replace so that `entry` is in the set, or undefined when it is in it already. */
+/** Computes the splice of the id ranges that adds `entry` to a set. Undefined if the set already has the entry. */
 const spliceFor = (runs: ReadonlyArray<Run>, entry: EntryId): readonly [at: number, count: number, Run] | undefined => {
   const { entryId, ledgerId } = entry
   const at = search(runs, entry)
@@ -101,8 +104,8 @@ export const add = (self: EntrySet, entry: EntryId): EntrySet => {
 }
 
 /**
- * An entry set that changes in place, for sets that may have one run per message. A change at the end takes constant
- * time.
+ * An entry set that changes in place, for sets with so many id ranges that copying them would be slow. A change at the
+ * end takes constant time.
  */
 export interface MutableEntrySet extends EntrySet {
   readonly runs: Array<Run>
@@ -185,7 +188,10 @@ export const upTo = (self: EntrySet, { entryId, ledgerId }: EntryId): EntrySet =
   return ofRuns(runs)
 }
 
-/** Limits a set to `most` runs. A larger set keeps its last `most / 2` runs, so that not every addition trims it. */
+/**
+ * Limits a set to `most` ranges of ids. A larger set keeps only its last `most / 2` ranges, so that it needn't be
+ * trimmed again at the next addition.
+ */
 export const atMost = (self: EntrySet, most: number): EntrySet =>
   self.runs.length <= most ? self : ofRuns(self.runs.slice(-(most >> 1)))
 

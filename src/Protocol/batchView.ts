@@ -14,7 +14,9 @@ import { maxProperties, tags, tooManyProperties } from "./singleMessage.ts"
 import { readU32 } from "./uint32.ts"
 import { UsualFields } from "./usualFields.ts"
 
-/** The flags in a message's `traits` number, which also adds `oneProperty` for each property. */
+/**
+ * The bit flags that summarize each batched message in `traits`. The bits from `oneProperty` up count its properties.
+ */
 const hasMetadata = 1
 const isNull = 2
 const isCompactedOut = 4
@@ -77,13 +79,16 @@ export class BatchView {
   }
 
   payloadAt(index: number): Uint8Array {
-    // The buffer is empty if it was transferred to a worker, which some runtimes can't prevent.
+    // The batch's buffer is empty if the application transferred it to a worker, which some runtimes can't prevent.
     if (this.bytes.length === 0) return this.bytes
     const start = this.starts[index] + 4 + readU32(this.bytes, this.starts[index])
     return new Uint8Array(this.buffer, this.bytes.byteOffset + start, this.starts[index + 1] - start)
   }
 
-  /** The message's metadata. Undefined if it has only a payload and a sequence id below 2^49. */
+  /**
+   * Decodes a batched message's metadata. Undefined if that has nothing but the payload size and a sequence id below
+   * 2^49, which are known without decoding.
+   */
   metadataAt(index: number): SingleMessageMetadata | undefined {
     return (this.traits[index] & hasMetadata) === 0 ? undefined : decodeMetadata(this.bytes, this.starts[index])
   }
@@ -130,7 +135,10 @@ export class BatchView {
   }
 }
 
-/** Extracts the payload size, sequence id and traits from each message's metadata, without allocating an object. */
+/**
+ * Reads the payload size, the sequence id and a few flags from each batched message's metadata, without allocating an
+ * object.
+ */
 class MetadataScanner {
   payloadSize = -1
   sequenceId = -1
@@ -159,7 +167,9 @@ class MetadataScanner {
     return this.at === end
   }
 
-  /** Takes the payload size, sequence id and traits from metadata that the generated codec decoded. */
+  /**
+   * Takes the payload size, the sequence id and the flags from metadata that the generated protobuf codec has decoded.
+   */
   adopt(metadata: SingleMessageMetadata): void {
     const { compactedOut, nullValue, payloadSize, properties, sequenceId } = metadata
     this.payloadSize = payloadSize

@@ -79,8 +79,8 @@ const native = (type: "lz4" | "snappy"): Codec | undefined => NativePackages.loa
 const probedBytes = 16 * 1024 * 1024
 
 /**
- * Returns the native codec after a trial allocation. That throws a `RangeError` where the codec would abort the
- * process.
+ * Returns the native codec, after a trial allocation of its output size. If memory is short, the trial throws a
+ * `RangeError`, whereas the native codec would abort the process.
  */
 const nativeWithRoom = (type: "lz4" | "snappy", size: number): Codec | undefined => {
   // The LZ4 package copies its output once, so it needs twice the size. `transfer(0)` frees the trial buffer at once.
@@ -223,8 +223,9 @@ const zlibMaxRatio = 1032
 const zstdMaxRatio = 32_768
 
 /**
- * The output gets one buffer, allocated during the call. Node would join several buffers in a callback, where running
- * out of memory is an uncaught exception. One spare byte lets Node find the end without a second buffer.
+ * Options that make zlib decompress into a single buffer, allocated during the call. Node would join several buffers in
+ * a callback, where running out of memory is an uncaught exception. One spare byte lets Node find the end without a
+ * second buffer.
  */
 const inflateOptions = (bytes: Uint8Array, uncompressedSize: number, maxRatio: number) => ({
   maxOutputLength: Math.max(1, uncompressedSize),

@@ -15,19 +15,22 @@ import { readU32 } from "./uint32.ts"
  * of its processing.
  */
 const minOwnSize = 4 * 1024
-/** The size of a shared buffer, and so the most memory that a small message can keep in use. */
+/**
+ * The size of a buffer that small frames share. It bounds the memory that one small message can keep from being freed.
+ */
 const maxSharedSize = 16 * 1024
 /** The buffers of frames of at least this size are kept for reuse. */
 const minRecycledSize = 64 * 1024
 /**
- * The most buffers to keep for reuse: as many as the reader of a large message holds at once. With fewer, each burst of
- * reads leaves garbage.
+ * The most frame buffers to keep for reuse: about as many as are in use at once while a large message is received. With
+ * fewer, each burst of reads leaves garbage.
  */
 const maxSpareBuffers = 4
 /** From this size on, the socket reads directly into a frame's buffer. Such a frame takes several reads anyway. */
 const largeFrameSize = 512 * 1024
 /**
- * Spare bytes in a reusable buffer. Frames of equal chunks differ by a few bytes as ids grow, and should still fit it.
+ * Extra bytes allocated for a reusable frame buffer. The frames of equally large chunks differ by a few bytes as their
+ * ids grow, and should all fit the same buffer.
  */
 const marginBytes = 256
 
@@ -50,7 +53,10 @@ export class FrameSplitter {
     this.limit = limit
   }
 
-  /** The unfilled rest of a large frame's buffer. Bytes that are read into its start and then pushed are not copied. */
+  /**
+   * The unfilled rest of the buffer of a large frame that is being received. A socket can read directly into it, and
+   * `push` then needs no copy.
+   */
   get room(): Uint8Array | undefined {
     return this.partial === undefined || this.partial.length < largeFrameSize
       ? undefined
@@ -132,7 +138,7 @@ export class FrameSplitter {
   }
 }
 
-/** The end of the consecutive small, complete frames that start at `at`, and at most `limit`. */
+/** Finds the offset at which the consecutive small, complete frames from `at` end, without going beyond `limit`. */
 const endOfSmallFrames = (bytes: Uint8Array, at: number, limit: number): number => {
   while (at + 4 <= bytes.length) {
     const size = readU32(bytes, at)

@@ -14,8 +14,8 @@ export const load = <A>(name: string): A | undefined => {
       // A bundle in CommonJS has no `import.meta.url`.
       found = createRequire(import.meta.url ?? __filename)(name)
     } catch {
-      // The load error only describes the package's installer. The caller that needs the package reports it to the
-      // user.
+      // Ignore the load error, which only describes the package's installer. Code that needs the package tells the user
+      // that it is missing.
     }
     loaded.set(name, found)
   }

@@ -48,7 +48,10 @@ type Pairs = ReadonlyArray<{ readonly key: string; readonly value: string }>
 /** Limits the room that is reserved for properties before their lengths are known. */
 const maxShortProperties = 16
 
-/** Writes a short text field. Two of them with their headers stay below 128 bytes, so each length takes one byte. */
+/**
+ * Writes a short text as a protobuf field with a one-byte length. Texts are so short that even a whole property (name,
+ * value and their headers) stays below 128 bytes, and needs only one length byte too.
+ */
 const writeField = (bytes: Uint8Array, at: number, tag: number, text: string): boolean => {
   bytes[at] = tag
   bytes[at + 1] = text.length

@@ -1,11 +1,12 @@
 /**
  * Keeps a table in sync with its topic.
  *
- * Compaction removes tombstones, so only a load reads the compacted topic, and the view then follows the uncompacted
- * messages. If the broker has trimmed those, or the client has switched clusters, the view reloads.
+ * Only a full load reads the compacted topic. The view then follows the uncompacted messages, because compaction
+ * removes tombstones. If the broker has trimmed messages that the view has not read, or the client has switched
+ * clusters, the view reloads.
  *
- * After a reconnect, a trimmed topic looks the same as a recreated one. So a reload drops the keys that it doesn't find,
- * unless the sessions had seen before that the broker had merely trimmed them.
+ * A reload drops the keys that it doesn't find, because the topic may have been deleted and recreated. It keeps them
+ * only if the reader had already seen the broker trim their messages.
  */
 import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
@@ -24,11 +25,20 @@ export class Follower<A> {
   private readonly table: Table<A>
   private readonly wakeUp = Latch.makeUnsafe()
   private readonly refreshes = new Set<Deferred.Deferred<void, PulsarError.PulsarError>>()
-  /** The sessions' counts of trims and cluster switches at the last load. A difference triggers a reload. */
+  /**
+   * How often the reader had found its position trimmed, or had switched clusters, at the last load. When these counts
+   * change, the view reloads.
+   */
   private known = { trims: 0, knownTrims: 0, switches: 0 }
-  /** Whether a load has found messages that only the compacted topic has. Trimming takes no key from such a topic. */
+  /**
+   * Whether the topic is known to be compacted, because a load has read messages from before the trimmed position. Such
+   * a topic loses no keys by trimming, so a key that is missing from it was deleted.
+   */
   private isCompacted = false
-  /** Whether the last load lost its connection. A compacted read can't detect that the topic was replaced meanwhile. */
+  /**
+   * Whether the last load lost its connection. The topic may have been recreated meanwhile, which a read of the
+   * compacted topic can't detect, so the next load must drop the keys that it doesn't find.
+   */
   private wasInterrupted = false
   /** Whether a reload is due or running. The reader's position then doesn't match the table. */
   private isReloading = false
@@ -75,7 +85,9 @@ export class Follower<A> {
     return this.isReloading || switches !== this.known.switches || trims !== this.known.trims
   }
 
-  /** Whether the keys that the topic lacks now were all known to be trimmed before the reload. */
+  /**
+   * Whether keys can be missing from the topic only because the broker trimmed old messages. A reload then keeps them.
+   */
   private get isMerelyTrimmed(): boolean {
     const { counts, known } = this
     return !this.isCompacted && !this.wasInterrupted && counts.switches === known.switches &&
@@ -87,7 +99,8 @@ export class Follower<A> {
   }
 
   /**
-   * Loads the topic to its end, and starts over after a switch of clusters or a trim of its position. The table is replaced in one step.
+   * Reads the whole topic, and then replaces the table's contents in one step. It starts over if the client switches
+   * clusters meanwhile, or if the broker trims messages that are still unread.
    */
   readonly load: Effect.Effect<void, PulsarError.PulsarError> = Effect.gen({ self: this }, function*() {
     while (true) {
@@ -108,15 +121,16 @@ export class Follower<A> {
         else found.set(key, value)
       }
       yield* this.source.forEach(note, true)
-      // Messages may have been sent, compacted and trimmed during a long first pass.
+      // Read to the end a second time: more messages may have been sent, compacted and trimmed during a long first
+      // pass.
       const afterFirstPass = count
       yield* this.source.forEach(note, true)
       const wasQuiet = count === afterFirstPass
       for (const session of this.stored) session.stopReadingCompacted()
       // Read on without compaction: the tombstones of deleted keys may come after the last compacted message.
       yield* this.source.forEach(note, true)
-      // Start over after a cluster switch, or after a trim on a busy topic, which may have hidden messages. On a quiet topic
-      // the position may simply have been trimmed long ago.
+      // Start over after a cluster switch. Do the same if the read position was trimmed while messages were arriving,
+      // because some may have been missed. Without new messages, that trim may be long past and hides nothing.
       if (switches !== this.counts.switches || (!wasQuiet && trims !== this.counts.trims)) continue
       this.isCompacted ||= this.stored.some(({ settings, trimmedUpTo }) => {
         const first = oldest.get(settings.topic)
@@ -174,7 +188,10 @@ export class Follower<A> {
     }
   })
 
-  /** Reads to the topic's end, or reloads. An unreachable broker fails the pending refreshes, but not the view. */
+  /**
+   * Reads to the topic's end, or reloads the table if it is outdated. An unreachable broker fails the waiting `refresh`
+   * calls, but not the view.
+   */
   private readonly catchUp = Effect.gen({ self: this }, function*() {
     const waiting = [...this.refreshes]
     this.isReloading = this.isOutdated

@@ -13,7 +13,10 @@ export type Change<A> =
   | { readonly _tag: "Set"; readonly key: string; readonly value: A }
   | { readonly _tag: "Delete"; readonly key: string }
 
-/** One run of `changes`. It keeps at most one change of each key, so a slow Stream can't fill the memory. */
+/**
+ * One subscriber of the `changes` Stream. It buffers at most one change per key, so a slow subscriber can't fill the
+ * memory.
+ */
 class Listener<A> {
   /** The newest undelivered change of each key. `isKnown` says whether the Stream has seen that key. */
   private pending = new Map<string, { readonly change: Change<A>; readonly isKnown: boolean }>()

@@ -31,7 +31,10 @@ const counterOf = (context: Context.Context<never>, reason: "buffer_full" | "clo
 const effectOf = <R>(result: Effect.Effect<unknown, unknown, R>) =>
   Effect.isEffect(result) ? result : Effect.die(new TypeError("the handler returned no Effect"))
 
-/** A reader that runs the handler for each item in turn. A failure loses only that item. */
+/**
+ * Turns an event handler into a function that runs it for each event of a Stream in turn. A failure loses only that
+ * event.
+ */
 export const oneByOne = <A, R>(handler: (item: A) => Effect.Effect<unknown, unknown, R>) =>
   Effect.fnUntraced(function*(items: Stream.Stream<A>) {
     let hasWarned = false
@@ -72,10 +75,10 @@ export const make = Effect.fnUntraced(function*<A, R>(
   let isOpen = true
   let hasWarned = false
 
-  // One item for each pull, so that the buffer's size and the count of dropped items are exact.
+  // Emit one event per pull, so that the buffer's size and the count of dropped events are exact.
   const items = Stream.fromPull(Effect.succeed(Effect.map(Queue.take(queue), (item) => [item] as const)))
   const reader = yield* Effect.suspend(() => read(items)).pipe(
-    // The reader has its own scope, so that its resources stay open for the last events.
+    // Give the user's Stream processing its own scope, so that its resources stay open for the last events at shutdown.
     Effect.scoped,
     Effect.catchCause((cause) =>
       Effect.logError("the reader of the telemetry Stream failed, and gets no more events", cause)

@@ -42,8 +42,9 @@ export const isEnded = (error: PulsarError.PulsarError): boolean =>
   hasCode(error, "TransactionNotFound") || hasCode(error, "InvalidTxnStatus")
 
 /**
- * The outcome of a commit that failed after `writes` attempts. A coordinator forgets a transaction once it has ended.
- * Before the time to live expires, only our own earlier attempt can have ended it.
+ * Infers whether a transaction was committed or aborted, from the error of a commit request that was sent `writes`
+ * times. A coordinator forgets a transaction once it has ended. So "not found" on a retry means that an earlier attempt
+ * committed it, unless it may have timed out instead.
  */
 export const outcomeOfCommit = (error: PulsarError.PulsarError, writes: number, isExpired: boolean): Outcome => {
   if (writes === 0) return "aborted"
@@ -57,7 +58,10 @@ export const outcomeOfCommit = (error: PulsarError.PulsarError, writes: number, 
 
 const mayPass = (error: PulsarError.PulsarError): boolean => error.isRetryable && !isEnded(error)
 
-/** Retries a request for the given time. The `TimeoutError` names the last failure, or else `silence`. */
+/**
+ * Retries a request for the given time. The `TimeoutError` then names the last failure, or the text from `silence` if
+ * no attempt got a response.
+ */
 const repeatFor = <A>(
   request: Effect.Effect<A, PulsarError.PulsarError>,
   afterMillis: number,
@@ -88,8 +92,8 @@ const repeatFor = <A>(
   })
 
 /**
- * Opens a transaction whose work may take `timeoutMillis`. If a response is lost, that transaction expires on the
- * broker.
+ * Opens a transaction whose work may take `timeoutMillis`. If the coordinator's response is lost, the request is
+ * retried, and the unused first transaction expires on the broker.
  */
 export const begin = (timeoutMillis: number, deps: Deps): Effect.Effect<Commands, PulsarError.PulsarError> =>
   Effect.suspend(() => {

@@ -1,9 +1,10 @@
 /**
  * The state of one transaction: its participants, why it can no longer commit, and the steps of commit and abort.
  *
- * A commit waits for the sends at the partition gate and for all send receipts, writes the acknowledgements, and then
- * asks the coordinator. An abort withdraws the sends, waits until no frame is in flight, and then asks the coordinator.
- * A broker accepts a frame that arrives after the transaction has ended, and that frame blocks the topic's consumers.
+ * A commit waits until all sends have reached their producers and have their receipts, writes the acknowledgements, and
+ * then asks the coordinator. An abort withdraws the sends, waits until no frame is in flight, and then asks the
+ * coordinator. A broker accepts a frame that arrives after the transaction has ended, and that frame blocks the topic's
+ * consumers.
  *
  * This file sees producers and consumers only through two interfaces.
  */
@@ -38,7 +39,10 @@ export interface SendParticipant extends Participant {
 export interface AckParticipant extends Participant {
   readonly topic: string
   readonly subscription: string
-  /** Fails, or marks the transaction for abort, if the acknowledgements can't be written. */
+  /**
+   * Checks before the commit that the acknowledgements can be written. If not, it fails or marks the transaction for
+   * abort.
+   */
   readonly check: Effect.Effect<void, PulsarError.PulsarError>
   /**
    * Writes the acknowledgements and waits for the responses. Marks the transaction for abort unless all are accepted.
@@ -93,7 +97,8 @@ export class OpenTransaction implements Closable {
   }
 
   /**
-   * Whether a frame written now would arrive before the transaction expires. A blocked event loop can delay the timer.
+   * Whether a frame written now would still arrive before the transaction expires. This reads the clock, because a
+   * blocked event loop can delay the transaction's timeout timer.
    */
   get mayWrite(): boolean {
     return this.state !== "Aborting" && !Deferred.isDoneUnsafe(this.abandoned) && this.commands.millisToWrite > 0

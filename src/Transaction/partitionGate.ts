@@ -38,7 +38,7 @@ export class PartitionGate {
     if (fresh.length > 0) this.register(fresh, (error) => this.onAnswer(fresh, error))
   }
 
-  /** Waits until all sends that are at the gate now have reached their producers. */
+  /** Waits until all sends that are held back now have reached their producers. */
   readonly passed: Effect.Effect<void, PulsarError> = Effect.callback((resume) =>
     this.pass([], (error) => resume(error === undefined ? Effect.void : Effect.fail(error)))
   )

@@ -26,7 +26,7 @@ const seconds = Metric.histogram("pulsar_transaction_duration_seconds", {
   boundaries: [0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60]
 })
 
-/** The option `timeout` of a transaction. */
+/** The validation rule for a transaction's option `timeout`. */
 export const timeoutRule = O.withDefault(
   O.durationWhere("a finite duration above 0", (millis) => millis > 0 && millis < Infinity),
   "1 minute"

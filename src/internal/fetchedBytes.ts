@@ -1,6 +1,6 @@
 /**
  * The hook by which a codec that fetches its value, such as a claim check, reports the value's size to the consumer.
- * Otherwise the byte limits would count only the key.
+ * Otherwise the consumer's memory limits would count only the small message that refers to the value.
  */
 
 export const onFetched = Symbol("onFetched")

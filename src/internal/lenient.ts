@@ -6,7 +6,8 @@
 import type { ByteSize } from "effect/ByteSize"
 import type * as Duration from "effect/Duration"
 
-/** A number of bytes, or a size like `"64 MiB"`. `ByteSize.Input` lists every unit, which is too complex to spread. */
+// `Size` avoids `ByteSize.Input`, which lists every unit. Options with such a large union are too complex to spread.
+/** A number of bytes, or a size as text like `"64 MiB"`, or a `ByteSize`. */
 export type Size = number | `${number} ${string}B` | ByteSize
 
 type SizeOption =
@@ -21,8 +22,8 @@ type SizeOption =
   | "threshold"
 
 /**
- * An options type that also accepts other spellings: sizes as text like `"5 MiB"`, `"nack"` for `onIncomplete`, and `{
- * min, max }` for the client's `backoff`.
+ * An options type that also accepts other spellings: sizes as text like `"5 MiB"`, `"nack"` for `onIncomplete`, and
+ * `{ min, max }` for the client's `backoff`.
  */
 export type Lenient<Options> = {
   readonly [K in keyof Options]: K extends SizeOption ? (number extends Options[K] ? Size | undefined : Options[K])

@@ -1,5 +1,5 @@
 /**
- * The option `messageProperties` of a client, a producer or an outbox: its rule, and the properties that it gives for one call.
+ * The option `messageProperties` of a client, a producer or an outbox: its validation, and its evaluation for one send.
  */
 import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
@@ -41,7 +41,8 @@ export const evaluate = (option: MessageProperties, topic: string): Effect.Effec
   return Effect.matchCauseEffect(called, {
     onFailure: (failure) => {
       const cause = Cause.squash(failure)
-      // The logs of a relay and of a dead letter show only the message.
+      // Put the cause's text into the error's message, because the outbox relay and the dead letter writer log only
+      // that.
       const why = cause instanceof Error ? cause.message || cause.name : typeof cause === "string" ? cause : ""
       return Effect.fail(
         new EncodeError({ message: `the function messageProperties failed${why && `: ${why}`}`, cause })

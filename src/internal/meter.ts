@@ -27,8 +27,9 @@ const registries = new WeakMap<object, Map<string, Series>>()
 const ignore = () => {}
 
 /**
- * Finds a histogram's key in Effect's registry, by querying an empty one. A metric caches only its last series key, so
- * alternating consumers would otherwise sort and print the attributes on each update.
+ * Finds the key under which Effect's metric registry stores a histogram, by reading the histogram with an empty
+ * registry. Updating by that key is faster: Effect caches only a metric's last key, and would rebuild it from the
+ * attributes whenever two consumers alternate.
  */
 const registryKeyOf = (metric: Metric.Histogram<number>, context: Context.Context<never>): string => {
   const registry: Context.Service.Shape<typeof Metric.MetricRegistry> = new Map()
@@ -160,7 +161,7 @@ export class Meter {
   }
 }
 
-/** Exports the metrics that `show` adds, until the scope closes. */
+/** Calls `show` with a meter on which it registers metrics, and exports those metrics until the scope closes. */
 export const metered = (
   attributes: Attributes,
   show: (meter: Meter) => void

@@ -1,8 +1,9 @@
 /**
- * The one owner of option checks. A rule reads one value, as plain JavaScript or a Config may give it, and says what it allows.
+ * The validation of options, for all modules. A *rule* checks and converts one value, as plain JavaScript or a Config
+ * may give it, and describes the values that it allows.
  *
- * Each options type has a table of rules, made by {@link struct}. The compiler demands a rule for each of the type's keys. A check
- * that involves two options stays with the module that knows both.
+ * Each options type has a table of rules, made by {@link struct}. The compiler demands a rule for each of the type's
+ * keys. A check that involves two options stays with the module that knows both.
  */
 import * as ByteSize from "effect/ByteSize"
 import * as Duration from "effect/Duration"
@@ -23,7 +24,7 @@ export interface Rule<out A> {
   readonly read: (value: unknown, name: string, warn: Warn) => A
 }
 
-/** The value that a rule gives. */
+/** The type of an option's value after its validation rule has checked and converted it. */
 export type Checked<R> = R extends Rule<infer A> ? A : never
 
 class Refusal extends Error {}
@@ -79,21 +80,26 @@ export const required = <A>({ allowed, read }: Rule<A | undefined>): Rule<A> => 
   }
 })
 
-/** An option that its own parser checks, such as a topic or a URL. */
+/** A validation rule that accepts anything, for an option that has its own parser, such as a topic name or a URL. */
 export const parsedElsewhere = <A>(): Rule<A> => ({ allowed: "anything", read: (value) => value as A })
 
 /** The rule for an object or function that is used as is. Its error doesn't show the value. */
 export const shaped = <A>(allowed: string, is: (value: Readonly<Record<string, unknown>>) => boolean) =>
   rule(allowed, (value) => is(value) ? value as A : undefined, showKind)
 
-/** The rule for a `Topic` whose codec is needed at once. The topic's name is parsed elsewhere. */
+/**
+ * The validation rule for a `topic` option. It checks only that the value has a codec; the name is parsed elsewhere.
+ */
 export const topic = required(
   shaped("a topic with its codec, from Topic.make", ({ codec }) => typeof codec === "object")
 )
 
 export const callback = <F>() => shaped<F>("a function", (value) => typeof value === "function")
 
-/** Extends a rule with further values. `special` is tried first, and then the other rule. */
+/**
+ * Extends the validation rule `other` to accept further values. `special` is tried first, and returns undefined to
+ * leave a value to `other`.
+ */
 export const or = <A, B>(other: Rule<A | undefined>, allowed: string, special: (value: unknown) => B | undefined) => ({
   allowed: `${other.allowed}, or ${allowed}`,
   read(value: unknown, name: string, warn: Warn): A | B | undefined {
@@ -113,7 +119,9 @@ const flagOf = (value: unknown): boolean | undefined => {
 
 export const flag = rule("true or false", flagOf)
 
-/** Only the words true and false count as booleans here, because the other rule may give 0 and 1 a meaning. */
+/**
+ * Matches `true` or `false`, as a boolean or as text. 0 and 1 don't match, because the option may also accept numbers.
+ */
 const isWord = (word: string, value: unknown) => typeof value !== "object" && String(value).toLowerCase() === word
 
 export const orTrue = <A>(other: Rule<A | undefined>) =>
@@ -223,8 +231,8 @@ const unknownKey = (prefix: string, key: string, names: ReadonlyArray<string>, g
 }
 
 /**
- * Whether an object is a plain options literal. Other values that fit the type, such as a message or a TestBroker, may
- * have extra keys without a warning.
+ * Whether an object is a plain options literal, whose unknown keys deserve a warning. Other objects that are passed as
+ * options, such as a message or a TestBroker, naturally have extra keys.
  */
 const isWrittenAsOptions = (given: object): boolean =>
   [Object.prototype, null].includes(Object.getPrototypeOf(given)) &&
@@ -284,8 +292,8 @@ export interface Call {
 }
 
 /**
- * The most warnings to log for all calls that share a `warned` set. The limit matters only for a program that spreads
- * its data into options.
+ * The most warnings about unknown options to log for all calls that share a `warned` set. The limit matters only for a
+ * program that spreads arbitrary data into its options.
  */
 export const maxWarned = 100
 
@@ -316,7 +324,10 @@ export const check = <A>(table: Rule<A | undefined>, given: unknown, call: Call)
     )
   })
 
-/** Like `check`, for a synchronous constructor. `refuse` throws, and warnings go to the default logger. */
+/**
+ * Validates the options of a synchronous constructor. Invalid options go to `refuse`, which throws. Warnings go to the
+ * default logger.
+ */
 export const checkSync = <A>(
   table: Rule<A | undefined>,
   given: unknown,

@@ -2,8 +2,8 @@
 import * as Effect from "effect/Effect"
 
 /**
- * Runs `undo` when an effect fails or is interrupted. A success reaches the caller in the same step. After
- * `Effect.onError`, by contrast, there is a moment in which an interruption loses the value.
+ * Runs `undo` when an effect fails or is interrupted, and otherwise passes its value on without a gap. `Effect.onError`
+ * won't do: an interruption just after the success would lose the value without running `undo`.
  */
 export const undoOnFailure = <A, E, R>(effect: Effect.Effect<A, E, R>, undo: () => void): Effect.Effect<A, E, R> =>
   Effect.uninterruptibleMask((restore) =>
