@@ -5,10 +5,18 @@
  * tools and tests: they work without a client, a broker or a clock.
  */
 
-/** @category options */
+/**
+ * The limits and policies with which a consumer or reader assembles chunked messages.
+ *
+ * @category options
+ */
 export type { ChunkOptions } from "./Chunking/chunkAssembler.ts"
 
-/** @category models */
+/**
+ * Why a consumer gave up assembling a chunked message.
+ *
+ * @category models
+ */
 export type { IncompleteReason } from "./Chunking/reducer.ts"
 
 /**
@@ -18,7 +26,11 @@ export type { IncompleteReason } from "./Chunking/reducer.ts"
  */
 export type { ChunkEvent, ConsumerChunkEvent, DiscardReason, ProducerChunkEvent } from "./Chunking/chunkTelemetry.ts"
 
-/** @category errors */
+/**
+ * The error for a message that can't be split into chunks.
+ *
+ * @category errors
+ */
 export { ChunkSplitError } from "./Chunking/chunkSplitter.ts"
 
 /**

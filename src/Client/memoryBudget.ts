@@ -79,7 +79,10 @@ export class MemoryBudget {
     if (index === 0) this.wake()
   }
 
-  /** Returns bytes to the budget, and wakes the waiters at the front that now fit. Usage never drops below 0. */
+  /**
+   * Gives bytes back to the memory budget, and wakes the first waiting senders if they now fit. Usage never drops below
+   * 0.
+   */
   release(bytes: number): void {
     this.taken = Math.max(0, this.taken - bytes)
     this.wake()

@@ -14,7 +14,7 @@ import * as PulsarError from "../PulsarError.ts"
 import type { Lookup } from "./lookup.ts"
 import type { Outages } from "./outages.ts"
 
-/** The rule for the option `partitionUpdateInterval`. An infinite interval turns updates off. */
+/** The validation rule for the option `partitionUpdateInterval`. An infinite interval turns updates off. */
 export const updateIntervalRule = O.withDefault(O.positiveDuration, "1 minute")
 
 /**

@@ -78,7 +78,7 @@ const rows = [
   scalableTopicRow
 ]
 
-/** A command that the broker answers by request id, according to the table of requests. */
+/** A command that the broker answers with a response of the same request id. */
 export type Request = BaseCommandInput & { readonly type: (typeof rows)[number]["request"] }
 
 const answerTypes = new Map(rows.map(({ answer, request }) => [request, answer]))

@@ -79,7 +79,7 @@ export interface PayloadEncryptionDeps {
 
 export class PayloadEncryption {
   private readonly deps: PayloadEncryptionDeps
-  /** The current data key. While it is undefined, newly admitted messages are sent in plain text. */
+  /** The current data key. While it is undefined, new messages are sent in plain text. */
   dataKey: DataKey.DataKey | undefined
   /** The most bytes that encryption adds to an entry, over all data keys used so far. */
   overhead: number

@@ -72,7 +72,7 @@ export class TransactionalEntries {
     return undefined
   }
 
-  /** Removes a group from its transaction once none of its messages is pending. */
+  /** Removes a send from its transaction's unfinished sends, once none of its messages is pending. */
   onGroupEnded(group: SendGroup): void {
     if (group.transaction !== undefined) this.sendsOf(group.transaction).groups.delete(group)
   }

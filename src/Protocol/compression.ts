@@ -242,8 +242,8 @@ const zlibOptions = (bytes: Uint8Array, uncompressedSize: number) => ({
 })
 
 /**
- * A Zstandard frame declares the window that its decoder must keep, up to 2 GiB. A one-shot encoder never needs more
- * than the payload's size, and every decoder should allow 8 MiB.
+ * Options that limit the Zstandard decoder's memory, because a frame may declare a window of up to 2 GiB. A one-shot
+ * encoder never needs more than the payload's size, and every decoder should allow 8 MiB.
  */
 const zstdOptions = (bytes: Uint8Array, uncompressedSize: number) => ({
   ...inflateOptions(bytes, uncompressedSize, zstdMaxRatio),

@@ -29,7 +29,10 @@ interface Participant {
 
 /** A transaction's sends on one partition of one producer. */
 export interface SendParticipant extends Participant {
-  /** Waits until every send is settled. Marks the transaction for abort if an entry may or may not be stored. */
+  /**
+   * Waits until every send has its receipt or has failed. Marks the transaction for abort if it is unknown whether an
+   * entry was stored.
+   */
   readonly settle: Effect.Effect<void>
   /** Fails the pending sends. None of their frames is written afterwards. */
   withdraw(error: PulsarError.PulsarError): void

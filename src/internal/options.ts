@@ -48,7 +48,7 @@ const showKind = (value: unknown): string =>
 export const refusalOf = (name: string, value: unknown, allowed: string, shown = show): string =>
   `${name || "the options argument"} is ${shown(value)}; it must be ${allowed}`
 
-/** A rule for an optional, nullable option. `parse` rejects a value by returning undefined. */
+/** Builds a validation rule for an optional, nullable option. `parse` rejects a value by returning undefined. */
 export const rule = <A>(
   allowed: string,
   parse: (value: {}, name: string, warn: Warn) => A | undefined,
@@ -65,7 +65,7 @@ export const rule = <A>(
   }
 })
 
-/** Adds a default to a rule. `otherwise` has the form in which a user would write the option. */
+/** Adds a default value to a validation rule. `otherwise` has the form in which a user would write the option. */
 export const withDefault = <A>({ allowed, read }: Rule<A | undefined>, otherwise: {}): Rule<A> => {
   const parsed = read(otherwise, "", () => {})!
   return { allowed, read: (value, name, warn) => read(value, name, warn) ?? parsed }
@@ -83,7 +83,7 @@ export const required = <A>({ allowed, read }: Rule<A | undefined>): Rule<A> => 
 /** A validation rule that accepts anything, for an option that has its own parser, such as a topic name or a URL. */
 export const parsedElsewhere = <A>(): Rule<A> => ({ allowed: "anything", read: (value) => value as A })
 
-/** The rule for an object or function that is used as is. Its error doesn't show the value. */
+/** The validation rule for an object or function that is used as is. Its error doesn't show the value. */
 export const shaped = <A>(allowed: string, is: (value: Readonly<Record<string, unknown>>) => boolean) =>
   rule(allowed, (value) => is(value) ? value as A : undefined, showKind)
 
@@ -148,14 +148,14 @@ export const integer = (least: number, most = Number.MAX_SAFE_INTEGER) =>
       typeof value === "number" && Number.isInteger(value) && value >= least && value <= most ? value : undefined
   )
 
-/** The rule for a number within limits. It also accepts a number as text. */
+/** The validation rule for a number within limits. It also accepts a number as text. */
 export const number = (least: number, most = Infinity) =>
   rule(most === Infinity ? `a number of at least ${least}` : `a number from ${least} to ${most}`, (value) => {
     const parsed = typeof value === "number" || (typeof value === "string" && value !== "") ? Number(value) : NaN
     return parsed >= least && parsed <= most ? parsed : undefined
   })
 
-/** The rule for a size. The result is in bytes. */
+/** The validation rule for a size, given as a number or as text like `"5 MiB"`. The result is in bytes. */
 export const byteSize = (least: number) =>
   rule(`a whole number of bytes, at least ${least}, or a size like "64 MiB"`, (value) => {
     const bytes = Option.getOrUndefined(Option.flatMap(ByteSize.fromInput(value as ByteSize.Input), ByteSize.toNumber))
@@ -194,7 +194,7 @@ export const timeLeft = durationWhere("a duration", () => true)
 export const choiceOf = <const C extends string>(choices: ReadonlyArray<C>, value: unknown): C | undefined =>
   typeof value === "string" ? choices.find((choice) => plainName(choice) === plainName(value)) : undefined
 
-/** The rule for one of several strings. `aliases` are other accepted words, which errors don't list. */
+/** The validation rule for one of several strings. `aliases` are other accepted words, which errors don't list. */
 export const oneOf = <const C extends string>(
   choices: ReadonlyArray<C>,
   aliases: Readonly<Record<string, NoInfer<C>>> = {}
@@ -248,7 +248,10 @@ type KeysOf<T> = T extends unknown ? keyof T : never
 
 export type Fields<R> = { readonly [K in keyof R]: Checked<R[K]> }
 
-/** Builds the rule table of the options type `T`. The `false` from `condition && { ... }` counts as no options. */
+/**
+ * Builds the validation of the options type `T` from one rule per key. The value `false`, as from `condition && { ...
+ * }`, counts as no options.
+ */
 export const struct = <T>() => <R extends Readonly<Record<KeysOf<T>, Rule<unknown>>>>(rules: R) => {
   const names = Object.keys(rules) as Array<keyof R & string>
   const whole = rule(`an object with the keys ${names.join(", ")}`, (given, name, warn) => {
@@ -274,7 +277,7 @@ export const struct = <T>() => <R extends Readonly<Record<KeysOf<T>, Rule<unknow
 
 export const defaultsOf = <A>(table: Rule<A | undefined>): A => table.read({}, "", () => {})!
 
-/** Applies a rule. Returns the checked value, or the error text for the user. */
+/** Validates a value with a rule. Returns the checked value, or the error text for the user. */
 export const read = <A>(rule: Rule<A>, value: unknown, name = "", warn: Warn = () => {}): Result.Result<A, string> => {
   try {
     return Result.succeed(rule.read(value, name, warn))

@@ -154,7 +154,10 @@ export class SendLimits {
   }
 }
 
-/** The error for `maxPendingMessages`. `before` is the number of messages that hold or await a queue slot. */
+/**
+ * The error for a send that exceeds `maxPendingMessages`. `before` is the number of pending and waiting messages ahead
+ * of it.
+ */
 const noSlotError = (before: number, limit: number): QueueFullError =>
   new QueueFullError({
     message: `${before} messages wait for receipts, maxPendingMessages is ${limit}`,

@@ -92,9 +92,9 @@ export interface Messages {
  * declarations, which import this file and would otherwise pull in the session types.
  */
 export abstract class SendGroup {
-  /** The number of messages in the group. */
+  /** The number of messages in this send group. */
   size: number
-  /** The group's messages. Undefined while they are being encoded. */
+  /** The encoded messages of this send group. Undefined while they are being encoded. */
   items: Array<Item> | undefined
   /** The time of the send call, in milliseconds. */
   readonly since: number
@@ -103,14 +103,14 @@ export abstract class SendGroup {
    * a stream, many messages). Infinity while the timeout has not started.
    */
   progressedAt: number
-  /** The group's number, in the order of the send calls. */
+  /** A number that grows with each send call. A `flush` uses it to tell which sends came before it. */
   serial = 0
   readonly receipts: Array<SendReceipt>
   /** The index of the group's first message that is still in the wait queue. */
   next = 0
   /** Whether the caller has been resumed or was interrupted. */
   settled = false
-  /** The transaction that the group's messages belong to. */
+  /** The transaction in which these messages are sent, if any. */
   transaction: OpenTransaction | undefined = undefined
   /**
    * The previous group in the linked list of unfinished send groups. A Set would be slower, because constant adding and
@@ -134,7 +134,7 @@ export abstract class SendGroup {
     return this.size - this.next
   }
 
-  /** Returns one of the group's messages, which must already be encoded. */
+  /** Returns the message at `index` of this send group. It must already be encoded. */
   item(index: number): Item {
     return this.items![index]
   }
@@ -153,7 +153,7 @@ export abstract class SendGroup {
     this.items![index] = { ...item, payload: item.payload && bytes, protection: "own" }
   }
 
-  /** Marks `count` messages as stored or failed. Returns true when no message of the group is left. */
+  /** Marks `count` messages as stored or failed. Returns true when all messages of the send group are finished. */
   done(count: number): boolean {
     this.left -= count
     return this.left === 0

@@ -41,7 +41,10 @@ export class SendPipeline {
   /** The error that ended the producer. Once set, nothing more is written. */
   private ended: PulsarError.PulsarError | undefined
   private running = false
-  /** True while `run` resumes callers. The state is consistent then, so their new sends can be admitted at once. */
+  /**
+   * True while `run` resumes the callers of finished sends. The state is consistent then, so if they send again, their
+   * messages can join the batch at once.
+   */
   private isResuming = false
   private again = false
   private readonly admission: Admission = (error) => {
@@ -226,15 +229,16 @@ export class SendPipeline {
    */
   private queueFullError(size: number): PulsarError.PulsarError | undefined {
     if (this.deps.settings.onQueueFull === "wait" || this.state.queue.isEmpty) return undefined
-    // If the first waiting call was admitted only in part, it is blocked by a limit, and the new call would be too.
+    // If only some messages of the first waiting call were accepted, a limit blocks it, and would block the new call
+    // too.
     const isStuck = (this.state.queue.next()?.next ?? 0) > 0
     const full = this.state.limits.checkAfterWaiting(this.state.queue.messages, size, isStuck)
     return full && this.state.error(full)
   }
 
   /**
-   * With `onQueueFull: "fail"`, fails the group at the head of the wait queue if it lacks slots or memory. Returns
-   * whether it did.
+   * With `onQueueFull: "fail"`, fails the first send in the wait queue if it exceeds `maxPendingMessages` or
+   * `memoryLimit`. Returns whether it did.
    */
   private failIfQueueFull(group: SendGroup): boolean {
     if (this.deps.settings.onQueueFull === "wait" || group.next > 0) return false
@@ -310,7 +314,10 @@ export class SendPipeline {
     return true
   }
 
-  /** Reserves a queue slot, memory and a sequence id for the group's next message: all three, or none. */
+  /**
+   * Takes a send's next message from the wait queue, and reserves a queue slot, memory and a sequence id for it: all
+   * three, or none. Returns false if the message must go on waiting.
+   */
   private admit(group: SendGroup, now: number): boolean {
     if (!this.state.limits.hasSlot) return false
     const item = group.item(group.next)

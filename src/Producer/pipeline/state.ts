@@ -70,7 +70,7 @@ export class SendState {
     return PulsarError.make("send", reason, this.topic)
   }
 
-  /** Marks `count` messages of a group as finished, and removes the group when none is left. */
+  /** Marks `count` messages of a send as finished, and stops tracking the send when all its messages are. */
   done(group: SendGroup, count: number): void {
     if (!group.done(count)) return
     this.sends.end(group)
@@ -101,7 +101,7 @@ export class SendState {
     this.settle(messages, error)
   }
 
-  /** Fails groups that were already removed from the wait queue. */
+  /** Fails sends that were already removed from the wait queue. */
   failWaiting(groups: ReadonlyArray<SendGroup>, error: PulsarError.PulsarError): void {
     for (const group of groups) {
       const { next, waiting } = group

@@ -63,7 +63,7 @@ export class WaitQueue {
     return waiting
   }
 
-  /** Removes and returns the groups that have made no progress since `deadline`. */
+  /** Removes and returns the waiting sends that have made no progress since `deadline`, and so have timed out. */
   expire(deadline: number): Array<SendGroup> {
     return this.remove((group) => group.progressedAt <= deadline)
   }
@@ -80,7 +80,7 @@ export class WaitQueue {
 
 /** A `flush` call, which waits for all earlier sends. */
 export interface Flush {
-  /** The flush waits for the groups with a smaller serial number than this. */
+  /** The flush waits for the sends with a smaller serial number than this, which are those called before it. */
   readonly serial: number
   /** The first failure of a send that this flush waits for. */
   error: PulsarError | undefined
@@ -95,7 +95,7 @@ export class UnsettledSends {
   /** The number of unfinished send groups. */
   size = 0
 
-  /** Whether a flush is waiting for the group with this serial number. */
+  /** Whether a `flush` is waiting for the send with this serial number. */
   isFlushing(serial: number): boolean {
     return this.flushes.length > 0 && serial < this.flushes[this.flushes.length - 1].serial
   }
@@ -110,7 +110,7 @@ export class UnsettledSends {
     return group
   }
 
-  /** Removes a group from the list once none of its messages is pending. */
+  /** Removes a send from the list of unfinished sends, once none of its messages is pending. */
   end(group: SendGroup): void {
     const { newer, older } = group
     if (older === undefined && this.oldest !== group) return
@@ -122,7 +122,7 @@ export class UnsettledSends {
     this.size--
   }
 
-  /** Reports a group's failure to the flushes that wait for it, even if the group's caller was interrupted. */
+  /** Reports a send's failure to the `flush` calls that wait for it, even if the send's own caller was interrupted. */
   fail(group: SendGroup, error: PulsarError): void {
     for (const flush of this.flushes) if (group.serial < flush.serial) flush.error ??= error
   }
