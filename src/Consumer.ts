@@ -144,7 +144,7 @@ type Made<A, S> = S extends "stream" ? Consumer<ByteStream> : Consumer<A>
 export const make = <A, S extends "whole" | "stream" = "whole">(
   options: AnyOptions<A, S>
 ): Effect.Effect<Made<A, S>, PulsarError.PulsarError, PulsarClient | Scope.Scope> =>
-  // The cast is safe: `open` chooses the value type by `assembly`, as `Made` does.
+  // The cast is safe: `open` delivers byte streams exactly when `assembly` is "stream", as the return type says.
   Effect.map(allOrNothing(open<unknown>(options)), ({ consumer }) => consumer as Made<A, S>)
 
 /**

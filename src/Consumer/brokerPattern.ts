@@ -13,7 +13,10 @@ const quantifier = /^[*+?{]/
 const commonToken =
   /^(?:[-\w.=:|()]|\(\?:|\\[dDwW.]|\[\^?(?:\w-\w|[\w.=:]|\\[dw.-])+-?\]|\[\^?-(?:\w-\w|\w|\\[dw])*\])$/
 
-/** The alternatives of a valid pattern, each as its terms. A term that brokers may read differently is undefined. */
+/**
+ * Splits a valid regular expression at each top-level `|`, and each alternative into its terms, such as `[a-z]+`. A term
+ * that brokers may read differently from JavaScript is given as undefined.
+ */
 const alternativesOf = (pattern: string): Array<Array<string | undefined>> => {
   const alternatives: Array<Array<string | undefined>> = [[]]
   let depth = 0
@@ -25,7 +28,7 @@ const alternativesOf = (pattern: string): Array<Array<string | undefined>> => {
     }
     const isQuantifier = quantifier.test(text)
     const before = depth > 0 || isQuantifier ? terms.pop() : ""
-    // RE2 refuses large counts, so a count is widened.
+    // RE2 refuses large repeat counts such as `{2000}`, so replace each count with `*` or `+`, which match more.
     const widened = text.startsWith("{") ? (text.startsWith("{0") ? "*" : "+") : text
     terms.push(before !== undefined && (isQuantifier || commonToken.test(text)) ? before + widened : undefined)
     if (text.startsWith("(")) depth++

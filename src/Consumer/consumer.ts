@@ -22,7 +22,7 @@ export interface Consumer<out A> {
   readonly topic: string
   /** The subscription name. */
   readonly subscription: string
-  /** Whether the consumer is connected, and since when. One state covers all partitions. */
+  /** Whether the consumer is connected, and since when. The state sums up the connections of all its partitions. */
   readonly connection: ConnectionState.Connection
   /**
    * Emits whether the consumer is active: the current state, then each change, until the consumer closes. A Failover
@@ -30,7 +30,7 @@ export interface Consumer<out A> {
    * is subscribed. Don't use this as a lock: two consumers may both be active for a moment.
    */
   readonly active: Stream.Stream<ActiveState>
-  /** The current value of `active`. */
+  /** The partitions on which the consumer is active right now. `active` emits the same value whenever it changes. */
   readonly activeState: Effect.Effect<ActiveState>
   /**
    * A Stream of complete, decoded messages, which you must acknowledge. It ends after the last message of a terminated
@@ -208,11 +208,11 @@ export interface Consumer<out A> {
    */
   readonly redeliverUnacknowledged: Effect.Effect<void, PulsarError.PulsarError>
   /**
-   * Stops granting permits to the broker, until `resume`. Messages for earlier permits still arrive, and queued
-   * messages can still be received.
+   * Stops asking the broker for more messages, until `resume`. Messages that were already requested still arrive, and
+   * queued messages can still be received.
    */
   readonly pause: Effect.Effect<void>
-  /** Grants permits to the broker again, after `pause` or `startPaused`. */
+  /** Starts asking the broker for messages again, after `pause` or `startPaused`. */
   readonly resume: Effect.Effect<void>
   /**
    * Moves the subscription to another position: after a message id (with `inclusive`: to that message), to the first

@@ -27,7 +27,10 @@ const fetched = new WeakMap<Message<unknown>, number>()
 /** The bytes that the codec has fetched for a message in addition to its payload, as for a claim check. */
 export const fetchedBytesOf = (message: Message<unknown>): number => fetched.get(message) ?? 0
 
-/** The codec's context. It reads the message's key and schema version only on demand. */
+/**
+ * The information about a message that a codec gets with the payload. The key and the schema version are read only on
+ * demand.
+ */
 class MessageContext implements DecodeContext, CountsFetched {
   readonly schema: SchemaInfo | undefined
   readonly #message: Message<never>
@@ -62,9 +65,9 @@ const decoderWith = <A>(codec: Topic.Readable<A>["codec"], services: Context.Con
   return (message) => {
     const { received } = message
     const { schemas } = received.session
-    // The session buffer held the message until its schema lookup had finished.
+    // The schema lookup has finished, because a message enters the receiver queue only after that.
     const { error, schema } = schemas.sourceOf(received).answer!
-    // A tombstone must delete its key even if its schema is unavailable.
+    // A message with a null payload (a tombstone) is decoded even without its schema, so that it still deletes its key.
     if (error !== undefined) {
       return message.payload === null
         ? Effect.mapErrorEager(decode(message), () => error)

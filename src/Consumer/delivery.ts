@@ -1,9 +1,9 @@
 /**
- * The way from the consumer's receiver queue to the application, and back.
+ * Passes messages from the consumer's receiver queue to the application, and puts unsettled ones back.
  *
- * A message is *taken* from the queue, which returns its permit and decodes it, and is then *delivered*. Between the
- * two a loop may hold it. This file raises those events and applies the options for undecodable and incomplete
- * messages. It knows nothing of connections.
+ * A message is first *taken* from the queue, which frees its permit and decodes it. It is then *delivered* to the
+ * application, which starts its ack timeout. In between it may wait, for example for a free handler. This file also
+ * applies the options for undecodable and incomplete messages. It knows nothing of connections.
  */
 import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
@@ -32,11 +32,11 @@ interface Settings extends Pick<Checked, "receiverQueueSize" | "maxUncompressedS
 }
 
 interface TakeOptions {
-  /** Called with true when a taken message waits for its value, and with false when it has one. */
+  /** Called with true when a message's asynchronous decoding begins, and with false when it ends. */
   readonly onDecoding?: ((isDecoding: boolean) => void) | undefined
-  /** Whether a message must be taken from the queue alone. */
+  /** Whether a message must be taken from the receiver queue alone, and not together with other messages. */
   readonly isApart?: ((message: Envelope) => boolean) | undefined
-  /** Whether the receiver should end, instead of wait, when the queue is empty. */
+  /** Whether an empty receiver queue means the end of the topic, so that the call ends instead of waiting. */
   readonly isOver?: (() => boolean) | undefined
 }
 
@@ -48,34 +48,43 @@ interface Deps<out A> {
   readonly runFork: (effect: Effect.Effect<void>) => unknown
 }
 
-/** The receiver queue's methods that are needed to settle a message. */
+/** The methods of `MessageDelivery` that acknowledging and nacking need. */
 export type Returns = Pick<MessageDelivery<unknown>, "find" | "nack" | "putBack">
 
 /** The most decompressed bytes to take from the queue at once. A single message may be larger. */
 const maxTakenBytes = 8 * 1024 * 1024
 
 export class MessageDelivery<A> implements MessageHolder {
-  /** The most messages to take at once: half the window, so that the broker can refill it while they are handled. */
+  /** The most messages to take at once: half the receiver queue, so that the broker can refill it while they are handled. */
   readonly most: number
-  /** Takes the next message. */
+  /** Takes the next decoded message from the receiver queue, without starting its ack timeout. */
   readonly next: Taking<Message<A>>
-  /** Takes the next message and delivers it. */
+  /** Takes the next decoded message from the receiver queue, and marks it as delivered, which starts its ack timeout. */
   readonly receive: Taking<Message<A>>
   /** The unsettled messages of each running Stream. */
   readonly streams = new Set<UnsettledMessages>()
   /**
-   * How many messages the next Streams emit one at a time. Set when Streams keep ending with the same unsettled
-   * messages, so that only the message at fault reaches the ack timeout.
+   * How many messages Streams must emit one at a time, each only after the one before is settled. Set when Streams keep
+   * ending with the same unsettled messages, so that only the message that causes this reaches the ack timeout.
    */
   suspects = 0
   private takenEntries = 0
-  /** The messages at the front of the queue that were put back. */
+  /** An index by id of the messages that were taken and then put back into the receiver queue. */
   private readonly returned = new MessageIndex()
-  /** The unsettled messages that ended Streams dropped at their memory limit. The broker must redeliver them. */
+  /**
+   * Counts of the unsettled messages that ended Streams had stopped tracking to limit memory. They can't be put back into
+   * the receiver queue, so the broker must redeliver them.
+   */
   private overflows: ReadonlyArray<Overflow> = []
-  /** The asynchronous decoding that `poll` started and could not wait for. The next receiver continues it. */
+  /**
+   * The asynchronous decoding that `poll` started and could not wait for. The next call that takes the message continues
+   * it.
+   */
   private begun: { readonly message: Undecoded; readonly rest: Effect.Effect<Delivery<A> | undefined> } | undefined
-  /** Messages that a reader acknowledged and then could not return, because it was interrupted. */
+  /**
+   * Messages that a reader acknowledged and was interrupted before passing to the application. They are delivered again
+   * although they are acknowledged.
+   */
   private readonly unseen = new WeakSet<Envelope>()
   private readonly settings: Settings
   private readonly deps: Deps<A>
@@ -90,7 +99,7 @@ export class MessageDelivery<A> implements MessageHolder {
 
   // ---- taking from the receiver queue ------------------------------------------------------------------------------
 
-  /** Takes the next message if that needs no waiting. Leaves it queued if `accepts` returns false. */
+  /** Takes the next message if it is already queued and decodes synchronously. Leaves it queued if `accepts` returns false. */
   poll(accepts?: (message: Envelope) => boolean): Message<A> | undefined {
     const { queue } = this.deps
     while (!queue.isEmpty && this.overflows.length === 0 && accepts?.(queue.peek()!) !== false) {
@@ -110,8 +119,8 @@ export class MessageDelivery<A> implements MessageHolder {
   }
 
   /**
-   * Takes the next messages and returns the result of `keep`. While that is undefined, it takes more. An interrupted
-   * call puts its messages back.
+   * Takes up to `max` messages from the receiver queue, and returns what `keep` makes of them. If `keep` returns
+   * undefined, further messages are taken. An interrupted call puts its messages back.
    */
   take<B>(
     max: number,
@@ -144,8 +153,9 @@ export class MessageDelivery<A> implements MessageHolder {
   }
 
   /**
-   * Takes queued messages, fewer if they are large. Stops after a message that decodes asynchronously, and returns that
-   * effect: a value that the codec fetches may be much larger than its payload.
+   * Moves up to `max` queued messages into `taken`, fewer if they are large. Stops at a message that decodes
+   * asynchronously, and returns the effect that decodes it. The codec may fetch a value much larger than the payload, as
+   * for a claim check.
    */
   private takeInto(
     taken: Array<Delivery<A>>,
@@ -172,7 +182,7 @@ export class MessageDelivery<A> implements MessageHolder {
   /** Records that a message has left the queue. Returns false if it must not be delivered. */
   private takeOne(message: Undecoded): boolean {
     const { received } = message
-    // Put-back messages come first, so any other message shows that none of them is left.
+    // Messages that were put back leave the queue first. So once another message leaves it, their index can be cleared.
     if (!this.returned.isEmpty && !this.returned.delete(message)) this.returned.clear()
     received.takenAs ||= ++this.takenEntries
     received.session.onTaken(message)
@@ -213,7 +223,10 @@ export class MessageDelivery<A> implements MessageHolder {
 
   // ---- delivering ----------------------------------------------------------------------------------------------
 
-  /** Gives a held message to the application. False when it was settled meanwhile, or is being redelivered. */
+  /**
+   * Marks a taken message as delivered to the application. Returns false if it was settled meanwhile, or is being
+   * redelivered.
+   */
   readonly deliver = (message: Envelope): boolean => {
     const { letters } = this.deps
     if (letters?.attachIfInFlight(message) === true || raise(message, Event.deliver) === undefined) return false
@@ -225,7 +238,10 @@ export class MessageDelivery<A> implements MessageHolder {
   readonly deliverWhole = (deliveries: Array<Delivery<A>>): Array<Message<A>> =>
     this.wholeOnly(deliveries).filter(this.deliver)
 
-  /** Delivers everything. The application settles undecodable and incomplete messages too. */
+  /**
+   * Marks all these messages as delivered, including undecodable and incomplete ones, which the application must then
+   * settle.
+   */
   readonly deliverEverything = (deliveries: Array<Delivery<A>>): Array<Delivery<A>> => {
     for (const { batchIndex, received } of deliveries) received.ackGuard?.unspare(received, batchIndex)
     return deliveries.filter(this.deliver)
@@ -250,14 +266,14 @@ export class MessageDelivery<A> implements MessageHolder {
 
   // ---- giving back ---------------------------------------------------------------------------------------------
 
-  /** Requests the redelivery of a message, or writes its dead letter after its last delivery. */
+  /** Requests the redelivery of a message, or dead-letters it if it has reached `maxRedeliverCount`. */
   readonly nack = (message: Envelope): void => {
     if (this.deps.letters?.deadLetterIfExhausted(message) !== true) raise(message, Event.nack)
   }
 
   /**
-   * Nacks a message whose payload was streamed or transferred, because only the broker still has those bytes. Returns
-   * true if it did.
+   * Nacks a message whose payload can't be read again, because it was streamed or its buffer was transferred to another
+   * thread. Returns true if it has nacked the message.
    */
   redeliverIfSpent(message: Envelope): boolean {
     const isSpent = message.received.streamed?.isBegun === true || isTransferred(message.payload)
@@ -272,14 +288,14 @@ export class MessageDelivery<A> implements MessageHolder {
     this.requeue(
       messages
         .filter((message) => raise(message, Event.putBack) === "requeue" || this.isUnseen(message))
-        // Queue a new message object, because the application may keep or freeze the old one.
+        // Queue a new message object, because the application may have kept or frozen the one that it received.
         .map((message) =>
           message._tag === "Incomplete" || this.unseen.has(message) ? message as Undecoded : message.undecoded()
         )
     )
   }
 
-  /** Puts back a message that a reader has acknowledged already. */
+  /** Puts a message back into the receiver queue although a reader has already acknowledged it. */
   putBackSettled(message: Message<A>): void {
     this.unseen.add(message)
     this.putBack([message])
@@ -298,7 +314,7 @@ export class MessageDelivery<A> implements MessageHolder {
     this.deps.queue.putBack(messages)
   }
 
-  /** Puts the unsettled messages of an ended Stream back, for the next receiver. */
+  /** Puts the unsettled messages of an ended Stream back into the receiver queue, for the next Stream or `receive`. */
   onStreamEnded(unsettled: UnsettledMessages): void {
     this.streams.delete(unsettled)
     const messages = unsettled.all.filter((message) => !this.redeliverIfSpent(message))
@@ -309,7 +325,8 @@ export class MessageDelivery<A> implements MessageHolder {
       this.putBack([oldest])
     }
     if (unsettled.overflows.size === 0) return
-    // Request redelivery of the overflow only at the next receive. Until then the application may still acknowledge it.
+    // The broker must redeliver the messages that the Stream has stopped tracking. Request that only at the next receive,
+    // because until then the application may still acknowledge them.
     this.overflows = [...this.overflows, ...unsettled.overflows.values()]
     this.deps.queue.wakeTakers()
   }
@@ -320,7 +337,7 @@ export class MessageDelivery<A> implements MessageHolder {
     for (const session of this.deps.sessions()) if (needed.has(session)) session.redeliverUnacknowledged()
   }
 
-  /** The messages with this key that a Stream has emitted, or that were put back. */
+  /** Finds the messages with this `idKeyOf` key among those that a Stream has emitted, or that were put back into the queue. */
   find(key: string): ReadonlyArray<Envelope> {
     return [this.returned, ...this.streams].flatMap((holder) => holder.find(key))
   }
@@ -328,6 +345,9 @@ export class MessageDelivery<A> implements MessageHolder {
 
 const isMessage = <A>(delivery: Delivery<A>): delivery is Message<A> => delivery._tag === "Message"
 
-/** A message of a batch is decompressed already, and the bytes of a streamed message come later. */
+/**
+ * The payload size of a message after decompression. Batches are decompressed on arrival, and a streamed message has no
+ * payload yet.
+ */
 const sizeOnceTaken = ({ payload, received: { batchSize, streamed, metadata } }: Envelope): number =>
   Math.max(payload?.length ?? 0, batchSize > 0 || streamed !== undefined ? 0 : metadata[0].uncompressedSize)

@@ -24,18 +24,13 @@ export interface Limits {
 }
 
 export interface Rules extends Limits {
-  /**
-   * Whether the time counts from the first message, so that the group is never empty. Otherwise it counts from the
-   * call.
-   */
+  /** Whether `maxWait` counts from the first message, so that the group is never empty. Otherwise it counts from the call. */
   readonly waitsForFirst: boolean
-  /** Whether the messages of a batch stay together, also beyond the limits. */
+  /** Whether all messages of a producer's batch go into the same group, even if that exceeds `maxMessages` or `maxBytes`. */
   readonly keepsBatches?: boolean | undefined
   /** The lock to hold while a group is collected. */
   readonly lock?: Semaphore.Semaphore | undefined
-  /**
-   * Whether two messages must not share a group. With `next` undefined: whether the group must take no further message.
-   */
+  /** Whether `next` must stay out of the group that begins with `first`. With `next` undefined: whether every message must. */
   readonly isApart?: ((first: Envelope, next: Envelope | undefined) => boolean) | undefined
 }
 
@@ -58,7 +53,7 @@ class Group<A> {
     return this.rules.keepsBatches === true && next !== undefined && next.received === this.messages.at(-1)?.received
   }
 
-  /** Whether the group accepts this message. For undefined: whether it has capacity for any further message. */
+  /** Whether this message may join the group. Called with undefined, it tells whether the group has room for more at all. */
   readonly accepts = (next: Envelope | undefined): boolean => {
     const { messages, rules } = this
     if (messages.length === 0 || this.needs(next)) return true
@@ -79,8 +74,8 @@ class Group<A> {
 }
 
 /**
- * Collects a group and returns the result of `finish`. The last group of a terminated topic is returned before the end
- * is reported.
+ * Collects a group of messages from the receiver queue, and returns what `finish` makes of it. At the end of a terminated
+ * topic the remaining messages are returned first, and the next call reports the end.
  */
 export const gather = <A, B>(
   from: MessageDelivery<A>,
@@ -93,7 +88,10 @@ export const gather = <A, B>(
     const { messages } = group
     let until = rules.waitsForFirst ? undefined : monotonicMillis(clock) + rules.maxWaitMillis
 
-    /** Try once even with `maxWait` 0. With `receiverQueueSize` 0, only a try grants the broker a permit. */
+    /**
+     * Whether the queue was asked for a message. That must happen once even with `maxWait` 0, because with
+     * `receiverQueueSize` 0 only asking grants the broker a permit.
+     */
     let hasTried = false
 
     const add = (message: Message<A>, fetchedBytes: number): void => {

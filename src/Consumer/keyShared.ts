@@ -26,7 +26,7 @@ export interface KeySharedOptions {
   readonly allowOutOfOrder?: boolean | undefined
 }
 
-/** Builds the Key_Shared metadata of the SUBSCRIBE command. The failure is an error text. */
+/** Builds the Key_Shared metadata of the SUBSCRIBE command. Fails with an error text for invalid hash ranges. */
 export const resolve = (options: KeySharedOptions): Result.Result<KeySharedMetaInput, string> => {
   const { allowOutOfOrder = false, ranges } = options
   const order = allowOutOfOrder ? { allowOutOfOrderDelivery: true } : undefined

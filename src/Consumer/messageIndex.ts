@@ -11,13 +11,13 @@ import { keyOf, type MessageId } from "../MessageId.ts"
 export const idKeyOf = (topic: string, id: MessageId): string =>
   `${topic} ${keyOf(id.firstChunk ?? id)}:${Math.max(0, id.batchIndex)}`
 
-/** The key that all deliveries of a message share. */
+/** The lookup key of a message. It derives from the message id, so all deliveries of the message share it. */
 export const messageKeyOf = ({ batchIndex, received }: Envelope): string =>
   `${received.topic} ${keyOf(received.entries[0])}:${Math.max(0, batchIndex)}`
 
 /** A part of a consumer that holds messages. Settling by id searches these holders for the message. */
 export interface MessageHolder {
-  /** The deliveries with this key, oldest first. */
+  /** The deliveries of the message with this `idKeyOf` key, oldest first. */
   find(key: string): ReadonlyArray<Envelope>
 }
 

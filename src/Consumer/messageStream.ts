@@ -1,10 +1,10 @@
 /**
- * `consumer.messages` and `consumer.deliveries`. Each run of such a Stream tracks its unsettled messages, which go back
- * to the queue however the Stream ends.
+ * Implements the Streams `consumer.messages` and `consumer.deliveries`. Each run of such a Stream tracks its unsettled
+ * messages, which go back to the receiver queue however the Stream ends.
  *
- * A broker announces the end of a terminated topic only when everything is acknowledged. An application that
- * acknowledges after the Stream's end would wait for ever. So a Stream that has emitted the whole backlog checks for
- * termination itself.
+ * A broker announces the end of a terminated topic only when everything is acknowledged. An application that acknowledges
+ * after the Stream's end would wait for ever. So a Stream that has emitted the whole backlog checks for termination
+ * itself.
  */
 import * as Arr from "effect/Array"
 import * as Effect from "effect/Effect"
@@ -30,15 +30,18 @@ interface Deps {
 /** The pause between two checks for the end of the topic doubles, from the first value to the longest. */
 const firstPauseMillis = 1000
 const longestPauseMillis = 60_000
-/** How often a Stream checks whether a suspected poison message is settled. The message's ack timeout ends the wait. */
+/**
+ * How often a Stream that waits for a suspected poison message checks whether it is settled. The message's ack timeout
+ * ends the wait.
+ */
 const lookAtSuspectMillis = 10
 
 export const messageStreams =
   <A>(messageDelivery: MessageDelivery<A>, deps: Deps) =>
   <B extends Delivery<A>>(deliver: (deliveries: Array<Delivery<A>>) => Array<B>): Stream.Stream<B, PulsarError> => {
     const { letters, queue, sessions, settings } = deps
-    // A message on its last delivery is emitted alone, so that a message the application never saw can't become a dead
-    // letter.
+    // Emit a message alone if it has reached `maxRedeliverCount`. Otherwise it could be dead-lettered while it still waits
+    // inside the Stream, unseen by the application.
     const isApart = letters === undefined ? undefined : (message: Envelope) => letters.isLast(message)
     // With an ack timeout, emit messages singly. Otherwise a message's timeout would run while earlier ones are
     // handled.
@@ -64,13 +67,14 @@ export const messageStreams =
       const pull: Taking<Arr.NonEmptyArray<B>> = Effect.suspend(() => {
         if (suspect !== undefined) {
           if (stateOf(suspect) === State.delivered) return Effect.delay(pull, lookAtSuspectMillis)
-          // Stop emitting singly after a timeout. If the application acknowledges in groups, every single message would
-          // time out.
+          // The suspected poison message has reached its ack timeout, so stop waiting for each message to be settled. An
+          // application that acknowledges in groups would otherwise time out on every message.
           if (stateOf(suspect) === State.redelivering) messageDelivery.suspects = 0
           suspect = undefined
         }
         unsettled.shrink()
-        // The pulls double in size, so a Stream that ends early has decoded at most twice what it used.
+        // Each pull takes up to twice as many messages as the last, so a Stream that ends early has decoded at most twice what
+        // it used.
         return Effect.flatMap(messageDelivery.take(Math.min(most, emitted + 1), keep, options), (delivered) => {
           if (messageDelivery.streams.has(unsettled)) {
             unsettled.add(delivered)
@@ -81,7 +85,8 @@ export const messageStreams =
             }
             return Effect.succeed(delivered)
           }
-          // An operator's fiber has pulled after the Stream ended.
+          // The Stream has already ended, and a background fiber of one of its operators is still pulling. Put the messages
+          // back.
           messageDelivery.putBack(delivered)
           return Effect.interrupt
         })

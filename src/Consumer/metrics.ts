@@ -1,6 +1,6 @@
 /**
- * A consumer's metrics, and its view for the inspector. Each message costs one addition, and each handler call one
- * histogram update.
+ * A consumer's metrics, and the data that the inspector web page shows about it. Each message costs one addition, and each
+ * handler call one histogram update.
  */
 import * as Effect from "effect/Effect"
 import * as Metric from "effect/Metric"

@@ -138,9 +138,12 @@ export const open = Effect.fnUntraced(function*<A>(
     queue
   })
   yield* sessions.openAll(parts)
-  // Close the dead letter writer before the sessions, so that its last messages can still be acknowledged.
+  // Close the dead letter writer before the sessions, so that the originals of its last writes can still be acknowledged.
   if (letters !== undefined) yield* Effect.addFinalizer(() => letters.close)
-  /** Waiting receivers fail with `AlreadyClosedError`. The broker redelivers the queued messages. */
+  /**
+   * Marks the consumer as closed, and fails waiting receives with `AlreadyClosedError`. The broker redelivers the queued
+   * messages.
+   */
   const shut = Effect.sync(() => {
     sessions.isClosed = true
     activity.close()
@@ -207,7 +210,7 @@ const unfitForParts = (
     : undefined
 }
 
-/** The calls that go to every session of a consumer. */
+/** Builds the consumer methods that apply to all its partitions, such as `pause`, `flushAcks` and `unsubscribe`. */
 const sessionCallsOf = (
   sessions: Sessions,
   letters: LetterWriter | undefined,

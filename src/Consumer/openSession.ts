@@ -34,7 +34,7 @@ const earliest = pulsar.proto.CommandSubscribe.InitialPosition.Earliest
 
 /** The settings that a reader has in addition to the options of a consumer. */
 export interface Reading {
-  /** The subscription name for metrics. The real name may differ for each reader. */
+  /** The subscription name that metrics show. It is stable, whereas the name on the broker may differ for each reader. */
   readonly name: string
   /** The start position of each partition. A publish time needs a seek after subscribing. */
   readonly startOf: (
@@ -52,7 +52,7 @@ export interface Reading {
 interface Shared {
   readonly settings: Checked
   readonly selection: Topics.Selection<unknown>
-  /** The initial partitions, without those of the retry topic. */
+  /** The partitions that the consumer starts with, without those of the retry topic. */
   readonly main: ReadonlyArray<Topics.Part>
   readonly isOfRetry: (part: Topics.Part) => boolean
   readonly deadline: Supervisor.Deadline
@@ -77,14 +77,15 @@ export const sessionOpener = Effect.fnUntraced(
     const starts = reading?.startOf(main)
     if (starts?._tag === "Failure") return yield* PulsarError.invalidConfig("createReader", starts.failure, topic)
     const owner = options.dedicatedConnection ? yield* internals.clusters.newOwner : undefined
-    // A broker deletes the idle partitions of a topic that still exists. Subscribing has to bring them back.
+    // Whether subscribing may create the topic. A broker deletes the idle partitions of a topic that still exists, so a
+    // partition of a named topic may always be created again.
     const mayCreate = (part: Topics.Part) =>
       options.createTopic || !selection.named.some(({ topic }) => topic === part.topic)
     const startOf = (part: Topics.Part, isLate: boolean): TopicPosition.TopicPosition | undefined => {
       if (reading === undefined) return settings.start
       if (isLate) return reading.startOfNew(part)
       const start = starts!.success[main.indexOf(part)]
-      // Until the seek to the publish time, the session starts at the earliest message.
+      // A subscribe can't start at a publish time. So the session starts at the earliest message, and the reader then seeks.
       return start._tag === "Place" ? start : TopicPosition.everything
     }
     return (part: Topics.Part, { isLate, onEnded, ...share }: Opening) =>
@@ -105,12 +106,14 @@ export const sessionOpener = Effect.fnUntraced(
           ...part,
           ...share,
           isPersistent,
-          // A non-persistent topic has no positions, so the session keeps no cursor of its own.
+          // A non-persistent topic has no position to resume from. Treat it as durable, so that the session doesn't track one.
           durable: own.durable || !isPersistent,
           startPaused: true,
           isReader: reading !== undefined,
           reuseBuffers: settings.streaming && options.reuseBuffers,
-          // A retry topic has the schema versions of its messages in any order, so skip the compatibility check there.
+          // Subscribe with AUTO_CONSUME, which skips the broker's schema compatibility check, if the codec has no single
+          // schema or this is the retry topic. The retry topic registers schemas as messages fail, so its latest version may
+          // be an old schema.
           schema: isNeeded && (schema === undefined || isOfRetry(part)) ? autoConsume : schema,
           subscribe: {
             ...own.subscribe,

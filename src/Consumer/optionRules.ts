@@ -1,6 +1,4 @@
-/**
- * The rule and the default of each option in `options.ts`. `settings.ts` checks whether they go together.
- */
+/** The validation rule and the default of each option in `options.ts`. `settings.ts` checks for options that conflict. */
 import { chunkRules } from "../Chunking/chunkAssembler.ts"
 import { updateIntervalRule } from "../Client/partitions.ts"
 import { decryptionRules, encryptionRules } from "../Encryption/optionRules.ts"
@@ -50,7 +48,7 @@ const deadLetterRules = O.struct<DeadLetterOptions>()({
   errorMessage: O.orFalse(O.callback<(error: unknown) => string>())
 })
 
-/** The options that a reader has too. */
+/** The validation rules of the options that consumers and readers have in common. */
 export const receivingRules = {
   topic: O.parsedElsewhere<unknown>(),
   name: O.text,

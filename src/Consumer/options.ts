@@ -74,9 +74,9 @@ export interface StreamOptions extends
    */
   readonly assembly: "stream"
   /**
-   * Whether a {@link ByteStream} reuses the memory of each array once you pull the next. That minimizes memory use if you
-   * write each array at once to a file or socket. Copy each array before anything keeps it: `Stream.runCollect` and
-   * `Stream.buffer` keep arrays without copying them. Default false: each array is a copy.
+   * Whether a {@link ByteStream} may overwrite each array that it has emitted once you pull the next. That minimizes
+   * memory use if you write each array at once to a file or socket. Otherwise copy each array yourself:
+   * `Stream.runCollect` and `Stream.buffer` keep arrays without copying them. Default false: each array is a copy.
    */
   readonly reuseBuffers?: boolean | undefined
 }
@@ -132,7 +132,7 @@ export interface Options<A> {
    * the process id.
    */
   readonly consumerName?: string | undefined
-  /** An alias of `consumerName`. */
+  /** Another name for the option `consumerName`, which is the consumer's name in the broker's statistics. */
   readonly name?: string | undefined
   /** The consumer's priority. The broker prefers consumers with a lower number. Default 0. */
   readonly priorityLevel?: number | undefined
@@ -161,16 +161,16 @@ export interface Options<A> {
    * protocol allows.
    */
   readonly maxUncompressedSize?: number | undefined
-  /** Whether the consumer starts as if `pause` had been called. Default false. */
+  /** Whether the consumer asks the broker for no messages until `resume` is called. Default false. */
   readonly startPaused?: boolean | undefined
   /**
    * How acknowledgements are grouped into one command. By default a group is sent at 1000 acknowledgements, or after
    * 100 milliseconds.
    */
   readonly ackGrouping?: {
-    /** The most acknowledgements in a group. Default 1000. */
+    /** The number of collected acknowledgements at which they are sent to the broker. Default 1000. */
     readonly maxMessages?: number | undefined
-    /** How long an acknowledgement may wait for its group. With 0 each is sent at once. Default 100 milliseconds. */
+    /** How long acknowledgements are collected before they are sent. With 0 each is sent at once. Default 100 milliseconds. */
     readonly maxDelay?: Duration.Input | undefined
   } | undefined
   /**
@@ -195,8 +195,8 @@ export interface Options<A> {
    */
   readonly nackBackoff?: RedeliveryBackoff | undefined
   /**
-   * How long a delivered message may stay without an `ack` or `nack` before it is redelivered. At least 1 second. It is
-   * rounded up by at most a tenth, and by at most a second. Default 0: no timeout.
+   * How long a delivered message may stay without an `ack` or `nack` before it is redelivered. At least 1 second. The
+   * redelivery may be late by a tenth of this time, but by no more than a second. Default 0: no timeout.
    */
   readonly ackTimeout?: Duration.Input | undefined
   /** A delay that is added to `ackTimeout` and grows with the message's `redeliveryCount`. Default: none. */
@@ -321,9 +321,10 @@ export interface RunBatchesOptions<in A, in E> extends Pick<RunOptions<A, E>, "d
   /** The most handler calls at the same time. Above 1, groups are handled in no particular order. Default 1. */
   readonly concurrency?: number | undefined
   /**
-   * Chooses the action for a failed message, as in `run`. Default `"nack"`. After a timeout or a retryable error it is
-   * called for each message of the group. If it then chooses to acknowledge or dead-letter a message, that message is
-   * first tried alone.
+   * Chooses the action for a failed message, as in `run`. Default `"nack"`.
+   *
+   * After a timeout or a retryable error this function is called for each message of the group. Before a message is
+   * acknowledged or dead-lettered for such a failure, the handler is called once more with that message alone.
    */
   readonly onFailure?: ((error: E, message: Message<A>) => FailureAction) | undefined
 }
@@ -343,8 +344,11 @@ export interface RunTransactionsOptions {
   readonly maxBytes?: number | undefined
   /** How long the first message of a transaction waits for more messages. Default 100 milliseconds. */
   readonly maxWait?: Duration.Input | undefined
-  /** The most transactions at the same time. Above 1, the output is in no particular order. Default 1. */
+  /**
+   * The most transactions at the same time. Above 1, the messages that the handlers send are published in no particular
+   * order. Default 1.
+   */
   readonly concurrency?: number | undefined
-  /** The time limit of one handler call; see `Transaction.Options`. Default 1 minute. */
+  /** How long each transaction, including its handler call, may take before it aborts. Default 1 minute. */
   readonly timeout?: Duration.Input | undefined
 }

@@ -59,7 +59,7 @@ export interface TopicPosition {
   readonly _tag: "Place"
   /** The first entry for the broker to send, or `earliest` or `latest`. */
   readonly from: MessageId.EntryId
-  /** Messages up to and including this id are dropped. With `earliest` or `latest` none are. */
+  /** The client drops the messages up to and including this id. If it is `earliest` or `latest`, nothing is dropped. */
   readonly after: MessageId.MessageId
 }
 
@@ -105,8 +105,8 @@ const isContiguous = ({ chunks }: MessageId.MessageId): boolean =>
   )
 
 /**
- * The position at a message, or after it. For a chunked message the broker starts at the first chunk. It does so even
- * for the position after the message, if other messages may have chunks in between.
+ * The position at a message (`inclusive`), or after it. For a chunked message the broker starts at the first chunk. It
+ * does so even for the position after the message, if chunks of other messages may lie between the message's chunks.
  */
 export const ofMessage = (id: MessageId.MessageId, inclusive: boolean): TopicPosition => {
   if (isEnd(id)) return { _tag: "Place", from: id, after: id }
@@ -121,7 +121,10 @@ export const ofMessage = (id: MessageId.MessageId, inclusive: boolean): TopicPos
 /** The position before the first message of a topic. */
 export const everything: TopicPosition = ofMessage(MessageId.earliest, true)
 
-/** Converts a user's position. The failure is an error text. */
+/**
+ * Converts the position that a user has given into a start entry or a publish time. Fails with an error text if it is
+ * invalid.
+ */
 export const resolve = (
   position: Position,
   inclusive: boolean,

@@ -12,8 +12,8 @@ import { DecodeError } from "../PulsarError.ts"
 import type { Undecoded } from "./session/messageQueue.ts"
 
 /**
- * A prepared message. It is an effect if decoding is asynchronous, and undefined if the message was discarded or
- * nacked.
+ * The result of decompressing and decoding a message: the message, an effect if that work is asynchronous, or undefined if
+ * the message was discarded or nacked.
  */
 export type Prepared<A> = Delivery<A> | undefined | Effect.Effect<Delivery<A> | undefined>
 

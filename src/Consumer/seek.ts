@@ -41,9 +41,7 @@ export interface Move<S> {
 const isOther = (id: MessageId.MessageId, partition: number): boolean =>
   !TopicPosition.isEnd(id) && id.partition >= 0 && partition >= 0 && id.partition !== partition
 
-/**
- * Which sessions of a consumer a seek moves, and where to. Pure.
- */
+/** Works out which partitions a seek moves, and the target position of each. Pure. */
 export const movesOf = <S extends Partition>(
   sessions: ReadonlyArray<S>,
   destination: Destination,
@@ -112,8 +110,8 @@ const named = (operation: string, topic: string) => (error: PulsarError.PulsarEr
 const graceMillis = 500
 
 /**
- * Sends a request on the session's connection, and resends it if that is lost before the answer. A broker that is
- * unloading the topic answers with all kinds of errors, so an error followed by a disconnect is retried too.
+ * Sends a request on the session's connection, and resends it if the connection is lost before the answer. A broker that
+ * is unloading the topic answers with all kinds of errors, so an error followed by a disconnect is retried too.
  */
 const ask = <A>(
   session: ConsumerSession,
@@ -149,8 +147,8 @@ export const last = (
   )
 
 /**
- * Whether the subscription is still at its old position, and that isn't known to be the target. A broker can lose a
- * seek that it has confirmed, as 4.0.8 sometimes does for a reader. Repeating the seek does no harm.
+ * Whether a confirmed seek may have had no effect: the subscription is still at its old position, which isn't known to be
+ * the target. Broker 4.0.8 sometimes loses a reader's seek in this way. Repeating the seek does no harm.
  */
 const mayHaveLostSeek = (
   to: TopicPosition.TopicPosition | TopicPosition.PublishTime,
@@ -159,7 +157,8 @@ const mayHaveLostSeek = (
 ): boolean => {
   if (mark === undefined || now === undefined) return false
   const isAt = (entry: MessageId.EntryId) => MessageId.comparePositions(now, entry) === 0
-  // A topic unload starts a new ledger, and a subscription without a backlog moves to that ledger's start.
+  // Two positions at or past the last message count as the same. A topic unload starts a new ledger, and moves a subscription
+  // without a backlog to that ledger's start.
   const isAtEnd = MessageId.comparePositions(now, last) >= 0
   if (!isAt(mark) && !(isAtEnd && MessageId.comparePositions(mark, last) >= 0)) return false
   if (to._tag === "Time") return true
@@ -170,8 +169,8 @@ const mayHaveLostSeek = (
 }
 
 /**
- * Moves the session to another position. Succeeds when it has resubscribed there. After a failure the messages that
- * were set aside are delivered.
+ * Moves one partition's subscription to another position. Succeeds when the consumer has resubscribed there. After a
+ * failure the messages that were queued before the seek are still delivered.
  *
  * A SEEK whose connection is lost may or may not have taken effect. It is resent, which does no harm.
  */
@@ -220,7 +219,8 @@ export const seekCallsOf = Effect.fnUntraced(
           if (moves._tag === "Failure") return Effect.fail(PulsarError.invalidConfig("seek", moves.failure, topic))
           if (sessions.isOver) return Effect.fail(terminatedError("seek", topic))
           const limit = internals.operationTimeout
-          // Stop delivery on all partitions first. Otherwise one could deliver an old message while another is seeking.
+          // Stop delivery on all partitions first. Otherwise one partition could deliver an old message while another is
+          // seeking.
           for (const { session } of moves.success) session.buffer.setAside()
           return Effect.forEach(
             moves.success,

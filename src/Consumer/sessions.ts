@@ -21,7 +21,7 @@ import type { Part } from "./topics.ts"
 
 interface Wanted {
   readonly mayCreate: (part: Topics.Part) => boolean
-  /** The name of the whole topic selection, for errors and logs. */
+  /** The consumer's topic names or pattern as one text, for errors and logs. */
   readonly name: string
   readonly named: ReadonlyArray<Topics.Part>
   readonly pattern: Topics.Pattern | undefined
@@ -128,7 +128,7 @@ interface Options {
 }
 
 const maxQueueOverPartitions = 50_000
-/** Thousands of sessions that begin or end in one turn would block the event loop for seconds. */
+/** The most sessions to open or close in one turn of the event loop. Thousands at once would block it for seconds. */
 const openedAtOnce = 500
 
 export class Sessions {
@@ -161,8 +161,8 @@ export class Sessions {
     return Effect.forEach(parts, (part) => this.open(part, opening), { concurrency: openedAtOnce }).pipe(
       Effect.map((sessions) => {
         this.all.push(...sessions)
-        // Grant permits only after all partitions have subscribed. Otherwise one failure raises the redelivery counts
-        // on the others.
+        // Grant permits only after all partitions have subscribed. Otherwise a failed subscribe would close partitions that
+        // already have messages, and raise their redelivery counts.
         if (!this.isPaused) this.resume()
         this.onEnded()
       }),
@@ -237,7 +237,8 @@ export class Sessions {
   readonly onEnded = (): void => {
     const { endError, ofTopics } = this
     if (endError === undefined) return this.isOver ? this.options.queue.end() : undefined
-    // A migrated topic fails when all its partitions are read. The consumer's other topics continue.
+    // Report a migrated topic's error only when all its partitions are read to their end. The consumer's other topics
+    // continue.
     const unread = new Set(ofTopics.flatMap(({ ended, settings }) => ended ? [] : [settings.baseTopic]))
     for (const { endError, settings, subscription } of ofTopics) {
       if (endError !== undefined && !unread.has(settings.baseTopic)) subscription.sessionState.fail(endError)
@@ -267,8 +268,8 @@ export class Sessions {
   private shareOf(count: number): Share {
     const { maxReceiveBytes, receiverQueueSize } = this.options.limits
     return {
-      // A queue size of 0 becomes 1 when a partition is added, because sessions can't share a waiting receiver's
-      // permit.
+      // A queue size of 0 becomes 1 with several partitions. One waiting receive grants one permit, which can't be split among
+      // them.
       receiverQueueSize: receiverQueueSize === 0 && count === 1
         ? 0
         : Math.max(1, Math.min(receiverQueueSize, Math.floor(maxQueueOverPartitions / count))),

@@ -82,17 +82,17 @@ export interface Settings {
   readonly awaitReceipts: boolean
   readonly ackGroupMillis: number
   readonly ackGroupSize: number
-  /** Incomplete chunked messages go to the dead letter topic, and not to the application. */
+  /** Whether incomplete chunked messages go to the dead letter topic, and not to the application. */
   readonly writesIncomplete: boolean
   /** Whether chunked messages are delivered as streams, from their first chunk on. */
   readonly streaming: boolean
-  /** With `streaming`: whether an array is valid only until the application pulls the next one. */
+  /** Whether each byte array of a streamed message is valid only until the application pulls the next one. */
   readonly reuseBuffers: boolean
   /** Whether the buffer of a chunked message is reused after its acknowledgement. */
   readonly poolMessages: boolean
   /** The bytes that may be queued beyond `maxReceiveBytes` while a streamed message waits for its next chunk. */
   readonly spareBytes: number
-  /** How encrypted messages are decrypted; undefined: they stay as they are. */
+  /** How encrypted messages are decrypted. Undefined if the consumer has no keys, so that they stay encrypted. */
   readonly decryption: DecryptionSettings | undefined
   /** The largest payload after decompression, in bytes. */
   readonly maxUncompressedSize: number
@@ -216,7 +216,7 @@ export const settingsOf = <A>(
     policy: policy?.success,
     receiverQueueSize: options.receiverQueueSize,
     maxReceiveBytes: options.maxReceiveBytes ?? (streaming ? 8 : 64) * 1024 * 1024,
-    // No pooling for streams: a streamed message may be acknowledged before it is read.
+    // Don't pool the buffers of streamed messages, because such a message may be acknowledged before it is read.
     poolMessages: options.poolMessages && !streaming,
     startPaused: options.startPaused,
     streaming,
@@ -250,5 +250,8 @@ export const settingsOf = <A>(
   })
 }
 
-/** The default consumer name, which identifies the process. On Deno the host name would need a permission. */
+/**
+ * The default consumer name: the host name and the process id. On Deno "deno" replaces the host name, because reading that
+ * needs a permission.
+ */
 const processName = (): string => `${"Deno" in globalThis ? "deno" : hostname()}-${process.pid}`

@@ -132,7 +132,10 @@ export class Settlement {
         : letters.reconsumeLater(message, wholeMillis(duration.success), recordOf(properties))
     })
 
-  /** Adds acknowledgements to a transaction, all or none. Synchronous, so the transaction can't end in between. */
+  /**
+   * Adds acknowledgements to a transaction, all or none. Synchronous, so the transaction can't end after only some are
+   * added.
+   */
   private ackIn(transaction: OpenTransaction, all: ReadonlyArray<Named>): Settled {
     const sessions = this.sessionsIn(transaction, "ack", all)
     if (Effect.isEffect(sessions)) return sessions
@@ -214,7 +217,8 @@ export class Settlement {
       for (const named of all) {
         const session = this.sessionOf(named)
         if (typeof session === "string") return this.notAllowed(operation, session)
-        // The old cluster delivers an unacknowledged message again, so a nack has nothing left to do.
+        // The message is from before a cluster switch. A nack succeeds without effect, because the old cluster redelivers the
+        // message anyway. An acknowledgement fails.
         if (isForeign(session, named)) {
           return operation === "nack"
             ? Effect.void
@@ -261,7 +265,8 @@ export class Settlement {
     const isAlone = MessageId.isMessageId(named)
     const id = isAlone ? named : named?.messageId
     if (!MessageId.isMessageId(id)) return "neither a message nor a message id"
-    // A bare id refers to the main topic, unless a handler or a Stream holds a retry message with that id.
+    // An id without a topic refers to the main topic, unless a handler or a Stream holds a message of the retry topic with
+    // that id.
     const { all, ofTopics } = this.deps.sessions
     const retry = isAlone && all.length > ofTopics.length
       ? all.find((session) => this.settings.isOfRetry(session.settings) && this.messagesOf(session, id).length > 0)

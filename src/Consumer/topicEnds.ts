@@ -19,17 +19,20 @@ export interface TopicEnd extends Last {
   readonly session: ConsumerSession
   /** The session's count of cluster switches when the broker answered. */
   readonly switches: number
-  /** The session epoch in which `mark` is valid. Undefined while the broker may have skipped entries. */
+  /**
+   * The session's epoch when the broker answered. A resubscribe changes the epoch, and makes `mark` stale. Undefined if
+   * `mark` can't be trusted, because the broker may have skipped entries.
+   */
   readonly epoch: number | undefined
 }
 
-/** Whether the end is an id of a cluster that the client has left. */
+/** Whether this last message id came from a cluster that the client has since left. */
 export const isForeign = ({ session, switches }: TopicEnd): boolean => switches !== session.history.switches
 
 export const mayEndInMarker = ({ subscription }: ConsumerSession): boolean =>
   !BrokerVersion.hidesMarkers(subscription.connection?.serverVersion ?? "")
 
-/** The ends of the partitions that have messages. */
+/** Requests the last message id of each partition, and leaves out the empty partitions. */
 export const askForEnds = (
   sessions: ReadonlyArray<ConsumerSession>,
   limit: Duration.Duration
@@ -41,23 +44,28 @@ export const askForEnds = (
 const askForEnd = (session: ConsumerSession, limit: Duration.Duration): Effect.Effect<TopicEnd, PulsarError> => {
   if (mayEndInMarker(session)) session.advanceMark()
   return Effect.flatMap(Seek.last(session, limit), (end) => {
-    // The answer made the reader resubscribe for skipped entries, so ask again on the new subscription.
+    // The broker's answer revealed skipped entries, and the reader is resubscribing for them. Ask again on the new
+    // subscription.
     if (session.subscription.connection === undefined) return askForEnd(session, limit)
     const epoch = session.hasGap ? undefined : session.epoch
     return Effect.succeed({ ...end, session, switches: session.history.switches, epoch })
   })
 }
 
-/** Whether the subscription has not acknowledged everything up to this end. */
+/**
+ * Whether the partition's last message may still be unacknowledged: the mark-delete position is before it, unknown or
+ * stale.
+ */
 const isAhead = ({ epoch, last, mark, session }: TopicEnd): boolean =>
   epoch !== session.epoch || mark === undefined || TopicPosition.isEnd(mark) ||
   MessageId.compareEntries({ ...mark, entryId: BigInt.asIntN(64, mark.entryId) }, last) < 0 ||
-  // Compacted messages may be older than the topic's first ledger.
+  // A mark-delete position at a ledger's start proves nothing for a compacted read, whose messages may be older than that
+  // ledger.
   (!MessageId.isEntry(mark) && session.subscription.readsCompacted)
 
 /**
- * Whether nothing is left to read up to this end. After a reconnect the mark-delete position may be past queued
- * messages.
+ * Whether the reader has delivered everything up to the partition's last message. The mark-delete position alone doesn't
+ * prove that, because after a reconnect it may be past queued messages.
  */
 export const isReached = (end: TopicEnd, isQueueEmpty: boolean): boolean => {
   const { last, session } = end
@@ -65,7 +73,10 @@ export const isReached = (end: TopicEnd, isQueueEmpty: boolean): boolean => {
     (isQueueEmpty && !isAhead(end) && session.buffer.isEmpty && session.reader.isIdle && !session.wantsUpTo(last))
 }
 
-/** Updates the ends that a Stream waits for from newer answers, because the last message may have been deleted. */
+/**
+ * Updates the last message ids at which a reader's Stream ends, from the broker's newer answers. An id moves back if its
+ * message was deleted, and is replaced after a cluster switch.
+ */
 export const remainingEnds = (
   awaited: ReadonlyArray<TopicEnd>,
   now: ReadonlyArray<TopicEnd>

@@ -15,7 +15,10 @@ type Codec<A> = Topic.Readable<A>["codec"]
 
 /** A topic, or one partition of it. */
 export interface Part {
-  /** The topic's partition count at its lookup. Absent for a partition that was named or listed. */
+  /**
+   * The topic's partition count when it was looked up. Absent for a partition that the user named directly, or that
+   * matched a pattern.
+   */
   readonly partitions?: number
   readonly topic: string
   readonly baseTopic: string
@@ -33,9 +36,9 @@ export interface Pattern {
 }
 
 export interface Selection<out A> {
-  /** The name of the whole selection, for errors and `Consumer.topic`. */
+  /** The topic names or the pattern as one text, for errors and `Consumer.topic`. */
   readonly name: string
-  /** The topics that are named; none with a pattern. */
+  /** The topics that the option lists by name. Empty for a pattern. */
   readonly named: ReadonlyArray<Part>
   readonly pattern: Pattern | undefined
   /** Whether there is, or may be, more than one topic. */
@@ -47,7 +50,7 @@ export interface Selection<out A> {
 /** The values of the option `topic`: a topic, a list of topics, or a pattern. */
 export type Topics<A> = Topic.Readable<A> | ReadonlyArray<Topic.Readable<A>> | Topic.Pattern<A>
 
-/** Checks names and patterns. The failure is a sentence for the user. */
+/** Parses and validates the option `topic`. Fails with an error text for the user. */
 export const resolve = <A>(topics: Topics<A>): Result.Result<Selection<A>, string> => {
   if (isPattern(topics)) {
     const { codec, pattern: name } = topics
@@ -111,10 +114,10 @@ export const changes = (
 export const partitionsOf = ({ baseTopic }: Part, first: number, count: number): ReadonlyArray<Part> =>
   Array.from({ length: count }, (_, i) => partOf(TopicName.partitionOf(baseTopic, first + i)))
 
-/** The names that tenants and namespaces may have. */
+/** Matches a valid tenant or namespace name. A topic pattern may use regular expressions only after those two. */
 const plainName = /^[-=:.\w]+$/
 
-/** A broker's own topics. Pulsar 2.10 lists them with the others. */
+/** Matches the broker's system topics, which no pattern may select. Pulsar 2.10 lists them with the other topics. */
 const systemTopic = /^__(?:change_events$|transaction_buffer_snapshot)|__transaction_pending_ack$/
 
 const compile = (pattern: string): Result.Result<Pattern, string> => {
@@ -148,7 +151,7 @@ export const schemaOf = ({ codecs }: Selection<unknown>, baseTopic: string): Sch
   return commonSchema(codec === undefined ? codecs.values() : [codec])
 }
 
-/** Whether a codec of a topic's messages needs their writers' schemas. Without a topic: whether any codec does. */
+/** Whether the codec of a topic needs the producer's schema to decode a message. Without a topic: whether any codec does. */
 export const needsSchema = ({ codecs }: Pick<Selection<unknown>, "codecs">, baseTopic = ""): boolean => {
   const codec = codecs.get(baseTopic)
   return (codec === undefined ? [...codecs.values()] : [codec]).some((it) => it.needsSchema === true)

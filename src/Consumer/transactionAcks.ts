@@ -28,7 +28,7 @@ interface Note {
   /** The id of the entry's first message that the transaction acknowledged. */
   readonly id: MessageId.MessageId
   readonly messages: Map<number, Envelope | MessageId.MessageId>
-  /** The delivered entry. Undefined while all its messages were given by id. */
+  /** The received entry. Undefined if the transaction has acknowledged its messages only by id. */
   received: DeliveredEntry | undefined
   answer: "accepted" | "conflict" | undefined
 }
@@ -43,7 +43,10 @@ export class TransactionAcks implements AckParticipant {
   private readonly notes = new Map<string, Note>()
   private lastNote: Note | undefined
   private readonly messageDelivery: Returns
-  /** Set once the acknowledgements are sent. It waits for all answers, or for the loss of the session. */
+  /**
+   * Waits until the broker has answered all these acknowledgements, or the consumer is disconnected. Undefined until they
+   * are sent.
+   */
   private answers: Effect.Effect<void> | undefined
 
   private constructor(transaction: OpenTransaction, session: ConsumerSession, messageDelivery: Returns) {
@@ -71,7 +74,8 @@ export class TransactionAcks implements AckParticipant {
     const note = this.lastNote?.received === received ? this.lastNote : this.noteOf(message.messageId)
     const known = note.messages.get(batchIndex)
     if (known !== undefined && !MessageId.isMessageId(known) && known.received !== received) {
-      // Abort: the broker would see only one acknowledgement, and commit the work done for both deliveries.
+      // The transaction acknowledges two deliveries of one message, so abort it. The broker would see only one
+      // acknowledgement, and commit the work done for both.
       return this.doomForConflict(`message ${message.messageId} was received twice, and both copies are acknowledged`)
     }
     if (raise(message, Event.ackInTransaction) === "conflict") {
@@ -124,7 +128,7 @@ export class TransactionAcks implements AckParticipant {
       return Effect.sync(() => this.transaction.doom("disconnected", `${this.topic} has a seek in progress`))
     }
     if (!this.transaction.mayWrite) return Effect.sync(() => this.transaction.doom("timeout", "its time is over"))
-    // Flush the plain acknowledgements first, or the broker can't detect a conflict with them.
+    // Send the pending non-transactional acknowledgements first, or the broker can't detect a conflict with them.
     this.session.flushAcks()
     return this.answers = this.send(connection)
   })
@@ -132,9 +136,9 @@ export class TransactionAcks implements AckParticipant {
   readonly quiet: Effect.Effect<void> = Effect.suspend(() => this.answers ?? Effect.void)
 
   /**
-   * Sends the acknowledgements. Shared and Key_Shared get one command per entry or chunked message. Their broker
-   * removes all entries of a command from the consumer before it checks for a conflict. After a conflict the other
-   * entries would not be delivered until the topic is unloaded.
+   * Sends the transaction's acknowledgements. On Shared and Key_Shared each entry or chunked message gets its own command.
+   * There the broker removes all entries of a command from the consumer before it checks for a conflict. After one
+   * conflict, the command's other entries would not be delivered until the topic is unloaded.
    */
   private send(connection: Connection): Effect.Effect<void> {
     const { session: { settings: { consumerId, singleActive }, subscription }, topic, transaction, valid } = this
@@ -154,7 +158,7 @@ export class TransactionAcks implements AckParticipant {
         if (--left === 0) resolve(answered, Effect.void)
       })
     )
-    // A broker doesn't answer for a consumer that it has closed.
+    // Stop waiting when the consumer is disconnected or closed, because the broker then never answers its acknowledgements.
     const { sessionState } = subscription
     const lost = Effect.map(Effect.raceFirst(sessionState.untilLost(), Deferred.await(sessionState.ended)), () => {
       for (const requestId of requestIds) connection.forget(requestId)
@@ -167,8 +171,8 @@ export class TransactionAcks implements AckParticipant {
   }
 
   /**
-   * With `batchIndexAck`, even a fully acknowledged batch needs an ack set. Without one the broker detects no conflict
-   * with its committed messages.
+   * Whether an entry is acknowledged with an ack set. With `batchIndexAck` even a fully acknowledged batch needs one, or
+   * the broker would miss a conflict with messages of the batch that are already committed.
    */
   private hasAckSet({ id }: Note): boolean {
     return this.session.settings.batchIndexAck && id.batchSize > 1
@@ -185,7 +189,8 @@ export class TransactionAcks implements AckParticipant {
   private onAnswer(notes: ReadonlyArray<Note>, exit: Exit.Exit<unknown, PulsarError>): void {
     const error = Exit.findErrorOption(exit)
     if (error._tag === "Some") {
-      // A `NotAllowedError` here means TransactionConflict. Its other causes are rejected before the command is sent.
+      // A `NotAllowedError` here is the broker's TransactionConflict. The client has ruled out that error's other causes
+      // before sending.
       if (error.value.reason._tag !== "NotAllowedError") return this.transaction.doomBy(error.value)
       this.doomForConflict(
         `a message is acknowledged already, or held by another transaction (${error.value.reason.message})`
@@ -229,8 +234,8 @@ export class TransactionAcks implements AckParticipant {
   private giveBack(): void {
     const answered = this.valid.filter(({ answer }) => answer !== undefined)
     for (const note of answered) {
-      // A conflict may concern only a part of a batch, so nack it. The broker ignores that for an acknowledged or
-      // pending entry.
+      // After a conflict, nack the entry: the conflict may concern only a part of a batch, and the rest must be redelivered.
+      // The broker ignores the nack if the entry is acknowledged or in an open transaction.
       if (note.answer === "conflict") this.session.negativeAcknowledgeId(note.id)
       note.received?.onRedelivered()
     }

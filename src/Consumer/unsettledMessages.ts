@@ -13,7 +13,7 @@ import { isUnsettled } from "./session/messageState.ts"
 const maxMessages = 10_000
 const maxBytes = 32 * 1024 * 1024
 
-/** Counts one session's unsettled messages that were dropped at the memory limits. */
+/** Counts the unsettled messages of one partition that a Stream has stopped tracking to limit memory. */
 export class Overflow {
   private unsettledEntries = 0
   private last: DeliveredEntry
@@ -36,7 +36,7 @@ export class Overflow {
     return this.last.session
   }
 
-  /** Whether a dropped message may be unsettled, and needs a redelivery request. */
+  /** Whether one of the untracked messages may still be unsettled, so that the broker must be asked to redeliver it. */
   get needsRedelivery(): boolean {
     const { last, session } = this
     return this.unsettledEntries > 0 && !session.willBeRedelivered(last) && !session.isCoveredCumulatively(last)
@@ -45,12 +45,12 @@ export class Overflow {
 
 export class UnsettledMessages implements MessageHolder {
   readonly overflows = new Map<Session, Overflow>()
-  /** The number of arrays emitted so far. */
+  /** How many times the Stream has emitted messages so far. */
   pulls = 0
   /** The emitted messages, oldest first. Those from `lastFrom` on belong to the last pull. */
   private messages: Array<Delivery<unknown>> = []
   private lastFrom = 0
-  /** The size of the buffers that the messages before `lastFrom` keep in memory. */
+  /** The bytes of the buffers that the messages of earlier pulls keep in memory. */
   private bytes = 0
   private sweepAt = 0
   private readonly index = new MessageIndex()
@@ -67,7 +67,8 @@ export class UnsettledMessages implements MessageHolder {
   }
 
   /**
-   * Releases the settled messages, and the decoded values of the others. The cost per message is constant on average.
+   * Frees memory: forgets the settled messages, and drops the decoded values of the unsettled ones. The cost per message
+   * is constant on average.
    */
   shrink(): void {
     const { messages } = this
@@ -82,8 +83,8 @@ export class UnsettledMessages implements MessageHolder {
   }
 
   private sweep(): void {
-    // A small message may keep its whole batch in memory. Copying its payload out is worth the time only at the byte
-    // limit.
+    // A small message may keep its whole batch in memory. Copying the payloads out frees the batches, but takes time, so do it
+    // only above the byte limit.
     const open = this.bytes <= maxBytes
       ? this.all
       : this.all.map((message) => message._tag === "Incomplete" ? message : message.compacted())

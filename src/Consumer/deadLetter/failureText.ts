@@ -33,7 +33,7 @@ const hidden: ReadonlyArray<readonly [RegExp, string]> = [
   [/".*"(\.\.\.)? is not valid JSON/s, `${gap} is not valid JSON`],
   [/\{.*\}|\{.*/s, `{${gap}}`],
   [/, got .*/g, ""],
-  // Remove quoted text, except a quoted name in brackets, which is the path of a schema's error.
+  // Remove quoted text, which may be message data. Keep names like `["id"]`: a schema error names the field that way.
   [/(\["\w{1,40}"\])|"(?:[^"\\]|\\.)*"?/g, "$1"],
   [/(:\/\/)[^\s/]+@/g, `$1${gap}@`],
   [/(:\/\/[^\s?]+\?)\S+/g, `$1${gap}`],

@@ -58,7 +58,7 @@ export interface DeadLetterOptions {
   readonly errorMessage?: false | ((error: unknown) => string) | undefined
 }
 
-/** {@link DeadLetterOptions}, checked, with the names filled in. */
+/** The consumer's {@link DeadLetterOptions} after validation, with the default topic names filled in. */
 export interface Policy {
   /** `Infinity` means that no redelivery count leads to a dead letter. */
   readonly maxRedeliverCount: number
@@ -68,13 +68,13 @@ export interface Policy {
   readonly initialSubscription: string | false | undefined
   readonly encryption: Encryption.ProducerOptions | undefined
   readonly errorMessage?: DeadLetterOptions["errorMessage"]
-  /** The subscription on the source topic. */
+  /** The name of the consumer's subscription, which dead letters record as their origin. */
   readonly subscription: string
 }
 
 /** The consumer's topics and subscription, which a dead letter policy is resolved for. */
 export interface Source {
-  /** The source topics, without `-partition-n`. Empty for a pattern. */
+  /** The topics that the consumer reads, without `-partition-n`. Empty for a consumer with a topic pattern. */
   readonly topics: ReadonlyArray<string>
   readonly isConsumed: (topic: string) => boolean
   readonly subscription: string
@@ -93,7 +93,7 @@ export interface Letter {
   readonly orderingKey?: Uint8Array | undefined
   /** The event time of the original message, in milliseconds since 1970. */
   readonly eventTime?: number | undefined
-  /** The properties to send. */
+  /** The message properties to send with the payload. */
   readonly properties: Readonly<Record<string, string>>
 }
 
@@ -145,7 +145,10 @@ export interface LetterInfo {
   readonly subscription: string | undefined
   /** The id of the original message, as text. */
   readonly messageId: string | undefined
-  /** Why the message became a dead letter: a value of `Telemetry.LetterReason`. */
+  /**
+   * Why the message became a dead letter, such as `"redelivered"` for too many redeliveries. `Telemetry.LetterReason`
+   * lists the values.
+   */
   readonly reason: string | undefined
   /** The error of the message's last attempt, if it is known. */
   readonly error: { readonly tag: string; readonly message: string | undefined } | undefined
@@ -210,7 +213,10 @@ export const sentWith = (message: Envelope): Letter => ({
   properties: Object.fromEntries(Object.entries(message.properties).filter(([name]) => !added.has(name)))
 })
 
-/** Checks that the options go together, and fills in the names. The failure is a sentence for the user. */
+/**
+ * Checks that the dead letter options fit the subscription, and fills in the default topic names. Fails with an error text
+ * for the user.
+ */
 export const resolve = (options: DeadLetterOptions, source: Source): Result.Result<Policy, string> => {
   const { initialSubscription, maxRedeliverCount, retryTopic } = options
   const { subscription, topics } = source
@@ -232,7 +238,8 @@ export const resolve = (options: DeadLetterOptions, source: Source): Result.Resu
     if (given === undefined && topics.length === 0) {
       return Result.fail(`deadLetter.${option} has no default with a pattern; name a topic that doesn't match it`)
     }
-    // If any topic is non-persistent, check its default name, which is then rejected as non-persistent.
+    // The default name derives from a source topic. Prefer a non-persistent one, so that the check below rejects a dead letter
+    // topic that would store nothing.
     const first = topics.find((topic) => topic.startsWith("non-persistent:")) ?? topics[0]
     const parsed = TopicName.parse(given ?? defaultName(first, subscription, suffix))
     if (parsed._tag === "Failure") return Result.fail(`deadLetter.${option}: ${parsed.failure}`)
@@ -298,8 +305,8 @@ export const obstacle = (
 const ofOrigin: ReadonlySet<string> = new Set(Object.values(property))
 
 /**
- * The original properties that a dead letter or retry message keeps. An origin and a retry count are kept only from the
- * consumer's own retry topic.
+ * The properties that a dead letter or retry message copies from its original. Those that name an earlier origin or count
+ * retries are copied only if the original came from the consumer's own retry topic.
  */
 const inherited = (policy: Policy, message: Envelope): Readonly<Record<string, string>> => {
   const isRetry = TopicName.baseOf(message.topic) === policy.retryTopic
@@ -324,7 +331,7 @@ const letterOf = (policy: Policy, message: Envelope, properties: Readonly<Record
   }
 }
 
-/** The dead letter of a message. `properties` are added by the user. */
+/** Builds the fields of a message's dead letter. `properties` are the additional properties that the user has passed. */
 export const deadLetter = (
   policy: Policy,
   message: Envelope,

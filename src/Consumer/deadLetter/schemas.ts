@@ -1,7 +1,7 @@
 /**
- * Chooses the schema of a dead letter or retry message: the original writer's, so that the next reader can decode it.
- *
- * If that schema is deleted or refused, the message is written as plain bytes.
+ * Chooses the schema with which a dead letter or retry message is published. That is the schema of the original message's
+ * producer, so that later consumers can decode the payload. If that schema is deleted, or the target topic refuses it, the
+ * message is published as plain bytes.
  */
 import * as Effect from "effect/Effect"
 import * as Codec from "../../Codec.ts"
@@ -14,7 +14,7 @@ import { SchemaVersion } from "../session/schemaCache.ts"
 import { writerSchemaProperty } from "../session/writerSchemas.ts"
 
 export interface LetterSchema {
-  /** Dead letters and retry messages with the same schema key share a producer. */
+  /** Identifies the schema. Dead letters and retry messages with the same value here share a producer. */
   readonly key: string
   readonly info: Effect.Effect<SchemaInfo | undefined, PulsarError>
   /** The schema's version and source topic. Sent as a property if the dead letter or retry topic refuses the schema. */
@@ -35,13 +35,14 @@ export const schemaOfLetter = (
 ): LetterSchema => {
   const source = message.received.session.schemas.sourceOf(message.received)
   const hasVersion = source instanceof SchemaVersion
-  // Use the codec's own schema only where no reader needs the writer's schema to decode the bytes.
+  // Publish with the schema of the consumer's codec only if that codec can decode without the original producer's schema.
   if (!needsSchema && (isShared || !hasVersion)) return { key: "", info: Effect.sync(() => schemaFor(letterTopic)) }
   if (!hasVersion) return { key: "", info: Effect.succeed(undefined) }
   const reference = `${source.version} ${source.topic}`
   const known = needsSchema ? source.answer?.schema : undefined
   return {
-    // A version number may later name another schema, for example on another cluster.
+    // The same version number may later name another schema, for example on another cluster. So the key also includes the
+    // schema's content, or else the number of cluster switches.
     key: `${reference} ${known === undefined ? message.received.switchesBefore : identityOf(known)}`,
     info: Effect.catchIf(
       message.schema,

@@ -68,7 +68,7 @@ export interface LetterTopicDeps {
   ) => Effect.Effect<LetterProducer, PulsarError.PulsarError, Scope.Scope>
 }
 
-/** A producer that is ready or still being created. */
+/** A producer for a dead letter or retry topic, which may still be connecting. */
 interface Attempt {
   readonly key: string
   readonly producer: Deferred.Deferred<LetterProducer, PulsarError.PulsarError>
@@ -80,7 +80,7 @@ const maxProducers = 8
 /** The longest backoff after a producer has failed. */
 const maxPauseMillis = 5_000
 
-/** The send errors that concern only one message, so the producer stays in use. */
+/** The send errors that are caused by the message and not by the producer, so the producer stays in use. */
 const ofTheMessage: ReadonlySet<Reason["_tag"]> = new Set(["MessageTooLargeError", "InvalidConfigError", "EncodeError"])
 
 /**
@@ -102,7 +102,7 @@ export class LetterTopic {
     this.deps = deps
   }
 
-  /** The remaining backoff after a producer's failure, in milliseconds. */
+  /** The milliseconds until a producer may be created again after one has failed. */
   get pause(): number {
     return Math.max(0, this.pausedUntil - monotonicMillis(this.deps.clock))
   }
@@ -194,7 +194,7 @@ export const maxLetters = 10_000
 export const maxLetterBytes = 64 * 1024 * 1024
 /** How long closing the consumer waits for dead letters in flight, and then again for their producers. */
 const closeMillis = 5_000
-/** The number of remembered last deliveries at which settled ones are first swept out. */
+/** The size at which the map of messages on their last allowed delivery is first cleared of the settled ones. */
 const sweepFrom = 64
 
 export interface Deps extends Omit<LetterTopicDeps, "produce" | "scope"> {
@@ -203,9 +203,9 @@ export interface Deps extends Omit<LetterTopicDeps, "produce" | "scope"> {
   readonly policy: DeadLetter.Policy
   /** Whether several source topics share one dead letter topic. */
   readonly isShared: boolean
-  /** Whether a codec reads by the writer's schema. */
+  /** Whether any of the consumer's codecs needs the producer's schema to decode a message. */
   readonly needsSchema: boolean
-  /** The schema of the codecs whose messages go to a topic, if they have one in common. */
+  /** The schema for a dead letter or retry topic: the schema of its source topics' codecs, if they all have the same. */
   readonly schemaFor: (topic: string) => SchemaInfo | undefined
   readonly emit: ((event: TelemetryEvent) => void) | undefined
   readonly runFork: (effect: Effect.Effect<void>) => Fiber.Fiber<void>
@@ -227,7 +227,10 @@ const noRetryTopic = "there is no retry topic; set deadLetter.retryTopic to true
 export const missingTopicFor = (operation: "deadLetter" | "reconsumeLater"): string =>
   operation === "deadLetter" ? "there is no dead letter topic; set the option deadLetter" : noRetryTopic
 
-/** A dead letter or retry message in flight, and all received copies of its original. */
+/**
+ * A dead letter or retry message that is being written, and every delivery of its original message that waits for the
+ * result.
+ */
 interface InFlight {
   readonly copies: Array<Envelope>
   readonly ended: Deferred.Deferred<void>
@@ -246,7 +249,10 @@ export class LetterWriter {
   private readonly writing = new Set<Fiber.Fiber<void>>()
   /** The fibers that nack a message after a failed write, once the target topic's backoff is over. */
   private readonly pausing = new Set<Fiber.Fiber<void>>()
-  /** The messages on their last delivery, keyed by their last entry. */
+  /**
+   * The entries with messages that have reached `maxRedeliverCount`, so that a nack dead-letters them. Keyed by topic and
+   * entry id.
+   */
   private readonly last = new Map<string, DeliveredEntry>()
   /** The last error of each message whose handler has failed. */
   private readonly errors = new WeakMap<Envelope, unknown>()
@@ -276,12 +282,12 @@ export class LetterWriter {
     return target
   }
 
-  /** Whether the message is on its last delivery, so that another nack dead-letters it. */
+  /** Whether the message has reached `maxRedeliverCount`, so that another nack dead-letters it. */
   isLast(message: Envelope): boolean {
     return DeadLetter.isExhausted(this.deps.policy, message.redeliveryCount)
   }
 
-  /** Keeps an error for the dead letter that the message may get. */
+  /** Remembers a handler's error, to store it in the properties if the message becomes a dead letter. */
   noteError(message: Envelope, error: unknown): void {
     this.errors.set(message, error)
   }
@@ -296,23 +302,23 @@ export class LetterWriter {
     this.sweepAt = Math.max(sweepFrom, 2 * this.last.size)
   }
 
-  /** The number of entries that are remembered for their last delivery. */
+  /** The number of entries that are kept in memory because their messages have reached `maxRedeliverCount`. */
   get held(): number {
     return this.last.size
   }
 
-  /** The message with this id, if it is on its last delivery. */
+  /** The message with this id, if it is kept in memory because it has reached `maxRedeliverCount`. */
   find(topic: string, id: MessageId): Envelope | undefined {
     return keptOf(this.last.get(keyOf(topic, id)))?.get(id.batchIndex)
   }
 
-  /** Writes the dead letter of a message that is nacked after its last delivery. False when it is to be redelivered. */
+  /** Dead-letters a nacked message if it has reached `maxRedeliverCount`. Returns false if it must be redelivered instead. */
   deadLetterIfExhausted(message: Envelope): boolean {
     if (stateOf(message) === State.void) return false
     return this.attachIfInFlight(message) || (this.isLast(message) && this.write(message, "redelivered"))
   }
 
-  /** Dead-letters an entry's messages that are on their last delivery, delivered and unsettled. */
+  /** Dead-letters those messages of an entry that the application holds unsettled and that have reached `maxRedeliverCount`. */
   deadLetterDelivered(received: DeliveredEntry, error?: unknown): void {
     for (const message of [...keptOf(received)?.values() ?? []]) {
       if (stateOf(message) !== State.delivered) continue
@@ -321,7 +327,10 @@ export class LetterWriter {
     }
   }
 
-  /** Dead-letters all delivered, unsettled messages on their last delivery. Waits until each write has ended. */
+  /**
+   * Dead-letters all messages that the application holds unsettled and that have reached `maxRedeliverCount`. Waits until
+   * each write has ended.
+   */
   readonly deadLetterAllDelivered: Effect.Effect<void> = Effect.suspend(() => {
     for (const received of this.last.values()) this.deadLetterDelivered(received)
     return Effect.forEach([...this.writing], Fiber.await, { discard: true })
@@ -370,8 +379,8 @@ export class LetterWriter {
   }
 
   /**
-   * If a dead letter or retry write of the same message is in flight, attaches this copy to it and returns true. The
-   * copy is then settled with that write.
+   * Handles a redelivered message whose earlier delivery is being written to the dead letter or retry topic. The
+   * redelivered message is then settled when that write ends. Returns false if there is no such write.
    */
   attachIfInFlight(message: Envelope): boolean {
     if (this.inFlight.size === 0) return false
@@ -419,8 +428,8 @@ export class LetterWriter {
   }
 
   /**
-   * Registers a write in flight. The returned function settles all copies of the message, and returns the first copy's
-   * ack receipt.
+   * Registers a dead letter or retry write. Call the returned function with its outcome: after a success it acknowledges
+   * every delivery of the message, and returns the ack receipt of the first.
    */
   private begin(message: Envelope): (isStored: boolean) => Receipt | undefined {
     const key = copiesKeyOf(message)
@@ -446,7 +455,7 @@ export class LetterWriter {
     return message._tag === "Undecodable" ? (message as UndecodableMessage).error : this.errors.get(message)
   }
 
-  /** Writes the dead letter of a message, whatever its count, and acknowledges the message. */
+  /** Writes a message to the dead letter topic regardless of its redelivery count, and then acknowledges it. */
   deadLetter(
     message: Envelope,
     properties: Readonly<Record<string, string>> | undefined,
@@ -482,8 +491,8 @@ export class LetterWriter {
   }
 
   /**
-   * Writes a dead letter or retry message while the caller waits. After a failure the caller must settle the message.
-   * In a transaction the caller also acknowledges it.
+   * Writes a dead letter or retry message while the caller waits, and then acknowledges the original. In a transaction, or
+   * after a failed write, the caller must settle the original instead.
    */
   private settle(
     operation: string,
@@ -552,7 +561,10 @@ export class LetterWriter {
     })
   }
 
-  /** Warns once per dead letter topic that it may lack a subscription and retention, which the consumer can't check. */
+  /**
+   * Warns once per dead letter topic that the broker deletes its messages unless it has a subscription or retention. The
+   * consumer can't check for either.
+   */
   private warnOfLoss(topic: string): Effect.Effect<void> {
     if (this.begun.has(topic)) return Effect.void
     this.begun.add(topic)
@@ -607,7 +619,7 @@ export class LetterWriter {
     return Effect.gen({ self: this }, function*() {
       yield* Effect.timeoutOption(written, closeMillis)
       yield* Fiber.interruptAll([...this.writing])
-      // A producer waits for receipts that may never come; the consumer doesn't wait for that.
+      // Close the producers in a detached fiber with a time limit, because they wait for send receipts that may never come.
       const closing = yield* Effect.forkDetach(Scope.close(this.deps.scope, Exit.void), { startImmediately: true })
       yield* Effect.timeoutOption(Fiber.await(closing), closeMillis)
     })
@@ -616,7 +628,7 @@ export class LetterWriter {
 
 const delayed = (effect: Effect.Effect<void>, millis: number) => millis > 0 ? Effect.delay(effect, millis) : effect
 
-/** The messages of an entry that are on their last delivery, as kept by `onDelivered`. */
+/** The messages of an entry that are kept in memory because they have reached `maxRedeliverCount`. */
 const keptOf = (received: DeliveredEntry | undefined) =>
   received?.keptMessages as ReadonlyMap<number, Envelope> | undefined
 
@@ -648,7 +660,8 @@ export const openLetterWriter = Effect.fnUntraced(function*(
   const produce = (name: string, initialSubscription: string | undefined, codec: Codec.Codec<Uint8Array | null>) =>
     Producer.make({
       topic: Topic.make(name, { codec }),
-      // The random part keeps the producers of several processes and schemas apart.
+      // The random part makes the producer name unique among processes, and among this consumer's producers for different
+      // schemas.
       name: `${owner}-${randomUUID().slice(0, 8)}-${name === policy.retryTopic ? "RETRY" : "DLQ"}`,
       sending: "chunk",
       initialSubscription,
@@ -680,10 +693,10 @@ export const openLetterWriter = Effect.fnUntraced(function*(
   })
 })
 
-/** The key that all copies of one message share. */
+/** A map key that is the same for all deliveries of one message. */
 const copiesKeyOf = ({ batchIndex, received }: Envelope): string => {
   const { entries, switchesBefore, topic } = received
-  // On a non-persistent topic all ids are equal, and no message has a copy.
+  // On a non-persistent topic all ids are equal and nothing is redelivered, so identify a message by its order of arrival.
   return topic.startsWith("non-persistent:")
     ? `${received.takenAs} ${batchIndex}`
     : `${switchesBefore} ${keyOf(topic, lastOf(entries), batchIndex)}`

@@ -64,7 +64,7 @@ export class Runs<A> {
     return count
   }
 
-  /** Stops all loops, and waits for their handlers. */
+  /** Stops all calls of `run`, `runBatches` and `runTransactions`, and waits for their handlers. */
   readonly close: Effect.Effect<void> = Effect.suspend(() => {
     this.isClosing = true
     return Effect.forEach(Array.from(this.loops), (loop) => loop.stop, { concurrency: "unbounded", discard: true })

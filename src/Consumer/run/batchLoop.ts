@@ -1,8 +1,9 @@
 /**
- * The jobs of `consumer.runBatches`: a group of messages for each call of the handler.
+ * How `consumer.runBatches` handles messages: a group of them for each call of the handler.
  *
- * A group that fails is halved until the bad messages fail alone. A failure that says nothing about the messages, such
- * as an outage, fails the whole group instead. No message is given up before it has failed alone.
+ * A group that fails is halved until the bad messages fail alone. A failure that says nothing about the messages, such as
+ * an outage, fails the whole group instead. No message is dead-lettered or acknowledged as failed before it has failed
+ * alone.
  */
 import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
@@ -26,7 +27,7 @@ export const batchJobs = <A, E, R>(
   const { letters, messageDelivery } = deps
   const calls = new HandlerCalls(deps, onFailure)
 
-  /** Calls the handler once. Returns the messages that have failed together, and are to be halved. */
+  /** Calls the handler once with a group of messages. If it fails, returns the messages that must be retried in two halves. */
   const attempt = Effect.fnUntraced(function*(held: Group<A>): Effect.fn.Return<Group<A>, never, R> {
     yield* calls.pause
     const messages = hold(deps, held).filter(messageDelivery.deliver)
@@ -39,8 +40,8 @@ export const batchJobs = <A, E, R>(
     const { cause } = exit
     if (messages.length === 1) return yield* Effect.as(calls.fail(messages[0], cause), [])
     const open = new Set(hold(deps, messages))
-    // Nack the messages that the handler left in a transaction or dead letter write. Otherwise a failure there would
-    // strand them.
+    // Nack the messages that the failed handler left in an open transaction or a dead letter write. If that transaction or
+    // write fails too, nothing else would redeliver them.
     for (const message of messages) if (!open.has(message)) raise(message, Event.nack)
     if (open.size === 0) {
       return yield* Effect.as(calls.report(messages, cause, Effect.logWarning(failedOn(messages), cause)), [])
@@ -63,7 +64,8 @@ export const batchJobs = <A, E, R>(
     deps,
     {
       ...limits,
-      // Handle a message on its last delivery alone: any failure dead-letters it, even an outage or an ack timeout.
+      // Handle a message alone if it has reached `maxRedeliverCount`: any failure of its group would dead-letter it, even an
+      // outage or an ack timeout.
       isApart: letters && ((first, next) => letters.isLast(first) || (next !== undefined && letters.isLast(next)))
     },
     (messages) => Effect.flatMap(attempt(messages), (failed) => halve(failed, attempt))
@@ -73,7 +75,7 @@ export const batchJobs = <A, E, R>(
 /** Whether a failure is a timeout, or has `isRetryable` set. */
 const isTransient = (cause: Cause.Cause<unknown>): boolean => {
   const error = Cause.findErrorOption(cause)
-  // A getter of the application's error may throw.
+  // Catch exceptions, because `isRetryable` may be a getter of the application's error, and may throw.
   return error._tag === "Some" && Result.getOrElse(
     Result.try(() =>
       Cause.isTimeoutError(error.value) || (error.value as { isRetryable?: unknown }).isRetryable === true

@@ -1,6 +1,6 @@
 /**
- * What `runBatches` and `runTransactions` have in common: their jobs are groups of messages, and they find a bad
- * message by halving.
+ * What `runBatches` and `runTransactions` have in common: their handlers get groups of messages, and they find a bad
+ * message by retrying each half of a failed group.
  */
 import * as Effect from "effect/Effect"
 import type * as Semaphore from "effect/Semaphore"
@@ -16,17 +16,23 @@ export type Group<A> = ReadonlyArray<Message<A>>
 
 export interface GroupDeps<A> extends LoopDeps<A> {
   readonly queue: MessageQueue
-  /** Lets only one loop of the consumer collect a group at a time, so that two loops don't split a batch. */
+  /** Lets only one `runTransactions` call collect messages at a time, so that two calls don't each get a part of one batch. */
   readonly gathering: Semaphore.Semaphore
 }
 
-/** A collected group. `started` has the messages that need not wait for the handler of an earlier delivery. */
+/**
+ * A group of messages for one handler call. `started` leaves out the redelivered messages whose earlier delivery is still
+ * being handled.
+ */
 export interface GroupJob<A> {
   readonly gathered: Group<A>
   started: Group<A> | undefined
 }
 
-/** Builds the jobs of a group loop. `handle` must settle all its messages, unless it fails or is interrupted. */
+/**
+ * Builds the worker pool operations for `runBatches` or `runTransactions`. `handle` must settle all the messages that it
+ * gets, unless it fails or is interrupted.
+ */
 export const groupJobs = <A, R>(
   deps: GroupDeps<A>,
   rules: Omit<Rules, "waitsForFirst">,
@@ -44,8 +50,8 @@ export const groupJobs = <A, R>(
     laneOf: () => undefined,
     firstOf: ({ gathered }) => gathered[0],
     handler: (goOn) => (job) => {
-      // Leave out messages from before a reconnect. Their redelivery would wait for them, and later messages would
-      // overtake it.
+      // Leave out messages that were received before a reconnect, because the broker redelivers them. The redelivered message
+      // would have to wait for this handler call, and later messages would overtake it.
       job.started = hold(deps, job.gathered).filter((message) => running.start(message))
       return Effect.flatMap(handle(job.started), goOn)
     },
@@ -73,7 +79,8 @@ export const hold = <A>({ messageDelivery }: LoopDeps<A>, messages: Group<A>): G
   })
 
 /**
- * Tries both halves of messages that have failed together, in order. `attempt` returns the messages to halve further.
+ * Splits a failed group of messages in two, and calls `attempt` on each half in order. `attempt` returns the messages that
+ * have failed again, which are split further.
  */
 export const halve = <A, E, R>(
   messages: Group<A>,

@@ -19,7 +19,7 @@ import { type TraceContext, traceGroup } from "../tracing.ts"
 import type { RunningMessages } from "./runningMessages.ts"
 import type { Turn } from "./turn.ts"
 
-/** The parts of a consumer that a loop uses. */
+/** The parts of a consumer that `run`, `runBatches` and `runTransactions` use. */
 export interface LoopDeps<A> {
   readonly messageDelivery: MessageDelivery<A>
   readonly running: RunningMessages<A>
@@ -65,7 +65,7 @@ export class HandlerCalls<A, E> {
     received.session.stats.onHandled?.(now - since)
   }
 
-  /** Calls the handler of a group, and times it. */
+  /** Calls the handler with a group of messages, and records how long it takes. */
   call<F, R>(
     handler: (messages: ReadonlyArray<Message<A>>) => Effect.Effect<unknown, F, R>,
     messages: ReadonlyArray<Message<A>>
@@ -89,8 +89,8 @@ export class HandlerCalls<A, E> {
   private readonly nextTurn: Effect.Effect<void> = Effect.andThen(Effect.yieldNow, this.pause)
 
   /**
-   * Chooses the action for a failed message. A defect in the handler or in `onFailure` is returned instead, and gets no
-   * action.
+   * Asks `onFailure` what to do with a failed message. If the handler died or `onFailure` throws, returns that defect
+   * instead of an action.
    */
   choose(message: Message<A>, cause: Cause.Cause<E>): Result.Result<FailureAction, Cause.Cause<unknown>> {
     const error = Cause.findErrorOption(cause)
@@ -136,14 +136,17 @@ export class HandlerCalls<A, E> {
     return this.report(messages, cause, Effect.andThen(line, Effect.logDebug(cause)))
   }
 
-  /** Keeps the error for the dead letters that these messages may get, and shows it to the inspector. */
+  /** Remembers a handler's error in case these messages become dead letters, and reports it to the inspector. */
   noteError(messages: ReadonlyArray<Envelope>, cause: Cause.Cause<unknown>): void {
     const error = Cause.squash(cause)
     for (const message of messages) this.deps.letters?.noteError(message, error)
     messages[0]?.received.session.stats.onIncident?.(`a handler failed with ${tagOf(error)}`)
   }
 
-  /** Applies an action to a message. For an invalid action it nacks the message, and returns an error text. */
+  /**
+   * Applies the action that `onFailure` has chosen for a message. For an invalid action it nacks the message, and returns
+   * an error text.
+   */
   private settle(message: Envelope, action: FailureAction): string | undefined {
     const { letters, messageDelivery } = this.deps
     const { batchIndex, received } = message
@@ -178,7 +181,7 @@ export class HandlerCalls<A, E> {
       for (const { received } of messages) received.session.stats.handlerFailures[kind]++
       return line
     }).pipe(
-      // Printing the application's error may throw, and so may its logger.
+      // Formatting the application's error may throw, and so may the application's logger. Neither must stop the consumer.
       Effect.catchDefect(() => Effect.logError(`${failedOn(messages)}, with an error that can't be printed`)),
       Effect.ignoreCause
     )

@@ -10,7 +10,7 @@ import { Fifo } from "../../internal/fifo.ts"
 export class HandlerOrder<A> {
   private readonly laneOf: (item: A) => string | undefined
   private readonly maxWaiting: number
-  /** The lanes that have a message ready or running, each with the messages that wait for it. */
+  /** For each key or partition that has a message ready or being handled: the later messages that wait for that one. */
   private readonly lanes = new Map<string, Fifo<A>>()
   private readonly ready = new Fifo<A>()
   private waiting = 0
@@ -62,12 +62,12 @@ export class HandlerOrder<A> {
     return this.ready.length > 0
   }
 
-  /** Whether nothing is ready, waiting or running. */
+  /** Whether no message is ready, waiting for its turn, or being handled. */
   get isIdle(): boolean {
     return this.ready.length === 0 && this.waiting === 0 && this.running === 0
   }
 
-  /** Removes and returns the messages that have not started. */
+  /** Removes and returns the messages whose handlers have not started. */
   clear(): ReadonlyArray<A> {
     const left = this.ready.clear()
     for (const behind of this.lanes.values()) for (const item of behind.clear()) left.push(item)

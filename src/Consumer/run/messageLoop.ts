@@ -1,6 +1,4 @@
-/**
- * The jobs of `consumer.run`: one message for each call of the handler.
- */
+/** How `consumer.run` handles messages: one for each call of the handler. */
 import type * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import { Buffer } from "node:buffer"
@@ -14,7 +12,10 @@ import type { Jobs } from "./workerPool.ts"
 
 export type Ordering = NonNullable<RunOptions<never, never>["ordering"]>
 
-/** For each `ordering`, the key of the messages that are handled one at a time. A message without a key never waits. */
+/**
+ * For each value of `ordering`, a function that gives a message's lane. Messages of the same lane are handled one at a
+ * time, and a message without a lane never waits.
+ */
 export const laneOf: Record<Ordering, (message: Envelope) => string | undefined> = {
   none: () => undefined,
   partition: (message) => message.topic,
@@ -37,7 +38,7 @@ export const messageJobs = <A, E, R>(
     poll: () => messageDelivery.poll(),
     laneOf: laneOf[ordering],
     firstOf: (message) => message,
-    // Each worker builds these effects once, not per message.
+    // Each worker builds the effects that call the handler only once, so that a message allocates none.
     handler: (goOn) => {
       let current: Message<A> | undefined
       let since = 0
@@ -54,8 +55,7 @@ export const messageJobs = <A, E, R>(
           received.ack(batchIndex, Event.handled)
           return goOn()
         },
-        // This sees a handler that interrupts itself, which counts as a failure. It doesn't see an interruption of
-        // `run`.
+        // Also reached when the handler interrupts itself, which counts as a failure. Not reached when `run` is interrupted.
         onFailure: (cause: Cause.Cause<E>) => Effect.flatMap(calls.fail(end(), cause), goOn)
       }
       const handle = Effect.matchCauseEffect(call, outcomes)
@@ -70,7 +70,7 @@ export const messageJobs = <A, E, R>(
       const copy = running.end(message)
       if (copy !== undefined) messageDelivery.putBack([copy])
     },
-    // Nack directly: a shutdown is not the message's fault, so it must not become a dead letter.
+    // Nack without checking `maxRedeliverCount`: a shutdown is not the message's fault, and must not dead-letter it.
     onInterrupted: (message) => void raise(message, Event.nack),
     onCrashed: (message, cause) => {
       messageDelivery.nack(message)

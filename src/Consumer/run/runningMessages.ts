@@ -1,8 +1,7 @@
 /**
- * The messages whose handlers are running on a consumer. Mutable, without an Effect runtime.
- *
- * A redelivered copy of such a message waits for the handler, which usually acknowledges both. A copy doesn't wait for
- * a handler that has passed its ack timeout.
+ * The messages whose handlers are running on a consumer. Mutable, without an Effect runtime. If such a message is
+ * redelivered, the new delivery waits for the running handler, whose success acknowledges both. It doesn't wait if the
+ * running message has passed its ack timeout.
  */
 import type { Envelope, Message } from "../../Message.ts"
 import { type MessageHolder, MessageIndex, messageKeyOf } from "../messageIndex.ts"
@@ -11,7 +10,7 @@ import { Event, State } from "../session/messageState.ts"
 
 export class RunningMessages<A> implements MessageHolder {
   private readonly index = new MessageIndex()
-  /** For each running message, its latest redelivered copy. */
+  /** For each message that is being handled: the latest redelivery of it, which waits for that handler to end. */
   private readonly parked = new Map<Envelope, Message<A>>()
 
   /** Registers a message as running. Returns false for a redelivered copy that must wait for the running handler. */
@@ -23,8 +22,8 @@ export class RunningMessages<A> implements MessageHolder {
       return true
     }
     this.parked.set(twin, message)
-    // Start the copy's ack timeout. A reconnect may have stopped the original's, and a hung handler must still time
-    // out.
+    // Start the ack timeout of the waiting redelivery. A reconnect may have stopped the timeout of the running message, and a
+    // hung handler must still time out.
     raise(message, Event.deliver)
     return false
   }

@@ -1,8 +1,8 @@
 /**
- * The jobs of `consumer.runTransactions`: a group of messages is handled and acknowledged in one transaction.
+ * How `consumer.runTransactions` handles messages: each group is handled and acknowledged in one transaction.
  *
- * The messages stay held, so no ack timeout runs, and the transaction's own timeout limits the handler. A broker
- * acknowledges a batch as a whole, so a group is cut between entries only, unless the consumer has `batchIndexAck`.
+ * No ack timeout runs for the messages; the transaction's own timeout limits the handler. A broker acknowledges a batch as
+ * a whole, so a batch is never split between groups, unless the consumer has `batchIndexAck`.
  */
 import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
@@ -34,11 +34,14 @@ interface Setback {
   readonly cause: Cause.Cause<unknown>
 }
 
-/** The most failed entries to remember. The oldest is forgotten first. */
+/** The most entries to remember whose handler has failed. The oldest is forgotten first. */
 const maxSuspects = 10_000
-/** The pause before the next transaction, after two failures or a failure to begin. */
+/** The pause before a transaction is retried, if it could not begin or has been aborted more than once. */
 const pauseMillis = 1000
-/** After this many aborts by the cluster, the messages are nacked, so that later messages can proceed. */
+/**
+ * How often a transaction is retried after the cluster has aborted it. After that its messages are nacked, so that later
+ * messages can proceed.
+ */
 const maxBrokenOff = 5
 
 export const transactionJobs = <A, R>(
@@ -57,7 +60,10 @@ class TransactionLoop<A, R> {
   private readonly deps: Deps<A>
   private readonly handler: (messages: Group<A>) => Effect.Effect<unknown, unknown, R>
   private readonly calls: HandlerCalls<A, unknown>
-  /** The entries whose handler has failed. Brokers count no redeliveries on Exclusive and Failover. */
+  /**
+   * The entries whose handler has failed. They are tracked here because brokers count no redeliveries on Exclusive and
+   * Failover.
+   */
   private readonly suspects = new Set<string>()
 
   constructor(deps: Deps<A>, handler: (messages: Group<A>) => Effect.Effect<unknown, unknown, R>) {
@@ -67,8 +73,8 @@ class TransactionLoop<A, R> {
   }
 
   /**
-   * Whether the message's entry has failed before. It then gets its own transaction, so that it can't fail other
-   * entries again.
+   * Whether the message's entry was redelivered, or its handler has failed before. Such an entry gets its own transaction,
+   * so that another failure doesn't affect other entries.
    */
   hasFailedBefore({ received }: Envelope): boolean {
     return received.redeliveryCount > 0 || (this.suspects.size > 0 && this.suspects.has(entryKeyOf(received)))
@@ -90,13 +96,16 @@ class TransactionLoop<A, R> {
     if (bad.length > 0) yield* this.reportFailure(bad, cause, "they go to the dead letter topic")
     const again = yield* this.commit(messages, bad)
     if (again === undefined) return
-    // The other messages passed their trial runs, so they are redelivered and not dead-lettered.
+    // Only the messages that failed alone may become dead letters. The rest of the group is just redelivered.
     for (const message of bad) this.deps.messageDelivery.nack(message)
     const others = hold(this.deps, messages)
     if (others.length > 0) yield* this.redeliver(others, again)
   })
 
-  /** Finds the messages that fail alone, by halving. `attempt` returns a cause if the handler has failed. */
+  /**
+   * Finds the messages on which the handler fails, by trying ever smaller halves of the group. `attempt` returns a cause
+   * if the handler has failed.
+   */
   private findFailing(
     messages: Group<A>,
     attempt: (half: Group<A>) => Effect.Effect<Cause.Cause<unknown> | undefined, PulsarError, R>
@@ -111,8 +120,9 @@ class TransactionLoop<A, R> {
   }
 
   /**
-   * Handles a group and commits. The `bad` messages are dead-lettered instead of handled. A failure outside the handler
-   * is retried here, which keeps the order. A failure of the handler is returned, and the messages stay held.
+   * Handles a group of messages in a transaction, and commits. The `bad` messages are dead-lettered instead of handled. A
+   * failure outside the handler is retried here, which keeps the order. A failure of the handler is returned, and leaves
+   * the messages unsettled.
    */
   private readonly commit = Effect.fnUntraced({ self: this }, function*(
     this: TransactionLoop<A, R>,
@@ -134,8 +144,8 @@ class TransactionLoop<A, R> {
       if (step === "begin" && isPulsarError(error) && isFinal(error)) return yield* error
       if (step === "handler" && isHandlersFault(setback)) return cause
       messages = yield* this.committable(tried)
-      // Some messages were acknowledged elsewhere, or the handler nacked a part of a batch. Retry the rest without
-      // counting a failure.
+      // The commit was refused because some messages were acknowledged elsewhere, or the handler nacked a part of a batch.
+      // Retry with the remaining messages, without counting a failure.
       if (step === "commit" && messages.length < tried.length && isRefusal(error)) {
         yield* Effect.logDebug(cause)
         continue
@@ -169,8 +179,8 @@ class TransactionLoop<A, R> {
   }
 
   /**
-   * Runs the handler, writes the dead letters and runs `finish`, all in one transaction. Undefined when it has
-   * committed.
+   * Runs the handler, writes the dead letters and runs `finish`, all in one transaction. Returns the failure, or undefined
+   * after a commit.
    */
   private attempt(
     good: Group<A>,
@@ -204,8 +214,8 @@ class TransactionLoop<A, R> {
   }
 
   /**
-   * The held messages that a transaction can acknowledge. The rest of a batch that can't be completed is redelivered
-   * with it.
+   * The messages of a group that a transaction can still acknowledge. Without `batchIndexAck` it can acknowledge only
+   * whole batches, so the messages of a batch that is only partly in the group are nacked.
    */
   private readonly committable = Effect.fnUntraced({ self: this }, function*(
     this: TransactionLoop<A, R>,
@@ -228,7 +238,7 @@ class TransactionLoop<A, R> {
     return hold(this.deps, messages)
   })
 
-  /** Nacks messages whose handler has failed, without dead letters. */
+  /** Nacks messages whose handler has failed, and never dead-letters them. */
   private redeliver(messages: Group<A>, cause: Cause.Cause<unknown>): Effect.Effect<void> {
     for (const received of new Set(messages.map(({ received }) => received))) this.suspects.add(entryKeyOf(received))
     for (const oldest of this.suspects) {
@@ -251,7 +261,7 @@ class TransactionLoop<A, R> {
     const line = `${this.deps.topic}: a transaction has failed, with ${messages.length} messages from ` +
       `${messages[0].messageId} on; ${fate}`
     const log = Effect.logWithLevel(Cause.hasDies(cause) ? "Error" : "Warn")
-    // The handler's error may throw when it is printed.
+    // If formatting the handler's error throws, log the line without the error.
     return Effect.catchCause(log(line, cause), () => log(line))
   }
 }
@@ -286,8 +296,8 @@ const blameClusterFirst = (cause: Cause.Cause<unknown>): Effect.Effect<never, un
   )
 
 /**
- * Whether the handler's work has failed. That may show only at the commit, after a nested transaction or a refused
- * send.
+ * Whether the handler is to blame for a failed transaction. Its fault may show only at the commit, if a nested transaction
+ * has failed or a send was refused.
  */
 const isHandlersFault = ({ cause, step }: Setback): boolean => {
   const error = Cause.squash(cause)
@@ -299,8 +309,8 @@ const isHandlersFault = ({ cause, step }: Setback): boolean => {
 const isOfSend = ({ operation }: PulsarError): boolean => operation === "send"
 
 /**
- * Whether an error ends the loop. Authentication errors don't: the consumer has connected before, so they may be
- * temporary.
+ * Whether an error makes `runTransactions` fail. Authentication errors don't: the consumer has connected before, so they
+ * may be temporary.
  */
 const isFinal = (error: PulsarError): boolean =>
   !error.isRetryable && error.reason._tag !== "AuthenticationError" && error.reason._tag !== "CertificateError"

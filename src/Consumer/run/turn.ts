@@ -9,7 +9,7 @@ import type * as Scheduler from "effect/Scheduler"
 const turnMillis = 10
 
 export class Turn {
-  /** Whether the workers have to yield before they start another handler. */
+  /** Whether handlers have run for so long that the event loop must get a turn before another one starts. */
   isOver = false
   private readonly dispatcher: Scheduler.SchedulerDispatcher
   private beganAt: number | undefined

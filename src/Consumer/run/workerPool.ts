@@ -20,22 +20,28 @@ import type { Taking } from "../delivery.ts"
 import { HandlerOrder } from "./handlerOrder.ts"
 import type { Turn } from "./turn.ts"
 
-/** A worker's remaining work. Its failure ends the whole loop. */
+/**
+ * The effect that a worker runs to handle messages. If it fails, the whole call of `run`, `runBatches` or
+ * `runTransactions` fails.
+ */
 export type Work<R> = Effect.Effect<void, PulsarError, R>
 
 /** The operations in which `run`, `runBatches` and `runTransactions` differ. */
 export interface Jobs<J, R> {
   readonly next: Taking<J>
-  /** Returns the next job if one is available without waiting. */
+  /** Returns the next message or group of messages to handle, if one is available without waiting. */
   readonly poll: () => J | undefined
   readonly laneOf: (job: J) => string | undefined
-  /** The job's first message, for the metrics. */
+  /** The first message of a job, by which the metrics attribute a running handler to a partition. */
   readonly firstOf: (job: J) => Envelope
-  /** Makes a worker's function that handles and settles a job, and then calls `goOn`. */
+  /**
+   * Builds the function with which a worker handles and settles a job. That function must end by calling `goOn`, which
+   * takes the next job.
+   */
   readonly handler: (goOn: () => Work<R>) => (job: J) => Work<R>
-  /** Called once for each started job, however it has ended. */
+  /** Called once when the handler of a job has ended, whether it succeeded, failed or was interrupted. */
   readonly end: (job: J) => void
-  /** The shutdown has interrupted the job's handler. */
+  /** Called when a shutdown has interrupted the handler of a job. */
   readonly onInterrupted: (job: J) => void
   /** Called when the job's handler has crashed its worker's fiber. */
   readonly onCrashed: (job: J, cause: Cause.Cause<unknown>) => Effect.Effect<void>
@@ -46,7 +52,7 @@ export interface PoolSettings {
   readonly concurrency: number
   /** The most jobs that may wait for an earlier job of their key or partition. */
   readonly maxWaiting: number
-  /** How long handlers may go on at shutdown. */
+  /** How long running handlers may continue at shutdown before they are interrupted. */
   readonly drainMillis: number
   /** How long a closing consumer waits for the handlers after it has interrupted them. */
   readonly graceMillis: number
@@ -57,13 +63,13 @@ export interface PoolSettings {
 
 /** A running call of `run`, `runBatches` or `runTransactions`. */
 export interface Loop {
-  /** One message for each running handler. */
+  /** The messages being handled right now. For a group, only its first message. */
   readonly running: ReadonlyArray<Envelope>
-  /** Stops taking messages. Completes when the handlers have ended or their time is over. */
+  /** Stops taking messages. Completes when the handlers have ended, or the drain and grace periods have passed. */
   readonly stop: Effect.Effect<void>
 }
 
-/** A worker's current job. It outlives the worker's fiber. */
+/** Holds the job that a worker is handling, so that the job can still be settled if the worker's fiber crashes. */
 interface Slot<J> {
   job: J | undefined
 }
@@ -117,7 +123,8 @@ export class WorkerPool<J, R> implements Loop {
   }
 
   /**
-   * Ends the pool. At the end of the topic, taken jobs are still handled. After a failure they go back to the queue.
+   * Stops taking jobs. At the end of the topic, the jobs already taken are still handled. After a failure their messages
+   * go back to the receiver queue.
    */
   private finish(exit: Exit.Exit<void, PulsarError>): void {
     if (this.end === undefined || Exit.isSuccess(this.end)) this.end = exit
@@ -164,7 +171,10 @@ export class WorkerPool<J, R> implements Loop {
     if (this.hasWork) this.scheduleWake()
   }
 
-  /** Wakes the workers that are idle now. A woken one runs at once, and may be idle again before the next one wakes. */
+  /**
+   * Wakes the workers that are idle now. The list is emptied first, because a woken worker runs at once and may add itself
+   * again.
+   */
   private wakeAll(): void {
     for (const worker of this.idle.clear()) resolve(worker, Effect.void)
   }
@@ -179,8 +189,8 @@ export class WorkerPool<J, R> implements Loop {
   }
 
   /**
-   * A worker's loop. Checking and setting `taker` happen in one synchronous step, because other workers run between
-   * steps.
+   * A worker's loop: takes a job, handles it, and repeats. Only one worker may take at a time, so `taker` is checked and
+   * set in one synchronous step.
    */
   private work(slot: Slot<J>): Work<R> {
     const { jobs, order, settings: { turn } } = this
@@ -236,7 +246,7 @@ export class WorkerPool<J, R> implements Loop {
           this.jobs.putBack([job])
           this.release(slot)
         }
-        // End the whole pool. Otherwise lost workers would go unnoticed until none is left.
+        // The worker has failed, so fail the whole pool. Otherwise workers would die unnoticed until none is left.
         return Effect.sync(() => this.finish(exit))
       })
     )

@@ -33,16 +33,25 @@ export interface Marks {
 export const covers = (upTo: EntryId | undefined, entry: EntryId): boolean =>
   upTo !== undefined && compareEntries(entry, upTo) <= 0
 
-/** The most ranges of consecutive entries to remember. The earliest are forgotten first, and may be delivered twice. */
+/**
+ * The most ranges of consecutive acknowledged entries to remember. The earliest are forgotten first, and may then be
+ * delivered twice.
+ */
 const maxRuns = 4000
 /** The most partly acknowledged batches to remember. */
 const maxBatches = 10_000
 
 export class AckedDuplicates {
-  /** Grows whenever `isDone` or `mayRepeat` becomes true for another entry. */
+  /**
+   * A counter that tells callers when cached answers are stale. It grows whenever `isDone` or `mayRepeat` becomes true for
+   * another entry.
+   */
   revision = 0
   private readonly isPersistent: boolean
-  /** The furthest entry that arrived before the current epoch. */
+  /**
+   * The furthest entry that arrived before the last resubscribe or redeliver-all request. Entries up to it may arrive
+   * again.
+   */
   private before: EntryId | undefined
   /** The entries whose redelivery was requested since the last subscribe. */
   private asked = EntrySet.empty
@@ -70,8 +79,8 @@ export class AckedDuplicates {
   }
 
   /**
-   * A snapshot of the acknowledged entries. It stays valid for earlier deliveries after `subscribe` has cleared the
-   * record.
+   * A snapshot of the acknowledged entries. The session keeps it for messages that the application still holds, because a
+   * resubscribe clears this object.
    */
   get marks(): Marks {
     return { upTo: this.upTo, done: this.done }
@@ -88,13 +97,13 @@ export class AckedDuplicates {
     if (entries.length > 0 && this.mayRepeat(entries[0])) this.remember(entries)
   }
 
-  /** Records a cumulative acknowledgement, and single entries after it. */
+  /** Records a cumulative acknowledgement, and the individual acknowledgements of later entries that are sent with it. */
   onDoneUpTo(upTo: EntryId, entries: ReadonlyArray<EntryId>): void {
     if (!this.isPersistent) return
     this.upTo = further(this.upTo, upTo)
     this.remember(entries)
     this.done = EntrySet.without(this.done, EntrySet.upTo(this.done, this.upTo))
-    // The map is roughly in entry order, so stop at the first later batch.
+    // The batches are stored roughly in entry order, so stop at the first one after the cumulative acknowledgement.
     for (const [key, { entry }] of this.batches) {
       if (compareEntries(entry, this.upTo) > 0) break
       this.batches.delete(key)
@@ -106,7 +115,7 @@ export class AckedDuplicates {
     this.done = EntrySet.atMost(EntrySet.addAll(this.done, entries), maxRuns)
   }
 
-  /** The acknowledged messages of a batch, for all its copies. */
+  /** The record of which messages of a batch are acknowledged. All deliveries of the batch share it. */
   batchOf(entry: EntryId, size: number): Acked {
     if (!this.isPersistent) return newBatch(size)
     const key = keyOf(entry)
@@ -118,7 +127,10 @@ export class AckedDuplicates {
     return acked
   }
 
-  /** Forgets which messages the batch's last delivery left out, because the new delivery has its own ack set. */
+  /**
+   * Called when a batch is redelivered. The messages that the broker left out last time no longer count as acknowledged,
+   * because the new delivery's ack set says which are.
+   */
   onBatchArrived(entry: EntryId): void {
     const acked = this.batches.size === 0 ? undefined : this.batches.get(keyOf(entry))?.acked
     if (acked?.skipped === undefined) return
@@ -135,15 +147,15 @@ export class AckedDuplicates {
     for (const [key, { acked }] of this.batches) if (acked.left < acked.done.length) this.halfDoneAtClose.add(key)
   }
 
-  /** Starts a new epoch, in which the unacknowledged entries up to `furthest` are redelivered. */
+  /** Records that the broker will redeliver the unacknowledged entries up to `furthest`, as after a resubscribe. */
   forgetEpoch(furthest: EntryId | undefined): void {
     this.revision++
     if (furthest !== undefined) this.before = further(this.before, furthest)
   }
 
   /**
-   * Clears the record for a new subscribe, which sends all acknowledgements first. Partly acknowledged batches stay,
-   * because the broker may not know of them.
+   * Forgets the acknowledged entries before a new subscribe, which sends all acknowledgements before any message can
+   * arrive. Partly acknowledged batches are kept, because the broker may not know of them.
    */
   subscribe(): void {
     this.upTo = undefined
@@ -152,7 +164,8 @@ export class AckedDuplicates {
   }
 
   /**
-   * Forgets all acknowledgements, also within held batches, because the subscription may have been reset from outside.
+   * Forgets all acknowledgements, including those of single messages in a batch, because someone else may have reset the
+   * subscription.
    */
   onReset(): void {
     this.subscribe()
@@ -162,7 +175,7 @@ export class AckedDuplicates {
     }
   }
 
-  /** Forgets everything after a seek. */
+  /** Forgets all acknowledgements and redelivery requests after a seek, because the broker may deliver any entry again. */
   void(): void {
     this.subscribe()
     this.before = undefined

@@ -31,7 +31,8 @@ interface Deps {
   readonly timers: Timers
   readonly runFork: RunFork
   /**
-   * No acknowledgement is sent during a seek, as it would apply to the new position. The session flushes afterwards.
+   * Provides the connection, and tells whether a seek is in flight. An acknowledgement sent during a seek would apply to
+   * the new position, so it waits until the seek has ended.
    */
   readonly subscription: Subscription
   readonly redelivery: Redelivery
@@ -48,9 +49,9 @@ export class Acknowledgements {
   private isStopped = false
   /** Whether the acknowledgements being added belong to a committed transaction, and so need no ACK command. */
   private isCommitted = false
-  /** Whether missing confirmations were logged since the last confirmation. */
+  /** Whether a warning about unconfirmed acknowledgements was logged since the broker last confirmed any. */
   private hasWarned = false
-  /** Unanswered flushes, each with the function that makes the connection forget it. */
+  /** The groups of acknowledgements that await the broker's answer, each with a function that cancels its pending requests. */
   private readonly asked = new Map<Acks<Receipt>, () => void>()
 
   constructor(settings: Settings, deps: Deps) {
@@ -59,7 +60,7 @@ export class Acknowledgements {
     this.unconfirmed = new UnconfirmedAcks(settings.ackGroupSize, () => Deferred.makeUnsafe(), settings.isPersistent)
   }
 
-  /** Tracks the entries of this epoch that a cumulative acknowledgement must not cover. */
+  /** Tracks the entries that the application has not received, which a cumulative acknowledgement must not cover. */
   get ackGuard(): CumulativeAckGuard {
     return this.unconfirmed.ackGuard
   }
@@ -69,12 +70,15 @@ export class Acknowledgements {
     return this.unconfirmed.duplicates
   }
 
-  /** The ack receipts that the application waits for, of acknowledgements that are sent and unconfirmed. */
+  /**
+   * The ack receipts of the sent and unconfirmed acknowledgements. Empty without the option `ackReceipt`, because nobody
+   * waits for them.
+   */
   get awaited(): ReadonlyArray<Receipt> {
     return this.settings.awaitReceipts ? this.unconfirmed.unconfirmed : []
   }
 
-  /** Starts a new epoch, in which the broker redelivers the unacknowledged entries up to `furthest`. */
+  /** Records that the broker will redeliver the unacknowledged entries up to `furthest`, as after a resubscribe. */
   forgetEpoch(furthest: MessageId.EntryId | undefined): void {
     this.unconfirmed.forgetEpoch(furthest)
   }
@@ -111,8 +115,9 @@ export class Acknowledgements {
   }
 
   /**
-   * Why this id alone can't be acknowledged. Acknowledging only some chunks would lose the message. An acknowledgement
-   * that the broker ignores would leave it redelivered for ever.
+   * The error text if a message can't be acknowledged by this id. An id that lacks some chunks would acknowledge only a
+   * part of its message. Without `batchIndexAck` the broker would ignore the id of a message in a batch, and redeliver it
+   * for ever.
    */
   unfitForAck(id: MessageId.MessageId): string | undefined {
     const { batchIndex, batchSize } = id
@@ -131,7 +136,10 @@ export class Acknowledgements {
     return this.addEntries(entries)
   }
 
-  /** Acknowledges cumulatively up to an id. For a chunked message that is its last chunk, which every id includes. */
+  /**
+   * Acknowledges cumulatively up to an id. For a chunked message that means up to its last chunk, which even a
+   * deserialized id names.
+   */
   acknowledgeUpToId(id: MessageId.MessageId): Receipt | undefined {
     const { batchIndex, batchSize } = id
     const isWhole = batchIndex < 0 || batchIndex + 1 >= batchSize
@@ -139,7 +147,7 @@ export class Acknowledgements {
     return isWhole ? receipt : this.acknowledgeInBatch(id, 0) ?? receipt
   }
 
-  /** Acknowledges the messages of a batch from an index up to that of an id. */
+  /** Acknowledges the messages of a batch from the index `from` up to and including the message with this id. */
   private acknowledgeInBatch(id: MessageId.MessageId, from: number): Receipt | undefined {
     const { batchIndex, batchSize } = id
     const acked = this.duplicates.batchOf(id, batchSize)
@@ -168,8 +176,8 @@ export class Acknowledgements {
   }
 
   /**
-   * Acknowledges all entries of a message together. `hasSkipped` means that the broker left out some of its batch, see
-   * `Acked.skipped`.
+   * Acknowledges all entries of a message together. `hasSkipped` means that the entry is a batch, and that the broker left
+   * some of its messages out of this delivery.
    */
   addEntries(entries: ReadonlyArray<MessageId.EntryId>, hasSkipped = false): Receipt | undefined {
     if (this.isCommitted) {
@@ -188,7 +196,7 @@ export class Acknowledgements {
     return this.schedule()
   }
 
-  /** Acknowledges cumulatively up to an entry, except for undelivered entries; see `UnconfirmedAcks.addUpTo`. */
+  /** Acknowledges cumulatively up to an entry, but leaves out earlier entries that the application has not received. */
   addUpTo(
     entry: MessageId.EntryId,
     own: ReadonlyArray<MessageId.EntryId>,
@@ -233,7 +241,8 @@ export class Acknowledgements {
   flush(): void {
     const { connection, isSeeking } = this.deps.subscription
     if (connection === undefined || isSeeking) return
-    // Always start a receipt, because its timeout also triggers the resend.
+    // Acknowledgements that are resent need a new ack receipt even if nobody waits for it, because its timeout triggers the
+    // next resend.
     if (this.unconfirmed.lacksReceipt) this.unconfirmed.receipt(this.beginGroup)
     const acks = this.unconfirmed.take()
     if (acks === undefined) return
@@ -256,7 +265,10 @@ export class Acknowledgements {
     this.asked.set(acks, () => ids.forEach((id) => connection.forget(id)))
   }
 
-  /** Removes the requests whose answers no longer matter from the connection's table. */
+  /**
+   * Cancels the pending ACK requests of acknowledgements that were requeued or dropped, so that the connection doesn't
+   * keep them.
+   */
   private forgetAnswers(): void {
     for (const [acks, forget] of this.asked) {
       if (this.unconfirmed.isUnanswered(acks)) continue
@@ -269,8 +281,8 @@ export class Acknowledgements {
     this.asked.delete(acks)
     if (!this.unconfirmed.isUnanswered(acks)) return
     const error = Option.getOrUndefined(Exit.findErrorOption(exit))
-    // Other errors may be temporary, as during a topic unload. Those acknowledgements are resent after their timeout or
-    // a reconnect.
+    // Only a success or a `NotAllowedError` is final. Other errors may be temporary, as during a topic unload, so those
+    // acknowledgements are resent after their timeout or a reconnect.
     if (error === undefined || error.reason._tag === "NotAllowedError") this.unconfirmed.answered(acks)
     if (error === undefined) this.hasWarned = false
     else this.warnUnconfirmed(error)
@@ -285,7 +297,7 @@ export class Acknowledgements {
     )
   }
 
-  /** Ends the wait for receipts that are late. Their acknowledgements are sent again. */
+  /** Fails the ack receipts that the broker has not confirmed in time, and sends their acknowledgements again. */
   giveUpReceipts(now: number): void {
     const { ackGroupMillis, receiptMillis, topic } = this.settings
     const limit = ackGroupMillis + receiptMillis
@@ -304,7 +316,10 @@ export class Acknowledgements {
     if (since !== undefined) this.deps.timers.setAt("ackReceipt", since + limit)
   }
 
-  /** The ACK commands of one flush, as functions of their optional request id. */
+  /**
+   * Builds the ACK commands for a group of acknowledgements. Each is a function that takes the request id, if the broker
+   * is to confirm it.
+   */
   private ackCommands(
     connection: Connection,
     { entries, parts, upTo }: Acks<Receipt>

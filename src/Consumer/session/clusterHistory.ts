@@ -14,20 +14,23 @@ export const ofAnotherCluster =
 const maxLedgers = 1000
 
 export class ClusterHistory {
-  /** The first session epoch after each cluster switch. */
+  /** For each cluster switch, the session's first epoch on the new cluster. The epoch grows with every resubscribe. */
   private readonly firstEpochs: Array<number> = []
-  /** The ledgers that the application got messages from: on this cluster, and on the others by their key. */
+  /**
+   * The ledgers of the current cluster that the application got messages from. `otherLedgers` has those of each earlier
+   * cluster.
+   */
   private ledgers = new Set<bigint>()
   private readonly otherLedgers = new Map<string, Set<bigint>>()
   private lastLedger: bigint | undefined
-  /** Ids of this cluster whose ledger has the number of another cluster's ledger. */
+  /** Message ids that are known to be from the current cluster, although their ledger id also occurred on another cluster. */
   private ownIds = new WeakSet<MessageId>()
 
   get switches(): number {
     return this.firstEpochs.length
   }
 
-  /** The number of cluster switches before a session epoch. */
+  /** How many cluster switches had happened when the session was in this epoch. That identifies the cluster of a message. */
   switchesBefore(epoch: number): number {
     let count = this.firstEpochs.length
     while (count > 0 && epoch < this.firstEpochs[count - 1]) count--

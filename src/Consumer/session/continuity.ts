@@ -21,17 +21,17 @@ export interface Last {
 export type Verdict =
   | "same"
   /**
-   * The subscription may have been reset. A reset that doesn't move the mark-delete position back looks like a topic
-   * unload.
+   * Someone else may have reset the subscription. The client can't tell a topic unload from a reset that doesn't move the
+   * mark-delete position back.
    */
   | "maybeReset"
-  /** The broker has lost acknowledgements that it had confirmed. */
+  /** The mark-delete position has moved back: the subscription was reset, or the broker has lost confirmed acknowledgements. */
   | "reset"
   /** The broker may have deleted the entries at which a non-durable session wanted to resume. */
   | "trimmed"
-  /** As `trimmed`, but the session had seen before that the broker had trimmed every message of the topic. */
+  /** The broker may have deleted the entries to resume at, and the session had already seen the topic without any message. */
   | "stillTrimmed"
-  /** The topic lacks entries that it had, so ids mean other messages now. */
+  /** The topic lacks entries that it had, so it is another topic of the same name, and remembered ids name other messages. */
   | "otherTopic"
 
 /** What is known after a successful subscribe. */
@@ -49,7 +49,10 @@ export interface Subscribed {
 export const isBefore = (a: EntryId, b: EntryId): boolean => comparePositions(a, b) < 0
 const later = (a: EntryId | undefined, b: EntryId): EntryId => a === undefined || isBefore(a, b) ? b : a
 
-/** Whether a start position follows an entry of a ledger that the topic has not reached, as an id of another cluster may. */
+/**
+ * Whether the start position `from` lies inside a later ledger than the topic's end. That happens with a message id of
+ * another cluster.
+ */
 const startsBeyond = (end: EntryId, from: EntryId | undefined): boolean =>
   from !== undefined && !isEnd(from) && from.entryId > 0n && !isEnd(end) && end.ledgerId < from.ledgerId
 
@@ -58,15 +61,22 @@ export class Continuity {
   private readonly isReader: boolean
   /** The furthest entry that the topic is known to have had. */
   private reach: EntryId | undefined
-  /** Durable: a lower bound of the mark-delete position. Non-durable: that position at the last subscribe. */
+  /**
+   * The last known mark-delete position. A durable session advances it with confirmed acknowledgements, so it is a lower
+   * bound. A non-durable session sets it at each subscribe.
+   */
   private mark: EntryId | undefined
   /**
-   * The broker that closed the consumer. A subscription reset closes consumers and leaves the topic on the same broker.
+   * The broker that has closed the consumer, if one has. Resubscribing on the same broker hints at a subscription reset,
+   * which closes consumers without moving the topic.
    */
   private closedOn: string | undefined
-  /** Whether the topic had no message at the last answer, and none has arrived since. */
+  /** Whether the broker last reported the topic as empty, and no message has arrived since. */
   private isEmpty = false
-  /** Set when a non-durable session starts in a later ledger than the topic's end. No new entry can lie between the two. */
+  /**
+   * Set when a non-durable session starts in a later ledger than the topic's last entry. An entry that arrives from
+   * between the two proves that the start position belongs to another topic.
+   */
   private unreached: { readonly end: EntryId; readonly ledgerId: bigint } | undefined
   private isContradicted = false
 
@@ -96,11 +106,14 @@ export class Continuity {
     this.isEmpty = !isEntry(last)
     if (mark === undefined) return
     if (this.durable) this.mark = later(this.mark, mark)
-    // An empty topic shows only its current ledger.
+    // An empty topic has no last message, but its mark-delete position shows which ledger it has reached.
     if (this.isEmpty && !isEntry(mark) && !isEnd(mark)) this.reach = later(this.reach, mark)
   }
 
-  /** Whether an entry that has arrived proves that the session's position is not of this topic. */
+  /**
+   * Whether an arrived entry proves that the session's start position belongs to another topic, such as one on another
+   * cluster.
+   */
   contradicts(entry: EntryId): boolean {
     const { unreached } = this
     if (unreached === undefined || entry.ledgerId >= unreached.ledgerId || !isBefore(unreached.end, entry)) return false
@@ -123,7 +136,10 @@ export class Continuity {
     this.closedOn = broker
   }
 
-  /** Judges a new subscription, and remembers its position for the next one. */
+  /**
+   * Decides after a subscribe whether the remembered message ids are still valid, and keeps the broker's positions for the
+   * next comparison.
+   */
   onSubscribed(subscribed: Subscribed): Verdict {
     const { answer, from } = subscribed
     const verdict = this.isContradicted ? "otherTopic" : this.judge(subscribed)
@@ -157,12 +173,12 @@ export class Continuity {
 
   /** Whether compaction or a reset can explain why the topic seems to end before an entry that it had. */
   private mayHideEnd(last: EntryId, mark: EntryId, { from, isLastCompacted }: Subscribed): boolean {
-    // Compaction may remove the last messages. Then it is the same topic if the mark-delete position has not moved
-    // back.
+    // Compaction may have removed the topic's last messages. It is still the same topic if the mark-delete position has not
+    // moved back.
     const position = this.durable ? this.mark : from && !isEnd(from) ? before(from) : undefined
     if (isLastCompacted && (position === undefined || !isBefore(mark, position))) return true
-    // A reset to the earliest message of a fully trimmed topic puts the mark-delete position before its last ledger
-    // (seen on 4.0.8).
+    // After a reset to earliest on a topic whose messages are all deleted, the mark-delete position is before the first entry
+    // of the last ledger (seen on 4.0.8).
     return !isEntry(last) && mark.ledgerId === this.reach?.ledgerId && (this.durable || this.closedOn !== undefined)
   }
 

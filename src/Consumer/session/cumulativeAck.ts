@@ -12,12 +12,12 @@
 import { before, compareEntries as compare, type EntryId, firstOf, keyOf, lastOf } from "../../MessageId.ts"
 import * as EntrySet from "../../MessageId/entrySet.ts"
 
-/** A delivered entry, of which the application has not received every message. */
+/** A received entry, as far as this file needs it to protect those of its messages that the application has not got. */
 export interface Delivered {
   readonly entries: ReadonlyArray<EntryId>
   readonly stale: ReadonlyArray<EntryId>
   readonly batchSize: number
-  /** Acknowledges the batch's messages, except the undelivered ones. */
+  /** Acknowledges those messages of the batch that the application has received. */
   ackDeliveredMessages(): void
 }
 
@@ -25,11 +25,17 @@ export interface Delivered {
 const maxInterleaved = 1000
 
 export class CumulativeAckGuard {
-  /** The entries that have arrived but were not delivered as a message. */
+  /**
+   * The entries that have arrived and that the application has not received. A cumulative acknowledgement must stop before
+   * them.
+   */
   private readonly held = EntrySet.makeMutable()
-  /** The batch indexes of the messages that were taken and not delivered. */
+  /** For each entry, the batch indexes of the messages that left the receiver queue without reaching the application. */
   private readonly spared = new WeakMap<Delivered, Set<number>>()
-  /** The partly delivered batches, by entry. The next cumulative acknowledgement covers their delivered messages. */
+  /**
+   * The batches of which the application has received only some messages. The next cumulative acknowledgement acknowledges
+   * just those messages.
+   */
   private readonly batches = new Map<string, Delivered>()
   /**
    * The chunked messages that are interleaved with other entries, by last entry. Each is acknowledged whole or not at
@@ -38,23 +44,30 @@ export class CumulativeAckGuard {
   private readonly interleaved = new Map<string, EntrySet.EntrySet>()
   /** The furthest entry of any interleaved chunked message. */
   private end: EntryId | undefined
-  /** The entries that were delivered after the first held one. None of them is held. */
+  /**
+   * The delivered entries that follow an undelivered one. A cumulative acknowledgement stops before the undelivered entry,
+   * so these are acknowledged individually.
+   */
   private deliveredAfterHeld = EntrySet.makeMutable()
   private latest: ReadonlyArray<EntryId> | undefined
 
-  /** Whether no entry is held and no chunked message is interleaved. */
+  /**
+   * Whether a cumulative acknowledgement is safe as it is: no entry is undelivered, and no chunked message is interleaved
+   * with others.
+   */
   get isIdle(): boolean {
     return this.held.size === 0 && this.interleaved.size === 0
   }
 
-  /** Protects entries that have arrived but are not, or not yet, a message for the application. */
+  /** Keeps cumulative acknowledgements from covering these entries, which the application has not received as a message. */
   hold(entries: ReadonlyArray<EntryId>): void {
     EntrySet.addInPlace(this.held, entries)
     EntrySet.removeInPlace(this.deliveredAfterHeld, entries)
   }
 
   /**
-   * Protects a message that left the queue undelivered, because it is undecodable, incomplete or still being decoded.
+   * Keeps cumulative acknowledgements from covering a message that left the queue undelivered, because it is undecodable,
+   * incomplete or still being decoded.
    */
   spare(received: Delivered, batchIndex: number): void {
     this.spared.set(received, (this.spared.get(received) ?? new Set()).add(batchIndex))
@@ -66,7 +79,7 @@ export class CumulativeAckGuard {
     return this.held.size > 0 && this.spared.get(received)?.has(batchIndex) === true
   }
 
-  /** Ends the protection of a message, because it is now delivered. */
+  /** Lets cumulative acknowledgements cover a message again, because the application has now received it. */
   unspare(received: Delivered, batchIndex: number): void {
     const spared = this.held.size === 0 ? undefined : this.spared.get(received)
     if (spared?.delete(batchIndex) !== true) return
@@ -76,7 +89,7 @@ export class CumulativeAckGuard {
     this.noteDelivered(entries)
   }
 
-  /** Ends the protection of chunks that are now assembled into a queued message. */
+  /** Lets cumulative acknowledgements cover these chunks, because they are now assembled into a queued message. */
   release(entries: ReadonlyArray<EntryId>): void {
     const all = EntrySet.fromEntries(entries)
     this.unhold(entries)
@@ -90,8 +103,8 @@ export class CumulativeAckGuard {
   }
 
   /**
-   * Stops tracking the oldest interleaved message, and holds its chunks for good. It may be redelivered, but is never
-   * lost.
+   * Stops tracking the oldest interleaved chunked message, to limit memory. Cumulative acknowledgements then never cover
+   * its chunks, so it may be redelivered, but is never lost.
    */
   private forgetOne(): void {
     for (const [key, all] of this.interleaved) {
@@ -105,7 +118,10 @@ export class CumulativeAckGuard {
     return this.latest && lastOf(this.latest)
   }
 
-  /** Whether all entries up to this one were delivered or are held. */
+  /**
+   * Whether delivery has got as far as this entry, so that every earlier entry is either delivered or known to be
+   * undelivered.
+   */
   reaches(entry: EntryId): boolean {
     const { reach } = this
     return reach !== undefined && compare(entry, reach) <= 0
@@ -136,7 +152,10 @@ export class CumulativeAckGuard {
     if (this.batches.size > 0) this.batches.delete(keyOf(entries[0]))
   }
 
-  /** Forgets the delivered entries that no held entry precedes. */
+  /**
+   * Forgets the delivered entries once no undelivered entry precedes them, because a cumulative acknowledgement then
+   * covers them.
+   */
   private tidy(): void {
     if (this.deliveredAfterHeld.size === 0 || this.held.size > 0) return
     this.deliveredAfterHeld = EntrySet.makeMutable(
@@ -158,7 +177,7 @@ export class CumulativeAckGuard {
       this.batches.delete(key)
       batch.ackDeliveredMessages()
     }
-    // The chunks of messages that begin before `entry` and end after it.
+    // Collect the chunks of messages that begin before `entry` and end after it. They must stay unacknowledged.
     let straddling = EntrySet.empty
     for (const [key, all] of this.interleaved) {
       if (EntrySet.upTo(all, entry).size === all.size) this.interleaved.delete(key)

@@ -41,14 +41,15 @@ const maxRuns = 4000
 
 export class Cursor {
   /**
-   * A gap that the broker may have caused by skipping. Later entries are held back, and a resubscribe starts before it.
+   * A gap in the entry ids that is being checked, because the broker may have skipped messages there. Later entries are
+   * held back, and a resubscribe starts before the gap.
    */
   gap: Gap | undefined
   /** Whether the session began with the first message of the topic. */
   isFromEarliest = false
   /** All messages up to this id were delivered, or are before the start position. */
   private taken: MessageId | undefined
-  /** The first entry of the current subscription on the broker. */
+  /** The entry at which the last subscribe asked the broker to start. */
   private from: EntryId | undefined
   /** The start position. Messages up to this id are never delivered. */
   private start: MessageId | undefined
@@ -61,27 +62,37 @@ export class Cursor {
   private arrived: EntryId | undefined
   /** The entries that await redelivery. Later entries may already have been delivered. */
   private readonly wanted = new Map<string, EntryId>()
-  /** The entries that a reader awaited at its last subscribe, and that have not arrived since. */
+  /** The entries that awaited redelivery when a reader last subscribed, and that have not arrived since. */
   private readonly outstanding = new Set<string>()
   /**
    * The chunks that a reader received while an earlier entry awaited redelivery. They are acknowledged after a
-   * resubscribe. Otherwise the broker would resend them, and they could evict the awaited message each time.
+   * resubscribe. Otherwise the broker would resend them, and they could push the awaited message out of the chunk buffer
+   * each time.
    */
   private readonly deliveredAfterWanted = new Map<string, EntryId>()
   private readonly isReader: boolean
   private readonly isShared: boolean
-  /** On Shared and Key_Shared: the delivered entries, and those among them from before the last resubscribe. */
+  /**
+   * The entries delivered on a Shared or Key_Shared subscription. `deliveredBefore` is their snapshot at the last
+   * resubscribe.
+   */
   private delivered = EntrySet.empty
   private deliveredBefore = EntrySet.empty
 
-  /** A reader never gets a message twice, in whatever order it arrives. A consumer may request redelivery. */
+  /**
+   * With `isReader` the position only moves forward, so no message is delivered twice. A consumer's position may move back
+   * when it requests redelivery.
+   */
   constructor(start: TopicPosition.TopicPosition | undefined, isReader = false, isShared = false) {
     this.isReader = isReader
     this.isShared = isShared
     this.moveTo(start)
   }
 
-  /** Resets the cursor to a position. Undefined leaves the position to the broker, until {@link pin} is called. */
+  /**
+   * Resets the cursor to a position. With undefined the position is unknown, until {@link pin} sets the one that the
+   * broker reports.
+   */
   moveTo(place: TopicPosition.TopicPosition | undefined): void {
     this.taken = place?.after
     this.start = place?.after
@@ -96,8 +107,8 @@ export class Cursor {
   }
 
   /**
-   * Resets the cursor after a seek to a time, whose position only the broker knows. If the broker loses it, the session
-   * restarts at the earliest message.
+   * Resets the cursor after a seek to a publish time, for which only the broker knows the entry. If the connection is lost
+   * before the broker reports that entry, the session restarts at the earliest message.
    */
   moveToTime(): void {
     this.moveTo(TopicPosition.everything)
@@ -117,9 +128,9 @@ export class Cursor {
   /** Rewinds to redeliver all entries after the mark-delete position, but none before the start position. */
   goBack(mark: EntryId): void {
     const { start } = this
-    // The mark-delete position ignores compacted messages, which may be older than the first stored ledger.
+    // Go back to the earliest message, because compacted messages may be older than the ledger of the mark-delete position.
     if (this.isFromEarliest && !isEntry(mark)) return this.moveTo(TopicPosition.everything)
-    // The mark-delete position is `earliest` or `latest`, and names no entry.
+    // Keep the position if the broker reports `earliest` or `latest` as the mark-delete position, since those name no entry.
     if (TopicPosition.isEnd(mark)) return
     this.pin(mark)
     if (start === undefined || TopicPosition.isEnd(start) || compareEntries(start, this.start!) < 0) return
@@ -139,8 +150,8 @@ export class Cursor {
   }
 
   /**
-   * Whether one of these entries is before the current subscription's start, so that the broker can't redeliver it
-   * there.
+   * Whether any of these entries is before the start of the last subscribe. The broker can redeliver it only after a new
+   * subscribe.
    */
   isBeforeStart(entries: ReadonlyArray<EntryId>): boolean {
     const { from } = this
@@ -163,7 +174,10 @@ export class Cursor {
     return false
   }
 
-  /** Whether the broker has skipped an entry that awaits redelivery. The entry was then trimmed or compacted away. */
+  /**
+   * Whether an entry that awaits redelivery no longer exists. That shows when a later entry arrives first: the broker has
+   * trimmed it, or compaction has removed it.
+   */
   private isGone(entry: EntryId): boolean {
     const { arrived, gap } = this
     return gap === undefined && arrived !== undefined && compareEntries(entry, arrived) < 0 &&
@@ -218,12 +232,15 @@ export class Cursor {
     }
     if (this.isReader && isUpTo(id, id.batchIndex, this.taken)) return
     this.taken = id
-    // A batch counts as delivered with its last message.
+    // Only Shared and Key_Shared track single entries, and a batch counts as delivered only with its last message.
     if (!this.isShared || id.batchIndex + 1 < id.batchSize) return
     this.delivered = EntrySet.atMost(EntrySet.addAll(this.delivered, id.chunks ?? [id]), maxRuns)
   }
 
-  /** Undoes `onTaken` for a message that is back in the receiver queue. */
+  /**
+   * Moves the position back before a message that was put back into the receiver queue, so that a reconnect doesn't skip
+   * it.
+   */
   onPutBack(id: MessageId): void {
     if (this.isShared) this.delivered = EntrySet.without(this.delivered, EntrySet.fromEntries(id.chunks ?? [id]))
     if (isUpTo(id, id.batchIndex, this.taken) && !this.isWanted(id.chunks ?? [id])) {
@@ -245,7 +262,8 @@ export class Cursor {
    */
   resumeFrom(forgotten: ReadonlyArray<Forgotten>, held: EntryId | undefined): EntryId | undefined {
     this.done([...this.wanted.values()].filter((entry) => this.isGone(entry)))
-    // An incomplete message is queued only when it is given up. Later messages may have been delivered by then.
+    // An incomplete chunked message is queued late, when assembly gives up on it. The position may be past it by then, so
+    // record that it must be redelivered.
     for (const { messageId, received } of this.isReader ? forgotten : []) {
       if (isUpTo(messageId, messageId.batchIndex, this.taken)) this.want(received.entries)
     }
@@ -261,7 +279,8 @@ export class Cursor {
     const candidates = forgotten.map(({ received }) => firstOf(received.entries))
     for (const entry of this.wanted.values()) candidates.push(entry)
     if (held !== undefined) candidates.push(held)
-    // Resume from `arrived`, not from `taken`: an earlier entry may have been dropped and not yet redelivered.
+    // Resume after the last entry that arrived, and not after the last delivered message. That message may be ahead of an
+    // entry that was dropped and has not been redelivered.
     if (this.arrived !== undefined) candidates.push(TopicPosition.next(this.arrived))
     else if (this.from !== undefined) candidates.push(this.from)
     this.from = candidates.sort(comparePositions)[0]

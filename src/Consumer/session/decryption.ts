@@ -33,7 +33,7 @@ import type { SessionBuffer } from "./sessionBuffer.ts"
 import type { Subscription } from "./subscription.ts"
 import type { RunFork, Timers } from "./timers.ts"
 
-/** An entry that has arrived and has used its permits. */
+/** An entry as it came from the broker, with the permits that it has used. It may still be encrypted. */
 export interface Arrived {
   readonly command: CommandMessage
   readonly entry: EntryId
@@ -112,7 +112,10 @@ export class Decryption {
     this.requestKey(arrived.metadata.encryptionKeys)
   }
 
-  /** Drops and returns the waiting entries. Running key requests continue, as their results stay useful. */
+  /**
+   * Drops and returns the entries that wait for a data key, because the broker redelivers them. Running key requests
+   * continue, as their results stay useful.
+   */
   forgetEpoch(): ReadonlyArray<Arrived> {
     this.broken.clear()
     return this.waiting.clear()
@@ -158,7 +161,8 @@ export class Decryption {
       this.deps.subscription.recycle(payload)
     } else if (Result.isFailure(plain)) {
       if (isHead) remember(this.broken, messageOf(metadata), plain.failure, maxBroken)
-      // Never deliver a later chunk encrypted: the earlier chunks are decrypted, and the mix would be useless.
+      // Never deliver a later chunk still encrypted, even with `onFailure: "consume"`. The message's earlier chunks are
+      // decrypted, and the mix would be useless.
       this.fail(arrived, plain.failure, isTail && onFailure === "consume" ? "fail" : onFailure)
     }
   }
@@ -183,7 +187,7 @@ export class Decryption {
         error: error.message
       }
     })
-    // A missing key is logged once, where it is requested, and not for each entry.
+    // Log only a payload that fails to decrypt. A missing key is logged once by `requestKey`, and not for each entry.
     if (error.kind === "payload") this.warn(`entry ${entry.ledgerId}:${entry.entryId}: ${error.message}`, action)
     if (action === "consume") return this.letThrough(arrived, error)
     if (action === "fail") return deps.reader.redeliverLater(arrived)
@@ -238,7 +242,7 @@ export class Decryption {
           this.drain()
         })
     )
-    // Yield first, so that the result never arrives inside this call.
+    // Yield first, so that the key request can't finish before it is registered in `asking`.
     this.asking.set(id, this.deps.runFork(Effect.andThen(Effect.yieldNow, asked)))
   }
 

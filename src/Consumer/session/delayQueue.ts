@@ -22,12 +22,12 @@ interface Scheduled<out A> extends Slot<A> {
 
 interface Ledger<A> {
   readonly items: Map<bigint, Scheduled<A>>
-  /** No entry id in `items` is lower. */
+  /** A lower bound of the entry ids in `items`, at which `removeUpTo` starts. */
   lowest: bigint
 }
 
 export class DelayQueue<A> {
-  /** How much a time may be rounded up at most, in milliseconds. */
+  /** The most by which a due time is rounded up, in milliseconds. */
   private readonly maxRounding: number
   private readonly ledgers = new Map<bigint, Ledger<A>>()
   private readonly listsByDelay = new Map<number, Set<Scheduled<A>>>()
@@ -82,8 +82,8 @@ export class DelayQueue<A> {
   }
 
   /**
-   * Removes every message that ends at or before this entry. For ascending calls the cost is at most the number of ids
-   * between them.
+   * Removes every message that ends at or before this entry. Successive calls with ascending entries visit only the ids in
+   * between, not the whole queue.
    */
   removeUpTo(entry: EntryId): void {
     for (const [ledgerId, ledger] of this.ledgers) {

@@ -42,8 +42,8 @@ export interface EntryMessage {
 /** The session's methods that a delivered entry calls. */
 export interface Session {
   /**
-   * The number of restarts (subscribes and redeliver-all requests). The broker redelivers the messages of earlier
-   * epochs.
+   * Counts the session's subscribes and redeliver-all requests. The broker redelivers the unacknowledged messages that
+   * were received at a lower count.
    */
   readonly epoch: number
   /** Grows whenever `isVoid`, `isCovered`, `willBeRedelivered` or `mayRepeat` may have a new answer for some entry. */
@@ -55,15 +55,18 @@ export interface Session {
   acknowledge(received: DeliveredEntry): Receipt | undefined
   /** Sends the ack set of a partly acknowledged batch, with `batchIndexAck`. */
   acknowledgePart(received: DeliveredEntry): Receipt | undefined
-  /** Repeats an earlier acknowledgement, if the caller waits for an ack receipt. */
+  /**
+   * Sends an acknowledgement again for a message that is acknowledged twice, so that the second caller gets an ack receipt
+   * too.
+   */
   acknowledgeAgain(received: DeliveredEntry): Receipt | undefined
-  /** Acknowledges everything up to `entry`, and `received` too if it is done. */
+  /** Acknowledges cumulatively up to `entry`. The entries of `received` are included if all its messages are acknowledged. */
   acknowledgeUpTo(entry: EntryId, received: DeliveredEntry): Receipt | undefined
-  /** The acknowledged messages of the batch, shared by all its copies. */
+  /** The record of which messages of this batch are acknowledged. All deliveries of the batch share it. */
   ackedOf(received: DeliveredEntry): Acked
   negativeAcknowledge(received: DeliveredEntry): void
   startAckTimeout(received: DeliveredEntry): void
-  /** Whether a cumulative acknowledgement, or that of another copy, has covered the entry. */
+  /** Whether the entry is already acknowledged, cumulatively or through another delivery of it. */
   isCovered(received: DeliveredEntry): boolean
   /** Whether a cumulative acknowledgement has covered the entry and all before it. */
   isCoveredCumulatively(received: DeliveredEntry): boolean
@@ -73,15 +76,16 @@ export interface Session {
   willBeRedelivered(received: DeliveredEntry): boolean
   /** Whether a seek has moved the subscription since the entry was received. */
   isVoid(received: DeliveredEntry): boolean
-  /** Whether the subscription may have been reset from outside since the entry was received. */
+  /** Whether someone else, such as an operator, may have reset the subscription since the entry was received. */
   isBeforeReset(received: DeliveredEntry): boolean
   /** Called when a message has left the receiver queue. */
   onTaken(message: EntryMessage): void
   /** Called when a message is put back into the receiver queue. */
   onPutBack(message: EntryMessage): void
   /**
-   * Called with the oldest unsettled message of an ended Stream. Returns true if its ack timeout has passed, but other
-   * unsettled messages may be the cause.
+   * Called with the oldest unsettled message of a Stream that has ended. Returns true if Streams have kept ending on this
+   * message for longer than the ack timeout, but other messages were unsettled too. The poison message among them must
+   * then be found.
    */
   onStreamEnded(message: EntryMessage, wasAlone: boolean): boolean
   /** Called when a chunked message is assembled and decompressed. */
@@ -90,7 +94,7 @@ export interface Session {
   onUnread(received: DeliveredEntry, error: CompressionError): void
 }
 
-/** The entries of duplicate chunks, by the id of their message. They are settled with the message. */
+/** For a chunked message's id: the entries of chunks that were published twice. They are settled with the message. */
 const staleOf = new WeakMap<MessageId, ReadonlyArray<EntryId>>()
 
 /** All known entries of the message with this id, duplicate chunks included. */
@@ -114,7 +118,7 @@ export class DeliveredEntry {
   /** The entry's metadata, or each chunk's. */
   metadata: ReadonlyArray<MessageMetadata>
   readonly brokerEntryMetadata: BrokerEntryMetadata | undefined
-  /** The writer's schema, set at the first lookup. */
+  /** The schema version with which the producer wrote the entry. Undefined until it is first needed. */
   schemaSource: SchemaSource | undefined
   redeliveryCount: number
   chunk: ChunkInfo | undefined
@@ -130,10 +134,14 @@ export class DeliveredEntry {
    */
   readonly ackGuard: CumulativeAckGuard | undefined
   /**
-   * Frees a pooled buffer at the acknowledgement. Unset once any code but the first receiver may read the bytes.
+   * Gives the payload's buffer back to the pool when the message is acknowledged. Unset if other code may still read the
+   * payload, for example a dead letter write.
    */
   reuseBuffer: (() => void) | undefined
-  /** The order, from 1, in which this entry left the receiver queue. 0 while it is queued. */
+  /**
+   * The entry's sequence number among those that have left the receiver queue, from 1. It is 0 until the entry is first
+   * taken.
+   */
   takenAs = 0
   /** Called when the entry's last message is settled. */
   onSettled: (() => void) | undefined
@@ -143,7 +151,7 @@ export class DeliveredEntry {
    */
   private states: Uint8Array | undefined
   private state: State = State.queued
-  /** The number of unsettled messages among those that were queued. */
+  /** How many of the entry's messages were queued for the application and are not yet settled. */
   private unsettled = 0
   /** The acknowledged messages of a batch, for its ack set. All deliveries of the batch share this record. */
   private acked: Acked | undefined
@@ -195,14 +203,18 @@ export class DeliveredEntry {
     Object.assign(this, parts)
   }
 
-  /** Registers the message's id, so that settling by that id also settles its duplicate chunks. */
+  /**
+   * Called when the entry's message id is created. Records the cluster and the duplicate chunks of that id, for later
+   * acknowledgements by id.
+   */
   named(id: MessageId): void {
     this.session.history.onNamed(id, this.epoch)
     if (this.stale.length > 0) staleOf.set(id, this.stale)
   }
 
   /**
-   * The number of cluster switches before the entry arrived. Equal ids name the same entry only if this is equal too.
+   * The number of cluster switches before the entry arrived. Two equal ids name the same entry only if this number is
+   * equal too.
    */
   get switchesBefore(): number {
     return this.session.history.switchesBefore(this.epoch)
@@ -223,8 +235,9 @@ export class DeliveredEntry {
   }
 
   /**
-   * Raises an event that acknowledges nothing. Starts an ack timeout or a redelivery itself, and returns the action for
-   * the caller to do the rest.
+   * Applies an event to a message's state; acknowledgements go through `ack` instead. Starts an ack timeout or a
+   * redelivery if the transition calls for it. Returns the transition's action, because the caller carries out all other
+   * actions.
    */
   raise(batchIndex: number, event: Exclude<Event, AckEvent>): Action | undefined {
     const action = this.transition(batchIndex, event)
@@ -273,13 +286,16 @@ export class DeliveredEntry {
     return isLate
   }
 
-  /** Records that the broker redelivers the whole entry, although the application has not nacked it. */
+  /** Records that the broker redelivers the whole entry, as after an ack timeout or an aborted transaction. */
   onRedelivered(): void {
     this.isRedeliveryRequested = true
     for (const index of this.indexes) this.transition(index, Event.entryRedelivered)
   }
 
-  /** Whether the ack timeout is suspended, because the client itself holds back a message of the entry. */
+  /**
+   * Whether the ack timeout must wait, because a message of the entry is with the client and not the application. It may
+   * wait for a handler, a transaction or a dead letter write.
+   */
   get isTimeoutSuspended(): boolean {
     return this.indexes.some((index) => this.stateOf(index) === State.held || isClaimed(this.stateOf(index)))
   }
@@ -332,7 +348,10 @@ export class DeliveredEntry {
     this.session.negativeAcknowledge(this)
   }
 
-  /** Adjusts the count of unsettled messages. It never goes below zero, because skipped messages were never counted. */
+  /**
+   * Adjusts the count of unsettled messages, but not below zero. Messages of a batch that were left out of the queue
+   * change state too, and were never counted.
+   */
   countUnsettled(change: number): void {
     if (this.unsettled + change < 0) return
     this.unsettled += change
@@ -343,7 +362,7 @@ export class DeliveredEntry {
   // ---- acknowledgement state for the broker
   // ------------------------------------------------------------------------
 
-  /** Whether this message of a batch is acknowledged by itself, through any copy of the batch. */
+  /** Whether this message of a batch is individually acknowledged, in this or another delivery of the batch. */
   isAcked(batchIndex: number): boolean {
     if (this.states === undefined) return false
     if (this.acked === undefined && this.session.mayRepeat(this)) this.acked = this.session.ackedOf(this)
@@ -389,16 +408,13 @@ export class DeliveredEntry {
 
   // ---- last deliveries -------------------------------------------------------------------------------------------
 
-  /**
-   * Keeps a message with its bytes while the application has it, for a dead letter after an ack timeout or a nack by
-   * id.
-   */
+  /** Keeps a delivered message with its payload, because an ack timeout or a nack by id may have to dead-letter it. */
   keep(message: EntryMessage): void {
     this.kept ??= new Map()
     this.kept.set(message.batchIndex, message)
   }
 
-  /** The messages on their last delivery, by batch index. */
+  /** The messages that are kept because they have reached `maxRedeliverCount`, by batch index. */
   get keptMessages(): ReadonlyMap<number, EntryMessage> | undefined {
     return this.kept
   }
@@ -415,7 +431,7 @@ export const raise = ({ batchIndex, received }: EntryMessage, event: Exclude<Eve
 export const allOf = ({ entries, stale }: Pick<DeliveredEntry, "entries" | "stale">): ReadonlyArray<EntryId> =>
   stale.length > 0 ? [...entries, ...stale] : entries
 
-/** Builds an ack set, with a 1 bit for each index that `isLeft` accepts. */
+/** Builds a batch's ack set, with a 1 bit for each index that `isLeft` reports as unacknowledged. */
 export const ackSetOf = (size: number, isLeft: (index: number) => boolean): ReadonlyArray<Word> => {
   const words: Array<Word> = []
   for (let start = 0; start < size; start += 64) {

@@ -47,7 +47,10 @@ import { StreamedMessages } from "./streamingAssembly.ts"
 import type { Subscription } from "./subscription.ts"
 import type { RunFork, Timers } from "./timers.ts"
 
-/** The permits that an unread entry has used. For a corrupt entry this is a guess from unverified metadata. */
+/**
+ * The permits that the broker has used for an entry that is skipped or corrupt. The batch size is read without verifying
+ * the checksum, so it may be wrong.
+ */
 export const costOfUnread = (command: CommandMessage, body: Uint8Array | undefined): number => {
   const unverified = Frame.decodeEntry(body, false)
   return costOf(command, unverified._tag === "Success" ? unverified.success.metadata : undefined)
@@ -69,8 +72,9 @@ const ones = (word: number): number => {
 }
 
 /**
- * The batch indexes to deliver. Acknowledged and compacted messages are marked as skipped in `received`. Messages that
- * the cursor drops are marked only if `settlesDropped` is true.
+ * The indexes of the messages in a batch that the application must get. Messages that are already acknowledged or
+ * compacted away are marked as acknowledged in `received`. With `settlesDropped`, so are the messages before the session's
+ * position.
  */
 const wantedIndexesOf = (
   { ackSet }: CommandMessage,
@@ -139,9 +143,12 @@ export class EntryReader {
   private stepUnsafe: ChunkAssembler.Step<MessageMetadata> = () => []
   /** Detects a broker that stalls within a chunked message. Only on Shared subscriptions. */
   private readonly stalls: StallWatch | undefined
-  /** On a non-durable subscription: the earliest entry not yet part of a message, since assembly was last idle. */
+  /**
+   * On a non-durable subscription: the earliest entry that waits for chunk assembly or redelivery. A resubscribe must not
+   * start after it.
+   */
   private heldFrom: MessageId.EntryId | undefined
-  /** Whether undelivered entries await redelivery. They count as held until the next epoch. */
+  /** Whether chunks or unreadable entries await redelivery. If so, `heldFrom` is kept until the next resubscribe. */
   private isWaitingForChunks = false
   private readonly spare: SpareBuffers | undefined
   private hasSeenChunk = false
@@ -189,7 +196,7 @@ export class EntryReader {
     this.deps.skips?.onArrived(entry)
     cursor.onArrived(entry)
     if (acks.duplicates.mayRepeat(entry) && acks.duplicates.isDone(entry)) {
-      // Acknowledge the duplicate too: the broker counts a redelivered entry as unacknowledged.
+      // Drop the redelivery of an acknowledged entry, and acknowledge it again: the broker counts it as unacknowledged.
       acks.addEntries([entry])
       return this.skipEntry(command, body)
     }
@@ -206,7 +213,7 @@ export class EntryReader {
     this.deps.silence.onEntry(entry, command.redeliveryCount === 0 && !Object.hasOwn(metadata, "deliverAtTime"))
     const cost = costOf(command, metadata)
     const weight = weightOf(body!.length, metadata.properties.length)
-    // A batch is queued decompressed, so count that size.
+    // A batch is decompressed before it is queued, so its uncompressed size counts against `maxReceiveBytes`.
     buffer.permits.spend(cost, this.isUnpacked(metadata) ? Math.max(weight, metadata.uncompressedSize) : weight)
     const { length } = metadata.properties
     if (length > SingleMessage.maxProperties) {
@@ -222,7 +229,7 @@ export class EntryReader {
     this.deps.buffer.permits.giveBack(this.spendUnread(command, body))
   }
 
-  /** Books the permits that the broker has used for an unread entry, and returns their number. */
+  /** Counts the permits that the broker has used for a skipped or corrupt entry, and returns their number. */
   private spendUnread(command: CommandMessage, body: Uint8Array | undefined): number {
     const cost = costOfUnread(command, body)
     this.deps.silence.onEntry(MessageId.entryFromProto(command.messageId), false)
@@ -235,7 +242,8 @@ export class EntryReader {
     const { brokerEntryMetadata, command, cost, entry, metadata, payload, weight } = arrived
     if (cursor.wasDelivered(entry)) return this.drop([entry], cost)
     if (ChunkAssembly.isChunk(metadata)) return this.admitChunk(arrived)
-    // A batch that is still encrypted, or too large, is opaque: it is delivered as one undecodable message.
+    // A batch that is still encrypted, or exceeds `maxUncompressedSize`, can't be split. It is delivered as one undecodable
+    // message.
     const isBatch = this.isUnpacked(metadata) && metadata.encryptionKeys.length === 0
     const batchSize = isBatch ? metadata.numMessagesInBatch : 0
     const received = new DeliveredEntry({
@@ -290,7 +298,8 @@ export class EntryReader {
       received,
       messages.success,
       (i) => cursor.isDropped(received.entries, i),
-      // On a non-durable subscription the application may still hold a dropped message, and settles it itself.
+      // A non-durable consumer drops messages that it delivered before a resubscribe. Don't count those as acknowledged,
+      // because the application may still nack them.
       this.settings.durable || this.settings.isReader || !session.mayRepeat(received)
     )
     if (batchSize > 1) forbidTransfer(body.success.buffer)
@@ -309,7 +318,8 @@ export class EntryReader {
 
   /** Drops entries that the broker had to send although they are before the session's position. */
   private drop(entries: ReadonlyArray<MessageId.EntryId>, permits: number): void {
-    // A non-durable consumer may still hold an earlier delivery of these entries, so don't acknowledge them for it.
+    // On a non-durable consumer the application may still hold an earlier delivery of these entries, and must settle it
+    // itself.
     if (this.settings.durable || this.settings.isReader) this.deps.acks.addEntries(entries)
     this.deps.buffer.permits.giveBack(permits)
   }
@@ -368,7 +378,7 @@ export class EntryReader {
     ))
   }
 
-  /** Restarts a reader's search for first chunks at a new start position. */
+  /** Sets a reader's new start position. If that is inside a chunked message, the reader goes back for the earlier chunks. */
   startAt(start: TopicPosition | PublishTime | undefined): void {
     this.lookBack = this.settings.isReader ? LookBack.of(start) : undefined
   }
@@ -402,7 +412,7 @@ export class EntryReader {
       redeliveryCount: command.redeliveryCount,
       now: this.deps.buffer.time.now()
     })
-    // A streamed chunk is read where it is, and is not copied into an assembly buffer.
+    // A chunk of a streamed message is read directly from its frame, and is not copied into an assembly buffer.
     const placed = this.settings.streaming && chunk.isPlain
       ? payload
       : ChunkPlacement.place(this.deps.assembler.options.config, this.assembly, chunk, this.spare)
@@ -447,7 +457,10 @@ export class EntryReader {
     this.onOutputs(this.stepUnsafe(event))
   }
 
-  /** Applies an assembly event outside a socket read, and queues the resulting messages itself. */
+  /**
+   * Passes an event to the chunk assembler, and queues the resulting messages at once. Usually the end of a socket read
+   * queues them, but this event doesn't come from one.
+   */
   stepOutsideRead(event: ChunkAssembly.Event<MessageMetadata>): void {
     this.step(event)
     this.deps.buffer.onReadEnd()
@@ -574,7 +587,10 @@ export class EntryReader {
     })
   }
 
-  /** Called at the last chunk of a streamed message. Applies an earlier ack or nack, or starts the ack timeout. */
+  /**
+   * Called when the last chunk of a streamed message has arrived. Sends the ack or nack that the application has already
+   * made, or else starts the ack timeout.
+   */
   onStreamedWhole(received: DeliveredEntry, size: number): void {
     const { session } = this.deps
     this.onWhole(received, size)
@@ -595,7 +611,10 @@ export class EntryReader {
     }))
   }
 
-  /** Handles a message that fails to decompress on delivery. Its permits were already returned. */
+  /**
+   * Handles a message that fails to decompress when it leaves the queue: it is discarded as corrupt, or redelivered if
+   * memory was short. Its permits are already free.
+   */
   onUnread(received: DeliveredEntry, error: Compression.CompressionError): void {
     if (error.reason === "NoMemory") {
       this.warnNoMemory(notDecompressed, error)
@@ -625,7 +644,7 @@ export class EntryReader {
     if (this.deps.session.mayRepeat(received)) this.streamed.dropSettled()
   }
 
-  /** Drops the partly redelivered chunked messages whose earlier delivery is now acknowledged. */
+  /** Stops assembling redelivered chunked messages whose earlier delivery the application has now acknowledged. */
   dropCopies(): void {
     const { duplicates } = this.deps.acks
     for (const { entry, producerName, uuid } of ChunkAssembly.pendingOf(this.assembly, this.settings.topic)) {
@@ -641,7 +660,10 @@ export class EntryReader {
   // ---- entries that are not yet a message
   // ---------------------------------------------------------------------------
 
-  /** The guard for cumulative acknowledgements. Undefined for consumers that can't acknowledge cumulatively. */
+  /**
+   * Tracks the undelivered entries that a cumulative acknowledgement must not cover. Undefined for consumers that can't
+   * acknowledge cumulatively.
+   */
   private get ackGuard(): CumulativeAckGuard | undefined {
     return this.settings.singleActive && !this.settings.streaming ? this.deps.acks.ackGuard : undefined
   }
@@ -666,7 +688,10 @@ export class EntryReader {
     return entries.length === 0 ? undefined : MessageId.firstOf(entries)
   }
 
-  /** Drops all unfinished entries at the end of an epoch. The broker redelivers them. */
+  /**
+   * Drops the entries that wait for decryption or chunk assembly, because a resubscribe or redeliver-all request brings
+   * them again.
+   */
   forgetEpoch(): void {
     this.heldFrom = undefined
     this.isWaitingForChunks = false

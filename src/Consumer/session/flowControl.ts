@@ -27,7 +27,10 @@ export class FlowControl {
   private readonly settings: Settings
   private readonly deps: Deps
   private readonly state: Ref.Ref<Permits.Account>
-  /** The permits and bytes returned since the last `Returned` event. */
+  /**
+   * The permits that taken or dropped messages have freed, and that are not yet applied to the account. `returnedBytes`
+   * has their bytes.
+   */
   private returned = 0
   private returnedBytes = 0
   private returnsUntilGrant = 0
@@ -55,7 +58,7 @@ export class FlowControl {
     return Effect.sync(() => {
       onGrant()
       subscription.grant(permits)
-      // Without a connection the broker gets nothing, and the next subscribe starts a new account.
+      // Report no grant without a connection: no FLOW was sent, and the next subscribe counts permits from zero.
       if (subscription.connection === undefined) return
       emit?.({
         _tag: "ConsumerPermitsGranted",
@@ -65,31 +68,34 @@ export class FlowControl {
     })
   }
 
-  /** Applies the pending returns and then an event. Returns the permits that the event has granted. */
+  /**
+   * Applies an event to the permit account, after any permits freed since the last event. Returns how many permits the
+   * event has granted to the broker.
+   */
   raise(event: Exclude<Permits.Event, { _tag: "Spent" | "Returned" }>): number {
     if (event._tag === "Opened" || event._tag === "Closed") this.returned = this.returnedBytes = 0
     else if (this.returned !== 0 || this.returnedBytes !== 0) this.refill()
     return this.step(event)
   }
 
-  /** Books the permits of an entry that has arrived. */
+  /** Subtracts the permits that the broker has used for an arrived entry. */
   spend(permits: number, bytes: number): void {
     this.step({ _tag: "Spent", permits, bytes })
   }
 
-  /** Counts these bytes as queued. */
+  /** Counts these bytes against `maxReceiveBytes`, until `giveBack` frees them. */
   hold(bytes: number): void {
     this.returnedBytes -= bytes
   }
 
-  /** Returns the permits and bytes of messages that were taken or dropped. */
+  /** Frees the permits and bytes of messages that were taken or dropped, so that the broker may send more. */
   giveBack(permits: number, bytes = 0): void {
     this.returned += permits
     this.returnedBytes += bytes
     if (this.returned >= this.returnsUntilGrant) this.refill()
   }
 
-  /** Applies the returned permits to the account, and sends a FLOW if one is due. */
+  /** Applies the freed permits to the account, and sends a FLOW if enough are free. */
   refill(): void {
     const { returned: permits, returnedBytes: bytes } = this
     this.returned = this.returnedBytes = 0
@@ -121,7 +127,7 @@ export class FlowControl {
     return Effect.map(Ref.get(this.state), (account) => this.view(account))
   }
 
-  /** The account for gauges, which can't run an effect. */
+  /** Reads the permit account synchronously, for metric gauges, which can't run an effect. */
   get accountUnsafe(): PermitAccount {
     return this.view(Ref.getUnsafe(this.state))
   }

@@ -11,7 +11,8 @@ import type { MessageMetadata } from "../../Protocol/PulsarApiGenerated.js"
 import { isEnd, type PublishTime, type TopicPosition } from "../position.ts"
 
 /**
- * The most resubscribes per message. Each goes eight times as far back as the last, but stops at the start of a ledger.
+ * How often a reader resubscribes to find a message's first chunk. Each attempt goes eight times as far back as the last,
+ * but stops at the start of a ledger.
  */
 const maxAttempts = 8
 /** The most messages to remember whose first chunk has arrived. */
@@ -26,7 +27,7 @@ export type Step = "read" | "drop" | "lost" | EntryId
 export class LookBack {
   private readonly start: TopicPosition
   private readonly begun = new Set<string>()
-  /** The messages that the reader went back for, and how often. */
+  /** For each message whose first chunk was missing: how often the reader has resubscribed further back to find it. */
   private readonly attempts = new Map<string, number>()
 
   private constructor(start: TopicPosition) {
@@ -44,15 +45,15 @@ export class LookBack {
     if (attempts === 0 && compareEntries(entry, this.start.from) < 0) return "drop"
     if (chunkId === 0 || this.begun.has(key)) return this.begin(key, "read")
     if (attempts === 0 && compareEntries(entry, this.start.after) <= 0) return "drop"
-    // Start the first attempt from the reader's start. A search for another message may have dropped this message's
-    // earlier chunks.
+    // Count the first attempt back from the reader's start, and not from the current position. A search for another message
+    // may have passed and dropped this message's earlier chunks.
     const from = attempts === 0 ? this.start.from : mark
     if (from === undefined || isEnd(from) || attempts === maxAttempts) return this.begin(key, "lost")
     this.attempts.set(key, attempts + 1)
     const distance = BigInt((2 * Math.max(0, chunkId) + 8) * 8 ** attempts)
     const back = (id: bigint) => id > distance ? id - distance : 0n
-    // At a ledger's start, old brokers don't report the previous ledger, so guess its id. Brokers map a missing ledger
-    // to the next one.
+    // At the start of a ledger, guess the id of an earlier ledger, because old brokers don't report it. If that ledger doesn't
+    // exist, the broker starts at the next one that does.
     return isEntry(from)
       ? { ledgerId: from.ledgerId, entryId: back(from.entryId) }
       : { ledgerId: back(from.ledgerId), entryId: 0n }

@@ -31,7 +31,10 @@ export class MessageQueue {
   ending: Effect.Effect<never, PulsarError.PulsarError | Cause.Done> | undefined
   private readonly dispatcher: Scheduler.SchedulerDispatcher
   private readonly messages = new Fifo<Queued>()
-  /** The messages that were put back, which come first. The next one is at the end, once they are sorted. */
+  /**
+   * The messages that were put back, which leave the queue before all others. They are sorted in reverse, so that `pop`
+   * gives the next one.
+   */
   private returned: Array<Undecoded> = []
   private isSorted = true
   private readonly takers = new Set<() => void>()
@@ -89,7 +92,10 @@ export class MessageQueue {
     return Effect.sync(() => void this.takers.delete(wake))
   })
 
-  /** Wakes receivers in a later task. They run application code, which must not run in the middle of a socket read. */
+  /**
+   * Wakes the fibers that wait for a message, in a later task. They run application code, which must not run in the middle
+   * of a socket read.
+   */
   private scheduleWake(): void {
     if (this.isWakeScheduled || this.takers.size === 0) return
     this.isWakeScheduled = true

@@ -18,20 +18,29 @@ export const State = {
   delivered: 2,
   /** Acknowledged in an open transaction. After an abort it is `delivered` again. */
   inTransaction: 3,
-  /** As `inTransaction`, but its Stream has ended. After an abort it goes back to the queue. */
+  /**
+   * Acknowledged in an open transaction, and the Stream that emitted it has ended. After an abort it goes back to the
+   * receiver queue.
+   */
   inTransactionPutBack: 4,
-  /** As `inTransaction`, but nacked or left by its handler. After an abort it is nacked. */
+  /** Acknowledged in an open transaction, and also nacked, or its handler has ended. After an abort it is nacked. */
   inTransactionNacked: 5,
   /**
-   * The application waits for the write of its dead letter or retry message. After a failed write it is `delivered`
-   * again.
+   * The application waits for the message to be written to the dead letter or retry topic. After a failed write it is
+   * `delivered` again.
    */
   deadLettering: 6,
-  /** Its dead letter or retry message is written in the background. After a failed write the message is redelivered. */
+  /**
+   * The message is being written to the dead letter or retry topic in the background. After a failed write it is
+   * redelivered.
+   */
   deadLetteringDetached: 7,
   /** Nacked, so the broker redelivers it. An explicit `ack` still acknowledges it, but a handler's success doesn't. */
   nacked: 8,
-  /** The broker redelivers it, after an ack timeout or an abort. A handler's late success still counts. */
+  /**
+   * The broker redelivers the message, after an ack timeout or an aborted transaction. If its handler still succeeds, the
+   * message is acknowledged.
+   */
   redelivering: 9,
   /** Received before a reconnect, so the broker redelivers it. It can still be settled in every way. */
   outdated: 10,
@@ -46,13 +55,13 @@ export const Event = {
   take: 0,
   /** The application receives the message. */
   deliver: 1,
-  /** A loop holds the message between two calls of the handler. */
+  /** `runBatches` or `runTransactions` takes the message back from the handler to retry it, which suspends its ack timeout. */
   hold: 2,
-  /** The message's receiver has ended without settling it. */
+  /** The Stream or call that took the message has ended without settling it. */
   putBack: 3,
   /** The application acknowledges the message, its dead letter is stored, or its transaction commits. */
   ack: 4,
-  /** A cumulative acknowledgement, or the acknowledgement of another copy, covers the message. */
+  /** The message is acknowledged indirectly: cumulatively, or through another delivery of it. */
   covered: 5,
   /** The message's handler has succeeded, or `onFailure` has chosen to acknowledge. */
   handled: 6,
@@ -67,7 +76,10 @@ export const Event = {
   deadLetter: 12,
   /** The application calls `deadLetter` or `reconsumeLater` in a transaction, which then acknowledges the message. */
   deadLetterInTransaction: 13,
-  /** The consumer decides on a dead letter or retry message, by the redelivery count or by a policy. */
+  /**
+   * The consumer itself writes the message to the dead letter or retry topic, because of `maxRedeliverCount` or an option
+   * such as `onFailure`.
+   */
   giveUp: 14,
   letterFailed: 15,
   /** The session has subscribed again, or has requested the redelivery of everything. */
@@ -78,8 +90,8 @@ export type Event = typeof Event[keyof typeof Event]
 
 export type Action =
   /**
-   * Return the message's permit, and pass it to the receiver. Without this action a taken message only returns its
-   * permit.
+   * Pass the message to the Stream or call that has taken it. Without this action the message is skipped, and only its
+   * permit is freed.
    */
   | "handOut"
   | "startAckTimeout"
@@ -92,7 +104,7 @@ export type Action =
   | "confirm"
   | "redeliverLater"
   | "redeliverNow"
-  /** Nack the message as the application would, which dead-letters it on its last delivery. */
+  /** Nack the message as the application would, which dead-letters it if it has reached `maxRedeliverCount`. */
   | "nack"
   | "writeLetter"
   /** The transaction must not commit, because the message would be handled and also dead-lettered. */

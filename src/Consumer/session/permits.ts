@@ -32,7 +32,7 @@ export interface Limits {
 
 export interface Account {
   readonly limits: Limits
-  /** Whether the consumer is subscribed. */
+  /** Whether the consumer is subscribed, so that it may grant permits. */
   readonly isOpen: boolean
   readonly isPaused: boolean
   /**
@@ -40,22 +40,25 @@ export interface Account {
    * permits.
    */
   readonly available: number
-  /** The permits that are used and not yet returned, which is the number of queued messages. */
+  /** The permits that the broker has used for messages which the application has not yet taken from the receiver queue. */
   readonly queued: number
   readonly queuedBytes: number
-  /** The bytes per permit, as a moving average. */
+  /** The average size of recent messages or chunks, which estimates how many permits fit into the byte limit. */
   readonly bytesEach: number | undefined
   readonly receivers: number
   readonly waitingReaders: number
 }
 
 export type Event =
-  /** The consumer has subscribed, and starts without permits. */
+  /** The consumer has subscribed, and the broker has no permits from it yet. */
   | { readonly _tag: "Opened"; readonly largestEntry: number }
   | { readonly _tag: "Closed" }
-  /** An entry has arrived. */
+  /** An entry has arrived, for which the broker has used these permits. */
   | { readonly _tag: "Spent"; readonly permits: number; readonly bytes: number }
-  /** Messages were taken or dropped. `bytes` is negative when more were queued than taken. */
+  /**
+   * Messages were taken or dropped, which frees their permits and bytes. `bytes` is a net change, and is negative if more
+   * bytes were queued meanwhile than freed.
+   */
   | { readonly _tag: "Returned"; readonly permits: number; readonly bytes: number }
   /** The limits have changed. Permits already granted beyond a smaller limit are used up first. */
   | { readonly _tag: "Resized"; readonly limits: Limits }
@@ -85,14 +88,14 @@ export const initial = (limits: Limits, isPaused: boolean): Account => ({
 })
 
 /**
- * The weight of the latest entry in the average size. After ten small entries a large one hardly
- * counts.
+ * The weight of the latest entry in the moving average of message sizes. After ten small entries an earlier large one
+ * hardly counts.
  */
 const weight = 0.25
 
 /**
- * The number of permits that fit into `bytes`. At least one while any byte is free, because a
- * message may exceed the whole limit.
+ * How many messages of average size fit into `bytes`. At least one while any byte is free, because a message may exceed
+ * the whole limit.
  */
 const fitting = ({ bytesEach = 1 }: Account, bytes: number): number =>
   bytes > 0 ? Math.max(1, Math.floor(bytes / Math.max(1, bytesEach))) : 0
@@ -105,7 +108,7 @@ const isStarving = ({ available, waitingReaders }: Account): boolean => waitingR
 const granting = (account: Account, permits: number): Transition =>
   permits === 0 ? [account, 0] : [{ ...account, available: account.available + permits }, permits]
 
-/** Grants all free permits, if there are at least `least`. */
+/** Grants all the permits that the receiver queue has room for, but none if those are fewer than `least`. */
 const grantFrom = (least: number, account: Account): Transition => {
   const { available, isOpen, isPaused, limits: { maxBytes, queueSize, spareBytes }, queued, queuedBytes } = account
   if (!isOpen || isPaused) return [account, 0]
@@ -144,10 +147,11 @@ export const step = (account: Account, event: Event): Transition => {
     case "Paused":
       return [{ ...account, isPaused: true }, 0]
     case "Resumed":
-      // Grant even a few free permits, because no other event may follow.
+      // On resume, grant even a few free permits. If the queue is empty, no later event would grant them.
       return grantFrom(1, { ...account, isPaused: false })
     case "Receivers": {
-      // When a receiver stops waiting, its permit stays granted for the next receiver.
+      // With a queue size of 0, each waiting receive grants one permit. If it stops waiting, that permit stays for the next
+      // receive.
       const next = { ...account, receivers: account.receivers + event.change }
       return event.change > 0 && account.limits.queueSize === 0 ? grantFrom(1, next) : [next, 0]
     }
@@ -163,8 +167,8 @@ export const step = (account: Account, event: Event): Transition => {
 }
 
 /**
- * How many permits must be returned before a grant is possible. Smaller returns can be summed
- * without a `step`.
+ * How many permits must be freed before the next FLOW can be due. Until then the caller can just add them up, without
+ * calling `step`.
  */
 export const returnsUntilGrant = (account: Account): number => {
   const { available, waitingReaders, limits: { queueSize }, queued } = account

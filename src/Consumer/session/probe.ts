@@ -19,9 +19,9 @@ export type Heard = "entry" | "endOfTopic" | "closed" | "nothing"
 
 interface Options {
   readonly consumerId: number
-  /** A word in the subscription's name, for operators who see it. */
+  /** A word that becomes part of the temporary subscription's name, so that operators can tell what it is for. */
   readonly purpose: string
-  /** The first entry to ask for. By default the topic's end. */
+  /** The entry at which the temporary subscription starts. By default the topic's end. */
   readonly from?: EntryId
   readonly listenFor: Duration.Input
 }
@@ -54,7 +54,7 @@ export const probe = Effect.fnUntraced(
       type: CommandType.SUBSCRIBE,
       subscribe: {
         topic,
-        // Keep the subscription name as a prefix: a role may be authorized only for names with that prefix.
+        // Begin the name with the consumer's subscription name: a role may be authorized only for names with that prefix.
         subscription: `${subscribe.subscription}-${purpose}-${randomUUID().slice(0, 8)}`,
         subType: pulsar.proto.CommandSubscribe.SubType.Exclusive,
         durable: false,

@@ -6,7 +6,7 @@ import { Message } from "../../Message.ts"
 import type { BatchView } from "../../Protocol/batchView.ts"
 import type { DeliveredEntry } from "./deliveredEntry.ts"
 
-/** The memory that a property takes beside its characters, in bytes. */
+/** The estimated memory overhead of one message property, in bytes, in addition to its key and value. */
 const propertyBytes = 64
 
 /**
@@ -20,7 +20,10 @@ export class QueuedBatch {
   readonly received: DeliveredEntry
   private readonly view: BatchView
   private readonly indexes: ReadonlyArray<number>
-  /** The bytes of the entry's own metadata and of the skipped messages. They are counted with the first message. */
+  /**
+   * The bytes of the batch's metadata and of its messages that are not delivered. They count against `maxReceiveBytes`
+   * until the first message is taken.
+   */
   private readonly sharedBytes: number
   private taken = 0
   private next: Message<never> | undefined
@@ -35,7 +38,7 @@ export class QueuedBatch {
     this.sharedBytes = sharedBytes + leftOut
   }
 
-  /** The number of messages that are left. */
+  /** The number of the batch's messages that have not been taken from the queue yet. */
   get length(): number {
     return this.indexes.length - this.taken
   }
@@ -66,7 +69,8 @@ export class QueuedBatch {
     const { received, view } = this
     const index = this.indexes[this.taken]
     const payload = view.isNullAt(index) ? null : view.payloadAt(index)
-    // Read the metadata of a single message now: the application may transfer its buffer.
+    // For a batch of one message, read the metadata now. The application may transfer the payload's buffer to another thread,
+    // and the metadata is in the same buffer.
     const source = received.batchSize === 1 ? view.metadataAt(index) : view
     const message = new Message<never>(received, index, payload, source, view.sequenceIdAt(index), 1)
     message.heldBytes = this.weightAt(this.taken)

@@ -15,7 +15,7 @@ import type { RunFork, Timers } from "./timers.ts"
 
 const minute = 60_000
 const longest = 60 * minute
-/** The most incomplete messages whose redeliveries are counted. The least recently requested is forgotten first. */
+/** The most incomplete chunked messages whose redeliveries are counted. The least recently requested is forgotten first. */
 const maxCounted = 1000
 
 /**
@@ -34,8 +34,8 @@ export class IncompleteBackoff {
   private readonly first: number
   private readonly limit: number
   /**
-   * By a message's first entry: how many entries were requested, and how often in a row. Absent where the broker counts
-   * redeliveries.
+   * For each incomplete chunked message, by its first entry: how many chunks were last requested for redelivery, and how
+   * often in a row. Undefined on Shared and Key_Shared, where the broker counts redeliveries.
    */
   private readonly counts: Map<string, { readonly size: number; readonly times: number }> | undefined
 
@@ -50,7 +50,10 @@ export class IncompleteBackoff {
     this.counts = isCounted ? undefined : new Map()
   }
 
-  /** The minimum delay in milliseconds, which is 0 the first time. `redeliveryCount` is the broker's count. */
+  /**
+   * The least delay in milliseconds before these chunks are redelivered, which is 0 the first time. `redeliveryCount` is
+   * the broker's count.
+   */
   next(entries: ReadonlyArray<EntryId>, redeliveryCount: number): number {
     const times = this.counts === undefined ? redeliveryCount : this.count(this.counts, entries)
     return times === 0 ? 0 : Math.min(this.limit, this.first * 2 ** times)
@@ -102,7 +105,7 @@ export class NackedEntries {
     const delay = Math.max(atLeast, this.delayOf(redeliveryCount))
     if (known === undefined) return void this.asked.add(entries, now, delay, undefined)
     if (known.length >= entries.length) return
-    // An earlier nack listed fewer chunks, so schedule the others too.
+    // An earlier nack of this message listed only some of its chunks. Schedule the redelivery of the remaining chunks too.
     for (const entry of entries) {
       if (!known.some((one) => compareEntries(one, entry) === 0)) this.asked.add([entry], now, delay, undefined)
     }
@@ -134,7 +137,7 @@ export class NackedEntries {
     return this.asked.takeDue(now).flatMap(({ entries }) => entries)
   }
 
-  /** Cancels all pending redeliveries, because a new epoch redelivers everything. */
+  /** Cancels all pending redeliveries, because a resubscribe or redeliver-all request brings all messages again. */
   clear(): void {
     this.asked.clear()
   }
@@ -144,7 +147,7 @@ interface Deps {
   readonly topic: string
   readonly timers: Timers
   readonly runFork: RunFork
-  /** How long chunks wait here for the rest of their message, in milliseconds. */
+  /** How long the chunks of an incomplete message wait for the remaining chunks, in milliseconds. */
   readonly holdMillis: number
   readonly stats: ReceiveStats
   readonly letters: LetterWriter | undefined
@@ -155,9 +158,15 @@ export class Redelivery {
   private readonly nacks: NackedEntries
   private readonly incompleteBackoff: IncompleteBackoff
   private readonly ackTimeoutOf: DelayOf | undefined
-  /** The entries whose ack timeout runs. Each delivered message of a batch restarts the batch's timeout. */
+  /**
+   * The entries whose ack timeout is running. A batch has one timeout, which restarts whenever one of its messages is
+   * delivered.
+   */
   private readonly unacked = new DelayQueue<DeliveredEntry>(timeoutRoundingMillis)
-  /** For each entry: the message on which Streams have ended unsettled, since when, and how often. */
+  /**
+   * Detects poison messages. For each entry: which of its messages was the oldest unsettled one when a Stream ended, since
+   * when, and how many times.
+   */
   private readonly returned = new WeakMap<DeliveredEntry, { batchIndex: number; since: number; times: number }>()
 
   constructor(
@@ -221,9 +230,11 @@ export class Redelivery {
   }
 
   /**
-   * A Stream has ended, and this was its oldest unsettled message. Each new delivery restarts the ack timeout, so a
-   * poison message would block a retried Stream for ever. True when Streams have ended with it for longer than the ack
-   * timeout.
+   * Records that a Stream has ended with this message as its oldest unsettled one. Returns true if that first happened
+   * longer ago than the ack timeout.
+   *
+   * The ack timeout itself restarts with each delivery. So without this check, a poison message would block a retried
+   * Stream for ever.
    */
   onStreamEnded({ batchIndex, messageId, received }: EntryMessage): boolean {
     const { runFork, timers: { now }, topic } = this.deps
@@ -240,7 +251,10 @@ export class Redelivery {
     return false
   }
 
-  /** Applies the ack timeout to these deliveries, and returns the entries to redeliver. */
+  /**
+   * Handles entries whose ack timeout has expired: dead-letters the messages that have reached `maxRedeliverCount`, and
+   * returns the entries to redeliver.
+   */
   timeOut(entries: ReadonlyArray<DeliveredEntry>): ReadonlyArray<EntryId> {
     const { letters, runFork, stats, topic } = this.deps
     const late = entries.filter((received) => {
@@ -273,7 +287,10 @@ export class Redelivery {
     this.unacked.removeUpTo(entry)
   }
 
-  /** Cancels the pending nacks at the end of an epoch. With `isAll` it also cancels the ack timeouts. */
+  /**
+   * Cancels the pending nacks, because a resubscribe or redeliver-all request brings their messages again. With `isAll` it
+   * also cancels the ack timeouts.
+   */
   forgetEpoch(isAll: boolean): void {
     this.nacks.clear()
     if (isAll) this.unacked.clear()

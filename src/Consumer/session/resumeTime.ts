@@ -11,7 +11,10 @@ import * as Uint64 from "../../Protocol/uint64.ts"
 import type { PublishTime, TopicPosition } from "../position.ts"
 import type { DeliveredEntry } from "./deliveredEntry.ts"
 
-/** Resume this much earlier, because producers' clocks differ, and clusters store messages in different orders. */
+/**
+ * How much earlier than the oldest unsettled message a session resumes on another cluster. Producers' clocks differ, and
+ * clusters store messages in different orders.
+ */
 const marginMillis = 10_000
 /** The most entries to track, so that an application that never settles can't fill the memory. */
 const maxEntries = 10_000
@@ -19,12 +22,12 @@ const maxEntries = 10_000
 const timeOf = ({ metadata }: DeliveredEntry): number => Uint64.toNumber(metadata[0].publishTime)
 
 export class ResumeTime {
-  /** The entries from the oldest unsettled one to the last one taken. */
+  /** The entries that the application has taken, from the oldest unsettled one on. */
   private readonly taken = new Fifo<DeliveredEntry>()
   private last: DeliveredEntry | undefined
   /**
-   * The resume time until a message is taken. 0 means the start of the topic, also for a position whose time is
-   * unknown.
+   * The publish time to resume at if no message has been taken yet. 0 means the start of the topic, and is also used when
+   * the start position's time is unknown.
    */
   private since = 0
 
@@ -38,7 +41,10 @@ export class ResumeTime {
     this.taken.push(this.last = entry)
   }
 
-  /** Forgets the old cluster's entries, and gives the time to seek to. Undefined: the beginning of the topic. */
+  /**
+   * Forgets the old cluster's entries, and returns the publish time to seek to on the new cluster. Undefined means the
+   * start of the topic.
+   */
   onSwitch(): PublishTime | undefined {
     let oldest = this.last === undefined ? this.since : timeOf(this.last)
     for (const entry of this.taken) if (!entry.isDone) oldest = Math.min(oldest, timeOf(entry))

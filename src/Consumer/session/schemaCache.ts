@@ -1,8 +1,9 @@
 /**
- * Caches the writers' schemas of one consumer, by topic and version. All its sessions share the cache.
+ * Caches the schemas with which a consumer's messages were written, by topic and version. All sessions of the consumer
+ * share the cache.
  *
- * A recreated topic numbers its versions from 0 again. So a message keeps the `SchemaVersion` object that it arrived
- * under, even after the cache has dropped it.
+ * A recreated topic numbers its versions from 0 again. So a message keeps the `SchemaVersion` object that it got on
+ * arrival, even after the cache has dropped that object.
  */
 import type * as Clock from "effect/Clock"
 import * as Deferred from "effect/Deferred"
@@ -64,7 +65,8 @@ export class SchemaVersion {
         ),
         Effect.map((answer) => {
           this.answeredAt = monotonicMillis(this.clock)
-          // Keep the cached schema if it was deleted since: it still describes its messages.
+          // If the schema was deleted on the broker meanwhile, keep the cached one: the messages written with it still need
+          // it.
           return this.answer = answer.error !== undefined && this.answer !== undefined ? this.answer : answer
         }),
         Effect.onExit((exit) => {

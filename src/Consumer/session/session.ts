@@ -76,7 +76,7 @@ export class ConsumerSession implements Receiver, ReadingSession {
   readonly buffer: SessionBuffer
   readonly reader: EntryReader
   readonly schemas: WriterSchemas
-  /** The topic was terminated and everything on it has been acknowledged. */
+  /** Whether the broker has reported that the topic is terminated, and that all its messages are acknowledged. */
   ended = false
   /** The error with which the terminated topic has ended, for example after a migration. */
   endError: PulsarError.PulsarError | undefined
@@ -85,9 +85,12 @@ export class ConsumerSession implements Receiver, ReadingSession {
   readonly history = new ClusterHistory()
   /** How often a non-durable session found that the broker had trimmed the entries at which it wanted to resume. */
   trims = 0
-  /** How many of the `trims` came after the session had seen the whole topic trimmed. */
+  /** How many of the trims counted in `trims` were found after the session had already seen the topic without any message. */
   knownTrims = 0
-  /** The mark-delete position at the last of the `trims`. Only the compacted topic has messages up to it. */
+  /**
+   * The mark-delete position when the session last found entries trimmed. Messages up to it remain only in the compacted
+   * topic.
+   */
   trimmedUpTo: MessageId.EntryId | undefined
   /** Called when the session has subscribed and is at its position. */
   afterSubscribe: (() => void) | undefined
@@ -103,15 +106,19 @@ export class ConsumerSession implements Receiver, ReadingSession {
   private readonly silence: SilenceWatch
   private readonly continuity: Continuity
   private readonly skips: SkipWatch | undefined
-  /** The first epoch after the last seek or cluster switch. Messages of earlier epochs can't be acknowledged. */
+  /**
+   * The first epoch after the last seek or cluster switch. Messages with a lower epoch were received before it, and can't
+   * be acknowledged.
+   */
   private movedAt = 0
   /**
-   * Set when the subscription may have been reset from outside: the first epoch after that, and the furthest entry
-   * before it.
+   * Set when someone else may have reset the subscription. It holds the first epoch after the reset, and the furthest
+   * entry that had arrived before it.
    */
   private reset: { readonly epoch: number; readonly furthest: MessageId.EntryId } | undefined
   /**
-   * The last cumulative acknowledgement before a resubscribe. It covers only messages received before `beforeEpoch`.
+   * What was acknowledged before the last resubscribe, if that included a cumulative acknowledgement. It applies only to
+   * messages received before `beforeEpoch`, not to their redeliveries.
    */
   private earlierMarks: (Marks & { readonly beforeEpoch: number }) | undefined
   /** Whether a redelivery of all messages was requested while a SEEK was in flight. */
@@ -124,7 +131,8 @@ export class ConsumerSession implements Receiver, ReadingSession {
     this.timers = new Timers(clock, runFork, this)
     const isFromLatest = settings.subscribe.initialPosition !== pulsar.proto.CommandSubscribe.InitialPosition.Earliest
     const start = settings.start ?? TopicPosition.ofMessage(isFromLatest ? MessageId.latest : MessageId.earliest, false)
-    // A broker sends the compacted messages before its first stored ledger only if the subscribe names the earliest id.
+    // A broker sends compacted messages that are older than its first stored ledger only if SUBSCRIBE has the earliest id as
+    // its start.
     const namesStart = !settings.durable && settings.subscribe.readCompacted === true && !isFromLatest
     this.cursor = new Cursor(namesStart ? start : settings.start, settings.isReader, !settings.singleActive)
     this.continuity = new Continuity(settings)
@@ -137,7 +145,7 @@ export class ConsumerSession implements Receiver, ReadingSession {
       onActive: deps.onActive
     })
     this.schemas = new WriterSchemas(settings.topic, deps.schemas, this.subscription.sessionState, runFork)
-    // Each part gets the parts created before it, and sees the session only through an interface.
+    // Build the session's components in dependency order. Each sees the session only through a narrow interface.
     const { continuity, cursor, stats, subscription, timers } = this
     const parts = { ...deps, session: this, continuity, cursor, stats, subscription, timers }
     const holdMillis = assembler.options.config.expireIncompleteAfter
@@ -201,11 +209,11 @@ export class ConsumerSession implements Receiver, ReadingSession {
       this.buffer.onReadEnd()
       this.deps.onEnded()
     })
-    // After a lost connection the broker announces the end again.
+    // Ignore a lost connection here, because the broker announces the end of the topic again after the reconnect.
     this.timers.runUntilStopped(Effect.ignore(end))
   }
 
-  /** Whether the topic is terminated, and its backlog is no more than the entries that the application has. */
+  /** Whether the topic is terminated, and the application already holds every entry of the remaining backlog. */
   isReadToEnd(heldEntries: number | "uncounted"): Effect.Effect<boolean> {
     return Effect.gen({ self: this }, function*() {
       const { connection, epoch, subscription } = this
@@ -228,16 +236,16 @@ export class ConsumerSession implements Receiver, ReadingSession {
 
   onTaken(message: EntryMessage): void {
     const { heldBytes, permits, received } = message
-    // Write only if needed: a put-back message has already returned its permits, and the application may have frozen
-    // it.
+    // Zero the message's permits and bytes only if they are set. A message that was put back has none, and the application may
+    // have frozen it.
     if (permits > 0) message.permits = 0
     if (heldBytes > 0) message.heldBytes = 0
-    // Advance the cursor also for a message that was put back and has outlasted a reconnect.
+    // Advance the cursor before the epoch check, because a message that was put back may date from before a reconnect.
     if (!this.settings.durable && !this.isVoid(received)) {
       this.cursor.onTaken(message.messageId)
       this.resumeTime.onTaken(received)
     }
-    // Messages of an earlier epoch return no permits, because that epoch has already returned them.
+    // A message from before a resubscribe or redeliver-all request frees no permits, because they were all freed then.
     if (received.epoch !== this.epoch) return
     this.history.onTaken(received.entries[0].ledgerId)
     received.ackGuard?.onDelivered(allOf(received))
@@ -245,7 +253,8 @@ export class ConsumerSession implements Receiver, ReadingSession {
   }
 
   onPutBack({ messageId, received }: EntryMessage): void {
-    // An incomplete message is out of order, so its id is no position to go back to.
+    // An incomplete chunked message is delivered out of order, so don't rewind the cursor to it. Mark only its chunks as
+    // needed again.
     if (this.settings.isReader && received.chunk?.complete === false) this.cursor.want(received.entries)
     else if (!this.settings.durable) this.cursor.onPutBack(messageId)
   }
@@ -257,7 +266,8 @@ export class ConsumerSession implements Receiver, ReadingSession {
   }
 
   startAckTimeout(received: DeliveredEntry): void {
-    // A non-persistent topic redelivers nothing. A streamed message's ack timeout starts at its last chunk.
+    // Start no ack timeout on a non-persistent topic, which can't redeliver, or for a message that is redelivered anyway. For
+    // a streamed message it starts at the last chunk.
     if (!this.settings.isPersistent || this.willBeRedelivered(received) || received.streamed?.isComplete === false) {
       return
     }
@@ -309,7 +319,8 @@ export class ConsumerSession implements Receiver, ReadingSession {
   }
 
   acknowledgeUpToId(id: MessageId.MessageId): Receipt | undefined {
-    // After a reset, ignore a cumulative ack by id until that message is delivered again. It would undo the reset.
+    // After a subscription reset, ignore a cumulative acknowledgement by id until that message is delivered again. It would
+    // undo the reset.
     if (covers(this.reset?.furthest, id) && !this.acks.ackGuard.reaches(id)) return undefined
     this.stats.countById("acknowledged")
     const receipt = this.acks.acknowledgeUpToId(id)
@@ -336,7 +347,8 @@ export class ConsumerSession implements Receiver, ReadingSession {
 
   /** Called when a transaction has sent acknowledgements for these messages, and has then not committed. */
   onAborted(messages: ReadonlyArray<ReadonlyArray<MessageId.EntryId>>): void {
-    // On Exclusive and Failover the broker has rewound. Start a new epoch, or the queue would fill with duplicates.
+    // On Exclusive and Failover an abort makes the broker redeliver everything unacknowledged. Drop the queued messages too,
+    // or they would arrive twice.
     if (this.settings.singleActive) return this.redeliverUnacknowledged()
     for (const entries of messages) this.redelivery.stopAckTimeout(entries)
     this.acks.duplicates.onAsked(messages.flat())
@@ -372,7 +384,8 @@ export class ConsumerSession implements Receiver, ReadingSession {
   negativeAcknowledge(received: DeliveredEntry): void {
     if (this.willBeRedelivered(received)) return
     received.streamed?.skip()
-    // Wait for the last chunk. After an earlier request, the broker of a Shared subscription may never resend the rest.
+    // Nack a streamed message only when its last chunk has arrived. If redelivery is requested sooner, the broker of a Shared
+    // subscription may never send the remaining chunks.
     if (received.streamed?.isComplete === false) return
     this.redelivery.stopAckTimeout(received.entries)
     if (!this.settings.durable) this.cursor.want(received.entries)
@@ -385,7 +398,7 @@ export class ConsumerSession implements Receiver, ReadingSession {
     return isHalfKnown(id) ? `${id} was deserialized: ${halfKnown}; nack the message itself` : undefined
   }
 
-  /** Nacks by id alone. The redelivery count is unknown, so the first delay applies. */
+  /** Nacks a message of which only the id is known. Its redelivery count is unknown, so the delay is that of a first nack. */
   negativeAcknowledgeId(id: MessageId.MessageId): void {
     this.stats.countById("nacked")
     this.redelivery.stopAckTimeout(id.chunks ?? [id])
@@ -403,9 +416,10 @@ export class ConsumerSession implements Receiver, ReadingSession {
     if (entries.length === 0 || !this.settings.isPersistent) return
     const { durable, singleActive } = this.settings
     if (!durable) this.cursor.want(entries)
-    // The next subscribe redelivers the entries.
+    // Without a connection, send nothing: the broker redelivers the entries after the next subscribe.
     if (connection === undefined) return
-    // A non-durable subscription is recreated on reconnect, and can't redeliver entries before its new start.
+    // Resubscribe if the broker can't redeliver single entries: on Exclusive and Failover, or if they are before the position
+    // at which a non-durable subscription was recreated.
     if (singleActive || (!durable && this.cursor.isBeforeStart(entries))) {
       return this.redeliverByResubscribing(undefined)
     }
@@ -422,16 +436,18 @@ export class ConsumerSession implements Receiver, ReadingSession {
     const { durable, isReader, singleActive } = this.settings
     if (singleActive) return durable || isReader ? this.redeliverByResubscribing(undefined) : this.goBack(connection)
     this.flushAcks()
-    // Send the request before `beginEpoch` returns permits. Otherwise the messages for those permits are redelivered
-    // too.
+    // Send the redelivery request before `beginEpoch` grants new permits. Otherwise messages sent for those permits would be
+    // redelivered too.
     this.subscription.redeliverAll(connection)
     const held = this.reader.firstHeld
     const forgotten = this.beginEpoch()
     if (durable) return
-    // Record the dropped entries. If the connection is lost before they arrive, the broker forgets them.
+    // Remember the dropped entries. If the connection is lost before they are redelivered, the broker forgets the non-durable
+    // subscription, and the next subscribe must start at them.
     this.cursor.want(forgotten.flatMap(({ received }) => received.entries))
     if (held !== undefined) this.cursor.want([held])
-    // Entries before the current subscription's start need a request of their own, which resubscribes.
+    // The broker can't redeliver entries before the start of the last subscribe. Schedule them separately, which resubscribes
+    // further back.
     const { wantedBeforeStart } = this.cursor
     if (wantedBeforeStart.length > 0) this.redelivery.scheduleRedelivery(wantedBeforeStart, 0)
   }
@@ -454,7 +470,8 @@ export class ConsumerSession implements Receiver, ReadingSession {
   private redeliverByResubscribing(mark: MessageId.EntryId | undefined, earlier?: MessageId.EntryId): void {
     const { connection } = this
     if (connection === undefined) return
-    // A successful seek redelivers everything anyway. After a failed seek the request is repeated.
+    // Postpone the redelivery during a seek. A successful seek makes it unnecessary, and after a failed seek it is requested
+    // again.
     if (this.subscription.isSeeking) {
       this.isRedeliveryDeferred = true
       return
@@ -464,7 +481,8 @@ export class ConsumerSession implements Receiver, ReadingSession {
     if (!this.subscription.isActive) return void this.beginEpoch()
     this.subscription.leave()
     this.startOver(earlier)
-    // Drop the pending acknowledgements: they may cover skipped chunks that the reader now goes back for.
+    // The reader goes back for the first chunks of a message. Drop the pending acknowledgements, because they may cover those
+    // chunks.
     if (earlier !== undefined) this.acks.void()
     if (mark !== undefined) {
       this.cursor.goBack(mark)
@@ -488,26 +506,28 @@ export class ConsumerSession implements Receiver, ReadingSession {
   // --------------------------------------------------------------------------------------------------
 
   /**
-   * Starts a new epoch. Drops and returns the undelivered messages, which the broker redelivers, and frees their
-   * permits.
+   * Starts a new epoch, in which the broker redelivers everything unacknowledged. Drops and returns the undelivered
+   * messages, and frees their permits.
    */
   private beginEpoch(): ReadonlyArray<Undecoded> {
     this.epoch++
     this.stats.unsettled = 0
     const forgotten = this.buffer.clear()
-    // A non-durable subscription doesn't redeliver delivered messages by itself, so their ack timeouts keep running.
+    // On a non-durable subscription a resubscribe doesn't bring back the messages that the application holds, so their ack
+    // timeouts keep running.
     this.redelivery.forgetEpoch(this.settings.durable || this.buffer.hasMoved)
     this.acks.forgetEpoch(this.cursor.furthest)
     this.reader.forgetEpoch()
     return forgotten
   }
 
-  /** Starts a new epoch for a resubscribe. Returns the start entry of a non-durable subscription. */
+  /** Drops the undelivered messages before a resubscribe. Returns the entry at which a non-durable subscription must start. */
   private startOver(earlier?: MessageId.EntryId): MessageId.EntryId | undefined {
     const { firstHeld } = this.reader
     const held = earlier === undefined ? firstHeld : MessageId.firstOf([earlier, firstHeld ?? earlier])
     this.continuity.onReached(this.cursor.furthest)
-    // A Stream may have put back messages that were acknowledged afterwards.
+    // Don't resume at queued messages that are already acknowledged. The application may have acknowledged them after a Stream
+    // put them back.
     const forgotten = this.beginEpoch().filter((message) => stateOf(message) !== State.acknowledged)
     return this.settings.durable ? undefined : this.cursor.resumeFrom(forgotten, held)
   }
@@ -546,7 +566,7 @@ export class ConsumerSession implements Receiver, ReadingSession {
     this.skips?.onAnswer(answer)
   }
 
-  /** Whether entries are missing that the broker may have skipped. */
+  /** Whether a gap in the entry ids is being checked, because the broker may have skipped messages there. */
   get hasGap(): boolean {
     return this.cursor.gap !== undefined
   }
@@ -574,13 +594,17 @@ export class ConsumerSession implements Receiver, ReadingSession {
     if (this.cursor.settled.length > 0) this.acks.addEntries(this.cursor.settled)
     this.flushAcks()
     this.schemas.forgetVersions()
-    // A non-persistent topic drops the messages that find no permit, so its window can't begin small.
+    // The first permits normally assume messages of the maximum size, and so are few. Not on a non-persistent topic, where the
+    // broker drops the messages for which it has no permit.
     this.buffer.open(this.settings.isPersistent ? maxMessageSize : 1)
     this.silence.onSubscribed()
     this.afterSubscribe?.()
   }
 
-  /** Whether the entry needs no redelivery request: a new epoch redelivers it, or a seek has made it void. */
+  /**
+   * Whether the entry needs no redelivery request, because a resubscribe already brings it again, or a seek has moved the
+   * subscription since.
+   */
   willBeRedelivered(received: DeliveredEntry): boolean {
     return received.epoch !== this.epoch && (this.settings.durable || this.isVoid(received))
   }
@@ -614,7 +638,7 @@ export class ConsumerSession implements Receiver, ReadingSession {
 
   // ---- seeking -------------------------------------------------------------------------------------------------
 
-  /** Sends SEEK. After a success, the messages received earlier are void. */
+  /** Sends SEEK. After a success, acknowledging or nacking a message that was received earlier does nothing. */
   seek(
     connection: Connection,
     to: TopicPosition.TopicPosition | TopicPosition.PublishTime
@@ -660,7 +684,10 @@ export class ConsumerSession implements Receiver, ReadingSession {
     }
   }
 
-  /** Handles a broker address that now leads to a different topic of the same name, like a cluster switch. */
+  /**
+   * Called when the broker's address now leads to a different topic of the same name. The session continues as after a
+   * cluster switch.
+   */
   private onOtherTopic(): void {
     const { durable, topic } = this.settings
     const { switches } = this.history
@@ -676,7 +703,8 @@ export class ConsumerSession implements Receiver, ReadingSession {
   private forgetIds(from: string, to: string): void {
     const { durable, topic } = this.settings
     const time = durable ? undefined : this.resumeTime.onSwitch()
-    // A broker doesn't search compacted messages for a time, so a seek would skip them.
+    // A seek to a publish time skips compacted messages. So a session that reads the whole compacted topic starts again at its
+    // beginning instead.
     this.resumeAt = this.subscription.readsCompacted && this.cursor.isFromEarliest ? undefined : time
     this.movedAt = this.epoch + 1
     this.history.onSwitch(from, to, this.movedAt)

@@ -1,9 +1,9 @@
 /**
- * Buffers one session's messages, and counts their permits and bytes. Both are returned when a message is taken or
- * dropped, which lets the broker send more.
+ * Buffers one session's messages, and counts their permits and bytes. Both are freed when a message is taken or dropped,
+ * which lets the broker send more.
  *
- * Messages are collected during a socket read, and added to the consumer's receiver queue at its end. During a seek
- * they are set aside.
+ * Messages are collected during a socket read, and added to the consumer's receiver queue when the read ends. During a
+ * seek they are set aside.
  */
 import type * as Clock from "effect/Clock"
 import { monotonicMillis } from "../../internal/monotonicMillis.ts"
@@ -34,9 +34,9 @@ interface Deps {
 }
 
 /**
- * The longest time for which an early delayed message is held. A broker sends it up to one timer tick early, by default
- * a second. A larger lead means that the broker doesn't delay, or that clocks differ, and holding would stall the
- * consumer.
+ * The longest time for which the client holds back a delayed message that arrives before its `deliverAt`. A broker sends
+ * it up to one timer tick early, by default a second. If it is earlier than this limit, the broker doesn't delay messages
+ * or clocks differ, and it is delivered at once.
  */
 const maxEarlyMillis = 5000
 
@@ -48,7 +48,10 @@ export class SessionBuffer {
   readonly permits: FlowControl
   private readonly deps: Deps
   private readonly onSchema = () => this.onReadEnd()
-  /** The messages of the current socket read, after any that wait for a writer's schema or for a gap check. */
+  /**
+   * The messages that are not yet in the receiver queue. They wait for the end of the socket read, for their schema, or
+   * for the check of a gap in the entry ids.
+   */
   private gathered: Array<Queued> = []
   /** Delayed messages that arrived before their delivery time. Only Shared and Key_Shared delay messages. */
   private early: Array<{ readonly message: Queued; readonly due: number }> = []
@@ -95,7 +98,7 @@ export class SessionBuffer {
     return true
   }
 
-  /** Offers the delayed messages whose time has come. */
+  /** Passes the delayed messages whose `deliverAt` has come to the receiver queue. */
   releaseDue(now: number): void {
     const early = this.early.sort((a, b) => a.due - b.due)
     for (const { due, message } of early) if (due <= now) this.gathered.push(message)
@@ -169,7 +172,7 @@ export class SessionBuffer {
     this.aside ??= [...this.deps.queue.clear(this.deps.session)]
   }
 
-  /** Returns the messages that were set aside to the receiver queue, after a failed seek. */
+  /** Puts the messages that were held back during a seek into the receiver queue again, because the seek has failed. */
   restoreSetAside(): void {
     const { aside } = this
     this.aside = undefined

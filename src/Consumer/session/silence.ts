@@ -24,9 +24,12 @@ import type { RunFork, Timers } from "./timers.ts"
 
 const firstWaitMillis = 1000
 const longestWaitMillis = 60_000
-/** A message that arrives within this time after an extra permit counts as caused by that permit. */
+/**
+ * A message that arrives within this time after an extra permit is taken as proof that the broker had stalled until that
+ * permit.
+ */
 const answerMillis = 500
-/** The number of extra permits after which the consumer resubscribes, which takes about half a minute. */
+/** How many extra permits a silent broker gets before the consumer resubscribes. Reaching that takes about half a minute. */
 const nudgesToResubscribe = 5
 const probeMillis = 10_000
 /** The session warns when GET_LAST_MESSAGE_ID has failed for this long. */
@@ -55,12 +58,15 @@ interface IdlePeriod {
   wait: number
   /** The topic's last entry at the previous check, if there was a backlog. */
   last?: EntryId | undefined
-  /** The granted permits that the broker's statistics lacked at the previous check. */
+  /** How many of the granted permits were missing from the broker's consumer statistics at the previous check. */
   lacking?: number
   nudges: number
   nudge?: { readonly at: number; readonly last: EntryId }
   reported?: SilenceCause
-  /** Since when GET_LAST_MESSAGE_ID has been failing. `Infinity` after the warning. */
+  /**
+   * The time since which GET_LAST_MESSAGE_ID has been failing. `Infinity` once a warning is logged, so that it isn't
+   * repeated.
+   */
   failingSince?: number | undefined
 }
 
@@ -77,7 +83,7 @@ export class SilenceWatch {
 
   onSubscribed(): void {
     this.furthest = undefined
-    // A topic that stores nothing has no backlog.
+    // A non-persistent topic has no backlog, so there is no stalled delivery to check for.
     if (this.settings.isPersistent) this.checkIn(firstWaitMillis)
   }
 
@@ -104,7 +110,7 @@ export class SilenceWatch {
   check(): void {
     const { buffer, subscription, timers } = this.deps
     const { connection } = subscription
-    // Stop checking. The next subscribe restarts the silence watch.
+    // Without a connection, stop checking. The next subscribe starts the checks again.
     if (connection === undefined) return
     const { idle } = this
     if (idle === undefined) {
@@ -118,7 +124,8 @@ export class SilenceWatch {
     }
     timers.runUntilStopped(
       this.examine(idle, connection).pipe(
-        // Other failures are temporary, or end in a reconnect.
+        // Act only if the broker no longer knows the consumer. Other failures of the check are temporary, or end in a
+        // reconnect.
         Effect.catch((error) =>
           Effect.sync(() => {
             if (!ServerError.isOfUnknownConsumer(error) || subscription.connection !== connection) return
@@ -150,7 +157,7 @@ export class SilenceWatch {
       const view = yield* subscription.view(connection)
       if (isOver()) return
       if (view.isBlocked) return this.report(idle, "too_many_unacknowledged")
-      // The whole backlog is already delivered to this consumer.
+      // The broker is silent with good reason: this consumer has already received the whole backlog.
       if (this.hasReceived(end.last) && view.unacknowledged >= view.backlog) return
       if (view.permits > 0) {
         const holdsNothing = this.holdsNothing(end, view)
@@ -166,7 +173,8 @@ export class SilenceWatch {
   }
 
   /**
-   * Whether the subscription has entries that this consumer may still get. Exclusive and Failover get them in order.
+   * Whether the subscription has a backlog that this consumer may still get. Exclusive and Failover deliver in order, so
+   * there nothing is left once the last entry has arrived.
    */
   private hasBacklog({ last, mark }: Last): boolean {
     if (!isEntry(last) || (this.settings.singleActive && this.hasReceived(last))) return false
@@ -187,8 +195,8 @@ export class SilenceWatch {
   }
 
   /**
-   * Grants an extra permit, which makes the broker dispatch again. As a last resort it resubscribes, if that causes no
-   * duplicates.
+   * Grants an extra permit, which makes a silent broker dispatch again. After several vain attempts it resubscribes, but
+   * only if no unacknowledged message would be delivered twice.
    */
   private nudge(idle: IdlePeriod, last: EntryId, holdsNothing: boolean, connection: Connection): void {
     const { buffer, subscription, timers } = this.deps
@@ -219,8 +227,8 @@ export class SilenceWatch {
   }
 
   /**
-   * Warns if a probe subscription doesn't get the next entry either. The probe is Exclusive, so delays, keys and other
-   * consumers don't affect it.
+   * Warns that the broker can't deliver the next entry, if a temporary subscription doesn't get it either. That
+   * subscription is Exclusive, so delays, keys and other consumers don't affect it.
    */
   private warnIfStuck(mark: EntryId, { backlog }: BrokerView, connection: Connection, isOver: () => boolean) {
     const { subscribe, topic } = this.settings

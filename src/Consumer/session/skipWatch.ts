@@ -23,7 +23,7 @@ interface Deps {
   readonly buffer: SessionBuffer
   readonly timers: Timers
   readonly runFork: RunFork
-  /** Subscribes again at the cursor's position. */
+  /** Resubscribes the reader before the gap, to get the messages that the broker has skipped. */
   readonly goBack: () => void
 }
 
@@ -31,18 +31,21 @@ interface SuspectGap extends Gap {
   /** The furthest mark-delete position that the reader's own acknowledgements can explain. */
   readonly markLimit: EntryId
   /**
-   * Whether the application had taken all messages up to `markLimit`. The broker then skips transaction markers by
-   * itself.
+   * Whether the application had taken all messages before the gap. If so, the broker may have moved the mark-delete
+   * position itself, past transaction markers.
    */
   readonly wasTaken: boolean
 }
 
 /**
- * The most resubscribes per skip. A broker removes a reader's old subscription after a short delay, so a quick
- * resubscribe may find it again.
+ * How often a reader resubscribes to undo one skip by the broker. The broker removes the old subscription after a short
+ * delay, so a quick resubscribe may find it again at the wrong position.
  */
 const maxReturns = 3
-/** A broker checks for expired messages at most once a minute. The same gap after that long may be a second skip. */
+/**
+ * How long a gap in the entry ids counts as natural after a resubscribe has found it again. Later it may be a new skip,
+ * because a broker expires messages at most once a minute.
+ */
 const recheckMillis = 30_000
 
 const nameOf = (previous: EntryId, entry: EntryId): string => `${keyOf(previous)} ${keyOf(entry)}`
@@ -53,11 +56,11 @@ export class SkipWatch {
    * The last entry that arrived, or the mark-delete position at the subscribe. Undefined if the broker reports none.
    */
   private previous: EntryId | undefined
-  /** The first gap found since the pending GET_LAST_MESSAGE_ID request was sent. */
+  /** The next gap in the entry ids to check: the first that was found while the broker was being asked about an earlier gap. */
   private next: SuspectGap | undefined
-  /** The last gap for which the reader resubscribed. */
+  /** The last gap in the entry ids that made the reader resubscribe, and when. */
   private checked: { readonly gap: string; readonly at: number } | undefined
-  /** The wrongly advanced mark-delete position, and how many resubscribes have found it unchanged. */
+  /** The mark-delete position to which the broker has skipped the reader, and how many resubscribes have found it unchanged. */
   private leaving: { readonly mark: EntryId; returns: number } | undefined
   private hasOwnGaps = false
 
@@ -66,11 +69,12 @@ export class SkipWatch {
   }
 
   /**
-   * Returns false if the subscription still has the wrongly advanced mark-delete position, and another subscribe may
-   * help.
+   * Checks the position after a subscribe. Returns false if the subscription is still where the broker had skipped it to,
+   * so that the reader must subscribe again.
    */
   onSubscribed(mark: EntryId | undefined, from: EntryId | undefined): boolean {
-    // The broker moved the mark-delete position during the subscribe. After a trim that position would name no entry.
+    // A mark-delete position at or past the requested start means that the broker skipped entries during the subscribe. After
+    // a trim the position would be a ledger's start instead of an entry.
     if (mark !== undefined && from !== undefined && !isEnd(from) && isEntry(mark) && !isBefore(mark, from)) {
       this.leaving ??= { mark, returns: 0 }
     }
@@ -81,7 +85,8 @@ export class SkipWatch {
         `${this.deps.topic}: the broker has deleted messages that the reader may not have read; raise the retention`
       ))
     }
-    // After an operator's reset the mark-delete position is further back than the reader, whose acknowledgements move it on.
+    // After an operator's reset the mark-delete position is behind the reader's start. Expect the next entry at the reader's
+    // start, because its acknowledgements move the position there.
     const start = mark !== undefined && from !== undefined && !isEnd(from) && isBefore(mark, before(from))
       ? before(from)
       : mark
@@ -90,12 +95,12 @@ export class SkipWatch {
     return true
   }
 
-  /** Checks an entry for a gap. Call it before `Cursor.onArrived`. */
+  /** Checks whether entry ids are missing between the previous entry and this one. Call it before `Cursor.onArrived`. */
   onArrived(entry: EntryId): void {
     const { previous } = this
     if (previous === undefined) return
     const isNext = entry.ledgerId === previous.ledgerId && entry.entryId === previous.entryId + 1n
-    // Compacted messages may be before the mark-delete position.
+    // An earlier entry than the previous one is no gap: compacted messages may be before the mark-delete position.
     if (!isNext && !isBefore(previous, entry)) return
     this.previous = entry
     if (isNext || this.isOwnGap(previous, entry)) return
@@ -105,7 +110,10 @@ export class SkipWatch {
     else this.next ??= suspect
   }
 
-  /** Detects a skip to the end: the mark-delete position is at the last message, which has not arrived. */
+  /**
+   * Detects that the broker has skipped the reader to the topic's end: the mark-delete position is at the last message,
+   * which has not arrived.
+   */
   onAnswer({ last, mark }: Last): void {
     const { previous } = this
     if (previous === undefined || mark === undefined || this.deps.cursor.gap !== undefined) return
@@ -133,7 +141,8 @@ export class SkipWatch {
       if (cursor.gap !== suspect || subscription.connection !== connection) return
       const isSkipped = mark === undefined
         ? !this.hasOwnGaps
-        // Without a backlog, the mark-delete position moves to the start of the next ledger by itself.
+        // A mark-delete position at the start of a ledger is no skip if the reader had taken everything. Without a backlog the
+        // broker moves it there by itself.
         : isBefore(suspect.markLimit, mark) && (isEntry(mark) || !suspect.wasTaken)
       if (isSkipped) return this.goBack(suspect.markLimit, suspect.first, mark)
       const { next } = this
@@ -141,7 +150,7 @@ export class SkipWatch {
       if (next !== undefined) this.ask(next)
       buffer.onReadEnd()
     }
-    // Yield until the rest of this socket read is processed, so that one request covers all its gaps.
+    // Yield until the rest of this socket read is processed, so that one request to the broker checks all gaps found in it.
     const asked = Effect.andThen(Effect.yieldNow, () => {
       if (cursor.gap === suspect) this.next = undefined
       return subscription.last(connection)

@@ -18,7 +18,10 @@ export class StallWatch {
   /** Whether a check is scheduled. */
   private isWatching = false
 
-  /** `firstWait` is in milliseconds. `Infinity` turns stall detection off. */
+  /**
+   * `firstWait` is the time between two stall checks in milliseconds, before any doubling. `Infinity` turns stall
+   * detection off.
+   */
   constructor(firstWait: number) {
     this.firstWait = firstWait
     this.wait = firstWait
@@ -42,8 +45,8 @@ export class StallWatch {
   }
 
   /**
-   * Runs a check. Messages without progress in the last `stalledSince` milliseconds may be stalled. `next` is the delay
-   * until the next check, or undefined if none is needed.
+   * Checks for a stall. If `stalledSince` is set, the chunked messages that got no chunk in that many milliseconds may be
+   * stalled. `next` is the delay until the next check, or undefined if none is needed.
    */
   check(isHalfAssembled: boolean): { readonly next: number | undefined; readonly stalledSince: number | undefined } {
     if (!isHalfAssembled) {

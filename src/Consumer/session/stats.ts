@@ -11,16 +11,16 @@ export class ReceiveStats {
   redelivered = 0
   /** Acknowledged messages. A cumulative acknowledgement counts as one. */
   acknowledged = 0
-  /** Nacked messages. Those of one batch count as one. */
+  /** The number of nacks. Several nacked messages of one batch count as one. */
   nacked = 0
-  /** Messages that reached the ack timeout. Those of one batch count as one. */
+  /** The number of ack timeouts. Several timed-out messages of one batch count as one. */
   timedOut = 0
   /**
-   * The messages of this epoch that are neither acknowledged nor nacked. NaN after settling cumulatively or by id,
-   * which covers an unknown number.
+   * The messages received since the last resubscribe that are neither acknowledged nor nacked. NaN after settling
+   * cumulatively or by id, because the number of messages affected is unknown.
    */
   unsettled = 0
-  /** Messages whose handler did not succeed, by the way in which it ended. */
+  /** The number of messages whose handler did not succeed, separately for errors, defects and interruptions. */
   readonly handlerFailures = { error: 0, defect: 0, interrupted: 0 }
   /** Dead letters and retry messages, by outcome. */
   readonly letters = { dead_lettered: 0, reconsumed_later: 0, failed: 0 }

@@ -1,10 +1,12 @@
 /**
- * The payload of one streamed chunked message: a queue of chunks with one reader. It uses no clock and no connection.
+ * The payload of one streamed chunked message: a queue of chunks that the application reads as a Stream. It uses no clock
+ * and no connection.
  *
- * A chunk's permit and bytes are returned when the chunk is read, so the broker stops sending to a slow reader. A
- * waiting reader gets extra permits, because its next chunk may follow messages that are not being read.
+ * A chunk's permit and bytes are freed when the chunk is read, so the broker stops sending if the application reads
+ * slowly. A Stream that waits for a chunk gets extra permits, because that chunk may follow messages that are not being
+ * read.
  *
- * The reader gets copies, or with `reuseBuffers` views that are valid until its next pull. Either way, a chunk's frame
+ * The Stream emits copies, or with `reuseBuffers` views that are valid until its next pull. Either way, a chunk's frame
  * buffer is reused once the chunk is fully read.
  */
 import * as Cause from "effect/Cause"
@@ -36,7 +38,7 @@ const pieceBytes = 256 * 1024
 
 /** The callbacks by which a streamed message reports to its session. */
 export interface StreamEvents {
-  /** The session's buffer: it counts the bytes that wait, and the readers that wait for a chunk. */
+  /** The session's flow control, which counts the bytes of unread chunks and the Streams that wait for a chunk. */
   readonly buffer: {
     readonly permits: {
       hold(bytes: number): void
@@ -106,7 +108,7 @@ export class StreamedMessage {
     this.wakeReader()
   }
 
-  /** Fails the Stream and drops the unread chunks. Returns their permits and bytes. */
+  /** Fails the Stream and drops the unread chunks. Returns their permits and bytes, for the caller to free. */
   fail(error: PulsarError.PulsarError): Freed {
     this.error = error
     const freed = this.forfeit()
@@ -115,7 +117,10 @@ export class StreamedMessage {
     return freed
   }
 
-  /** Returns the permits and bytes of the unread chunks to the caller. The chunks can still be read. */
+  /**
+   * Returns the permits and bytes of the unread chunks, for the caller to free now. The chunks can still be read, and free
+   * nothing then.
+   */
   forfeit(): Freed {
     let permits = 0
     let bytes = 0
@@ -129,8 +134,8 @@ export class StreamedMessage {
   }
 
   /**
-   * Drops the unread and future chunks. They must still arrive, so that the whole message can be acknowledged. An
-   * active reader fails instead of seeing a false end.
+   * Drops the unread and future chunks. They must still arrive, so that the whole message can be acknowledged. If the
+   * application is still reading, its Stream fails, so that a partial payload doesn't look complete.
    */
   skip(): void {
     if (this.isSkipped || this.isDrained) return
@@ -170,7 +175,8 @@ export class StreamedMessage {
   }
 
   /**
-   * The first chunk with unread bytes. Frees a fully read chunk first, because the reader is done with its last view.
+   * The first chunk with unread bytes. A fully read chunk is freed only now, because with `reuseBuffers` the application
+   * may use its bytes until this pull.
    */
   private next(): Item | undefined {
     const item = this.items.peek()
@@ -196,13 +202,14 @@ export class StreamedMessage {
     if (this.isWhole) return Cause.done()
     return Effect.flatMap(
       Effect.callback<void>((resume) => {
-        // Check again: another fiber may have added a chunk since the first check, and that would wake no reader.
+        // Check again before waiting. A chunk may have arrived since the first check, and nothing would wake this Stream for
+        // it.
         if (this.items.length > 0 || this.isWhole || this.isSkipped || this.error !== undefined) {
           return resume(Effect.void)
         }
         this.wake = () => {
           this.events.buffer.permits.raise({ _tag: "WaitingReaders", change: -1 })
-          // Resume in a microtask: the reader may close the consumer while the session is still processing the chunk.
+          // Resume in a microtask: the application may close the consumer while the session is still processing the chunk.
           queueMicrotask(() => resume(Effect.void))
         }
         this.events.buffer.permits.raise({ _tag: "WaitingReaders", change: 1 })

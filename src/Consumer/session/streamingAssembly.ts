@@ -1,8 +1,8 @@
 /**
- * The streamed chunked messages of one session. A message is queued with its first chunk, and grows with the reducer's
- * outputs until it is complete or lost.
+ * The streamed chunked messages of one session. A message is queued with its first chunk, and gets further chunks from the
+ * chunk assembler until it is complete or given up.
  *
- * This file sends nothing. Permits go back through the buffer, and acknowledgements through the session.
+ * This file sends nothing. The session's buffer grants the permits, and the session sends the acknowledgements.
  */
 import type * as ChunkAssembly from "../../Chunking/reducer.ts"
 import { Message } from "../../Message.ts"
@@ -30,7 +30,10 @@ interface Deps {
   readonly reader: Reader
 }
 
-/** A streamed message from its first chunk on. It collects the chunks' entries, and reports the reader's progress. */
+/**
+ * A streamed message from its first chunk on. It collects the chunks' entry ids, and reports how far the application has
+ * read.
+ */
 class OpenMessage implements StreamEvents {
   readonly streamed: StreamedMessage
   readonly received: DeliveredEntry
@@ -89,7 +92,7 @@ class OpenMessage implements StreamEvents {
 
 export class StreamedMessages {
   readonly deps: Deps
-  /** The messages that expect or hold chunks, by the reducer's stream id. */
+  /** The streamed messages that still expect chunks or have unread ones, by the id that the chunk assembler gave them. */
   private readonly open = new Map<number, OpenMessage>()
 
   constructor(deps: Deps) {
@@ -138,7 +141,7 @@ export class StreamedMessages {
     this.deps.reader.onStreamedWhole(open.received, open.size)
   }
 
-  /** Fails a streamed message. `why` becomes part of its reader's error. */
+  /** Fails the Stream of a chunked message that can't be completed. `why` becomes part of the error text. */
   onLost({ flow: id, reason }: ChunkAssembly.FlowLost, why: string): void {
     const open = this.open.get(id)
     if (open === undefined) return
@@ -151,8 +154,8 @@ export class StreamedMessages {
   }
 
   /**
-   * Drops the chunks of messages whose earlier delivery was acknowledged. They would never be read, nor their permits
-   * returned.
+   * Drops the chunks of redelivered messages whose earlier delivery was acknowledged. Nobody would read them, so their
+   * permits would never be freed.
    */
   dropSettled(): void {
     for (const { streamed, received } of [...this.open.values()]) {
@@ -161,7 +164,8 @@ export class StreamedMessages {
   }
 
   /**
-   * Frees the permits of complete messages at the end of an epoch. The application can still read them to their end.
+   * Frees the permits of fully arrived messages at a resubscribe or redeliver-all request. The application can still read
+   * them to their end.
    */
   forgetEpoch(): void {
     for (const { streamed } of this.open.values()) this.giveBack(streamed.forfeit())

@@ -38,7 +38,10 @@ import type { Settings } from "../settings.ts"
 import type { Continuity, Last, Verdict } from "./continuity.ts"
 import type { Cursor } from "./cursor.ts"
 
-/** Upper bounds in bytes for a message id in a command, for a word of its ack set, and for the rest of the command. */
+/**
+ * Upper bounds in bytes, for fitting a command into a frame: of a message id, a 64-bit word of its ack set, and the rest
+ * of the command.
+ */
 const idBytes = 32
 const wordBytes = 11
 const commandBytes = 128
@@ -70,17 +73,20 @@ export interface BrokerView {
   /** The subscription's unacknowledged entries, delivered or not. */
   readonly backlog: number
   readonly unacknowledged: number
-  /** The consumer has too many unacknowledged messages to get more. */
+  /** Whether the broker has stopped delivering, because the consumer has too many unacknowledged messages. */
   readonly isBlocked: boolean
 }
 
-/** The session that gets what the broker sends. */
+/** The session's callbacks for the messages and notifications that the broker sends. */
 export interface Receiver extends Pick<ConsumerHandler, "reader" | "buffer" | "onEndOfTopic"> {
   /** Called before each subscribe. Returns the start entry, or undefined to leave it to the broker and the options. */
   begin(): MessageId.EntryId | undefined
-  /** Called with the verdict on the new subscription's position. Returns false if the consumer must resubscribe. */
+  /**
+   * Called after a subscribe, with the verdict on whether the remembered message ids are still valid. Returns false if the
+   * consumer must resubscribe.
+   */
   onLocated(verdict: Verdict, from: MessageId.EntryId | undefined): boolean
-  /** The broker at this address has closed the consumer, and has named no other broker. */
+  /** Called when the broker at this address has closed the consumer without naming another broker to go to. */
   onClosed(broker: string): void
   /** Called with each GET_LAST_MESSAGE_ID answer while the consumer is subscribed. */
   onAnswer(answer: Last): void
@@ -114,11 +120,14 @@ export class Subscription implements ConsumerHandler {
   isActive = true
   /** Whether the broker has declared this consumer active since the last subscribe. */
   private isChosen = false
-  /** The entry after which the present subscription began. */
+  /** The mark-delete position that the broker reported right after the last subscribe. */
   markAtStart: MessageId.EntryId | undefined
   /** Whether the next subscribe reads the compacted topic. */
   readsCompacted: boolean
-  /** The connection of the latest subscribe. A broker may announce the topic's end before its answer. */
+  /**
+   * The connection of the latest subscribe, even while that is unanswered. A broker may announce the topic's end before it
+   * answers the subscribe.
+   */
   lastConnection: Connection | undefined
   /** Whether a SEEK has succeeded, and the broker has not yet reported the new position. */
   private isMoved = false
@@ -172,9 +181,12 @@ export class Subscription implements ConsumerHandler {
     return this.deps.receiver.buffer
   }
 
-  /** Whether an entry was sent in an earlier consumer epoch. The broker redelivers such an entry. */
+  /**
+   * Whether the broker sent an entry before the last resubscribe or seek. Such an entry is dropped, because the broker
+   * sends it again if it is still due.
+   */
   isOutdated(command: CommandMessage): boolean {
-    // A subscribe in flight has granted no permit, so the entry belongs to an earlier subscribe.
+    // While a subscribe is in flight no permit has been granted for it, so the entry must be from an earlier subscribe.
     if (this.connection === undefined && this.epoch > 0) return true
     return Object.hasOwn(command, "consumerEpoch") && Uint64.toNumber(command.consumerEpoch) < this.epoch
   }
@@ -203,7 +215,7 @@ export class Subscription implements ConsumerHandler {
     if (assigned === undefined && this.connection !== undefined) {
       this.deps.receiver.onClosed(brokerOf(this.connection))
     }
-    // A seek closes the consumer, and the topic stays where it is.
+    // A broker closes the consumer during every seek. The topic has not moved, so resubscribe on the same connection.
     const onPurpose = this.isSeeking
     const here = onPurpose && this.connection !== undefined ? targetOf(this.connection) : undefined
     this.sessionState.lose({ error: undefined, assigned: assigned ?? here, onPurpose })
@@ -235,7 +247,8 @@ export class Subscription implements ConsumerHandler {
       consumerJudge,
       (schema) =>
         Effect.catchIf(subscribeWith(schema), ServerError.isTopicWithoutSchema, () => {
-          // The topic has no schema to check against, so the codec alone judges each message.
+          // The topic is in use without a schema, so the broker refuses a subscribe with one. Subscribe without it: the codec
+          // still rejects a payload that doesn't fit.
           this.isSchemaless = true
           return subscribeWith(autoConsume)
         })
@@ -266,11 +279,11 @@ export class Subscription implements ConsumerHandler {
         requestId,
         consumerEpoch: this.epoch,
         ...(subscribe.readCompacted === true ? { readCompacted: this.readsCompacted } : undefined),
-        // A new connection may lead to another cluster, which producers have reached first. A subscription that is
-        // created there must not skip their messages.
+        // A new connection may lead to another cluster, where the subscription doesn't exist yet. Create it at the earliest
+        // message, or it would skip what producers have already sent there.
         ...(isNewConnection && this.settings.durable ? { initialPosition: earliestPosition } : undefined),
-        // With a start id, always ask for Latest. A start past the topic's end then means the end, whatever the option
-        // says.
+        // With a start id, always send Latest as the initial position. The broker falls back to it if the id is past the
+        // topic's end, and Earliest would replay the topic.
         ...(startMessageId === undefined ? undefined : { startMessageId, initialPosition: latestPosition })
       }
     }))
@@ -291,7 +304,8 @@ export class Subscription implements ConsumerHandler {
     const { durable, isPersistent } = this.settings
     if (!isPersistent) return Effect.void
     const { readsCompacted } = this
-    // Compacted messages may be older than the first stored ledger, where the broker puts the mark-delete position.
+    // A non-durable session adopts the reported mark-delete position as its own. Not when it reads the compacted topic from
+    // the start, because compacted messages may be older than that position.
     const needsPin = !durable && !cursor.isPinned && !(readsCompacted && cursor.isFromEarliest)
     const needsAnswer = needsPin || this.isMoved
     const asked = this.askForLast(connection)
@@ -307,9 +321,10 @@ export class Subscription implements ConsumerHandler {
         Effect.map((answer) => {
           this.isMoved = false
           this.markAtStart = answer?.mark
-          // Without an answer, the first delivered message sets the position.
+          // If the broker reports no mark-delete position, the first delivered message sets the session's position instead.
           if (needsPin && answer?.mark !== undefined) cursor.pin(answer.mark)
-          // Old brokers such as 2.10.5 report the last compacted message to every consumer.
+          // Old brokers such as 2.10.5 report the last compacted message as the topic's last, even to a consumer without
+          // `readCompacted`.
           const isLastCompacted = readsCompacted || BrokerVersion.isBefore(connection.serverVersion, "3.2")
           const verdict = continuity.onSubscribed({ answer, from, isLastCompacted, broker: brokerOf(connection) })
           if (receiver.onLocated(verdict, from)) return
@@ -331,7 +346,7 @@ export class Subscription implements ConsumerHandler {
     this.epoch++
   }
 
-  /** After `leave`: resubscribes on the same connection, without backoff. */
+  /** Resubscribes on the same connection without backoff, after `leave` has closed the consumer. */
   subscribeAfterLeave(connection: Connection): void {
     this.sessionState.lose({ error: undefined, assigned: targetOf(connection), onPurpose: true })
   }
@@ -448,8 +463,8 @@ export class Subscription implements ConsumerHandler {
   // ----------------------------------------------------------------------------------
 
   /**
-   * Requests the broker's statistics of the consumer. Call `last` just before: for an unknown consumer `last` only
-   * fails, but this request makes the broker close the shared connection (seen on 4.0.8).
+   * Requests the broker's statistics of the consumer. Call `last` just before, to check that the broker still knows the
+   * consumer. For an unknown consumer this request makes the broker close the shared connection (seen on 4.0.8).
    */
   view(connection: Connection): Effect.Effect<BrokerView, PulsarError.PulsarError> {
     const { consumerId, topic } = this.settings
@@ -458,7 +473,7 @@ export class Subscription implements ConsumerHandler {
       consumerStats: { consumerId, requestId }
     })).pipe(
       Effect.map(({ consumerStatsResponse: stats }) => ({
-        // The permits are negative after a batch with more messages than permits.
+        // Read the permits as a signed number: they are negative after a batch with more messages than permits.
         permits: stats!.availablePermits.low | 0,
         backlog: Uint64.toNumber(stats!.msgBacklog),
         unacknowledged: Uint64.toNumber(stats!.unackedMessages),
@@ -477,7 +492,8 @@ export class Subscription implements ConsumerHandler {
 
   private askForLast(connection: Connection): Effect.Effect<Last, PulsarError.PulsarError> {
     const { consumerId, partition, topic } = this.settings
-    // A non-persistent topic is always empty. Brokers refuse the request, and 2.10 closes the connection.
+    // Answer locally for a non-persistent topic, which stores no message. Brokers refuse the request, and 2.10 closes the
+    // connection.
     if (!this.settings.isPersistent) return Effect.succeed({ last: MessageId.earliest, mark: undefined })
     return Effect.map(
       connection.request("lastMessageIds", topic, (requestId) => ({

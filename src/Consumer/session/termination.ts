@@ -39,8 +39,9 @@ const inDoubt = (refusal: PulsarError, topic: string): PulsarError => {
 }
 
 /**
- * The error that a terminated topic ends with, if it was migrated. A broker's refusal to answer is an error too,
- * because a normal end could hide messages. Fails only when the connection is lost.
+ * Asks whether a terminated topic was migrated to a scalable topic, and if so returns the error for the application. It
+ * also returns an error if the broker refuses to say, because a normal end could hide newer messages. The effect fails
+ * only when the connection is lost.
  */
 export const errorAtEnd = (
   connection: Connection,
@@ -62,7 +63,8 @@ export const requireNotMigrated = (
     !mayBeScalable(connection, topic) ? Effect.undefined : Effect.catchIf(
       findMigration(connection, topic, false),
       (refusal) => !refusal.isRetryable,
-      // A topic that isn't terminated wasn't migrated.
+      // The broker refuses to say whether the topic was migrated. That is an error only for a terminated topic, because a
+      // migration always terminates it.
       (refusal) =>
         Effect.map(
           isTerminated(connection, client.nextConsumerId(), settings),

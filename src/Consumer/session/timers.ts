@@ -13,7 +13,7 @@ import { monotonicMillis } from "../../internal/monotonicMillis.ts"
 export type Timer =
   /** Sends the grouped acknowledgements, `ackGrouping.maxDelay` after the first of them. */
   | "ackGroup"
-  /** Times out unconfirmed acknowledgements and resends them, `operationTimeout` after their group was due. */
+  /** Fails the ack receipts that are unconfirmed after `operationTimeout`, and resends their acknowledgements. */
   | "ackReceipt"
   /** Requests redelivery of nacked messages, after `nackDelay` or `nackBackoff`. */
   | "nack"

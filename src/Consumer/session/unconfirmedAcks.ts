@@ -18,7 +18,7 @@ export interface Part {
   readonly ackSet: ReadonlyArray<Word>
 }
 
-/** The acknowledgements of one flush. Callers wait on a `Receipt` for the broker's confirmation. */
+/** A group of acknowledgements that are sent together. Callers wait on a `Receipt` for the broker's confirmation. */
 export interface Acks<out Receipt> {
   /** The position of the cumulative acknowledgement, if any. */
   readonly upTo: EntryId | undefined
@@ -29,14 +29,17 @@ export interface Acks<out Receipt> {
 
 export interface Waiting<out Receipt> {
   readonly receipt: Receipt
-  /** The time of the receipt's oldest acknowledgement. */
+  /** When the first acknowledgement for this receipt was made. The receipt's timeout counts from then. */
   readonly since: number
 }
 
 export class UnconfirmedAcks<Receipt> {
-  /** Tracks the entries of this epoch that a cumulative acknowledgement must not cover. */
+  /** Tracks the entries that the application has not received, which a cumulative acknowledgement must not cover. */
   ackGuard = new CumulativeAckGuard()
-  /** The guard of an earlier epoch that had read further. It covers the messages that are not yet redelivered. */
+  /**
+   * The `ackGuard` from before a resubscribe. It is used for a cumulative acknowledgement of a message that has not been
+   * redelivered yet.
+   */
   private earlier: CumulativeAckGuard | undefined
   /** The acknowledged entries that the broker may still redeliver. */
   readonly duplicates: AckedDuplicates
@@ -45,12 +48,15 @@ export class UnconfirmedAcks<Receipt> {
   private entries: Array<EntryId> = []
   private upTo: EntryId | undefined
   private readonly parts = new Set<Part>()
-  /** The receipt of the open group, and the receipts of groups that await a resend. */
+  /** The ack receipt of the acknowledgements being collected. `again` has the receipts of those that await a resend. */
   private current: Waiting<Receipt> | undefined
   private again: Array<Waiting<Receipt>> = []
   private readonly unanswered = new Set<Acks<Receipt>>()
 
-  /** A group is sent as soon as it has `groupSize` entries. Each group gets a receipt. */
+  /**
+   * Acknowledgements are sent as soon as `groupSize` are collected. `makeReceipt` creates the ack receipt that such a
+   * group shares.
+   */
   constructor(groupSize: number, makeReceipt: () => Receipt, isPersistent = true) {
     this.groupSize = groupSize
     this.duplicates = new AckedDuplicates(isPersistent)
@@ -73,9 +79,11 @@ export class UnconfirmedAcks<Receipt> {
   }
 
   /**
-   * Adds a cumulative acknowledgement of the delivered messages up to `entry`. Returns the safe cumulative position,
-   * and the individual entries after it. `own` has all entries of the acknowledged message. `ackGuard` is the guard of
-   * the message's epoch, if known.
+   * Adds a cumulative acknowledgement of the delivered messages up to `entry`. Returns the position that is safe to
+   * acknowledge cumulatively, and the later entries to acknowledge individually.
+   *
+   * `own` has all entries of the acknowledged message. `ackGuard` knows which entries were undelivered when that message
+   * was received.
    */
   addUpTo(
     entry: EntryId,
@@ -89,18 +97,21 @@ export class UnconfirmedAcks<Receipt> {
     return taken
   }
 
-  /** Whether the open group is full. Whole entries and partly acknowledged batches both count. */
+  /** Whether enough acknowledgements are collected to send them. Whole entries and partly acknowledged batches both count. */
   get isFull(): boolean {
     return this.entries.length + this.parts.size >= this.groupSize
   }
 
-  /** Whether acknowledgements await a resend, and all their receipts have timed out. */
+  /** Whether acknowledgements await a resend, and have no ack receipt because the earlier ones have timed out. */
   get lacksReceipt(): boolean {
     return this.current === undefined && this.again.length === 0 &&
       (this.upTo !== undefined || this.entries.length + this.parts.size > 0)
   }
 
-  /** The receipt of the open group. For a new group, `begin` is called to get its start time. */
+  /**
+   * The ack receipt of the acknowledgements being collected. For the first of a group it is created, and `begin` gives its
+   * start time.
+   */
   receipt(begin: () => number): Receipt {
     this.current ??= { receipt: this.makeReceipt(), since: begin() }
     return this.current.receipt
@@ -123,12 +134,12 @@ export class UnconfirmedAcks<Receipt> {
     return acks
   }
 
-  /** Whether this flush still awaits the broker's answer. */
+  /** Whether this group of sent acknowledgements still awaits the broker's answer. */
   isUnanswered(acks: Acks<Receipt>): boolean {
     return this.unanswered.has(acks)
   }
 
-  /** Records the broker's answer to a flush. Returns false if the flush was already requeued or dropped. */
+  /** Records the broker's answer to a group of acknowledgements. Returns false if the group was already requeued or dropped. */
   answered(acks: Acks<Receipt>): boolean {
     return this.unanswered.delete(acks)
   }
@@ -137,7 +148,8 @@ export class UnconfirmedAcks<Receipt> {
   requeue(): void {
     this.duplicates.subscribe()
     this.takeBack([...this.unanswered])
-    // On a Shared subscription the broker may dispatch these entries before it processes their acknowledgements.
+    // Remember these entries as acknowledged. On a Shared subscription the broker may redeliver them before it processes their
+    // acknowledgements.
     this.duplicates.onDone(this.entries)
   }
 
@@ -150,7 +162,7 @@ export class UnconfirmedAcks<Receipt> {
       for (const entry of acks.entries) entries.push(entry)
       if (acks.upTo !== undefined) this.upTo = further(this.upTo, acks.upTo)
       for (const part of acks.parts) {
-        // A batch that is now fully acknowledged is sent as a whole entry.
+        // Skip the ack set of a batch that is fully acknowledged by now, because its whole entry is acknowledged instead.
         if (!part.isDone) this.parts.add(part)
       }
       for (const waiting of acks.receipts) again.push(waiting)
@@ -199,21 +211,23 @@ export class UnconfirmedAcks<Receipt> {
   }
 
   /**
-   * Called when the subscription may have been reset from outside, with no flush in flight. Drops the acknowledgements
-   * that also cover other messages, because they would undo the reset. With `isCertain` it drops all.
+   * Called when someone else may have reset the subscription. Drops the pending cumulative and batch acknowledgements,
+   * because they cover other messages too and would undo the reset. With `isCertain` it drops all pending
+   * acknowledgements. No ACK may be in flight.
    */
   onReset(isCertain: boolean): void {
     this.upTo = this.earlier = undefined
     this.parts.clear()
-    // Acknowledging the rest of a batch would also cover its messages from before the reset.
+    // Also drop a batch that was partly acknowledged before the reset. Its acknowledgement would cover those messages, which
+    // the reset must bring back.
     this.entries = isCertain ? [] : this.entries.filter((entry) => !this.duplicates.halfDoneAtClose.has(keyOf(entry)))
     this.duplicates.onReset()
     this.duplicates.onDone(this.entries)
   }
 
   /**
-   * Starts a new epoch, in which the broker redelivers the unacknowledged entries up to `furthest`. Pending
-   * acknowledgements stay.
+   * Records that the broker will redeliver the unacknowledged entries up to `furthest`, as after a resubscribe. Pending
+   * acknowledgements are kept.
    */
   forgetEpoch(furthest: EntryId | undefined): void {
     this.duplicates.forgetEpoch(furthest)

@@ -19,12 +19,12 @@ import * as TopicName from "../../TopicName.ts"
 import { type SchemaAnswer, type SchemaCache, SchemaVersion } from "./schemaCache.ts"
 
 /**
- * The property of a dead letter or retry message whose topic refused its schema. The value is a version, a space, and
- * that version's topic.
+ * The property that names the original schema of a dead letter or retry message, if the target topic refused that schema.
+ * Its value is the schema version and the original topic, separated by a space.
  */
 export const writerSchemaProperty = "WRITER_SCHEMA"
 
-/** A schema version to request, or a result that needs no request. */
+/** Where a message's schema comes from: a version to request from the broker, or a fixed answer such as "plain bytes". */
 export type SchemaSource = SchemaVersion | { readonly answer: SchemaAnswer }
 
 /** The fields of a delivered entry that identify its schema. */
@@ -36,7 +36,7 @@ interface Entry {
 
 export interface SchemaSettings {
   readonly cache: SchemaCache
-  /** Whether a codec of the session's messages needs their schemas. */
+  /** Whether a codec of this session needs the producer's schema to decode a message. */
   readonly isNeeded: boolean
   readonly backoff: Backoff.Backoff
   readonly operationTimeout: Duration.Duration
@@ -69,7 +69,8 @@ export class WriterSchemas {
   sourceOf(entry: Entry): SchemaSource {
     if (entry.schemaSource?.answer !== undefined) return entry.schemaSource
     const source = entry.schemaSource ?? this.findSource(entry.metadata[0])
-    // On the new cluster the version's number may name another schema.
+    // After a cluster switch, don't look up the schema of an older message: on the new cluster its version number may name
+    // another schema.
     return entry.schemaSource = source instanceof SchemaVersion && entry.isOfEarlierCluster === true
       ? unreadable("the writer's schema is on the cluster that the client has left")
       : source
@@ -90,7 +91,8 @@ export class WriterSchemas {
   }
 
   /**
-   * Counts the leading messages whose schemas are known. Calls `onAnswer` when the next message's schema has arrived.
+   * Counts the messages at the start of the list whose schemas are known. Requests the first unknown schema, and calls
+   * `onAnswer` when it has arrived.
    */
   countReady(
     messages: ReadonlyArray<{ readonly _tag: string; readonly received: Entry }>,
@@ -108,7 +110,7 @@ export class WriterSchemas {
         this.waiting = undefined
         onAnswer()
       }),
-      // The wait fails only when the session has ended, which the session reports itself.
+      // Ignore a failure: waiting for the schema fails only when the session has ended, which the session reports itself.
       Effect.catch(() => Effect.void)
     ))
     return count
@@ -145,7 +147,10 @@ export class WriterSchemas {
     )
   }
 
-  /** Asks again after a message didn't fit the schema `used`. Gives the version's schema if that has changed. */
+  /**
+   * Requests a schema version again after a message failed to decode with the cached schema `used`. Returns the broker's
+   * schema if it differs, as after the topic was recreated.
+   */
   recheck(entry: Entry, used: SchemaInfo): Effect.Effect<SchemaInfo | undefined> {
     const source = this.sourceOf(entry)
     const { connection } = this.sessionState
