@@ -199,7 +199,10 @@ export class MessageDelivery<A> implements MessageHolder {
       : prepare(message, this.deps.decode, this.settings.maxUncompressedSize)
   }
 
-  /** Waits for the queue to change. With `receiverQueueSize` 0, each waiting receiver grants one permit. */
+  /**
+   * Waits until the receiver queue has a message or has ended. With `receiverQueueSize` 0, each waiting call grants one
+   * permit.
+   */
   private afterChange<B>(look: () => Taking<B>): Taking<B> {
     const { changed } = this.deps.queue
     if (this.settings.receiverQueueSize > 0) return Effect.flatMap(changed, look)

@@ -1,9 +1,9 @@
 /**
- * Collects a group of messages for `receiveBatch`, `runBatches` and `runTransactions`, up to a limit of messages, bytes
- * or time.
+ * Collects a group of messages for `receiveBatch`, `runBatches` and `runTransactions`, up to a limit of messages, bytes or
+ * time.
  *
- * The messages are held, not yet delivered. However collecting ends, each message is in the group or back at the front
- * of the queue.
+ * No ack timeout runs for the messages while they are collected. However collecting ends, each message is in the group or
+ * back at the front of the receiver queue.
  */
 import * as Cause from "effect/Cause"
 import * as Clock from "effect/Clock"

@@ -151,7 +151,8 @@ export const open = Effect.fnUntraced(function*<A>(
   })
   yield* Effect.addFinalizer(() => shut)
   yield* follow(sessions, options.partitionUpdateInterval)
-  // Stop the handler loops before the queue is shut, so that running handlers can still acknowledge.
+  // Stop `run`, `runBatches` and `runTransactions` before the consumer is marked as closed, so that running handlers can still
+  // acknowledge.
   yield* Effect.addFinalizer(() => runs.close)
 
   const settlement = new Settlement({ ...settings, topic, type: options.type, hasSeveral, isOfRetry }, {

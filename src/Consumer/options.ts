@@ -142,11 +142,11 @@ export interface Options<A> {
    */
   readonly readCompacted?: boolean | undefined
   /**
-   * The most messages that the broker may send ahead, per partition. All partitions together get at most 50,000.
-   * Default 1000.
+   * The most messages that the broker may send ahead, per partition. All partitions together get at most 50,000. Default
+   * 1000.
    *
-   * With 0 the broker sends a message only while a receiver waits, which suits slow handlers. That works only on a
-   * single topic or partition, and without batches of several messages.
+   * With 0 the broker sends a message only while your program waits for one, which suits slow handlers. That works only on
+   * a single topic or partition, and without batches of several messages.
    */
   readonly receiverQueueSize?: number | undefined
   /**
@@ -233,8 +233,9 @@ export interface Options<A> {
    */
   readonly partitionUpdateInterval?: Duration.Input | undefined
   /**
-   * Gives the consumer its own connection to each of its brokers, so a rate-limited producer can't hold up its permits
-   * and acknowledgements. Its producers of dead letters and retries get their own too. Default false.
+   * Gives the consumer its own connection to each of its brokers. A rate-limited producer on a shared connection would
+   * otherwise delay the consumer's permits and acknowledgements. The producers for the dead letter and retry topics get
+   * their own connections too. Default false.
    */
   readonly dedicatedConnection?: boolean | undefined
   /**

@@ -5,12 +5,12 @@
  * of the two topics, and on both only after a failure in between. Meanwhile the original is in a `deadLettering` state,
  * and other messages continue.
  *
- * The redelivery count dead-letters a message only after the application has received it. The broker also counts
- * redeliveries after a lost connection, which the application may never have seen.
+ * A message that has reached `maxRedeliverCount` is still delivered, and is dead-lettered only if that fails. The broker
+ * also counts redeliveries after a lost connection, so the application may never have seen the message.
  *
  * **Memory.** At most {@link maxLetters} letters with {@link maxLetterBytes} are in flight, and further messages are
- * redelivered instead. A message on its last delivery is kept until it is settled, because an ack timeout or a nack by
- * id needs its payload.
+ * redelivered instead. A message at `maxRedeliverCount` is kept until it is settled, because an ack timeout or a nack by
+ * id needs its payload for the dead letter.
  */
 import * as Clock from "effect/Clock"
 import * as Deferred from "effect/Deferred"
@@ -696,7 +696,8 @@ export const openLetterWriter = Effect.fnUntraced(function*(
 /** A map key that is the same for all deliveries of one message. */
 const copiesKeyOf = ({ batchIndex, received }: Envelope): string => {
   const { entries, switchesBefore, topic } = received
-  // On a non-persistent topic all ids are equal and nothing is redelivered, so identify a message by its order of arrival.
+  // On a non-persistent topic all ids are equal and nothing is redelivered, so identify a message by the order in which it was
+  // taken.
   return topic.startsWith("non-persistent:")
     ? `${received.takenAs} ${batchIndex}`
     : `${switchesBefore} ${keyOf(topic, lastOf(entries), batchIndex)}`

@@ -68,10 +68,7 @@ export const groupJobs = <A, R>(
   }
 }
 
-/**
- * Marks messages as held between two handler calls, which suspends their ack timeout. Returns those still to be
- * settled.
- */
+/** Suspends the ack timeout of messages that wait for another handler call. Returns those that still have to be handled. */
 export const hold = <A>({ messageDelivery }: LoopDeps<A>, messages: Group<A>): Group<A> =>
   messages.filter((message) => {
     raise(message, Event.hold)

@@ -1,5 +1,5 @@
 /**
- * Decides in which order a loop handles its messages. Mutable, without an Effect runtime.
+ * Decides in which order `run` handles its messages. Mutable, without an Effect runtime.
  *
  * The messages of one lane (a key or a partition) are handled one at a time, in order of arrival, while other lanes
  * continue. A message without a lane never waits. The number of waiting messages is limited, because a slow key would

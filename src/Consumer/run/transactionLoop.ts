@@ -200,7 +200,7 @@ class TransactionLoop<A, R> {
     })
     const all = [...good, ...bad]
     return calls.traced(all, transact(work, internals, timeoutMillis)).pipe(
-      // After an abort, mark the messages as held again, so that no ack timeout runs for them.
+      // An abort restarts the messages' ack timeout. Suspend it again, because they wait for the next attempt.
       Effect.onError(() => Effect.sync(() => hold(this.deps, all))),
       Effect.matchCause({
         onSuccess: () => undefined,

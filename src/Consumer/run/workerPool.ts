@@ -252,7 +252,7 @@ export class WorkerPool<J, R> implements Loop {
     )
   }
 
-  /** Handles jobs until the topic ends, `stop`, an interruption, or a failure of the consumer. */
+  /** Handles messages until the topic ends, `stop` is called, the effect is interrupted, or the consumer fails. */
   readonly effect: Work<R> = Effect.uninterruptibleMask((restore) =>
     Effect.gen({ self: this }, function*() {
       const { concurrency, drainMillis, ending, graceMillis } = this.settings

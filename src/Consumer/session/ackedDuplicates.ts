@@ -18,8 +18,8 @@ export interface Acked {
   /** One byte per message of the batch: 1 if it is acknowledged. */
   readonly done: Uint8Array
   /**
-   * The messages that count as acknowledged only because the last delivery left them out. The broker also leaves out
-   * messages in an open transaction, and redelivers those after an abort.
+   * The messages of a batch that count as acknowledged only because the broker left them out of its latest delivery. The
+   * broker also leaves out messages in an open transaction, and redelivers those after an abort.
    */
   skipped?: Array<number>
 }

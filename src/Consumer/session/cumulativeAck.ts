@@ -6,8 +6,8 @@
  * and skipped messages that await redelivery. Acknowledging those would lose them. So the cumulative ACK stops before
  * the first held entry, and the delivered entries after it are acknowledged individually.
  *
- * A message from an earlier epoch is acknowledged through that epoch's guard, which knows what had been delivered by
- * then.
+ * A resubscribe starts a new epoch with a new guard. A message from before it is acknowledged through the old guard,
+ * which knows what had been delivered by then.
  */
 import { before, compareEntries as compare, type EntryId, firstOf, keyOf, lastOf } from "../../MessageId.ts"
 import * as EntrySet from "../../MessageId/entrySet.ts"

@@ -107,8 +107,8 @@ export class Cursor {
   }
 
   /**
-   * Resets the cursor after a seek to a publish time, for which only the broker knows the entry. If the connection is lost
-   * before the broker reports that entry, the session restarts at the earliest message.
+   * Resets the cursor after a seek to a publish time, for which only the broker knows the entry. If the broker forgets the
+   * subscription before it has reported that entry, the session restarts at the earliest message.
    */
   moveToTime(): void {
     this.moveTo(TopicPosition.everything)

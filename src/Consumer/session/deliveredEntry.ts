@@ -109,7 +109,7 @@ export class DeliveredEntry {
   readonly topic: string
   /** The partition index, or -1 on a topic without partitions. */
   readonly partition: number
-  /** The session's epoch when the entry was received. */
+  /** The session's epoch (its count of subscribes and redeliver-all requests) when the entry was received. */
   readonly epoch: number
   /** The entry's id, or the ids of all chunks in order. */
   entries: ReadonlyArray<EntryId>
@@ -331,8 +331,8 @@ export class DeliveredEntry {
     if (this.states === noStates) this.states = new Uint8Array(this.batchSize)
     if (this.states === undefined) this.state = next
     else this.states[batchIndex] = next
-    // Never reuse the buffer now: a dead letter write, a retried transaction, a late handler or the next receiver may
-    // still read it.
+    // Don't let the pool reuse this payload's buffer. A dead letter write, a retried transaction, a late handler or the next
+    // Stream may still read it.
     if (this.reuseBuffer !== undefined && (isClaimed(next) || (state === State.delivered && !isFinal(next)))) {
       this.reuseBuffer = undefined
     }

@@ -224,7 +224,7 @@ export class EntryReader {
     else this.onEntry(arrived)
   }
 
-  /** Skips an entry without reading it, and returns its permits. */
+  /** Skips an entry without reading it, and frees its permits. */
   private skipEntry(command: CommandMessage, body: Uint8Array | undefined): void {
     this.deps.buffer.permits.giveBack(this.spendUnread(command, body))
   }
@@ -325,8 +325,8 @@ export class EntryReader {
   }
 
   /**
-   * Discards corrupt entries: acknowledges them with a validation error, and returns their permits. The connection
-   * stays open.
+   * Discards corrupt entries: acknowledges them with a validation error, and frees their permits. The connection stays
+   * open.
    */
   private discard(
     entries: ReadonlyArray<MessageId.EntryId>,

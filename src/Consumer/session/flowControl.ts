@@ -1,8 +1,8 @@
 /**
- * Keeps the permit account of `permits.ts` in a Ref, and sends each grant as a FLOW command.
+ * Keeps a session's permit account (see `permits.ts`) in a Ref, and sends each grant of permits as a FLOW command.
  *
- * Events arrive synchronously, from the connection's read loop and from receivers. Returned permits are summed until
- * they could lead to a grant, so receiving a message usually costs only an addition.
+ * The account changes synchronously, when an entry arrives and when the application takes a message. Freed permits are
+ * only added up until they could lead to a grant, so receiving a message usually costs one addition.
  */
 import * as Effect from "effect/Effect"
 import * as MutableRef from "effect/MutableRef"

@@ -38,7 +38,10 @@ export class LookBack {
     return start?._tag === "Place" && !isEnd(start.after) ? new LookBack(start) : undefined
   }
 
-  /** Decides what to do with a chunk. `mark` is the entry after which the current subscription began. */
+  /**
+   * Decides whether a reader keeps a chunk, drops it, or resubscribes further back for the message's first chunk. `mark`
+   * is the entry after which the current subscription began.
+   */
   onChunk(entry: EntryId, { chunkId, producerName, uuid }: MessageMetadata, mark: EntryId | undefined): Step {
     const key = `${producerName} ${uuid}`
     const attempts = this.attempts.get(key) ?? 0

@@ -27,7 +27,7 @@ const laterFirst = (a: Undecoded, b: Undecoded): number =>
   b.received.takenAs - a.received.takenAs || b.batchIndex - a.batchIndex
 
 export class MessageQueue {
-  /** The result for a receiver that finds the queue empty, once the topic has ended or the consumer has failed. */
+  /** What a receive gets from the empty queue once the topic has ended or the consumer has failed. Undefined until then. */
   ending: Effect.Effect<never, PulsarError.PulsarError | Cause.Done> | undefined
   private readonly dispatcher: Scheduler.SchedulerDispatcher
   private readonly messages = new Fifo<Queued>()
@@ -109,7 +109,7 @@ export class MessageQueue {
     }, 0)
   }
 
-  /** Makes every waiting receiver check the queue again. */
+  /** Makes every fiber that waits for a message check the queue again. */
   wakeTakers(): void {
     const takers = [...this.takers]
     this.takers.clear()
@@ -122,7 +122,7 @@ export class MessageQueue {
     this.wakeTakers()
   }
 
-  /** Fails the queue. Receivers get the queued messages first, and then the error. */
+  /** Fails the queue. The application gets the queued messages first, and then the error. */
   fail(error: PulsarError.PulsarError): void {
     this.ending ??= Effect.fail(error)
     this.wakeTakers()

@@ -10,8 +10,8 @@ export const State = {
   /** In the receiver queue. */
   queued: 0,
   /**
-   * Taken from the queue, and waiting for decoding, for earlier messages of its key, or for its group. No ack timeout
-   * runs.
+   * Taken from the receiver queue, and not yet delivered. The message waits to be decoded, for earlier messages of its
+   * key, or for its group to fill. No ack timeout runs.
    */
   held: 1,
   /** Delivered to the application, and not yet settled. */

@@ -2,24 +2,25 @@
  * The permit account of one consumer session: how many messages the broker may still send. Pure. `flowControl.ts` keeps
  * it in a Ref.
  *
- * The broker uses a permit for every message of a batch, and for each chunk. Taking or dropping a message returns its
- * permit, once. Permits are granted again when half the window is free, because a FLOW costs more than a message.
+ * The broker uses a permit for every message of a batch, and for each chunk. Taking or dropping a message frees its
+ * permit, once. The *window* is the most permits that may be granted or queued. Permits are granted again when half the
+ * window is free, because a FLOW costs more than a message.
  *
  * Three things make the window smaller than the receiver queue:
  * - Bytes. A grant can't be taken back, so it must fit into the byte limit at the recent average size. Before the first
  *   entry that size is the broker's largest, so a backlog of large messages can't flood a new consumer.
  * - A pause grants nothing.
- * - A queue size of zero grants one permit for each waiting receiver.
+ * - A queue size of zero grants one permit for each waiting receive.
  *
- * A reader that waits for the next chunk of a streamed message enlarges the window, because that chunk may follow
+ * A Stream that waits for the next chunk of a streamed message enlarges the window, because that chunk may follow
  * messages that are not being read. It gets one entry at a time, up to a second byte limit.
  *
- * Chunks under assembly have their own budget. Their permits return on arrival, so a message may have more chunks than
- * the window.
+ * Chunks under assembly have their own memory limit. Their permits are freed on arrival, so a message may have more
+ * chunks than the window.
  */
 
 export interface Limits {
-  /** The most messages that the broker may send ahead. With 0 it sends one per waiting receiver. */
+  /** The most messages that the broker may send ahead. With 0 it sends one for each waiting receive. */
   readonly queueSize: number
   /** The most bytes that may be queued. */
   readonly maxBytes: number

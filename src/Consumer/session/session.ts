@@ -107,8 +107,8 @@ export class ConsumerSession implements Receiver, ReadingSession {
   private readonly continuity: Continuity
   private readonly skips: SkipWatch | undefined
   /**
-   * The first epoch after the last seek or cluster switch. Messages with a lower epoch were received before it, and can't
-   * be acknowledged.
+   * The value of `epoch` right after the last seek or cluster switch. A message with a lower epoch was received before
+   * that, and can't be acknowledged.
    */
   private movedAt = 0
   /**
@@ -240,7 +240,7 @@ export class ConsumerSession implements Receiver, ReadingSession {
     // have frozen it.
     if (permits > 0) message.permits = 0
     if (heldBytes > 0) message.heldBytes = 0
-    // Advance the cursor before the epoch check, because a message that was put back may date from before a reconnect.
+    // Advance the cursor even for a message from before a reconnect: it may have been put back and delivered only now.
     if (!this.settings.durable && !this.isVoid(received)) {
       this.cursor.onTaken(message.messageId)
       this.resumeTime.onTaken(received)
@@ -423,7 +423,7 @@ export class ConsumerSession implements Receiver, ReadingSession {
     if (singleActive || (!durable && this.cursor.isBeforeStart(entries))) {
       return this.redeliverByResubscribing(undefined)
     }
-    // Flush first, so that acknowledged messages are not redelivered too.
+    // Send the pending acknowledgements first, so that acknowledged messages are not redelivered too.
     this.flushAcks()
     this.acks.duplicates.onAsked(entries)
     this.subscription.redeliver(connection, entries)
@@ -753,7 +753,7 @@ export class ConsumerSession implements Receiver, ReadingSession {
     }))
   )
 
-  /** Fails the session for good, and passes the error to the consumer's receivers. */
+  /** Fails the session for good, and passes the error to the consumer's Streams and `receive` calls. */
   fail(error: PulsarError.PulsarError): void {
     this.flushAcks()
     this.subscription.sessionState.fail(error)

@@ -90,7 +90,7 @@ export interface Receiver extends Pick<ConsumerHandler, "reader" | "buffer" | "o
   onClosed(broker: string): void
   /** Called with each GET_LAST_MESSAGE_ID answer while the consumer is subscribed. */
   onAnswer(answer: Last): void
-  /** Called when the consumer is subscribed. No message arrives before it grants permits. */
+  /** Called when the consumer is subscribed. No message arrives until the session grants permits. */
   onSubscribed(connection: Connection): void
 }
 
@@ -340,7 +340,7 @@ export class Subscription implements ConsumerHandler {
     this.isSchemaless = false
   }
 
-  /** Closes the consumer on the broker, and raises the epoch so that messages still in flight are ignored. */
+  /** Closes the consumer on the broker, and raises the consumer epoch so that messages still in flight are ignored. */
   leave(): void {
     this.sessionState.leave()
     this.epoch++

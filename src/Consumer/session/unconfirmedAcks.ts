@@ -64,8 +64,8 @@ export class UnconfirmedAcks<Receipt> {
   }
 
   /**
-   * Adds all entries of a message. They are flushed together, because acknowledging only some chunks would lose the
-   * message.
+   * Adds the acknowledgements of all entries of a message. They are sent together, because acknowledging only some chunks
+   * would lose the message.
    */
   add(entries: ReadonlyArray<EntryId>): void {
     for (const entry of entries) this.entries.push(entry)
