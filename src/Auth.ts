@@ -26,9 +26,9 @@ export interface Auth {
   /** Loads the credentials that the client sends in CONNECT and AUTH_RESPONSE. */
   readonly data: Effect.Effect<Redacted.Redacted<Uint8Array> | undefined, PulsarError.PulsarError>
   /**
-   * Drops cached credentials; only a method that caches needs it. The client calls it when the broker refuses `data` or
-   * asks for fresh credentials. Returns whether that data was cached, which means that the next attempt has different
-   * credentials.
+   * Drops cached credentials. Only an authentication method that caches needs this. The client calls it when the broker
+   * refuses `data` or asks for fresh credentials. Returns whether that data was cached, which means that the next attempt
+   * has different credentials.
    */
   readonly forget?: ((data: Redacted.Redacted<Uint8Array>) => boolean) | undefined
 }
@@ -159,8 +159,8 @@ export interface OAuth2Options {
  * one token. A new token is fetched when the old one is about to expire, when the broker refuses it, and when the
  * broker asks for fresh credentials.
  *
- * A failure is an `AuthenticationError` that has the issuer's address and response, but not the secret. Configure
- * certificates and proxies for the issuer on the `HttpClient`.
+ * A failure is an `AuthenticationError` that reports the issuer's address and response, and never the client secret.
+ * Configure certificates and proxies for the issuer on the `HttpClient`.
  *
  * @category constructors
  */
@@ -187,7 +187,8 @@ const oauth2Rules = O.struct<OAuth2Options>()({
 const keyFileRules = O.struct<OAuth2KeyFileOptions>()(issuerFields)
 
 /**
- * The settings of OAuth 2 that a key file doesn't hold.
+ * The options of {@link oauth2KeyFile}: the OAuth 2 settings other than the client id and secret, which come from the key
+ * file.
  *
  * @category models
  */

@@ -70,20 +70,21 @@ export type Options =
      */
     readonly threshold?: number | undefined
     /**
-     * The store to use. Default: the `ClaimCheckStore` service of the effect that sends or receives, or of the producer
-     * or consumer.
+     * The store to use. Default: the `ClaimCheckStore` service that is provided to the effect that sends or receives, or
+     * else the one that was provided when the producer or consumer was created.
      */
     readonly store?: Store | undefined
     /**
-     * The time limit for the store to put or get one object. For a value that is sent as a stream, it applies to each
-     * piece, and at the end once per 64 MiB. It also limits the encoding of a wrapped codec that has no timeout of its
-     * own. Default 1 minute.
+     * The time limit for the store to put or get one object. A value that is sent as a stream gets this limit for each
+     * piece. After its last piece, the store has this long per 64 MiB of the value to finish. The limit also applies to
+     * encoding, if the wrapped codec has no timeout of its own. Default 1 minute.
      */
     readonly timeout?: Duration.Input | undefined
   }
   & ({
     /**
-     * With `"content"`, the default, equal values share one object. With `"unique"`, each message has its own object.
+     * How stored objects are named. With `"content"`, the default, the key depends only on the bytes, so equal values
+     * share one object. With `"unique"`, each message has its own object.
      */
     readonly keys?: "content" | undefined
     /**
@@ -93,9 +94,12 @@ export type Options =
      */
     readonly onSendFailed?: "keep" | undefined
   } | {
-    /** Each message has its own object, even if its value equals another one. */
+    /** How stored objects are named. With `"unique"`, each message has its own object, even if another has an equal value. */
     readonly keys: "unique"
-    /** With `"remove"`, the object is deleted if its message was certainly not stored. Default `"keep"`. */
+    /**
+     * What happens to the stored object when its message was not sent. `"keep"`, the default, keeps it. `"remove"` deletes
+     * it if it is certain that the broker did not store the message.
+     */
     readonly onSendFailed?: "keep" | "remove" | undefined
   })
 
@@ -144,7 +148,8 @@ export const keyOf = (bytes: Uint8Array | null): string | undefined => {
 }
 
 /**
- * Returns the object's length in bytes, which keys made by this package contain. Returns `undefined` for other keys.
+ * Returns a stored object's length in bytes, read from its key. Returns `undefined` for a key that this package did not
+ * make.
  *
  * @category inspection
  */
@@ -248,12 +253,15 @@ class Wrapped<A> implements ClaimCheck<A> {
   readonly loaded: Codec<A>["loaded"]
   readonly autoProduce: Codec<A>["autoProduce"]
   readonly encode: Codec<A>["encode"]
-  /** The store's `timeout` limits the encoding, including that of the wrapped codec. */
+  /** The claim check's option `timeout` limits the encoding, including that of the wrapped codec. */
   readonly hasOwnTimeout = true
   readonly decode: Codec<A>["decode"]
   readonly onUnsent: (bytes: Uint8Array, unsent: Unsent) => Effect.Effect<void>
   readonly encodeStream: NonNullable<Codec<A>["encodeStream"]>
-  /** Maps each framed payload to the wrapped codec's bytes. Filled only if that codec has an `onUnsent`. */
+  /**
+   * Maps each payload that this codec made to the wrapped codec's bytes, to pass them to that codec's `onUnsent`. Empty if
+   * it has none.
+   */
   private readonly own = new WeakMap<Uint8Array, Uint8Array>()
   private readonly options: NonNullable<O.Checked<typeof rules>>
   private readonly timeout: Duration.Duration
@@ -273,7 +281,7 @@ class Wrapped<A> implements ClaimCheck<A> {
     this.encodeKey = delegate.encodeKey
     this.loaded = delegate.loaded
     this.autoProduce = delegate.autoProduce
-    // These are fields, not methods, because other codecs are derived from this one by spreading it.
+    // Assign the codec's functions as fields, not methods, because other codecs are derived from this one by spreading it.
     this.encode = (value) => {
       const frame = (bytes: Uint8Array | null) =>
         bytes === null
@@ -442,7 +450,8 @@ export const wrap = <A>(codec: Codec<A>, options: Lenient<Options> = {}): ClaimC
  */
 export interface StreamOptions {
   /**
-   * The store's time limit for each piece. After the last piece of a put, it applies once per 64 MiB. Default 1 minute.
+   * The store's time limit for each piece of the stream. After the last piece of a put, the store has this long per 64 MiB
+   * of the object to finish. Default 1 minute.
    */
   readonly timeout?: Duration.Input | undefined
 }
@@ -469,9 +478,9 @@ export const putStream = <E, R>(
   })
 
 /**
- * Reads a message's encoded value as a stream, whether the value is unframed, inline or stored. The payload may itself
- * be a stream, as from a consumer with `assembly: "stream"`. If the object doesn't match its key, the stream fails at
- * its end, so don't trust the bytes before the stream has ended.
+ * Reads a message's encoded value as a stream, whether the value is in the store, inline in the message, or was sent
+ * without a claim check. The payload may itself be a stream, as from a consumer with `assembly: "stream"`. If the object
+ * doesn't match its key, the stream fails at its end, so don't trust the bytes before the stream has ended.
  *
  * @category streaming
  */

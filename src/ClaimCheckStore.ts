@@ -24,7 +24,7 @@ export type { StoreError } from "./ClaimCheck/errors.ts"
 export type { Store, StoredObject } from "./ClaimCheck/store.ts"
 
 /**
- * The store that claim-checked topics use.
+ * The service that provides the store in which claim-check codecs keep large values.
  *
  * @category services
  */
@@ -145,7 +145,8 @@ const keyPrefix = "claim-check/"
  * anyone who can write to a topic chooses the keys that consumers fetch.
  *
  * Atomic writes and visibility to other processes depend on the underlying store. A partly written value fails with a
- * `ClaimLengthError`. This store records no put times, so `claim orphans` can't remove anything from it.
+ * `ClaimLengthError`. This store doesn't record when an object was put, so the command `claim orphans` can't remove
+ * anything from it.
  *
  * @category layers
  */

@@ -36,7 +36,10 @@ export interface ClusterInUse {
   readonly serviceUrl: string
   /** The service URL before the last switch. */
   readonly previous: string | undefined
-  /** Why the client uses this cluster. `"requested"` means by `switchTo`, or by the Stream in the option `clusters`. */
+  /**
+   * Why the client uses this cluster: it started there, failed over to it, or switched back to it. `"requested"` means
+   * that `switchTo` or the Stream in the option `clusters` chose it.
+   */
   readonly reason: "start" | "failover" | "switchBack" | "requested"
 }
 
@@ -53,11 +56,11 @@ export interface FailoverOptions {
    * Default 60 seconds.
    */
   readonly switchBackDelay?: Duration.Input | undefined
-  /** The longest pause between two rounds of probes. Default 10 seconds. */
+  /** The longest pause between two rounds of probes, which check whether the clusters are up. Default 10 seconds. */
   readonly checkInterval?: Duration.Input | undefined
-  /** The time limit for one host to accept a connection and answer a lookup. Default 3 seconds. */
+  /** The time limit of a health probe: one host must accept a connection and answer a lookup within it. Default 3 seconds. */
   readonly probeTimeout?: Duration.Input | undefined
-  /** The topic that probes look up. It need not exist, and is not created. Default `effect-pulsar-probe`. */
+  /** The topic that health probes look up. It need not exist, and is not created. Default `effect-pulsar-probe`. */
   readonly probeTopic?: string | undefined
 }
 

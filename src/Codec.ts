@@ -363,8 +363,8 @@ export const keyValue = <K, V>(key: Codec<K>, value: Codec<V>, options: KeyValue
   construct("Codec.keyValue", () => make<KeyValue<K, V>>(makeKeyValue(key, value, Rules.checkKeyValue(options))))
 
 /**
- * Returns the full name of the union branch from which a plain Avro record was decoded. Returns `undefined` if the
- * union has no other record or map, and for a copy of the record.
+ * For a plain object that an Avro codec decoded from a union, returns the full name of its union branch. Returns
+ * `undefined` if the union has no other record or map to confuse it with, and for a copy of the object.
  *
  * @category unions
  */
@@ -432,7 +432,8 @@ const encodedAsTopic: Codec<Uint8Array> = {
   ...bytes,
   autoProduce: {
     from: "topic",
-    // With separated key/value encoding, the payload holds only the value.
+    // With the separated key/value encoding, the payload holds only the value. Pass a null key, so that it is decoded that
+    // way.
     check: (value, schema) =>
       value instanceof Uint8Array
         ? auto.decode(value, { schema, key: saysSeparated(schema) ? null : undefined })
@@ -487,7 +488,7 @@ const withTombstones = <A>(codec: Codec<A>): Codec<A | null> => ({
   encode: (value) => value === null ? Effect.succeed(null) : codec.encode(value),
   encodeKey: codec.encodeKey && ((value) => value === null ? Effect.succeed(undefined) : codec.encodeKey!(value)),
   decode: (bytes: Uint8Array | null, context?: DecodeContext): Effect.Effect<A | null, DecodeError> =>
-    // If the codec stores a part of the value in the key, a message without a payload still has a value.
+    // If the codec stores a part of the value in the message key, a message with such a key and no payload is not a tombstone.
     bytes === null && !(codec.encodeKey !== undefined && isPairKey(context?.key))
       ? Effect.succeed(null)
       : codec.decode(bytes, context)
@@ -495,7 +496,8 @@ const withTombstones = <A>(codec: Codec<A>): Codec<A | null> => ({
 
 /**
  * Removes the schema from a codec, so that nothing is registered and the broker checks no compatibility. Use it for a
- * topic that must stay without a schema, or whose different schema the codec can still read.
+ * topic that must stay without a schema, or whose schema differs from the codec's although the codec can read its
+ * messages.
  *
  * Don't send Avro this way: Java decodes such bytes with its own definition and gets wrong values. Use the option
  * `register: false` instead.

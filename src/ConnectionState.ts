@@ -25,15 +25,16 @@ import { callUserCode } from "./internal/callUserCode.ts"
 import type * as PulsarError from "./PulsarError.ts"
 
 /**
- * Why a connected consumer received no messages. The consumer recovers from the first three causes by itself.
- * `too_many_unacknowledged` ends when the application acknowledges messages.
+ * Why a connected consumer received no messages. The broker may have forgotten the consumer or its flow permits, or
+ * stopped dispatching: the consumer recovers from these by itself. With `too_many_unacknowledged`, delivery resumes when
+ * the application acknowledges messages.
  *
  * @category models
  */
 export type SilenceCause = "consumer_forgotten" | "permits_forgotten" | "dispatch_stopped" | "too_many_unacknowledged"
 
 /**
- * A period in which a connected consumer received no messages although some were due.
+ * A period in which a connected consumer received no messages, although the broker had messages for it.
  *
  * @category models
  */
@@ -89,9 +90,10 @@ export interface Connection {
   /** The current connection state. */
   readonly state: Effect.Effect<ConnectionState>
   /**
-   * The current state, and then each change. An outage is one `Reconnecting`, however many attempts it takes; read
-   * `state` for the latest attempt. A silence emits one more `Connected`. The stream ends with `Closed`. A subscriber
-   * that falls far behind misses intermediate states, but never the latest.
+   * Streams the current state, and then each change. An outage emits one `Reconnecting`, however many attempts it takes;
+   * read `state` for the latest attempt. When a consumer notices a {@link Silence}, `Connected` is emitted again to report
+   * it. The stream ends with `Closed`. A subscriber that falls far behind misses intermediate states, but never the
+   * latest.
    */
   readonly changes: Stream.Stream<ConnectionState>
 }
@@ -111,7 +113,7 @@ export interface ConnectionStateChanged {
     /** The number of failed attempts since the connection was lost. */
     readonly attempts: number
   }
-  /** The kind of session, its topic, its new state, and the error text if there is an error. */
+  /** Whether a producer or a consumer changed its state, its topic, the new state, and the error text if there is an error. */
   readonly attributes: {
     readonly kind: "producer" | "consumer"
     readonly topic: string
@@ -181,7 +183,7 @@ export const combine = (entries: Iterable<Entry>): ConnectionState => {
   const connecting = of("Connecting")
   if (connecting.length > 0) return { _tag: "Connecting", since: connecting[0].since }
   const lastSilence = all.flatMap(({ silence }) => silence ?? []).sort((a, b) => a.at - b.at).at(-1)
-  // The combined state is Connected since the last session connected.
+  // The combined state has been Connected only since the last of the sessions connected.
   return { _tag: "Connected", since: of("Connected").at(-1)!.since, ...(lastSilence && { lastSilence }) }
 }
 
@@ -222,13 +224,16 @@ export class Board extends Inspectable.Class implements Connection {
   private combined: ConnectionState | undefined = { _tag: "Idle" }
   /** The number of sessions in each state, worst state first. */
   private readonly counts = { Failed: 0, Reconnecting: 0, Connecting: 0, Connected: 0 }
-  /** The tag of the last published state. Undefined forces the next publish, as after a silence. */
+  /**
+   * The tag of the last published state. Undefined forces the next publish, so that a silence is reported although the tag
+   * is unchanged.
+   */
   private publishedTag: ConnectionState["_tag"] | undefined = "Idle"
   private serial = 0
   /** Whether a microtask is scheduled to publish the current state. */
   private isPublishScheduled = false
 
-  /** Whether `Idle` is a valid state. If not, losing the last session means that the owner is closing. */
+  /** Whether having no sessions counts as `Idle`. If not, it means that the producer or consumer is closing. */
   private readonly canIdle: boolean
 
   constructor(pubsub: PubSub.PubSub<ConnectionState>, canIdle: boolean) {
@@ -324,8 +329,8 @@ export interface Watch {
 }
 
 /**
- * @internal Registers one session on the given boards until the scope closes. Returns the function with which the
- * session reports its state changes.
+ * @internal Registers one session with the given state boards, which combine the states of sessions, until the scope
+ * closes. Returns the function with which the session reports its state changes.
  */
 export const entry = (
   boards: ReadonlyArray<Board>,

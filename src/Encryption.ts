@@ -39,7 +39,8 @@ export interface PublicKeys {
 }
 
 /**
- * A source of private keys. A consumer queries it for each new data key: once per producer, renewal and partition.
+ * A source of private keys. A consumer queries it whenever it meets a new data key, the symmetric key with which a
+ * producer encrypts payloads. That happens once per producer, key renewal and partition.
  *
  * @category models
  */
@@ -77,7 +78,10 @@ export interface ProducerOptions {
    * text**, with a warning. Creating the producer fails in both cases.
    */
   readonly onFailure?: "fail" | "send" | undefined
-  /** How long one data key is used. Default 4 hours, as in Java. */
+  /**
+   * How long the producer uses one data key, the symmetric key that encrypts payloads, before it generates a new one.
+   * Default 4 hours, as in Java.
+   */
   readonly renewAfter?: Duration.Input | undefined
   /** How long the key source may take for all keys together. Default 10 seconds. */
   readonly timeout?: Duration.Input | undefined
@@ -145,9 +149,15 @@ export interface EncryptedPart {
 export interface EncryptionContext {
   /** Whether the payload is still encrypted. */
   readonly isEncrypted: boolean
-  /** The encrypted data keys of the first part. Other parts have the same keys, unless a producer chose differently. */
+  /**
+   * The data key, encrypted once for each recipient. For a chunked message these are the first chunk's; `parts` has those
+   * of every chunk.
+   */
   readonly keys: ReadonlyArray<EncryptedKey>
-  /** The encrypted parts: one for a plain message or a batch, one per chunk for a chunked message. */
+  /**
+   * The separately encrypted parts of the payload: one for a single message or a batch, one per chunk for a chunked
+   * message.
+   */
   readonly parts: ReadonlyArray<EncryptedPart>
   /** The name of the compression type. An unknown type is given as its protocol number, in text. */
   readonly compression: string

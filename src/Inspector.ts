@@ -15,7 +15,8 @@ export type { Options } from "./Inspector/routes.ts"
 export { type ConnectionView, type Snapshot, snapshot } from "./Inspector/snapshot.ts"
 
 /**
- * Adds the page to the application's router, at `/pulsar` by default. The same path with `?json` gives the page's data.
+ * Adds the inspector page to the application's router, at `/pulsar` by default. The same path with `?json` gives the
+ * page's data.
  *
  * @example The page on a port of its own
  * ```ts
@@ -35,7 +36,10 @@ export { type ConnectionView, type Snapshot, snapshot } from "./Inspector/snapsh
 export function layer(
   options?: Options & { readonly topics?: undefined }
 ): Layer.Layer<never, never, HttpRouter | PulsarClient>
-/** Adds the page with the option `topics`, which needs a `PulsarAdmin`. */
+/**
+ * Adds the inspector page to the application's router. With the option `topics` it also shows broker statistics, and needs
+ * a `PulsarAdmin`.
+ */
 export function layer(options: Options): Layer.Layer<never, never, HttpRouter | PulsarClient | PulsarAdmin>
 export function layer(options: Options = {}): Layer.Layer<never, never, HttpRouter | PulsarClient | PulsarAdmin> {
   // Import lazily, so that programs without the page don't load an HTTP server.

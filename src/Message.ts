@@ -24,7 +24,10 @@ import type { DecodeError, PulsarError } from "./PulsarError.ts"
 
 export type { ChunkInfo }
 
-/** Caches a value in a message, unless the application has frozen it. `#` fields would break a Proxy or a copy of the message. */
+/**
+ * Caches a computed value in a field of a message, unless the application has frozen the message. A `#private` field would
+ * survive freezing, but would break a Proxy or a copy of the message.
+ */
 const remember = <A>(message: Envelope, field: "source" | "id", value: A): A => {
   Reflect.set(message, field, value)
   return value
@@ -48,7 +51,10 @@ export class Envelope {
    * for long or pass it to a worker thread.
    */
   payload: Uint8Array | null
-  /** A batched message's own metadata. It starts as the whole batch, and is parsed on first access. */
+  /**
+   * The source of a batched message's own metadata: at first the whole batch, and after the first access the parsed
+   * metadata.
+   */
   private readonly source: SingleMessageMetadata | BatchView | undefined
   private readonly ownSequenceId: number
   private readonly id: MessageId | undefined
@@ -145,7 +151,7 @@ export class Envelope {
     return (this.single ?? this.metadata).partitionKeyB64Encoded ? this.keyBytes : this.key
   }
 
-  /** @internal Whether the message is a separated pair whose key is null. */
+  /** @internal Whether the message is a key/value pair in the separated encoding whose key is null. */
   get hasNullKey(): boolean {
     return (this.received.batchSize > 0 ? this.single : this.metadata)?.nullPartitionKey === true
   }
@@ -287,7 +293,10 @@ export class Envelope {
     return Formatter.format(this.toJSON())
   }
 
-  /** @internal Messages are equal by reference. A structural comparison would walk into the session. */
+  /**
+   * @internal Messages are equal by reference. A structural comparison would traverse the consumer's whole session, which
+   * a message refers to.
+   */
   [Equal.symbol](that: Equal.Equal): boolean {
     return this === that
   }

@@ -246,7 +246,7 @@ export const entryFromProto = (data: MessageIdData): EntryId => ({
   entryId: Uint64.toBigInt(data.entryId)
 })
 
-/** @internal The broker leaves `partition` out; the client fills it in from the topic. */
+/** @internal Converts a message id from the broker. The broker leaves the partition out, so the caller supplies it. */
 export const fromProto = (data: MessageIdData, partition: number): MessageId =>
   new MessageId(
     Uint64.toBigInt(data.ledgerId),

@@ -82,7 +82,8 @@ const plain = (host: string, port: number): Effect.Effect<Socket.Socket> => {
       // Frames are already combined into one write per microtask, so Nagle's algorithm would only add delay.
       noDelay: true,
       onread: {
-        // Node asks for the next buffer after each read. A read target's free space is current only while a pull waits.
+        // Node asks for the next buffer after each read. Read straight into the frame that is being received only while a pull
+        // waits, because the frame's free space may be outdated otherwise.
         buffer: () => (waiting && readTargets.get(pull)?.room?.subarray(0, readBytes)) ?? buffer,
         callback: (count, filled) => {
           const resume = waiting
@@ -100,7 +101,8 @@ const plain = (host: string, port: number): Effect.Effect<Socket.Socket> => {
       reader: Effect.gen(function*() {
         const reader = yield* inner.reader
         let end: Socket.SocketError | undefined
-        // Don't pull from the inner reader: it would start the next read while the buffer is still in use.
+        // Take the bytes from `onread`, and don't pull from Effect's socket reader: that would start the next read while the
+        // shared buffer is still in use.
         const ended = (reason: Socket.SocketErrorReason) => {
           end ??= new Socket.SocketError({ reason })
           waiting?.(Effect.fail(end))

@@ -104,7 +104,8 @@ export const layerHttpClient = (
   )
 
 /**
- * Reads the statistics of a topic and says why subscriptions stand still. Compares the broker's timestamps with the local clock.
+ * Reads the statistics of a topic, and reports which subscriptions are stalled and why. It compares the broker's
+ * timestamps with the local clock, so the two clocks should agree.
  *
  * @category getters
  * @since 0.1.0

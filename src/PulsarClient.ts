@@ -169,7 +169,7 @@ export interface Internals {
   readonly operationTimeout: Duration.Duration
   /** The upper limit on batch and ack grouping delays. See {@link LongestGathering}. */
   readonly longestGathering: Duration.Duration
-  /** Wraps each wait at shutdown. See {@link Ending}. */
+  /** Wraps each wait for running work at shutdown, so that tests can advance the TestClock meanwhile. See {@link Ending}. */
   readonly ending: <A>(wait: Effect.Effect<A>) => Effect.Effect<A>
   /** The default of the option `tracing` for producers and consumers. */
   readonly tracing: boolean
@@ -256,7 +256,8 @@ const clientVersion = "effect-pulsar-0.1.0"
 export const make = Effect.fnUntraced(function*(
   options: Lenient<Options | ClustersOptions>
 ): Effect.fn.Return<PulsarClient, PulsarError.PulsarError, Scope.Scope | Transport> {
-  // Refuse a Node.js without zstd; installers only warn about it. Its zstd messages would be discarded as corrupt.
+  // Refuse to run on a Node.js version without zstd, about which package managers only warn. Messages compressed with zstd
+  // would be discarded as corrupt.
   const unfit = Compression.missing("zstd")
   if (unfit !== undefined) return yield* PulsarError.invalidConfig("runtime", unfit)
   const checked = yield* O.check(rules, options, { operation: "client" })

@@ -48,9 +48,9 @@ export class TimeoutError extends Schema.TaggedError<TimeoutError>(`${id}/Timeou
 export class AuthenticationError
   extends Schema.TaggedError<AuthenticationError>(`${id}/AuthenticationError`)("AuthenticationError", {
     message: Schema.String,
-    /** The rejected credentials were cached from an earlier connection. The next attempt uses fresh ones. */
+    /** Whether the rejected credentials were cached from an earlier connection. If so, the next attempt uses fresh ones. */
     outdated: Schema.optional(Schema.Boolean),
-    /** The source of the credentials is unreachable or overloaded at the moment. */
+    /** Whether the source of the credentials, such as an OAuth 2 issuer, is only unreachable or overloaded at the moment. */
     temporary: Schema.optional(Schema.Boolean),
     cause: Schema.optional(Schema.Defect())
   })
@@ -293,7 +293,7 @@ export class IncompatibleSchemaError
 export class ServiceNotReadyError
   extends Schema.TaggedError<ServiceNotReadyError>(`${id}/ServiceNotReadyError`)("ServiceNotReadyError", {
     message: Schema.String,
-    /** The broker rejects requests because it has too many of them. */
+    /** Whether the broker rejected the request because it has too many requests. */
     overloaded: Schema.optional(Schema.Boolean)
   })
 {
@@ -310,7 +310,10 @@ export class ServiceNotReadyError
  */
 export class NotAllowedError extends Schema.TaggedError<NotAllowedError>(`${id}/NotAllowedError`)("NotAllowedError", {
   message: Schema.String,
-  /** Set by the admin client. `"exists"`: the resource already exists. `"state"`: its current state forbids the change. */
+  /**
+   * Why the admin API refused a change as a conflict. `"exists"`: the resource already exists. `"state"`: its current
+   * state forbids the change. Only the admin client sets this.
+   */
   conflict: Schema.optional(Schema.Literals(["exists", "state"]))
 }) {
   /** Whether retrying the same operation later can succeed. */
@@ -498,7 +501,7 @@ export class PulsarError extends Schema.TaggedError<PulsarError>(id)("PulsarErro
   operation: Schema.String,
   topic: Schema.optional(Schema.String)
 }) {
-  /** The underlying cause of the reason, if any. It is not the reason itself, whose text would be printed twice. */
+  /** The lower-level error behind this one, such as a socket error, if there is one. It is the `cause` of `reason`. */
   override get cause(): unknown {
     return "cause" in this.reason ? this.reason.cause : undefined
   }
@@ -558,8 +561,8 @@ export class TransactionUnknownError
   extends Schema.TaggedError<TransactionUnknownError>(`${id}/TransactionUnknownError`)("TransactionUnknownError", {
     message: Schema.String,
     /**
-     * Whether the transaction acknowledged messages. If so, a retry with the same messages is safe: it commits or
-     * conflicts.
+     * Whether the transaction included acknowledgements. If so, a retry with the same messages is safe: it commits if the
+     * first transaction did not, and otherwise fails with a conflict.
      */
     hasAcknowledged: Schema.Boolean
   })

@@ -245,7 +245,8 @@ const open = Effect.fnUntraced(function*<A>(
     name: options.subscription ?? subscriptionPrefix,
     startOf: (partitions) => startsOf(partitions, start, inclusive, clock.currentTimeMillisUnsafe()),
     startOfNew: (partition) => {
-      // Read a new partition from its beginning, unless a `start` function returns a position. A time is ignored here.
+      // Read a new partition from its beginning, unless a `start` function returns a position for it. If the function returns
+      // a time, read from the beginning too.
       if (typeof start !== "function") return TopicPosition.everything
       const requested = startsOf([partition], start, inclusive, clock.currentTimeMillisUnsafe())
       const place = Result.isSuccess(requested) ? requested.success[0] : TopicPosition.everything
@@ -266,7 +267,8 @@ const open = Effect.fnUntraced(function*<A>(
   const finish = Effect.andThen(confirmEnd, Cause.done())
 
   /**
-   * Whether an unread message exists. Undefined while an old broker's last entry may be a marker: the caller retries.
+   * Whether an unread message exists. Undefined if what is left may be only a marker entry, which old brokers report as
+   * the last message but never deliver. The caller then asks again.
    */
   const askForNext = Effect.map(lastIds, (ends) => {
     if (!queue.isEmpty) return true
@@ -348,7 +350,8 @@ const open = Effect.fnUntraced(function*<A>(
         const why = isRemnant
           ? "only its last chunk is left, probably because compaction has removed the others"
           : `incomplete (${reason}): ${ChunkAssembler.explain(reason, size, maxChunkedMessageSize)}`
-        // A message above `maxChunkedMessageSize` can never fit, so it doesn't count as a temporary lack of capacity.
+        // A message above `maxChunkedMessageSize` can never be assembled, so redelivery would not help as it does when memory
+        // is only short at the moment.
         const lacksCapacity = reason === "queue_full" || (reason === "memory_limit" && size <= maxChunkedMessageSize)
         if (lacksCapacity ? onIncomplete !== "ack" : onIncomplete === "redeliver") {
           void runFork(Effect.logWarning(`${topic}: message ${messageId} will be redelivered: ${why}`))
@@ -385,7 +388,8 @@ const open = Effect.fnUntraced(function*<A>(
     toEnd: boolean
   ): Stream.Stream<B, PulsarError.PulsarError> =>
     Stream.unwrap(Effect.gen(function*() {
-      // Emit a taken group one message at a time, so that the next reader continues exactly where this stream stopped.
+      // Messages are taken from the queue in groups, but emitted one at a time, so that the next read continues exactly where
+      // this stream stopped.
       let taken: ReadonlyArray<Delivery<A>> = []
       let at = 0
       let targets: ReadonlyArray<TopicEnds.TopicEnd> = toEnd ? yield* lastIds : []
@@ -404,7 +408,7 @@ const open = Effect.fnUntraced(function*<A>(
         targets = TopicEnds.remainingEnds(targets, now)
       })
 
-      // A message that waits for its codec has left the queue, and the Stream must not end without it.
+      // A message that is being decoded has already left the queue, and the Stream must not end before it is emitted.
       let isDecoding = false
       const onDecoding = (isSo: boolean) => void (isDecoding = isSo)
       // Store the messages in the same step that takes them, so that none is lost if `take` loses a race.

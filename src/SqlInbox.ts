@@ -75,7 +75,7 @@ const layout: Layout = {
     format: "smallint NOT NULL DEFAULT 1",
     handled_at: "timestamptz NOT NULL DEFAULT clock_timestamp()"
   },
-  // The second key is the index for deleting old ids.
+  // The UNIQUE constraint exists only for its index, which makes deleting old ids fast.
   keys: ["PRIMARY KEY (name, id)", "UNIQUE (name, handled_at, id)"]
 }
 
@@ -84,8 +84,9 @@ const idsPerDelete = 1000
 const deleteInterval = Duration.minutes(1)
 
 /**
- * Format 1 of names and ids. PostgreSQL refuses U+0000 and long index entries, so a text is escaped as in JSON, and a long one
- * is replaced by its digest. No escape begins with `\s`, so a digest equals no other text.
+ * The form in which an inbox name or a message's id is stored (`format` 1). PostgreSQL refuses U+0000 and long index
+ * entries, so the text is escaped as in JSON, and a long one is replaced by `\sha256:` and its digest. No JSON escape
+ * begins with `\s`, so a digest can't collide with an escaped text.
  */
 const storedForm = (text: string): string => {
   const escaped = JSON.stringify(text).slice(1, -1)
@@ -165,7 +166,10 @@ export const make = Effect.fnUntraced(function*<A = unknown>(
     return Effect.fail(PulsarError.invalidConfig("SqlInbox", problem, message.topic))
   }
 
-  /** Gives the ids that are new. Two transactions that insert in the same order can't deadlock. */
+  /**
+   * Inserts the ids, and returns those that were not in the table yet. They are sorted, so that two transactions can't
+   * deadlock.
+   */
   const record = (ids: ReadonlyArray<string>) =>
     Effect.map(
       sql<{ id: string }>`
@@ -176,7 +180,10 @@ export const make = Effect.fnUntraced(function*<A = unknown>(
       (rows) => new Set(rows.map(({ id }) => id))
     )
 
-  /** Takes back the ids of messages that will be redelivered although their handler has succeeded. */
+  /**
+   * Deletes the ids of messages that will be redelivered although their handler has succeeded, so that they are not
+   * skipped then.
+   */
   const forget = (ids: ReadonlyArray<string>) =>
     ids.length === 0 ? Effect.void : Effect.asVoid(sql`
       DELETE FROM ${sql.literal(table)}

@@ -38,14 +38,15 @@ export interface Options<A> {
   /** The table's name, as `name` or `schema.name`. Several topics can share a table. Default `"pulsar_outbox"`. */
   readonly table?: string | undefined
   /**
-   * Properties for every message, evaluated by `send`. For the same name, the message's own property wins over these, and these
-   * win over those of the relay's client. Default: none.
+   * Properties to add to every message, evaluated at each `send`. If a name occurs twice, the message's own property wins,
+   * then this option, then `messageProperties` of the client that runs the relay. Default: none.
    */
   readonly messageProperties?: Producer.MessageProperties | undefined
 }
 
 /**
- * The options of the outbox's `send`: those of a producer's, without `sequenceId`. `deliverAfter` counts from the call.
+ * The options of the outbox's `send`. They are those of a producer's `send`, without `sequenceId`. `deliverAfter` counts
+ * from the call of `send`, not from the time of publishing.
  *
  * @category models
  * @since 0.1.0
@@ -62,11 +63,12 @@ export interface SqlOutbox<A> {
   /** The topic's full name. */
   readonly topic: string
   /**
-   * Encodes a message and stores it in the current SQL transaction. Gives the message's new `OUTBOX_ID`, which replaces one in
-   * `properties`. Fails with a `NotAllowedError` outside a transaction.
+   * Encodes a message and stores it in the current SQL transaction. Returns a new unique id, which the message carries in
+   * the property `OUTBOX_ID`, in place of any value that you gave that property. Fails with a `NotAllowedError` outside a
+   * transaction.
    */
   readonly send: (value: A, options?: SendOptions) => Effect.Effect<string, PulsarError.PulsarError | SqlError>
-  /** Stores many messages in order, and gives their ids. */
+  /** Like `send`, for many messages. Stores them in order, and returns their ids. */
   readonly sendAll: (
     values: ReadonlyArray<A>,
     options?: SendOptions | ((value: A, index: number) => SendOptions)
@@ -145,7 +147,8 @@ export const make = Effect.fnUntraced(function*<A>(
       const message = "the outbox takes no sequenceId, because deduplication would drop later commits; leave it out"
       return yield* PulsarError.invalidConfig("send", message, topic)
     }
-    // Call `afterCommit` before the insert, because it dies in a fiber that has outlived its transaction.
+    // Call `afterCommit` before the insert. It dies if this fiber has outlived its SQL transaction, and no row must be written
+    // then.
     yield* sql.afterCommit(wakeRelays(rows))
     const ids = messages.map(() => randomUUID())
     yield* rows.insert(

@@ -118,7 +118,8 @@ export interface ConsumerPermitsGranted {
 }
 
 /**
- * The events of a plain {@link Telemetry} listener. This union gets no new members.
+ * The events that a plain {@link Telemetry} callback receives. Later versions add no members to this union, unlike {@link
+ * Event}.
  *
  * @category models
  */
@@ -196,7 +197,10 @@ export const layer = <X, E, R>(
 
 type Work = Effect.Effect<unknown, unknown>
 
-/** One shared buffer per plain listener, so that its effects run in order and have a single drain timeout. */
+/**
+ * One buffer per `Telemetry` callback for the effects that it returns. All users of the callback share the buffer, so that
+ * the effects run in order and have a single drain timeout.
+ */
 const listenerBuffers = new WeakMap<
   object,
   { readonly run: (work: Work) => void; readonly scope: Scope.Closeable; users: number }

@@ -60,7 +60,8 @@ export const policy: (topic: string) => Effect.Effect<Policy, PulsarError.Pulsar
       .map(encodeURIComponent)
     const answer = yield* admin.request("GET", `namespaces/${tenant}/${namespace}`)
     const shared = isObject(answer) ? answer : {}
-    // Only this endpoint includes the broker's default strategy. Brokers without topic policies refuse the request.
+    // Ask for the applied strategy, because only this endpoint includes the broker's default. A broker without topic-level
+    // policies refuses the request, and then the namespace's strategy is used.
     const applied = yield* admin.request(
       "GET",
       `persistent/${tenant}/${namespace}/${local}/schemaCompatibilityStrategy?applied=true`

@@ -71,7 +71,7 @@ export const propertiesOf = (span: Tracer.Span): Readonly<Record<string, string>
   return { [parentProperty]: traceparent, ...(state === undefined ? undefined : { [stateProperty]: state }) }
 }
 
-/** The first host of each service URL, parsed once. */
+/** Caches the first host of each service URL for the attributes of spans, so that the URL is parsed only once. */
 const servers = new Map<string, ServiceUrl.HostPort | undefined>()
 
 const serverOf = (serviceUrl: string) => {

@@ -8,7 +8,7 @@
 import { createHash, webcrypto } from "node:crypto"
 
 export interface Content {
-  /** Lower-case hex. */
+  /** The SHA-256 digest of the object, in lower-case hex. */
   readonly sha256: string
   readonly length: number
 }

@@ -116,8 +116,8 @@ export const make = Effect.fnUntraced(function*(
   const put = (key: string, bytes: Uint8Array) =>
     at(key, (target, shards) =>
       Effect.scoped(Effect.gen(function*() {
-        // If the same object exists, renew its modification time so that cleanup keeps it. If that fails, write it
-        // again: it may have just been removed, or belong to another user.
+        // If the same object exists, renew its modification time so that cleanup keeps it. If renewing fails, write the object
+        // again: its file may have just been removed, or belong to another user.
         const now = new Date(clock.currentTimeMillisUnsafe())
         const kept = yield* isSame(target, bytes).pipe(
           Effect.flatMap((same) => same ? Effect.as(fs.utimes(target, now, now), true) : Effect.succeed(false)),
@@ -183,8 +183,9 @@ export const make = Effect.fnUntraced(function*(
     at(key, (file) => Effect.mapError(fs.remove(file, { force: true }), failed(key, "remove")))
 
   /**
-   * Moves an old object aside, checks its time again, and restores it if it was put meanwhile. With a plain check and
-   * removal, a producer could send a message that relies on the object between the two steps.
+   * Removes an object that was last put before `putBefore`. It moves the file aside, checks its time again, and restores
+   * it if it was put meanwhile. With a plain check and removal, a producer could send a message that relies on the object
+   * between the two steps.
    */
   const removeUnused = (key: string, putBefore: number) =>
     at(key, (file) =>

@@ -67,12 +67,15 @@ export const read = (call: Call, store: Store): Stream.Stream<Uint8Array, StoreE
     )
   }))
 
-/** At a stream's end the store may sync or upload the whole object. It gets one time limit per this many bytes. */
+/**
+ * At a stream's end the store may sync or upload the whole object, which takes longer for a large one. The time limit for
+ * that step grows by one `timeout` each time the object has this many more bytes.
+ */
 const bytesInTime = 64 * 1024 * 1024
 
 /**
- * Writes a stream to the store. The call's time limit applies to each piece, and at the end once per 64 MiB. The source
- * stream has no time limit. `failed` maps the store's errors.
+ * Writes a stream to the store. The store has the call's time limit for each piece, and that limit per 64 MiB to finish.
+ * The source stream has no time limit. `failed` maps the store's errors.
  */
 export const write = <E, R, E2>(
   call: Call,

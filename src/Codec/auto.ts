@@ -1,5 +1,6 @@
 /**
- * Reads a message by its writer's schema alone, whatever the type. Nothing here waits, or needs an optional package.
+ * Decodes a message of any schema type by its writer's schema alone. Decoding is synchronous, and needs no optional
+ * package.
  */
 import * as Effect from "effect/Effect"
 import type { DecodeError } from "../PulsarError.ts"

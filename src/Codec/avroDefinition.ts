@@ -10,8 +10,8 @@
  * Avro forbids defining a name twice: a record or an enum is defined where it first occurs, and referred to by name
  * afterwards.
  *
- * Pure. Tuples and unknown values have no definition. JSON has none for a union either: it doesn't say which member it
- * is.
+ * Pure. Tuples and unknown values have no definition. A JSON codec has none for a union either, because a JSON value
+ * doesn't say which member it is.
  */
 import * as Schema from "effect/Schema"
 import * as SchemaAST from "effect/SchemaAST"
@@ -53,14 +53,14 @@ const encodedForms: Readonly<Record<string, string>> = {
 
 const avroName = /^[A-Za-z_][A-Za-z0-9_]*$/
 
-/** Finds the `avro` annotation, even where a later check hides it. */
+/** Finds a schema's `avro` annotation, even if a check that was added after it hides it from Effect's usual lookup. */
 export const anyAnnotationOf = (ast: SchemaAST.AST): Avro | undefined =>
   [onTheWire(ast), ast].flatMap((node) => [node, ...node.checks ?? []])
     .findLast(({ annotations }) => annotations?.avro !== undefined)?.annotations?.avro as Avro | undefined
 
 /**
- * The `avro` annotation in effect. JSON ignores one hidden by a later check, because existing topics have definitions
- * that were derived without it.
+ * The `avro` annotation that applies to a schema. A JSON codec without `javaForms` ignores an annotation that is followed
+ * by a check, because existing topics have definitions that were derived without it.
  */
 const annotationOf = (ast: SchemaAST.AST, format: Format, { javaForms }: Options): Avro | undefined =>
   format === "JSON" && javaForms !== true
@@ -88,8 +88,8 @@ class Walk {
   private suspended = new Set<SchemaAST.AST>()
   private readonly fieldNames: Array<string> = []
   /**
-   * The names given to records, keyed by their fields and then by identifier. A struct shares its fields with its
-   * optional variant.
+   * The names given to Avro records, keyed by the struct's fields and then by its identifier. The fields are the key
+   * because a struct and its optional variant share them.
    */
   private readonly names = new Map<unknown, Map<string | undefined, string>>()
   /** The JSON of each hand-written type, by its full name. */
@@ -204,7 +204,7 @@ class Walk {
     return Object.fromEntries(Object.entries(part).map(([key, value]) => [key, this.once(value)]))
   }
 
-  /** Null comes first, because a field's default belongs to the first branch. */
+  /** Builds an Avro union. Null comes first, because a field's default must belong to the first branch. */
   private union(types: ReadonlyArray<Avro>): Avro {
     const isNull = types.some((type) => type === "null" || isNullable(type))
     const all = types.flatMap((type) => Array.isArray(type) ? type as ReadonlyArray<Avro> : [type])

@@ -16,11 +16,11 @@ export const sizes = { slot: 8, number: 24, text: 24, list: 48, object: 64, entr
 let heapLimit: number | undefined
 
 /**
- * The default memory limit. It leaves room for other messages, garbage and estimation error. In a large heap, a large
- * message may take more.
+ * The default memory limit for decoding one message: an eighth of the heap, which leaves room for other messages, garbage
+ * and estimation error. In a large heap, a large message may take up to 32 times its size.
  */
 const defaultLimit = (messageSize: number): number => {
-  // Bun's heap has no limit, and the limit in its statistics grows with use.
+  // Assume 4 GB on Bun: its heap has no limit, and the limit in its statistics grows with use.
   heapLimit ??= "bun" in process.versions
     ? 4e9
     : process.getBuiltinModule("node:v8").getHeapStatistics().heap_size_limit
@@ -48,8 +48,8 @@ export class Budget {
   }
 
   /**
-   * V8 keeps keys that are small numbers in an array, so `{ "999": 0 }` takes a thousand slots. `reach` is the object's
-   * largest such key so far; the result is the new one.
+   * Charges the budget for a numeric key of an object. V8 keeps such keys in an array, so `{ "999": 0 }` takes a thousand
+   * slots. `reach` is the object's largest such key so far; the result is the new largest.
    */
   spendOnKey(key: string, reach: number): number {
     const index = key.length <= 4 ? Number(key) : NaN
@@ -83,12 +83,12 @@ const memberFor = (value: unknown, members: ReadonlyArray<Member>): Member | und
 
 const keptForms = new Set(["null", "undefined", "string", "number", "boolean", "unknown", "Json"])
 
-/** The Avro reader has already built and charged the values of these classes. */
+/** The classes whose values the Avro reader has already built and counted against the memory budget. */
 const keptClasses = new Set(["Date", "DateTimeUtc", "BigDecimal", "Uint8Array"])
 
 /**
- * Charges the budget for the objects that an Effect Schema will build from an encoded value. Without a schema, each
- * part counts as transformed.
+ * Charges the memory budget for the objects that an Effect Schema will build from an encoded value. Where the schema is
+ * unknown, every part of the value is assumed to become a new object.
  */
 export const spendOnDecoding = (budget: Budget, value: unknown, ast: SchemaAST.AST | undefined): void => {
   const member = ast && memberFor(value, membersOf(ast))
@@ -112,7 +112,7 @@ export const spendOnDecoding = (budget: Budget, value: unknown, ast: SchemaAST.A
   } else if (hasFields(value) && form === "struct") {
     for (const { ast, name } of propertiesOf(member!).values()) {
       const part = ownField(value, name)
-      // An absent key is charged too if decoding may give it a default.
+      // An absent key counts against the memory budget too, if decoding may give it a default.
       if (part !== undefined || ast.encoding !== undefined) spendOnDecoding(budget, part, ast)
     }
   } else if (hasFields(value)) {

@@ -119,7 +119,8 @@ const writing = <A>(given: Codec<A>, versions: ReadonlyArray<Version>, policy: P
   const { autoUpdate = true, compatibility = "FULL" } = policy
   const [latest] = versions
   const { codec, findings } = decideWriting(given, versions.map(({ schema }) => schema))
-  // Even a time-unit warning of the producer counts as an error here, because Java would misread the time.
+  // A producer only warns about a time unit that differs from the topic's. The check reports an error, because Java would
+  // misread the time.
   if (findings.length > 0) return [[latest, findings.map(({ message, path }) => errorAt(path, message))]]
   const own = codec.schemaInfo
   if (codec.autoProduce !== undefined) return []

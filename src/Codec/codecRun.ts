@@ -48,7 +48,7 @@ const settled = <I, A, E, E2, J = void>(
     // Running a value that is not an Effect would kill the fiber.
     if (!isEffect(effect)) return onCause(Cause.die(new TypeError("the codec returned no Effect")))
     const exit = immediateExit(effect)
-    // The handler sees a codec that ends with an interruption, but doesn't run when this fiber is interrupted.
+    // `catchCause` turns a codec that interrupts itself into an error. It doesn't run when the calling fiber is interrupted.
     if (exit === undefined) return Effect.catchCause(around(effect, made), onCause)
     return exit._tag === "Success" ? exit as Exit.Exit<A, never> : onCause(exit.cause)
   }
@@ -60,7 +60,7 @@ export const encoder = <A>(
   made: Services,
   fail: (reason: PulsarError.EncodeError) => PulsarError.PulsarError
 ) => {
-  // A codec with `onUnsent` sees the bytes again, so they must not come from the pool.
+  // A codec's `onUnsent` is given the encoded bytes later, so for such a codec they must not come from the shared buffer pool.
   const pooled = codec.onUnsent === undefined ? pooledFormOf(codec.encode) : undefined
   const encode = settled(
     pooled ?? ((value: A) => codec.encode(value)),
@@ -98,7 +98,8 @@ export const keyEncoder = <A>({ encodeKey }: Codec<A>, made: Services) => {
 }
 
 /**
- * Applies the codec's `encodeStream` to a streamed value. If that returns a whole payload, it is appended to `kept`.
+ * Applies the codec's `encodeStream` to a streamed value. If that returns a whole payload, the payload is appended to the
+ * list `kept`, for the codec's `onUnsent`.
  */
 export const streamEncoder = <A>(
   { encodeStream }: Codec<A>,
@@ -126,8 +127,8 @@ export const decoder = <A>(codec: Pick<Codec<A>, "decode">, made: Services) =>
   )
 
 /**
- * Whether a send failed before anything was written. In a call with several messages, the earlier ones may have been
- * sent.
+ * Whether a send certainly failed before anything was written to the broker. With `count` above 1, a full queue or an
+ * oversized message doesn't prove that, because earlier messages may have been sent.
  */
 const isRefused = ({ reason }: PulsarError.PulsarError, count: number): boolean => {
   switch (reason._tag) {

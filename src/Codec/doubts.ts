@@ -21,7 +21,10 @@ export class Doubts {
     this.isStrict = isStrict
   }
 
-  /** Reports a doubt. `path` is only for the warning: a thrown `Mismatch` collects its path as it propagates. */
+  /**
+   * Reports a probable mistake: a strict codec throws, and any other logs a warning. `path` is only for the warning,
+   * because a thrown `Mismatch` collects its path as it propagates.
+   */
   raise(path: string, problem: string): void {
     if (this.isStrict) throw new Mismatch(problem)
     this.warn(`${path === "" ? "" : `${path}: `}${problem} (the option strict makes this an error)`)

@@ -116,7 +116,8 @@ export const pairDecoder = <K, V>(decodeKey: Decode<K>, decodeValue: Decode<V>, 
   return (bytes: Uint8Array | null, context?: DecodeContext): Decoded => {
     const key = context?.key
     const inline = bytes === null ? undefined : splitParts(bytes)
-    // The C++ client sends a separated key as text. Any inline pair may have such a key too.
+    // The C++ client sends the key of a separated pair as text. But a message with an inline pair can have a text key too, so
+    // a text key is taken as the pair's key only if the codec or the topic's schema says separated.
     const hasTextKey = typeof key === "string" && (isSeparated || (context?.schema && saysSeparated(context.schema)))
     const separated = isPairKey(key)
       ? { key: key && asPlain(key), value: bytes }
@@ -135,7 +136,8 @@ export const pairDecoder = <K, V>(decodeKey: Decode<K>, decodeValue: Decode<V>, 
         : saysSeparated(schema)
         ? separated
         : inline
-      // The schema records the encoding of the topic's first producer. This message's producer may have used the other.
+      // The topic's schema records the encoding (inline or separated) of its first producer, and this message's producer may
+      // have used the other. So if decoding fails, try the codec's own encoding.
       const decoded = decodeParts(first, context)
       return first === own ? decoded : Effect.catchEager(decoded, () => decodeParts(own, context))
     })
@@ -243,7 +245,8 @@ export const makeKeyValue = <K, V>(
   }
   return withRules<MakeOptions<KeyValue<K, V>>>({
     contentType: "application/octet-stream",
-    // A key or value codec that reads any schema must not be registered as bytes.
+    // Register no schema if the key or the value codec reads any schema, as `Codec.auto` does. That part would be registered
+    // as plain bytes.
     schemaInfo: codecs.some((codec) => codec.needsSchema && codec.schemaInfo === undefined) ? undefined : schemaInfo,
     needsSchema: codecs.some((codec) => codec.needsSchema),
     hasOwnTimeout: value.hasOwnTimeout,

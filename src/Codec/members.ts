@@ -1,5 +1,6 @@
 /**
- * An Effect Schema as a format sees it: the alternatives of its encoded side, their fields, and what their values mean.
+ * Describes an Effect Schema for the Avro and JSON codecs: the alternatives of its encoded side, their fields, and what
+ * their values mean.
  */
 import * as Schema from "effect/Schema"
 import * as SchemaAST from "effect/SchemaAST"
@@ -12,7 +13,7 @@ export interface Member {
   readonly wire: SchemaAST.AST
   /** The kind of its encoded values: `string`, `number`, `struct`, `Date` and so on. */
   readonly form: string
-  /** The form that the encoded value is decoded to first; for `BigDecimalFromString` it is `BigDecimal`. */
+  /** The kind of value that the first decoding step produces; for `BigDecimalFromString` it is `BigDecimal`. */
   readonly meaning: string
   /** The unit of a number that Effect decodes to a time or a duration, in nanoseconds. */
   readonly nanos: bigint | undefined
@@ -78,7 +79,8 @@ const formOf = (ast: SchemaAST.AST): string => {
 }
 
 const nanosOf = (node: SchemaAST.AST): bigint | undefined => {
-  // `annotateEncoded` copies a transformation but keeps its decode and encode functions, so compare those.
+  // Recognize Effect's time schemas by their decode and encode functions, because `annotateEncoded` copies the transformation
+  // but keeps these.
   const own = linksOf(node).at(-1)?.transformation
   const isLike = ({ ast }: Schema.Top) => {
     const { decode, encode } = linksOf(ast).at(-1)!.transformation
@@ -99,7 +101,10 @@ const partsOf = (ast: SchemaAST.AST): ReadonlyArray<unknown> => [
     : [formOf(ast)]
 ]
 
-/** A decoding default puts a bare copy of the encoded side in front of a schema. Returns the original schema. */
+/**
+ * For a schema with a decoding default, returns the schema without the default. Effect adds the default as an extra
+ * encoding step, whose encoded side lacks the original's transformations.
+ */
 const behindDefault = (node: SchemaAST.AST): SchemaAST.AST | undefined => {
   const wire = node.encoding?.at(-1)!.to
   if (wire === undefined || wire.encoding !== undefined || !SchemaAST.isOptional(wire)) return undefined
@@ -146,7 +151,8 @@ export const hasForm = (ast: SchemaAST.AST, ...forms: ReadonlyArray<string>): bo
 export const propertiesOf = memoize(({ node, wire }: Member): ReadonlyMap<string, Property> => {
   const signatures = wire._tag === "Objects" ? wire.propertySignatures : []
   const before = beforeTheWire(node)
-  // `Schema.encodeKeys` puts bare copies of the fields in front of a struct.
+  // `Schema.encodeKeys` adds an encoding step whose fields lack their transformations, so take the fields' schemas from the
+  // struct before that step.
   const originals = before !== wire && before._tag === "Objects" ? before.propertySignatures : []
   const isRenamed = originals.length === signatures.length &&
     originals.every(({ type }, i) => SchemaAST.toEncoded(type) === signatures[i].type)

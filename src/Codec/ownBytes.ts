@@ -6,7 +6,10 @@ import * as Effect from "effect/Effect"
 import { Buffer } from "node:buffer"
 import { asPlain } from "../internal/bytes.ts"
 
-/** The encoded bytes, safe from the codec's next call. A value that is its own encoding belongs to the caller, and is not copied. */
+/**
+ * Copies the encoded bytes, so that the codec's next call can't overwrite them. If the codec returned the value itself, as
+ * `Codec.bytes` does, the bytes are the caller's and are not copied.
+ */
 export const ownBytes = <E>(
   encoded: Effect.Effect<Uint8Array | null, E>,
   value: unknown

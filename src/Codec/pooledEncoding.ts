@@ -11,7 +11,10 @@ import type { EncodeError } from "../PulsarError.ts"
 type Encode<A> = (value: A) => Effect.Effect<Uint8Array | null, EncodeError>
 
 const encoder = new TextEncoder()
-/** The pooled variant of each `encode`. The key is the function, because a copy of a codec may replace `encode`. */
+/**
+ * Maps each `encode` function to its variant that uses the buffer pool. The key is not the codec, because a copy of a
+ * codec may replace `encode`.
+ */
 const pooled = new WeakMap<Encode<never>, Encode<never>>()
 
 const encodeBy = <A, B>(

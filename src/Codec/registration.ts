@@ -26,7 +26,10 @@ export const faultOf = perSchema((schema): string | undefined => {
   }
 })
 
-/** A graph of types as text. A named type is spelled out once, because it may hold itself. */
+/**
+ * Serializes a type and the types in it to text, for comparison. A named type is spelled out only once, because it may be
+ * recursive.
+ */
 const spellOut = (root: object): string => {
   const seen = new Set<unknown>()
   return JSON.stringify(root, (key, part) => {
@@ -54,7 +57,7 @@ const meaningOf = (schema: SchemaInfo | undefined): unknown => {
   }
 }
 
-/** Whether the messages of one schema may carry the version of the other. */
+/** Whether two schemas are equivalent, so that messages written with one may carry the schema version of the other. */
 export const meanTheSame = (own: SchemaInfo | undefined, stored: SchemaInfo | undefined): boolean => {
   try {
     return isDeepStrictEqual(meaningOf(own), meaningOf(stored))
@@ -66,7 +69,10 @@ export const meanTheSame = (own: SchemaInfo | undefined, stored: SchemaInfo | un
 export const meansTheSame = (own: Schema, stored: Schema): boolean =>
   own.type === stored.type && meanTheSame(fromWire(own), fromWire(stored))
 
-/** The bytes that readers skip in front of each Avro part. */
+/**
+ * The size of the header that readers skip before the Avro value (`__AVRO_READ_OFFSET__`). A key/value schema has one for
+ * each Avro part.
+ */
 export const headersOf = (schema: SchemaInfo | undefined): ReadonlyArray<string> => {
   if (schema?.type === "AVRO") return [schema.properties.__AVRO_READ_OFFSET__ ?? "0"]
   try {
@@ -77,8 +83,8 @@ export const headersOf = (schema: SchemaInfo | undefined): ReadonlyArray<string>
 }
 
 /**
- * Detects a stored schema that has another payload header. Brokers don't compare properties, so they give a producer
- * the version of any equal definition.
+ * Describes the conflict if readers of a stored schema skip another number of header bytes than the codec writes. Brokers
+ * don't notice that, because they compare definitions and not properties.
  */
 export const headerConflictOf = (own: SchemaInfo | undefined, stored: SchemaInfo | undefined): string | undefined => {
   const [written, skipped] = [headersOf(own), headersOf(stored)]

@@ -18,7 +18,8 @@ const parseFields: SchemaAST.Declaration["run"] = ([fields]) => {
 
 const openDeclaration = (node: SchemaAST.Declaration): SchemaAST.AST => {
   const typeParameters = node.typeParameters.map(openClasses)
-  // An encoder is given flipped type parameters, so the parser captures the original ones.
+  // When encoding, Effect passes the type parameters flipped. So ignore its arguments, and parse with the original type
+  // parameters.
   const run = isClass(node as SchemaAST.AST) ? () => parseFields(typeParameters) : node.run
   return copy(node, { typeParameters, run })
 }
@@ -43,7 +44,8 @@ export const makeSchemaEncoder = <A, I>(schema: Schema.Codec<A, I>): Parse<I> =>
       const exact = encodePlain(value, { onExcessProperty: "error" })
       return exact._tag === "Success" ? exact : encodePlain(value)
     } catch {
-      // A check or a transformation has called a method, which only instances have.
+      // A check or a transformation threw, because it called a class method that a plain object lacks. Report the original
+      // failure.
       return result
     }
   }

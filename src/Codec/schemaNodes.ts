@@ -9,7 +9,7 @@ export const copy = <A extends SchemaAST.AST>(node: A, changes: Partial<A>): A =
 
 type Change = (node: SchemaAST.AST) => SchemaAST.AST
 
-/** Memoizes a change per node. Otherwise it would never end on a recursive schema. */
+/** Memoizes a function that changes schema nodes. Without that, changing a recursive schema would never end. */
 export const oncePerNode = (change: Change): Change => {
   const known = new WeakMap<SchemaAST.AST, SchemaAST.AST>()
   return (node) => {
@@ -42,7 +42,7 @@ export const mapChildren = (node: SchemaAST.AST, change: Change): SchemaAST.AST 
   }
 }
 
-/** A node's encoding with each target changed. Undefined for a node without one. */
+/** Applies `change` to the target schema of each of a node's encoding steps. Undefined for a node without an encoding. */
 export const mapEncoding = ({ encoding }: SchemaAST.AST, change: Change): SchemaAST.Encoding | undefined => {
   if (encoding === undefined) return undefined
   const [first, ...rest] = encoding.map(({ to, transformation }) => new SchemaAST.Link(change(to), transformation))

@@ -14,7 +14,10 @@ import { copy, mapChildren, mapEncoding, oncePerNode } from "./schemaNodes.ts"
 /** A parser that fails with an issue. Creating a `SchemaError` is slow, and wasted when the codec has a fallback. */
 export type Parse<A> = (input: unknown, options?: SchemaAST.ParseOptions) => Result.Result<A, Issue>
 
-/** Loading and compiling take some milliseconds, which a program with a few messages would not win back. */
+/**
+ * How often a parser runs before its schema is compiled. Compiling takes some milliseconds, which a program with a few
+ * messages would not win back.
+ */
 export const callsBeforeCompiling = 100
 
 const privateCopyOf = (root: SchemaAST.AST): SchemaAST.AST => {

@@ -33,7 +33,10 @@ export const textOfFinding = ({ message, path }: Finding): string => path === ""
 
 /** A time that the codec writes in another unit than the topic's definition has. */
 export interface UnitConflict extends Finding {
-  /** The user didn't choose the codec's time unit, and the topic's unit holds the same values. */
+  /**
+   * Whether the codec may switch to the topic's time unit: the user didn't choose the codec's unit, and the topic's loses
+   * no precision.
+   */
   readonly isDefault: boolean
 }
 
@@ -45,7 +48,7 @@ export type Defined<A> = Writing<A> & Pick<Codec<A>, "schemaInfo">
 
 /** A codec's rules for a topic's schemas. Each function throws a `Mismatch` for a schema that it can't use at all. */
 export interface TopicRules<A> {
-  /** The codec has no definition, and writes by the topic's. */
+  /** Whether the codec has no definition of its own, and encodes with the topic's. */
   readonly takesDefinition: boolean
   readonly isStrict: boolean
   readonly readFindings: (writer: SchemaInfo) => ReadonlyArray<Finding>
@@ -80,7 +83,10 @@ export const readFindingsOf = (codec: Codec<any>, writer: SchemaInfo | undefined
   }
 }
 
-/** The `encode` of a codec that takes the topic's definition. Each codec needs a function of its own for its rules. */
+/**
+ * Makes an `encode` that always fails, for a codec that needs the topic's definition to encode. It is a new function each
+ * time, because a codec's topic rules are looked up by its `encode`.
+ */
 export const encodeNeedsTopic = <A>(): Codec<A>["encode"] => () =>
   Effect.fail(
     new EncodeError({
@@ -89,7 +95,7 @@ export const encodeNeedsTopic = <A>(): Codec<A>["encode"] => () =>
     })
   )
 
-/** Wraps a codec, and keeps its rules. */
+/** Wraps a codec, and carries its `TopicRules` over to the result. */
 export const wrapWithRules = <A, C extends Defined<any>>(inner: Codec<A>, wrap: (inner: Codec<A>) => C): C => {
   const rules = rulesOf(inner)
   if (rules === undefined) return wrap(inner)

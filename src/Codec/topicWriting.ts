@@ -48,10 +48,12 @@ export const decideWriting = <A>(codec: Codec<A>, versions: ReadonlyArray<Schema
     }
   }
   if (latest === undefined || conflictsWith(latest).length === 0) return { codec, findings: [] }
-  // Look at all versions: the latest may have a plain number where an earlier one names the time unit.
+  // Search all schema versions for the topic's time units: the latest may have a plain number where an earlier one names the
+  // unit.
   const model = versions.find((stored) => conflictsWith(stored).some(({ isDefault }) => isDefault)) ?? latest
   const conflicts = conflictsWith(model)
-  // Don't adopt the topic's time units if it already has the codec's own version: it then has consumers of both units.
+  // Don't adopt the topic's time units if the codec's own schema is already one of the topic's versions. The topic then has
+  // consumers of both units.
   const adapts = conflicts.some(({ isDefault }) => isDefault) && codec.schemaInfo!.register !== false &&
     !versions.some((stored) => meanTheSame(codec.schemaInfo!, stored))
   const { encode, encodeKey, schemaInfo } = adapts ? rules.inUnitsOf!(model) : codec

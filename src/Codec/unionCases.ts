@@ -18,7 +18,7 @@ import { areTagged, isClass, type Member, membersOf, propertiesOf, titleOf } fro
 import { hasFields, type PlainObject } from "./plainData.ts"
 import { copy, mapChildren, mapEncoding, oncePerNode } from "./schemaNodes.ts"
 
-/** The full name of a branch of an Avro union, or the schema of a member. */
+/** Identifies the union member that a value belongs to: by the full name of its Avro branch, or by the member's schema. */
 export type Mark = string | SchemaAST.AST
 
 // A constructor that returns another object lets a subclass give that object a private field.
@@ -47,8 +47,8 @@ export const markOf = Marked.get
 export const marked = Marked.set
 
 /**
- * Whether a node is one side of a schema. Schemas such as `encodeKeys` parse a value twice, once with a copy of one
- * side.
+ * Whether a node is the encoded or the decoded side of a schema. Schemas such as `encodeKeys` parse a value twice, once
+ * with a copy of one side.
  */
 const isSideOf = (side: SchemaAST.AST, whole: SchemaAST.AST): boolean =>
   side === SchemaAST.toEncoded(whole) || side === SchemaAST.toType(whole)
@@ -93,8 +93,8 @@ const makeChoice = (union: SchemaAST.Union, format: "AVRO" | "JSON", doubts: Dou
     return {
       members,
       keys: isStruct ? new Set(keys.flat()) : undefined,
-      // In Avro a Record is a map, and so a union branch of its own. In JSON it only catches objects that fit no earlier
-      // struct.
+      // In Avro a Record schema is a map, which is a union branch of its own. In JSON it is chosen only for objects that fit
+      // no earlier struct.
       isMap: format === "AVRO" && members.some(({ form }) => form === "Record"),
       isClass: members.some((member) => member.isClass)
     }
@@ -117,7 +117,10 @@ const makeChoice = (union: SchemaAST.Union, format: "AVRO" | "JSON", doubts: Dou
       Object.keys(input).some((key) => !keys.has(key) && cases.some((it) => it.isMap || it.keys?.has(key)))
   }
 
-  /** Whether two union members would give different results. */
+  /**
+   * Whether it matters which of two union members is chosen: they decode to different classes, or encode to different Avro
+   * branches.
+   */
   const differ = (i: number, j: number): boolean =>
     [i, j].every((k) => cases[k].keys !== undefined || cases[k].isMap) &&
     (isDecoding ? cases[i].isClass || cases[j].isClass : format === "AVRO")

@@ -62,7 +62,7 @@ const script = String.raw`
 const maxRows = 500
 const trendLength = 60
 const byId = (id) => document.getElementById(id)
-/** A direction control in a name would turn the text around it backwards. */
+/** Escapes Unicode bidirectional controls, with which a name could reverse the text around it. */
 const escaped = (child) =>
   typeof child === "string"
     ? child.replace(/\p{Bidi_Control}/gu, (one) => "\\u" + one.charCodeAt(0).toString(16).padStart(4, "0"))
@@ -106,7 +106,7 @@ const broker = text("Broker", ({ parts }) => {
 })
 const partitions = { label: "Partitions", kind: "number", cell: (row) => count(row.parts.length) }
 
-/** One row for each client and topic. The named numbers of its partitions are added up. */
+/** Merges the rows of a client's partitions into one row per client and topic. The numbers in the given fields are added up. */
 const fold = (views, keyOf, fields) => {
   const rows = new Map()
   for (const view of views) {
@@ -137,8 +137,8 @@ const trendLine = (values) => {
 }
 
 /**
- * A column that shows a number and a sparkline of its recent values. valueOf gets the row, and the previous update's
- * row with its age.
+ * A table column that shows a number and a sparkline of its recent values. valueOf computes the number from the current
+ * row, and from the same row of the previous update and its age.
  */
 const trend = (label, valueOf) => {
   let known = new Map()
@@ -189,7 +189,8 @@ const sections = [{
 }, {
   title: "Producers on the broker",
   needsTopics: true,
-  // The broker generates a different name for each partition of an unnamed producer.
+  // Group by the name without its numeric suffix, because the broker generates a different name for each partition of an
+  // unnamed producer.
   rows: (data) => fold(ofTopics("producers")(data), (row) => [row.address, row.name?.replace(/-\d+-\d+$/, "")], ["rate"]),
   columns: [
     topic, text("Name", ({ name, parts }) => parts.every((part) => part.name === name) ? name : name + ", …"),

@@ -89,7 +89,7 @@ export const routes = (
   HttpRouter.use(Effect.fnUntraced(function*(router) {
     const { path, topics } = yield* Effect.orDie(O.check(rules, options, { operation: "Inspector" }))
     const context = yield* Effect.context<Needs>()
-    // Many open pages must not multiply the requests to the broker.
+    // Cache the broker's statistics, so that many open inspector pages don't multiply the requests to the broker.
     const brokerViews = yield* Effect.cachedWithTTL(
       Effect.forEach(topics, brokerViewOf, { concurrency: 8 }),
       "2 seconds"

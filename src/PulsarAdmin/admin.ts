@@ -1,5 +1,5 @@
 /**
- * The admin client as the application has it. Types only: `service.ts` makes one.
+ * The types of the admin client as applications see it. `service.ts` has the implementation.
  */
 import type * as ByteSize from "effect/ByteSize"
 import type * as Duration from "effect/Duration"
@@ -35,7 +35,7 @@ export interface Options {
 /** The broker's action when a backlog quota is used up: hold sends, fail sends, or drop the oldest messages. */
 export type QuotaPolicy = "producer_request_hold" | "producer_exception" | "consumer_backlog_eviction"
 
-/** The rule for a new version of a schema. */
+/** The schema compatibility strategy: the rule that a new version of a topic's schema must meet. */
 export type SchemaCompatibility =
   | "ALWAYS_COMPATIBLE"
   | "ALWAYS_INCOMPATIBLE"
@@ -103,13 +103,13 @@ export interface DeleteOptions {
 export interface TopicStats extends PartitionStats {
   /** The statistics of each partition. Empty for a topic without partitions. */
   readonly partitions: ByPartition<PartitionStats>
-  /** The partitions that no broker answered for. The sums lack them. */
+  /** The partitions for which no broker answered. They are not included in the sums. */
   readonly missingPartitions: ReadonlyArray<string>
 }
 
 /** A message of a backlog. The broker replaces characters outside Latin-1 in the key and properties of an unbatched message. */
 export interface PeekedMessage {
-  /** The full name of the topic or partition. */
+  /** The full name of the topic or partition that the message is stored on. */
   readonly topic: string
   /** The message's id, with a batch index if it is batched. A chunk has the id of its own entry. */
   readonly messageId: MessageId
@@ -119,9 +119,9 @@ export interface PeekedMessage {
   readonly key: string | undefined
   /** The message's properties. Pulsar 2.10 returns their names in lower case if the message is not batched. */
   readonly properties: Readonly<Record<string, string>>
-  /** Milliseconds since 1970, by the producer's clock. */
+  /** The time at which the producer published the message, in milliseconds since 1970, by the producer's clock. */
   readonly publishTime: number
-  /** Milliseconds since 1970, if the producer has set it. */
+  /** The event time that the producer set, in milliseconds since 1970. Undefined if it set none. */
   readonly eventTime: number | undefined
   /** The chunk's index and the number of chunks, if the payload is only one chunk of a message. */
   readonly chunk: { readonly index: number; readonly count: number } | undefined
@@ -169,7 +169,10 @@ export interface Tenants {
 export interface Namespaces {
   /** The names of a tenant's namespaces. */
   readonly list: (tenant: string) => Call<ReadonlyArray<string>>
-  /** Creates the namespace, then sets the policies. The namespace stays when the broker refuses a policy. */
+  /**
+   * Creates the namespace, and then sets its policies. If the broker refuses a policy, the call fails and the namespace
+   * remains.
+   */
   readonly create: (namespace: string, policies?: NamespaceChanges) => Call
   /** Deletes a namespace. Without `force` it must have no topics. */
   readonly delete: (namespace: string, options?: DeleteOptions) => Call
@@ -177,7 +180,7 @@ export interface Namespaces {
   readonly unload: (namespace: string) => Call
   /** The policies that are set on the namespace, without the broker's defaults. */
   readonly policies: (namespace: string) => Call<NamespacePolicies>
-  /** Checks all changes, then applies them one by one in the given order. */
+  /** Changes the namespace's policies. It validates all changes first, and then applies them one by one in the given order. */
   readonly setPolicies: (namespace: string, changes: NamespaceChanges) => Call
   /** Replaces the permissions of a role. */
   readonly grant: (
@@ -234,7 +237,10 @@ export interface Topics {
   readonly policies: (topic: string) => Call<TopicPolicies>
   /** The retention that applies: the topic's, or else the namespace's or the broker's. Zero keeps nothing. */
   readonly retention: (topic: string) => Call<NonNullable<TopicPolicies["retention"]>>
-  /** Checks all changes, applies them one by one, and waits until the broker shows each. */
+  /**
+   * Changes the topic's policies. It validates all changes first, applies them one by one, and waits until the broker
+   * reports each new value.
+   */
   readonly setPolicies: (topic: string, changes: TopicChanges) => Call
 }
 
@@ -252,8 +258,9 @@ export interface Subscriptions {
   /** The number of unacknowledged entries. Fails when a partition has no broker. */
   readonly backlog: (topic: string, subscription: string) => Call<number>
   /**
-   * The number of messages in the backlog, or in its part from the entry `from` on. A batch counts whole, and a chunk counts as a
-   * message. The broker reads the backlog for it. Undefined above 10,000 entries or 64 MiB, and before Pulsar 3.3.
+   * The number of messages in the backlog, or in its part from the entry `from` on. All messages of a batch count, and
+   * each chunk counts as a message. The broker reads the backlog to count them. Undefined for a backlog above 10,000
+   * entries or 64 MiB, and before Pulsar 3.3.
    */
   readonly countMessages: (
     topic: string,
@@ -279,11 +286,14 @@ export interface Subscriptions {
 export interface Schemas {
   /** The versions of a topic's schema, oldest first. Empty for a topic without a schema. */
   readonly versions: (topic: string) => Call<ReadonlyArray<SchemaVersion>>
-  /** Registers a schema. Fails with an `IncompatibleSchemaError` when the topic's rule forbids the schema. */
+  /**
+   * Registers a schema. Fails with an `IncompatibleSchemaError` when the topic's compatibility strategy forbids the
+   * schema.
+   */
   readonly create: (topic: string, schema: SchemaInfo) => Call
-  /** Whether the topic's rule would allow the schema. Nothing is registered. */
+  /** Whether the topic's compatibility strategy would allow the schema. Nothing is registered. */
   readonly isCompatible: (topic: string, schema: SchemaInfo) => Call<boolean>
-  /** Deletes all versions. */
+  /** Deletes all versions of the topic's schema. */
   readonly delete: (topic: string) => Call
 }
 

@@ -15,7 +15,10 @@ const maxInt = 0x7fff_ffff
 export const countOf = (name: string, value: number, least: number): Call<number> =>
   Effect.catch(Effect.fromResult(O.read(O.required(O.integer(least, maxInt)), value, name)), invalid)
 
-/** Rounds up, so that the broker deletes nothing too early. `endless` is the API's number for an infinite time. */
+/**
+ * Converts a time to whole units of the admin API. It rounds up, so that the broker deletes nothing too early. `endless`
+ * is the API's number for an infinite time.
+ */
 export const timeOf = Effect.fnUntraced(function*(
   name: string,
   input: Duration.Input,
@@ -37,7 +40,7 @@ export const timeOf = Effect.fnUntraced(function*(
   return Math.ceil(millis / unitMillis)
 })
 
-/** Rounds up. `Infinity` becomes -1. */
+/** Converts a size to whole units of the admin API, rounded up. `Infinity` becomes -1. */
 export const sizeOf = (name: string, input: ByteSize.Input, unitBytes = 1): Call<number> =>
   input === Infinity ? Effect.succeed(-1) : Result.match(O.read(O.required(O.byteSize(0)), input, name), {
     onFailure: invalid,

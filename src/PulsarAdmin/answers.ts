@@ -27,12 +27,15 @@ const ConsumerStats = Schema.Struct({
   clientVersion: text,
   /** When the consumer connected, in ISO 8601. */
   connectedSince: text,
-  /** The messages that the broker may send now. A large batch can make the number negative. */
+  /**
+   * The consumer's unused flow permits: how many messages the broker may send now. A large batch can make the number
+   * negative.
+   */
   availablePermits: number,
   /** The delivered but unacknowledged messages. Brokers count them on Shared and Key_Shared subscriptions only. */
   unackedMessages: number,
   blockedConsumerOnUnackedMsgs: flag,
-  /** The size of the batches that the consumer got lately. */
+  /** The average number of messages in the entries (batches) that the consumer received recently. */
   avgMessagesPerEntry: number,
   msgOutCounter: number,
   bytesOutCounter: number,

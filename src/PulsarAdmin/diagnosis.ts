@@ -1,5 +1,6 @@
 /**
- * Why messages of a topic stand still. This file asks the broker, and `verdict.ts` judges.
+ * Diagnoses why a topic's messages are not being consumed. This file fetches the statistics, and `verdict.ts` interprets
+ * them.
  *
  * Each partition is judged alone, because the sums of a topic hide one partition that hangs.
  */
@@ -16,8 +17,15 @@ import { entryAt, unacknowledgedOf } from "./storage.ts"
 import { connectedAt, judge, type Judgement, needsCursor } from "./verdict.ts"
 
 /**
- * Why messages do not move. In a finding about the whole topic, `blocked` means a full backlog quota, and `notDelivering`
- * a migrated topic.
+ * Why a topic's messages are not being consumed.
+ *
+ * - `noBroker`: no broker serves the topic or partition.
+ * - `noConsumer`: the subscription has a backlog and no consumer.
+ * - `blocked`: the limit on unacknowledged messages is reached. In a finding about the whole topic, a backlog quota is full.
+ * - `notAcknowledging`: a consumer receives messages and doesn't acknowledge them.
+ * - `noPermits`: the consumers grant no flow permits, because they are paused or nothing receives from them.
+ * - `notDelivering`: consumers have permits and get nothing. In a finding about the whole topic, it has become a scalable topic.
+ * - `delayed`: all messages of the backlog wait for their delivery time.
  */
 export type StallCause =
   | "noBroker"
@@ -28,15 +36,15 @@ export type StallCause =
   | "notDelivering"
   | "delayed"
 
-/** One cause, with all partitions that have it. */
+/** One cause of a stall, with all the partitions that it affects. */
 export interface Finding {
-  /** Why the messages do not move. */
+  /** Why the messages are not being consumed. */
   readonly cause: StallCause
   /** The affected subscription. Undefined when the cause is about the whole topic. */
   readonly subscription: string | undefined
-  /** Full names of partitions, or the name of a topic without partitions. */
+  /** The full names of the affected partitions, or the name of a topic without partitions. */
   readonly partitions: ReadonlyArray<string>
-  /** The cause and the next step, for people. */
+  /** A sentence for people that describes the cause and what to do about it. */
   readonly message: string
 }
 
@@ -46,11 +54,11 @@ export interface Verdict extends Judgement {
   readonly subscription: string
   /** The full name of the partition, or of a topic without partitions. */
   readonly partition: string
-  /** Since when the subscription is known to have had consumers, in milliseconds since 1970. */
+  /** The time since which the subscription is known to have had consumers, in milliseconds since 1970. */
   readonly consumedSince: number | undefined
 }
 
-/** The state of a topic. */
+/** The result of `diagnose`: which subscriptions of a topic are stalled, and why. */
 export interface Diagnosis {
   /** The topic's full name. */
   readonly topic: string
@@ -64,7 +72,10 @@ export interface Diagnosis {
 
 /** The options of `diagnose`. */
 export interface DiagnoseOptions {
-  /** How long consumers may go without an acknowledgement while a backlog waits. Default 10 seconds. */
+  /**
+   * How long consumers may go without an acknowledgement, while there is a backlog, before they count as stalled. Default
+   * 10 seconds.
+   */
   readonly stalledAfter?: Duration.Input | undefined
   /** The previous diagnosis of the same topic. A single diagnosis can't tell a new consumer from one that keeps restarting. */
   readonly previous?: Diagnosis | undefined
@@ -131,8 +142,8 @@ const segmentsOf = ({ request }: Service, topic: string) => {
 }
 
 /**
- * Checks whether the topic was migrated, which only a topic without producers can be. To save requests, the previous
- * diagnosis is reused if it saw no producers either.
+ * Checks whether the topic was migrated to a scalable topic. That is possible only if it has no producers. To save
+ * requests, the previous diagnosis is reused if it saw no producers either.
  */
 const migrationOf = Effect.fnUntraced(
   function*(service: Service, topic: string, stats: TopicStats, previous: Diagnosis | undefined) {
@@ -188,8 +199,8 @@ export const diagnose = Effect.fnUntraced(function*(
     )
     for (const [subscription, own] of Object.entries(part.subscriptions)) {
       const before = earlier.get(`${partition}\n${subscription}`)
-      // One diagnosis may fall between a consumer's end and its restart. After two without a consumer, the next one counts as
-      // new.
+      // A single diagnosis may fall between a consumer's crash and its restart. So a later consumer counts as new only after
+      // two diagnoses in a row have seen no consumer.
       const isAbandoned = before?.state === "noConsumer" && own.consumers.length === 0
       const known = before?.state === "ok" || isAbandoned ? undefined : before?.consumedSince
       const since = Math.min(known ?? Infinity, ...own.consumers.map(connectedAt))

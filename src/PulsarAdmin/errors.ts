@@ -1,5 +1,5 @@
 /**
- * The guards for the refusals of the admin API. They read the reasons that `refusals.ts` chooses.
+ * The guards that tell why an admin call failed. They test the error reasons that `refusals.ts` chooses.
  */
 import type { PulsarError } from "../PulsarError.ts"
 

@@ -1,5 +1,6 @@
 /**
- * The paths for names of tenants, namespaces, topics and subscriptions, and the same names in a call's errors.
+ * Builds the URL paths of tenants, namespaces, topics and subscriptions, and adds the operation and the topic to a call's
+ * errors.
  *
  * A name never changes the meaning of a path: an empty subscription, or one called `..`, would address the topic itself.
  */
@@ -16,7 +17,7 @@ export interface Target {
   readonly partition: number
 }
 
-/** One segment of a path. */
+/** Validates a name, and encodes it as one segment of a URL path. */
 export const segmentOf = (what: string, name: string): Call<string> =>
   typeof name !== "string" || /^\.{0,2}$/.test(name) || !name.isWellFormed()
     ? invalid(`${JSON.stringify(name)} cannot be the name of a ${what}`)
@@ -35,7 +36,7 @@ export const partitionOf = ({ name, path }: Target, partition: number): Target =
   partition
 })
 
-/** Puts the operation into the errors of a call. */
+/** Adds the operation's name and the topic to the errors of an admin call. */
 export const named = <A>(operation: string, call: Call<A>, topic?: string): Call<A> =>
   Effect.mapError(call, ({ reason }) => PulsarError.make(operation, reason, topic))
 

@@ -11,15 +11,18 @@ import { countOf, sizeOf, timeOf } from "./amounts.ts"
 import * as Answers from "./answers.ts"
 import { concurrency, decode, invalid, type Rest } from "./rest.ts"
 
-/** Numbers stand for all forms of times and sizes: their full unions are too large for the compiler. */
+/**
+ * The input type of each policy. `number` stands in for all forms of times and sizes, whose full unions are too large for
+ * the compiler.
+ */
 type Inputs = Required<NamespacePolicies<number> & TopicPolicies<number>>
 type Retention = NonNullable<TopicPolicies["retention"]>
 type Level = "namespace" | "topic"
 
 interface Policy<Input> {
-  /** The path below a namespace, and the field in the namespace's document. */
+  /** Where a namespace has this policy: the REST path below the namespace, and the field in the JSON of its policies. */
   readonly namespace?: readonly [path: string, field: string]
-  /** The paths below a topic. */
+  /** Where a topic has this policy: the REST paths below the topic for writing and, if it differs, for reading. */
   readonly topic?: readonly [write: string, read?: string]
   readonly encode: (input: Input, name: string) => Call<unknown>
   readonly decode: (content: unknown) => Call<unknown>
@@ -50,7 +53,7 @@ const table: { readonly [Name in keyof Inputs]: Policy<Inputs[Name]> } = {
       }
       const minutes = yield* timeOf("retention.time", retention.time ?? Infinity, 60_000, -1)
       const size = yield* sizeOf("retention.size", retention.size ?? Infinity, mebibyte)
-      // A broker accepts zero only for both limits together.
+      // A broker accepts zero retention only if time and size are both zero. So if either is zero, send zero for both.
       return { retentionTimeInMinutes: size && minutes, retentionSizeInMB: minutes && size }
     }),
     decode: reading(Answers.Retention, ({ retentionSizeInMB: size, retentionTimeInMinutes: time }) => ({
@@ -201,8 +204,8 @@ export const changeTopic = Effect.fnUntraced(function*(rest: Rest, path: string,
     if (body === undefined) yield* rest.send("DELETE", to)
     else if (policy === table.ttl) yield* rest.send("POST", `${to}?messageTTL=${body}`)
     else yield* rest.send(policy === table.schemaCompatibility ? "PUT" : "POST", to, body)
-    // Wait until the broker shows the change. It writes all policies of a topic from its cache, so the next change would undo
-    // one that the cache still lacks.
+    // Wait until the broker reports the new value. The broker rewrites all policies of a topic from its cache, so the next
+    // change would undo this one if the cache still lacked it.
     const wanted = yield* valueOf(policy, policy.shownAs?.(body) ?? body)
     const shown = Effect.gen(function*() {
       while (!Equal.equals(yield* readOne(rest, path, policy), wanted)) yield* Effect.sleep("50 millis")

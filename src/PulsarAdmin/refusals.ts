@@ -34,7 +34,7 @@ export const reasonOfStatus = (status: number, body: string): PulsarError.Reason
   }
   if (status === 401) return new PulsarError.AuthenticationError({ message })
   if (status === 404) {
-    // A wrong address must not look like a missing topic.
+    // A 404 without Pulsar's JSON reason means a wrong admin URL, which must not look like a missing topic.
     return reasonIn(body) === undefined
       ? new PulsarError.NotAllowedError({ message: `the server has no such API: ${message}; ${advice.checkAdminUrl}` })
       : new PulsarError.TopicNotFoundError({ message })
@@ -75,7 +75,8 @@ export const mayRepeat = (reason: PulsarError.Reason, kind: RequestKind): boolea
   const isRead = kind === "read"
   switch (reason._tag) {
     case "ServiceNotReadyError":
-      // A gateway may answer 503 after it has passed the request on.
+      // A gateway may answer 503 after it has passed the request on. So repeat a non-idempotent request only if the broker
+      // itself clearly refused it.
       return kind !== "once" || reason.overloaded === true || noBroker.test(reason.message)
     case "ConnectionError":
       return isRead || /^(ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT)$/.test(codeOf(reason.cause))

@@ -26,13 +26,13 @@ import { mayRepeat, reasonOfFailure, reasonOfStatus, type RequestKind } from "./
 
 export interface Answer {
   readonly status: number
-  /** By names in lower case. */
+  /** The response's headers, by their names in lower case. */
   readonly headers: Readonly<Record<string, string | undefined>>
   readonly body: Buffer
 }
 
 export interface RequestOptions {
-  /** By default a GET is a read, and all other requests are idempotent. */
+  /** Whether the request is safe to repeat. By default a GET counts as a read, and all other requests as idempotent. */
   readonly kind?: RequestKind | undefined
   readonly maxRetries?: number | undefined
 }
@@ -50,7 +50,7 @@ export interface Rest {
 export const fail = (reason: PulsarError.Reason): Call<never> => Effect.fail(PulsarError.make("admin", reason))
 export const invalid = (message: string): Call<never> => fail(new PulsarError.InvalidConfigError({ message }))
 
-/** The requests of one call that are under way at the same time. */
+/** The limit on concurrent HTTP requests of one admin call. */
 export const concurrency = 8
 export const doubt = "the change may have been made, so look before you repeat it"
 
@@ -114,7 +114,10 @@ const notPulsar = (detail: string): Call<never> =>
 export const decode = <A>(schema: Schema.Decoder<A>, content: unknown): Call<A> =>
   Effect.catch(Schema.decodeUnknownEffect(schema)(content), ({ message }) => notPulsar(message))
 
-/** A broker confirms a change with no body, or with JSON. */
+/**
+ * Fails if the response to a change is text or a web page, which means another server: a broker confirms with no body, or
+ * with JSON.
+ */
 const checkConfirmation = (answer: Answer): Call =>
   typeof contentOf(answer) === "string" ? notPulsar("it is a page or a text") : Effect.void
 
@@ -136,7 +139,7 @@ export const makeRest = Effect.fnUntraced(function*(
 
   const execute = Effect.fnUntraced(function*(request: HttpClientRequest.HttpClientRequest) {
     const init = Option.getOrUndefined(yield* Effect.serviceOption(FetchHttpClient.RequestInit))
-    // fetch would follow a redirect to another broker without the credentials.
+    // Follow redirects manually, because fetch would follow one to another broker without the credentials.
     const response = yield* Effect.provideService(http.execute(request), FetchHttpClient.RequestInit, {
       ...init,
       redirect: "manual"
@@ -172,8 +175,8 @@ export const makeRest = Effect.fnUntraced(function*(
   })
 
   /**
-   * Also asks the other hosts while one is silent, so that it can't use up the timeout. Its request goes on, since it may
-   * only be slow.
+   * Sends the request to the other hosts too, one after another, while the first host is silent, so that this host can't
+   * use up the timeout. The first request is not cancelled, since its host may only be slow.
    */
   const askNextHosts = (silent: number, ask: (host: number) => Call<Answer>) =>
     bases.slice(1).map((_, index) => {

@@ -38,7 +38,7 @@ export const countBefore = (storage: Storage, position: EntryId): number => {
   )
 }
 
-/** The stored entry with this number, from 0. */
+/** The position of the stored entry with this index, counted from 0. */
 export const entryAt = (storage: Storage, index: number): EntryId | undefined => {
   for (const { entries, ledgerId } of ledgersOf(storage)) {
     if (index < entries) return { ledgerId: BigInt(ledgerId), entryId: BigInt(index) }
@@ -48,8 +48,9 @@ export const entryAt = (storage: Storage, index: number): EntryId | undefined =>
 }
 
 /**
- * Whether a position belongs to the partition. A ledger has one topic only. A position before the first ledger may be a deleted
- * message of this partition, or any message of another topic.
+ * Whether a position belongs to this partition, judged by its ledger, since each ledger belongs to one topic. `"before"`
+ * is undecided: a position before the first ledger may be a deleted message of this partition, or any message of another
+ * topic.
  */
 export const locate = (storage: Storage, position: EntryId): "here" | "before" | "elsewhere" => {
   const ledgers = ledgersOf(storage)

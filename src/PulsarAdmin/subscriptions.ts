@@ -70,7 +70,7 @@ const onSubscription = <Args extends ReadonlyArray<unknown>, A>(
   onTopic(`subscriptions.${verb}`, topic, (topic) =>
     Effect.flatMap(
       segmentOf("subscription", name),
-      // A broker decodes the name of a subscription twice.
+      // Encode the subscription's name a second time, because a broker URL-decodes it twice.
       (segment) =>
         call({ topic, name, on: ({ path }) => `${path}/subscription/${encodeURIComponent(segment)}` }, ...args)
     ))
@@ -108,7 +108,8 @@ export const makeSubscriptions = (rest: Rest): Subscriptions => {
       : rest.send("POST", `${on(part)}/resetcursor`, bodyOf(to))
 
   const reset = Effect.fnUntraced(function*(topic: Target, on: PathOn, to: MessageId.MessageId | number) {
-    // The broker's own reset of a partitioned topic succeeds even when some partitions refuse.
+    // Reset each partition separately, because the broker's own reset of a partitioned topic succeeds even when some
+    // partitions refuse.
     if (typeof to === "number" || isEnd(to)) return yield* eachPartition(rest, topic, (part) => move(part, on, to))
     const count = yield* countPartitions(rest, topic)
     const fits = count === 0 ? [-1, topic.partition].includes(to.partition) : to.partition >= 0 && to.partition < count
@@ -125,14 +126,17 @@ export const makeSubscriptions = (rest: Rest): Subscriptions => {
       Effect.onError(reset(part, on, at), () => Effect.ignore(rest.send("DELETE", on(part))))
     )
 
-  /** Whether the broker is 3.3 or newer. On older ones a count moves the read position, and consumers get nothing more. */
+  /**
+   * Whether the broker is 3.3 or newer. On older ones, counting a backlog's messages moves the subscription's read
+   * position, and its consumers receive nothing more.
+   */
   const countsSafely = Effect.map(
     rest.exchange("GET", "brokers/version"),
     ({ body }) => /^"?(3\.[3-9]|[4-9]\.|\d\d+\.)/.test(body.toString())
   )
 
   const peek = Effect.fnUntraced(function*(part: Target, name: string, on: PathOn, count: number) {
-    // Check first, because a peek at a missing subscription would create it.
+    // Check first that the subscription exists, because a peek at a missing subscription would create it.
     if (!(yield* list(part)).includes(name)) return undefined
     const messages: Array<PeekedMessage> = []
     for (let position = 1; messages.length < count; position++) {
@@ -149,7 +153,7 @@ export const makeSubscriptions = (rest: Rest): Subscriptions => {
     create: onSubscription(
       "create",
       Effect.fnUntraced(function*({ name, on, topic }, options) {
-        // A broker never answers a request to create a subscription with a slash in its name.
+        // Refuse a name with a slash here, because a broker never answers a request to create such a subscription.
         if (name.includes("/")) {
           return yield* invalid("the admin API cannot create a subscription with a slash in its name")
         }

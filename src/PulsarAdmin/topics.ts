@@ -135,7 +135,7 @@ export const makeTopics = (rest: Rest): Topics => {
     while (true) {
       const { lastError, status } = yield* rest.get(Answers.Compaction, `${path}/compaction`)
       if (status === "SUCCESS") return
-      // Pulsar 5 starts no compaction when the last one has left nothing to do.
+      // Pulsar 5 starts no compaction when nothing was published since the last one. Treat that as success.
       if (status === "NOT_RUN" && (yield* statsOf(rest, part)).subscriptions["__compaction"]?.msgBacklog === 0) return
       if (status !== "RUNNING") {
         const message = `the compaction failed: ${lastError || "the topic was unloaded"}`

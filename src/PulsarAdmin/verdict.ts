@@ -29,16 +29,19 @@ export type SubscriptionState =
 
 export interface Judgement {
   readonly state: SubscriptionState
-  /** The evidence and the next step, for people. */
+  /** A sentence for people that gives the evidence and what to do. */
   readonly message: string
 }
 
 export interface Evidence {
   readonly partition: Pick<PartitionStats, "ongoingTxnCount">
   readonly subscription: SubscriptionStats
-  /** See {@link needsCursor}. */
+  /** The subscription's cursor from the internal statistics. It is fetched only if {@link needsCursor} says so. */
   readonly cursor: CursorStats | undefined
-  /** The oldest unacknowledged entry. It costs a download, so it is read only before a consumer is blamed. */
+  /**
+   * The oldest unacknowledged entry. Reading it downloads the entry, so that is done only before a consumer is reported as
+   * stalled.
+   */
   readonly oldest?: { readonly messages: number; readonly isChunk: boolean } | undefined
   readonly now: number
   readonly stalledAfterMillis: number
@@ -70,7 +73,10 @@ export const lastProgressOf = (subscription: SubscriptionStats): number =>
     ...subscription.consumers.map(({ lastAckedTimestamp }) => lastAckedTimestamp)
   )
 
-/** Only the cursor shows whether an Exclusive or Failover consumer holds messages. */
+/**
+ * Whether the verdict needs the subscription's cursor. Only the cursor shows whether an Exclusive or Failover consumer
+ * holds unacknowledged messages.
+ */
 export const needsCursor = (subscription: SubscriptionStats, quietSince: number): boolean =>
   !isShared(subscription) && subscription.msgBacklog > 0 && subscription.consumers.length > 0 &&
   lastProgressOf(subscription) <= quietSince
@@ -101,7 +107,10 @@ const judgeHolder = (evidence: Evidence, holder: ConsumerStats): Judgement => {
   }
 }
 
-/** One consumer of a Shared subscription can hang while the others keep the subscription moving. */
+/**
+ * Judges a subscription that has recent acknowledgements. One consumer of a Shared subscription can still hang while the
+ * others acknowledge.
+ */
 const judgeMoving = (evidence: Evidence, quietSince: number): Judgement => {
   const { subscription } = evidence
   if (!isShared(subscription) || subscription.earliestMsgPublishTimeInBacklog > quietSince) return ok
@@ -171,7 +180,8 @@ export const judge = (name: string, evidence: Evidence): Judgement => {
   }
   const quietSince = now - stalledAfterMillis
   const isMoving = lastProgressOf(subscription) > quietSince
-  // Being blocked counts only without recent acknowledgements: a slow consumer is at the limit most of the time.
+  // Report a consumer as blocked only if it has not acknowledged recently, because a merely slow one is at the limit of
+  // unacknowledged messages most of the time.
   const blocked = consumers.find((one) => one.blockedConsumerOnUnackedMsgs && one.lastAckedTimestamp <= quietSince)
   if ((subscription.blockedSubscriptionOnUnackedMsgs && !isMoving) || blocked !== undefined) {
     return {

@@ -49,7 +49,7 @@ export const credentialsRule = O.required(
 
 export class S3Failure extends Data.TaggedError("S3Failure")<{
   readonly message: string
-  /** Undefined if S3 has not answered. */
+  /** The HTTP status of S3's response. Undefined if S3 has not answered. */
   readonly status?: number | undefined
   /** S3's code, such as `NoSuchKey`. */
   readonly code?: string | undefined
@@ -96,7 +96,7 @@ const refusal = (status: number, xml: string): S3Failure => {
 export type Bucket = Effect.Success<ReturnType<typeof makeBucket>>
 
 export const makeBucket = Effect.fnUntraced(function*(settings: {
-  /** Without a slash at the end. */
+  /** The bucket's URL, without a slash at the end. */
   readonly bucketUrl: string
   readonly region: string
   readonly credentials: Effect.Effect<Credentials, unknown>
@@ -124,7 +124,7 @@ export const makeBucket = Effect.fnUntraced(function*(settings: {
       ...(sessionToken === undefined ? undefined : { sessionToken }),
       method,
       url,
-      // With the digest, S3 refuses a body that was changed on the way.
+      // Send the body's SHA-256, so that S3 refuses a body that was changed on the way.
       headers: { ...headers, "x-amz-content-sha256": createHash("sha256").update(body ?? "").digest("hex") },
       service: "s3",
       region
@@ -137,7 +137,7 @@ export const makeBucket = Effect.fnUntraced(function*(settings: {
     return body === undefined ? request : HttpClientRequest.bodyUint8Array(request, body)
   })
 
-  /** One attempt. The response is open until the scope closes. */
+  /** Sends a request once, without retries. The response stays open until the scope closes. */
   const open = Effect.fnUntraced(function*(request: Request) {
     const response = yield* http.execute(yield* sign(request)).pipe(
       Effect.provideService(FetchHttpClient.RequestInit, { ...fetchOptions, redirect: "manual" }),
@@ -148,7 +148,10 @@ export const makeBucket = Effect.fnUntraced(function*(settings: {
     return yield* refusal(response.status, yield* Effect.mapError(response.text, lostConnection))
   })
 
-  /** A request whose answer is empty or XML. A copy or a completion can fail after its status 200 has been sent. */
+  /**
+   * Sends a request whose response is empty or XML. It looks for an error in the XML too, because S3 can fail a copy or
+   * the completion of an upload after it has sent the status 200.
+   */
   const send = (request: Request) =>
     withRetries(Effect.scoped(Effect.gen(function*() {
       const response = yield* open(request)

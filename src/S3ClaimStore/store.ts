@@ -67,7 +67,10 @@ export const makeStore = (
       )
     }))
 
-  /** The answer to a HEAD has no code, so a refusal is asked for again with a GET. */
+  /**
+   * Returns an object's size. The response to a HEAD has no body with S3's error code, so a refused HEAD is repeated as a
+   * GET.
+   */
   const size: ClaimCheckStore.Store["size"] = (key) =>
     onObject("has", key, (name) => {
       const ask = (method: "HEAD" | "GET") => withRetries(Effect.scoped(bucket.open({ method, name })))
@@ -99,7 +102,8 @@ export const makeStore = (
     return [objects.filter(({ key }) => safeKey.test(key)), next] as const
   })
 
-  // The default `removeUnused` removes nothing. S3 has no DELETE that spares an object which was just put again with equal bytes.
+  // Leave out `removeUnused`, whose default removes nothing. It can't be safe here, because S3 has no DELETE that spares an
+  // object which was just put again with equal bytes.
   return ClaimCheckStore.make({
     put: (key, bytes) => onObject("put", key, (name) => uploads.put(name, bytes)),
     putStream: (stream, keyOf) =>

@@ -14,12 +14,12 @@ import { type Bucket, encodeName, type Request, S3Failure } from "./bucket.ts"
 import { escape, textOf } from "./xml.ts"
 
 export interface Limits {
-  /** S3 demands at least 5 MiB for each part but the last. */
+  /** The size of each part of a multipart upload. S3 demands at least 5 MiB for each part but the last. */
   readonly partBytes: number
   readonly maxParts: number
-  /** S3 copies at most 5 GB in one request. */
+  /** The largest object to copy in one request. S3 allows at most 5 GB. */
   readonly copyBytes: number
-  /** The timeout of each request that an interruption has to wait for. */
+  /** The time limit for requests that can't be interrupted: starting an upload, and cleaning up after it. */
   readonly cleanupTimeout: Duration.Duration
 }
 
@@ -33,7 +33,10 @@ export const s3Limits: Limits = {
 /** The folder for temporary objects, below the prefix. No key begins with a dot, so none can collide with it. */
 const temporaryFolder = ".incoming/"
 
-/** A 200 without the expected element is an answer that was cut off. */
+/**
+ * Fails if an expected element is missing from S3's response. With the status 200, that means that the response was cut
+ * off.
+ */
 const expect = (value: string | undefined, what: string) =>
   value ? Effect.succeed(value) : Effect.fail(new S3Failure({ message: `the answer has no ${what}` }))
 
@@ -55,7 +58,7 @@ export const makeUploads = (bucket: Bucket, prefix: string, limits: Limits) => {
           : Effect.logWarning(`the rest of an upload stays in the bucket, as ${name}: ${message}`)
     )
 
-  /** An upload that is aborted when the scope closes, unless it has been completed. */
+  /** Starts a multipart upload, which is aborted when the scope closes unless it has been completed. */
   const beginUpload = Effect.fnUntraced(function*(name: string) {
     let isComplete = false
     const { bucketName, fullName, uploadId } = yield* Effect.acquireRelease(
@@ -70,7 +73,7 @@ export const makeUploads = (bucket: Bucket, prefix: string, limits: Limits) => {
     )
     const parts: Array<string> = []
     return {
-      /** How a copy names this object. The name has more folders if the bucket's URL ends in some. */
+      /** The name of this object as the source of an S3 copy. If the bucket's URL ends in folders, the name includes them. */
       source: `/${bucketName}/${encodeName(fullName?.endsWith(`/${name}`) ? fullName.replace(/^\//, "") : name)}`,
       /** Uploads the next part. Calls must not overlap. */
       addPart: Effect.fnUntraced(function*(content: Pick<Request, "body" | "headers">) {
@@ -128,7 +131,10 @@ export const makeUploads = (bucket: Bucket, prefix: string, limits: Limits) => {
       }))
   }
 
-  /** Holds two parts: one is filled while the other is sent. `nameOf` is called once, at the stream's end. */
+  /**
+   * Uploads a stream with two parts in memory: one is filled while the other is sent. `nameOf` is called once, at the
+   * stream's end.
+   */
   const putStream = <E, R, E2>(
     stream: Stream.Stream<Uint8Array, E, R>,
     nameOf: (content: { readonly sha256: string; readonly length: number }) => Effect.Effect<string, E2>

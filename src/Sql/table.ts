@@ -41,10 +41,16 @@ export const createTable = ({ columns, keys }: Layout, table: string): string =>
   return `CREATE TABLE IF NOT EXISTS ${table} (\n  ${lines.join(",\n  ")}\n)`
 }
 
-/** An arbitrary key, the same in every version. Concurrent `CREATE TABLE IF NOT EXISTS` statements fail without a lock. */
+/**
+ * The key of the advisory lock under which tables are created, because concurrent `CREATE TABLE IF NOT EXISTS` statements
+ * can fail. The number is arbitrary, but must stay the same in every version.
+ */
 const creationLock = "8103502169719505408"
 
-/** Creates the table if it is missing. Gives the client without its name transforms, which would rename our columns. */
+/**
+ * Creates the table if it is missing. Returns the SQL client without its name transforms, which would rename the table's
+ * columns.
+ */
 export const openTable = Effect.fnUntraced(function*(layout: Layout, table: string) {
   const sql = (yield* SqlClient.SqlClient).withoutTransforms()
   if (!sql.onDialectOrElse({ pg: () => true, orElse: () => false })) {
@@ -81,7 +87,7 @@ export const outsideTransaction = (sql: SqlClient.SqlClient) => <A, E, R>(effect
     (context: Context.Context<R>) => Context.omit(sql.transactionService)(context) as Context.Context<R>
   )
 
-/** The words for a failure in the log. A driver's own message is general, and PostgreSQL's is in its cause. */
+/** The text of a database failure for the log. The driver's own message is generic, and PostgreSQL's is in its cause. */
 export const reasonOf = (cause: Cause.Cause<unknown>): string => {
   const error = Cause.squash(cause)
   if (!isSqlError(error)) return error instanceof Error ? error.message : String(error)

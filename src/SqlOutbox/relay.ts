@@ -56,7 +56,7 @@ export interface RelayOptions {
   readonly lockTimeout?: Duration.Input | undefined
 }
 
-/** The errors that end a relay. An `InvalidConfigError` of a send is about one row. */
+/** Whether an error ends the relay. An `InvalidConfigError` from a send doesn't, because it concerns only one row. */
 const isFinal = ({ operation, reason }: PulsarError.PulsarError): boolean =>
   reason._tag === "ProducerFencedError" || reason._tag === "AlreadyClosedError" ||
   (reason._tag === "InvalidConfigError" && operation === "createProducer")
@@ -90,7 +90,7 @@ const rules = O.struct<RelayOptions>()({
   )
 })
 
-/** The relays of this process. */
+/** The relays that run in this process, so that a commit can wake them at once. */
 const running = new Set<{ readonly rows: Rows; readonly wake: Latch.Latch }>()
 
 export const wakeRelays = ({ table, topic }: Rows): Effect.Effect<void> =>
@@ -110,9 +110,9 @@ const showBacklog = Effect.fnUntraced(function*(rows: Rows, interval: Duration.D
 })
 
 /**
- * Warns of time fields whose unit differs from the topic's, since an outbox can't convert them as a producer does. To find
- * them it checks the codec as if it registered nothing. That check names these fields, and begins any other objection with
- * a finding about the whole schema.
+ * Warns of time fields whose unit differs from the topic's, since an outbox can't convert them as a producer does. It
+ * finds them by running `TopicSchema.check` on the codec with `register: false`. A finding without a field path means that
+ * the schemas differ in some other way, and then nothing is logged.
  */
 const warnOfTimeUnits = Effect.fnUntraced(function*<A>(name: string, codec: Codec.Codec<A>) {
   if (codec.schemaInfo?.type !== "AVRO" && codec.schemaInfo?.type !== "KEY_VALUE") return
@@ -136,7 +136,10 @@ const producerOptionsOf = (topic: string, given: ProducerOptions, sendTimeout: D
   } as Producer.Options<Codec.Encoded>
 }
 
-/** A round would wait for the broker too, but with a database connection that the application needs for its own writes. */
+/**
+ * Waits until the producer has reconnected, before the relay reads rows. Sending them would wait for the broker too, but
+ * would meanwhile hold a database connection that the application needs.
+ */
 const reconnected = (producer: Producer.Producer<Codec.Encoded>, duration: Duration.Duration) =>
   Effect.timeoutOrElse(
     Stream.runHead(Stream.filter(producer.connection.changes, ({ _tag }) => _tag !== "Reconnecting")),
@@ -167,7 +170,7 @@ export const relay = <A>(rows: Rows, codec: Codec.Codec<A>, given: RelayOptions 
     }
     const self = { rows, wake: Latch.makeUnsafe() }
     yield* Effect.acquireRelease(Effect.sync(() => running.add(self)), () => Effect.sync(() => running.delete(self)))
-    // Spans for each poll would drown the application's own.
+    // Trace no polls of the outbox table, because their spans would drown the application's own.
     const withoutSpans = Effect.withTracerEnabled(false)
     const withCallersSpans = Effect.withTracerEnabled(yield* References.TracerEnabled)
     yield* withoutSpans(showBacklog(rows, Duration.times(options.pollInterval, pollsPerCount)))
@@ -191,7 +194,8 @@ export const relay = <A>(rows: Rows, codec: Codec.Codec<A>, given: RelayOptions 
 
     const afterRound = Effect.suspend(() => {
       const isIdle = taken.length === 0
-      // A small round that is full may have stopped just before the bad row.
+      // After a failure the relay takes fewer rows per round. If it got as many as it asked for, the bad row may be the next
+      // one, so don't report recovery yet.
       const hasRecovered = isHeldUp && (taken.length < limit || limit === maxRows)
       if (hasRecovered) isHeldUp = false
       const recovered = hasRecovered ? Effect.logInfo(`${topic}: the relay of ${table} works again`) : Effect.void
@@ -214,7 +218,10 @@ export const relay = <A>(rows: Rows, codec: Codec.Codec<A>, given: RelayOptions 
       yield* Effect.sleep(Math.min(minPauseMillis * 2 ** failures++, maxPauseMillis))
     })
 
-    /** Ends when the producer has failed for good. Until then it is kept, because a new one could fence another relay. */
+    /**
+     * Relays with one producer until that has failed permanently. The producer is not replaced earlier, because a new one
+     * could fence another relay's producer.
+     */
     const withOneProducer = Effect.scoped(Effect.gen(function*() {
       const producer = yield* Producer.make(producerOptionsOf(topic, options.producer, sendTimeout))
       yield* Effect.ignore(warnOfTimeUnits(topic, codec))

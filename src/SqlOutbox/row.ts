@@ -47,7 +47,10 @@ export const rowOf = ({ options: { key, orderingKey, ...rest }, payload, schema 
   payload
 })
 
-/** Gives the messages, or why a row can't be read. Neighbours share their schema, so it is checked once. */
+/**
+ * Converts rows to messages, or fails with the reason why a row can't be read. Consecutive rows with the same schema share
+ * one schema object, so that the producer checks it only once.
+ */
 export const messagesOf = (rows: ReadonlyArray<Row>): Result.Result<ReadonlyArray<EncodedMessage>, Error> => {
   const unknown = rows.find((row) => row.format !== format)
   if (unknown !== undefined) {

@@ -14,7 +14,7 @@ export interface StoredRow extends Row {
   readonly id: string
 }
 
-/** A statement takes 32,767 parameters, and a row needs 5. */
+/** The most rows in one INSERT. A statement may have 32,767 parameters, and each row needs 5. */
 const rowsPerInsert = 1000
 const bytesPerRound = 16 * 1024 * 1024
 /** The driver refuses a result row above 16 MiB, so a larger payload is read in pieces. */
@@ -58,7 +58,8 @@ export const makeRows = (sql: SqlClient.SqlClient, table: string, topic: string)
           set_config('tcp_user_timeout', ${String(timeoutMillis)}, true)`.pipe(
         Effect.flatMap(([{ locked }]) => locked ? round : Effect.undefined),
         sql.withTransaction,
-        // At a stricter level the round would not see the deletions of the relay that held the lock before.
+        // Use READ COMMITTED. At a stricter isolation level this relay would still see the rows that the lock's previous
+        // holder has sent and deleted.
         Effect.provideService(SqlClient.BeginTransaction, "BEGIN ISOLATION LEVEL READ COMMITTED")
       ),
 

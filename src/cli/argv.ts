@@ -31,7 +31,7 @@ export const normalize = (argv: ReadonlyArray<string>): ReadonlyArray<string> =>
     else words.push(word)
   }
   const [command, next, topic] = words.filter((word) => !word.startsWith("-"))
-  // With no further argument, "letters drop" lists the topic named "drop".
+  // `drop` is a subcommand only if a topic follows it. "letters drop" alone lists the dead letters of a topic named "drop".
   const isSubcommand = next === "list" || next === "resend" ||
     (next === "drop" && (topic !== undefined || words.some((word) => /^(--help|-h)$/.test(word))))
   if (command === "letters" && next !== undefined && !isSubcommand) {

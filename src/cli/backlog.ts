@@ -19,7 +19,7 @@ export const protectSystem = (subscription: string, isAllowed: boolean) =>
       "pass --allow-system if you want that"
   ))
 
-/** Fails if a partition has no broker, because a plan without that partition would count too few messages. */
+/** Fails if a partition has no broker, because the preview of a change would then count too few messages. */
 export const requireAllPartitions = ({ missingPartitions }: PulsarAdmin.TopicStats) =>
   missingPartitions.length === 0
     ? Effect.void
@@ -35,7 +35,10 @@ export const statsWith = Effect.fnUntraced(function*(topic: string, subscription
     : yield* Errors.failure(`${topic} has no subscription ${subscription}; it has ${known.join(", ") || "none"}`)
 })
 
-/** An open transaction hides its own and all later messages from readers, although the backlog has them. */
+/**
+ * Whether the topic has an open transaction. It hides its own and all later messages from readers, although the backlog
+ * has them.
+ */
 export const hasOpenTransaction = (stats: PulsarAdmin.TopicStats): boolean =>
   [stats, ...Object.values(stats.partitions)].some(({ ongoingTxnCount }) => ongoingTxnCount > 0)
 

@@ -24,7 +24,7 @@ export interface Choices {
 export interface Plan {
   /** The text that follows "this will" in the prompt. It names the cluster. */
   readonly summary: string
-  /** Who loses or gets which messages. */
+  /** The lines of the plan that say which subscriptions lose or get which messages. */
   readonly details: ReadonlyArray<string>
   /** The output of `--dry-run --json`, one object per line. */
   readonly json: ReadonlyArray<object>
@@ -72,7 +72,8 @@ export const carryOut = Effect.fnUntraced(function*<E, R, R2>(
   if (!yes || !(yield* Flags.Quiet)) yield* Effect.forEach(linesOf("will", plan), Output.note)
   if (!yes && !/^y(es)?$/i.test((yield* ask).trim())) return yield* Errors.failure("nothing was changed")
   yield* act
-  // The change has been made, so only warn. A failure now would make a script repeat it.
+  // The change has been made, so only warn if checking its result fails. Failing the command would make a script repeat the
+  // change.
   const differences = yield* Effect.catch(
     check,
     ({ message }) => Effect.succeed([`the change is made, but its result could not be checked: ${message}`])
@@ -87,7 +88,7 @@ export const changeJson = Flags.toggle("json", "Write one JSON object with the c
 export const unless = <E, R>(isRight: Effect.Effect<boolean, E, R>, difference: string) =>
   Effect.map(isRight, (is) => is ? [] : [difference])
 
-/** What the last line of output reports in addition to the plan's facts. */
+/** What a command reports after its change: `facts` for the JSON output, in addition to the plan's, and `text` for people. */
 export interface Outcome {
   readonly facts: object
   readonly text: string

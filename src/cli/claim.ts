@@ -43,19 +43,22 @@ const showFlags = {
   ...Flags.connection
 }
 
-/** What is known of a message. Sizes are in bytes. */
+/** What the command prints about one message and its claim-checked object. Sizes are in bytes. */
 interface Shown {
   readonly messageId: string
   readonly kind: "claim" | "inline" | "foreign" | "tombstone"
   readonly key: string | null
-  /** Whether the object is there; null where none is needed. */
+  /** Whether the store has the message's object. Null if the message refers to no object. */
   readonly stored: boolean | null
   readonly size: number | null
   /** Why the store has no such object, or what is wrong with the message. */
   readonly problem: string | null
 }
 
-/** Describes a damaged frame. A payload that doesn't start like a frame is not damaged: it may predate the claim check. */
+/**
+ * Describes a damaged claim-check frame. A payload that doesn't start like a frame is not damaged: it may predate the
+ * claim check.
+ */
 const damageOf = (payload: Uint8Array): string | null => {
   const framed = payload[0] === 0xac && payload[1] === 1 ? ClaimCheck.parse(payload) : undefined
   return framed?._tag === "Foreign" ? framed.problem : null

@@ -23,7 +23,10 @@ import { size as formatSize } from "./progress.ts"
 import { counted } from "./table.ts"
 import { parsePosition } from "./values.ts"
 
-/** The lowest age for deletion. By default a send may take 30 seconds from storing its object to its receipt. */
+/**
+ * The minimum age of an object that may be deleted. A younger one may belong to a send in progress, which by default can
+ * take 30 seconds.
+ */
 const minDeleteAge = 60_000
 
 const orphansFlags = {
@@ -76,7 +79,8 @@ const leaveNeeded = Effect.fnUntraced(function*(input: OrphansInput, orphans: Ma
   for (const topic of input.topics) {
     const scan = makeScan(orphans)
     const opened = yield* openAt({ ...input, topic }, "earliest")
-    // The compacted messages come last, because the broker may delete originals meanwhile.
+    // Read the compacted messages last, because the broker may compact and delete the original entries while they are being
+    // read.
     if (opened !== undefined) yield* read(Stream.concat(opened.stored, opened.compacted), scan)
     if (scan.count() === 0 && input.delete) {
       return yield* Errors.failure(
@@ -102,7 +106,8 @@ const runOrphans = Effect.fnUntraced(function*(input: OrphansInput, quiet: boole
   const store = yield* openStore(input)
   const write = yield* Output.stdoutWriter
   const putBefore = (yield* Clock.currentTimeMillis) - Option.getOrElse(input.olderThan, () => 0)
-  // List the objects before reading the topics. A message that is sent meanwhile refers to a new or rewritten object.
+  // List the store's objects before reading the topics. A message that is sent meanwhile then refers to an object that is not
+  // listed or has a newer put time, so that object is not deleted.
   const found = new Map<string, ClaimCheckStore.StoredObject>()
   yield* Stream.runForEach(store.list, (object) =>
     Effect.sync(() => {
@@ -141,7 +146,8 @@ const runOrphans = Effect.fnUntraced(function*(input: OrphansInput, quiet: boole
       store.removeUnused(orphan.key, putBefore),
       (deleted) => print(deleted ? "deleted" : "kept: put again meanwhile", { ...orphan, deleted })
     ), { discard: true })
-  // The store checks each object as it deletes it. --delete counts as the confirmation.
+  // Ask no question, because --delete counts as the confirmation. No check follows either: the store checks each object as it
+  // deletes it.
   yield* carryOut({ plan, act, check: Effect.succeed([]) }, { ...input, yes: true })
 })
 

@@ -14,7 +14,7 @@ type Scanned = Pick<Envelope, "messageId" | "payload" | "keyBytes" | "publishTim
 /** The byte patterns to search for: the frame header before a key, and the prefix of this package's own keys. */
 const keyMarks = [[Buffer.of(0xac, 1, 1), 3], [Buffer.from("sha256-"), 0]] as const
 
-/** The frames of a message: its payload, or the parts of its key/value pair. */
+/** The parts of a message that may be a claim-check frame: its payload, its key, and the two parts of a key/value pair. */
 export const framesOf = ({ keyBytes, payload }: Pick<Scanned, "keyBytes" | "payload">) => {
   const pair = payload === null ? undefined : splitParts(payload)
   return [payload, pair?.value, pair?.key, keyBytes]
@@ -53,7 +53,10 @@ export const makeScan = (orphans: Map<string, unknown>) => {
       else if (!hasNoValue(payload)) lastUnframed = later(lastUnframed)
     },
     count: () => count,
-    /** The newest message that may contain a key that the scan can't see. Messages up to `trustedUntil` are trusted. */
+    /**
+     * The newest message that may refer to an object without the scan seeing its key: one without a claim-check frame, or
+     * with missing chunks. Messages published up to `trustedUntil` are ignored.
+     */
     doubt: (trustedUntil: number) => {
       const isFromBefore = firstFramedAt < Infinity && lastUnframed !== undefined &&
         lastUnframed.publishTime <= firstFramedAt

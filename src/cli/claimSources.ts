@@ -73,7 +73,7 @@ export const openStore = Effect.fnUntraced(
   }
 )
 
-/** Opens a reader, and treats a missing topic as empty: a dead letter topic exists only after its first letter. */
+/** Opens a reader, and treats a missing topic as empty: a dead letter topic exists only after its first dead letter. */
 export const openAt = (input: Look, start: "earliest" | MessageId) =>
   openReader(input, start, true).pipe(
     Effect.map((reader) => ({ stored: reader.deliveriesToEnd, compacted: compactedOnly(input) })),

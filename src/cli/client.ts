@@ -83,7 +83,8 @@ export const usualAdminUrl = (url: string): string | undefined => {
 /** The admin API that a flag, a variable or a file names. */
 export const namedAdminUrlOf = Effect.fnUntraced(function*(input: AdminConnection) {
   const url = yield* urlOf(input)
-  // PULSAR_ADMIN_URL belongs to the cluster of PULSAR_URL. A command with another --url must not change that cluster.
+  // PULSAR_ADMIN_URL belongs to the cluster of PULSAR_URL. Ignore it if --url names another cluster, or the command would
+  // change the wrong one.
   const isOtherCluster = Option.isNone(input.adminUrl) && url !== ((yield* setting(Option.none(), "PULSAR_URL")) ?? url)
   return isOtherCluster ? undefined : yield* setting(input.adminUrl, "PULSAR_ADMIN_URL")
 })

@@ -133,7 +133,10 @@ const receive = Effect.fnUntraced(function*(input: Input, quiet: boolean) {
     batchIndexAck: true
   }
   const watched = Effect.provideService(Telemetry, progress.visible ? follow(state) : undefined)
-  /** The partitions whose last acknowledged message does not end its batch. */
+  /**
+   * The partitions whose last acknowledged message is in the middle of a batch, so that the batch is only partly
+   * acknowledged.
+   */
   const insideBatch = new Set<string>()
   const done = ({ messageId: { batchIndex, batchSize }, topic }: Envelope, bytes: number): void => {
     state.messages++

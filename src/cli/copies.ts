@@ -17,7 +17,7 @@ export interface Copy extends Codec.Encoded {
 export const copyOf = (letter: Envelope) =>
   Effect.map(letter.schema, (schema): Copy => ({ payload: letter.payload, schema, fields: Consumer.sentWith(letter) }))
 
-/** The id of a message, or null when the broker had the message already. */
+/** The message id in a send receipt. Null if the broker's deduplication dropped the message. */
 export const idOf = (receipt: Producer.SendReceipt): string | null =>
   receipt._tag === "Deduplicated" ? null : String(receipt)
 

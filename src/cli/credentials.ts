@@ -25,7 +25,7 @@ export const withTlsVariables = Effect.fnUntraced(function*(input: Connection, i
     ...input,
     ca: yield* orVariable(input.ca, "PULSAR_CA_FILE"),
     cert: yield* orVariable(input.cert, "PULSAR_CERT_FILE"),
-    // Use the key from the environment only with the certificate from the environment.
+    // With --cert, ignore the private key from the environment, which belongs to the environment's certificate.
     certKey: Option.isSome(input.cert) ? input.certKey : yield* orVariable(input.certKey, "PULSAR_CERT_KEY_FILE"),
     allowInsecure: input.allowInsecure || (yield* ConfigFile)?.variables[ClientConf.allowInsecure] === "true"
   }
@@ -88,7 +88,8 @@ const choose = Effect.fnUntraced(function*(input: Connection) {
 })
 
 const oauth2Of = Effect.fnUntraced(function*(input: Connection, flag: string, value: string) {
-  // The variable's endpoint belongs to another issuer than the flag's, and must not get this secret.
+  // With --oauth2-issuer, ignore the token endpoint from the environment. It belongs to another issuer, and must not get this
+  // client secret.
   const tokenEndpoint = Option.isSome(input.oauth2Issuer) && Option.isNone(input.oauth2TokenEndpoint)
     ? undefined
     : yield* setting(input.oauth2TokenEndpoint, "PULSAR_OAUTH2_TOKEN_ENDPOINT")

@@ -83,7 +83,8 @@ const cutOf = Effect.fnUntraced(function*(
   const { topics } = yield* PulsarAdmin.PulsarAdmin
   const found = (yield* Effect.orElseSucceed(topics.messageIdsAt(partition, to), () => undefined))?.[partition]
   const cut = found && countBefore(storage, found)
-  // The broker's search by time covers only the compacted messages, while the move itself searches all messages.
+  // Distrust a position inside the compacted range. There the broker's search by time sees only the messages that survived
+  // compaction, while a reset by time searches all of them.
   const compaction = cursorOf(storage, compactionSubscription)
   const compacted = compaction && (unacknowledgedOf(storage, compaction).at(0)?.[0] ?? countStored(storage))
   return cut !== undefined && cut > 0 && cut < (compacted ?? 0) ? undefined : cut
@@ -108,7 +109,8 @@ const planPartition = Effect.fnUntraced(
   function*(partition: string, subscription: string, backlog: number, move: Move) {
     const { subscriptions, topics } = yield* PulsarAdmin.PulsarAdmin
     const { rewinds, to } = move
-    // A role may be allowed to make the change, but not to read the internal statistics.
+    // Go on without the internal statistics if they are forbidden: a role may be allowed to move the cursor, but not to read
+    // them.
     const storage =
       (yield* Effect.catchIf(topics.internalStats(partition), PulsarAdmin.isNotAllowed, () => Effect.undefined))
         ?.[partition]
@@ -164,7 +166,7 @@ export const planMove = Effect.fnUntraced(function*(
 
 export type MovePlan = Effect.Success<ReturnType<typeof planMove>>
 
-/** The entries that the plan drops, and that are still unacknowledged. */
+/** Counts the entries that the cursor move should have acknowledged, but that are still unacknowledged. */
 export const countLeft = Effect.fnUntraced(function*({ parts }: MovePlan, subscription: string) {
   const { topics } = yield* PulsarAdmin.PulsarAdmin
   let left = 0

@@ -41,7 +41,10 @@ const types: Readonly<Record<string, "shared" | "failover" | "keyShared" | undef
 /** The lowest priority level, so that joining a Failover subscription doesn't displace its active consumer. */
 const lowestPriority = 1_000_000
 
-/** `ids` are those of a reader, which know their batch's size and their chunks. */
+/**
+ * Plans the acknowledgement of single messages. `ids` must come from a reader, because only such ids include their batch's
+ * size and their chunks.
+ */
 export const planDrop = Effect.fnUntraced(function*(
   command: string,
   input: AdminConnection & { readonly topic: string },
@@ -71,7 +74,10 @@ export const planDrop = Effect.fnUntraced(function*(
       parts.length > 0 && partsNote,
       partitions.some(({ isConsumed }) => isConsumed) && "connected consumers may still handle what they have received"
     ].filter((line) => line !== false),
-    /** Joins the subscription, and gives the acknowledgement. A broker's refusal of the consumer comes before any change. */
+    /**
+     * Joins the subscription, and returns the effect that acknowledges the messages. So if the broker refuses the
+     * consumer, nothing has been changed yet.
+     */
     join: Effect.map(
       Effect.forEach(partitions, ({ ids, topic, type }) =>
         Effect.map(

@@ -22,15 +22,15 @@ export const exitCode = {
   failure: 1,
   /** The command line or the configuration is invalid. Nothing was changed. */
   usage: 2,
-  /** Ctrl-C. */
+  /** The command was interrupted with Ctrl-C. */
   interrupted: 130,
-  /** The reader of standard output went away, as in `consume ... | head -1`. */
+  /** The process that read standard output has exited, as in `consume ... | head -1`. */
   brokenPipe: 141,
-  /** SIGTERM. */
+  /** The command was ended by SIGTERM. */
   terminated: 143
 } as const
 
-/** A failure as it is shown. */
+/** A failure as the command line shows it to the user. */
 export class Failure extends Data.TaggedError("CliFailure")<{
   readonly message: string
   readonly code: number
@@ -59,7 +59,7 @@ export const ofListening = (flag: string, port: number, error: Error): Failure =
     error
   )
 
-/** Standard output was closed by its reader. No message is printed for this. */
+/** The failure for a standard output that the receiving process has closed. No error text is printed for it. */
 export const brokenPipe = new Failure({ message: "", code: exitCode.brokenPipe })
 
 /** A character as JSON escapes it. */
@@ -247,11 +247,14 @@ const flagAdvice: Readonly<Record<Advice, string>> = {
   useChunks: "pass --sending auto and a --max-message-size well below that limit"
 }
 
-/** A message of the client, with the command line's advice in place of the client's. */
+/**
+ * Rewrites the advice in an error text of the client library, so that it names the command line's flags and not the
+ * library's options.
+ */
 export const withFlagAdvice = (message: string): string =>
   Record.reduce(advice, message, (text, sentence, name) => text.replace(`; ${sentence}`, `; ${flagAdvice[name]}`))
 
-/** What is wrong with a path, in words that a person uses. */
+/** Describes a file system error in plain words. */
 export const whyNot = (error: PlatformError.PlatformError): string => {
   const code = codeOf(error.reason.cause)
   switch (code) {
@@ -311,7 +314,7 @@ const causesOf = (cause: unknown): ReadonlyArray<string> => {
   return out
 }
 
-/** Hides a token that was typed in a wrong place, and the password of a URL. */
+/** Masks secrets in an error text: a JWT that the user typed in the wrong place, and the user and password of a URL. */
 export const hideSecrets = (text: string): string =>
   text.replace(/\beyJ[\w-]{8,}\.[\w.-]*/g, "<token>").replace(/((?:https?|pulsar|ssl):\/\/)[^\s/]+@/g, "$1<user>@")
 

@@ -12,12 +12,15 @@ const maxExtensionBytes = 20
 /** The most levels of a path. Even with the longest names it then fits into the 4096 bytes that Linux allows. */
 const maxDepth = 12
 
-/** Names that are devices in every folder of Windows. */
+/** File names that Windows reserves for devices in every folder, such as `con` and `nul`. */
 const device = /^(con|prn|aux|nul|com\d|lpt\d)(\.|$)/i
 /** Control characters, the characters that Windows forbids, and bidirectional overrides. */
 const forbidden = /[\x00-\x1f\x7f-\x9f<>:"|?*\u061c\u200e\u200f\u202a-\u202e\u2066-\u2069]/g
 
-/** The names on the way from the output folder to the file; undefined when nothing of the name can be used. */
+/**
+ * Splits a file name from a message into safe path segments below the output folder. Undefined when nothing of the name
+ * can be used.
+ */
 export const segments = (name: string | undefined): readonly [string, ...Array<string>] | undefined => {
   if (name === undefined) return undefined
   const names = name.split(/[/\\]/).flatMap((part) => {
@@ -37,7 +40,7 @@ export const fromMessageId = (id: MessageId): string =>
     id.batchIndex < 0 ? "" : `-${id.batchIndex}`
   }`
 
-/** `report.txt` as `report-1.txt`. */
+/** Adds a number to a file name: `report.txt` becomes `report-1.txt`. */
 export const withSuffix = (name: string, suffix: number): string => {
   const { extension, stem } = split(name)
   return `${stem}-${suffix}${extension}`

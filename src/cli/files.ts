@@ -14,13 +14,13 @@ import * as Errors from "./errors.ts"
 /** A file to send. */
 export interface Found {
   readonly path: string
-  /** What the receiver is told: the path below the folder that was given, with `/` on every system. */
+  /** The name that is sent with the file: its path below the folder that was given, with `/` on every system. */
   readonly name: string
-  /** 0 for a pipe, whose size nobody knows. */
+  /** The file's size in bytes. 0 for a pipe, whose size is unknown. */
   readonly size: number
 }
 
-/** The size of a message travels as a signed 32-bit number. */
+/** The largest file that can be sent, because the protocol has a message's size as a signed 32-bit number. */
 export const maxSize = 0x7fff_ffff
 
 const unreadable = (path: string) => (error: PlatformError): Errors.Failure =>
@@ -97,7 +97,10 @@ export const stream = (file: Found): Stream.Stream<Uint8Array, Errors.Failure, F
 
 const pieceBytes = 256 * 1024
 
-/** Files above this size need not be in memory as a whole. */
+/**
+ * The most bytes in one group of small files that are read and sent together. A larger file is sent alone, and can be
+ * streamed.
+ */
 export const groupBytes = 4 * 1024 * 1024
 const groupFiles = 500
 

@@ -206,7 +206,7 @@ export const connection = {
   ),
   config: text("config", "FILE", "Pulsar's client.conf, in place of all variables. Default: PULSAR_CLIENT_CONF"),
   context: text("context", "NAME", "As --config ~/.config/effect-pulsar/NAME.conf. Default: PULSAR_CONTEXT"),
-  /** In seconds. */
+  /** How long the broker may take to answer, in seconds. */
   timeout: Flag.map(
     duration("timeout", "How long the broker may take to answer. Default: 10s", 10_000, 1),
     (millis) => millis / 1000

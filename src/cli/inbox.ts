@@ -19,7 +19,10 @@ export interface Inbox {
   /** Writes a message's bytes to a file as they arrive, and returns its path and size. An incomplete message leaves no file. */
   readonly save: (
     message: Message<ByteStream>,
-    /** Makes the wait for bytes interruptible. */
+    /**
+     * The caller's `restore` from `Effect.uninterruptibleMask`, with which only the wait for the message's bytes is
+     * interruptible.
+     */
     restore: <A, E>(effect: Effect.Effect<A, E>) => Effect.Effect<A, E>
   ) => Effect.Effect<{ readonly file: string; readonly size: number }, Errors.Failure | PulsarError>
 }
@@ -129,7 +132,7 @@ export const make = Effect.fnUntraced(function*(
           cantWrite
         ))
       const file = yield* Effect.andThen(write, finish).pipe(
-        // A file is either there under its name, or not at all.
+        // Remove the temporary file after a failure, so that only complete files remain.
         Effect.onError(() => Effect.ignore(fs.remove(temporary, { force: true })))
       )
       return { file, size }

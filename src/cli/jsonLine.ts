@@ -65,7 +65,7 @@ const Line = Schema.Struct({
 })
 const decodeLine = Schema.decodeUnknownResult(Line)
 
-/** The fields that `read --json` writes, with those that a copy does not have. */
+/** All fields that `read --json` writes, including those that `produce` ignores when it sends a copy. */
 const knownFields: ReadonlySet<string> = new Set([
   ...Object.keys(Line.fields),
   ...["messageId", "producerName", "publishTime", "redeliveryCount", "size", "chunks", "value", "valueError"]
@@ -99,8 +99,8 @@ const bytesOf = ({ base64, text }: Schema.Struct.Type<typeof content>): Buffer |
 }
 
 /**
- * Gives a reader of lines. Lines with equal schemas get the same object, which a producer recognises at once.
- * With `hasValues` a `value` may stand in for the bytes.
+ * Returns a function that parses JSON lines into messages. Lines with equal schemas share one schema object, which a
+ * producer recognises by reference. With `hasValues`, a line may have a decoded `value` in place of the payload's bytes.
  */
 export const makeLineReader = (
   onUnknownField?: (name: string) => void,

@@ -1,6 +1,6 @@
 /**
- * Lists the unacknowledged letters of a dead letter topic, and selects among them by the flags. A reader also sees letters
- * that were already resent, so the cursor of the topic's subscription decides which are unacknowledged.
+ * Lists the unacknowledged messages of a dead letter topic, and selects among them by the flags. A reader also sees dead
+ * letters that were already resent, so the cursor of the topic's subscription decides which are unacknowledged.
  */
 import type * as Command from "effect/cli/Command"
 import * as Flag from "effect/cli/Flag"
@@ -58,7 +58,7 @@ export const findKeeper = Effect.fnUntraced(function*({ subscription: given, top
 
 export type Letter = ReturnType<typeof letterOf>
 
-/** A letter without its payload. */
+/** The details of a dead letter that the commands show and select by. The payload is left out. */
 const letterOf = (message: Envelope) => {
   const { error, isIncomplete, messageId, reason, retries, subscription, topic } = Consumer.letterInfo(message)
   return {
@@ -74,9 +74,9 @@ const letterOf = (message: Envelope) => {
     key: message.key ?? null,
     properties: Consumer.sentWith(message).properties,
     size: message.payload?.length ?? 0,
-    /** More than 1 for an encrypted batch. */
+    /** The number of messages in this dead letter: more than 1 for an encrypted batch. */
     messages: countOf(message),
-    /** Why the letter cannot be resent. */
+    /** Why the dead letter cannot be resent. Null if it can. */
     obstacle: isIncomplete
       ? "it holds only a part of a chunked message"
       : message._tag === "Message"
@@ -107,9 +107,9 @@ const chosenOfPartition = Effect.fnUntraced(function*(input: Choice, keeper: Bac
 }, Stream.unwrap)
 
 /**
- * The letters that the flags select, oldest first. Without a subscription, all stored letters count as unacknowledged.
- *
- * The order does not depend on which partition answers first, so `--count` chooses the same letters in a list and in a change.
+ * The dead letters that the flags select, oldest first. Without a subscription, all stored ones count as unacknowledged.
+ * The order does not depend on which partition answers first, so `--count` selects the same dead letters for listing as
+ * for resending or dropping.
  */
 export const chosenLetters = Effect.fnUntraced(function*(input: Choice, keeper: Backlog | undefined) {
   const partitions = yield* PulsarClient.partitions(input.topic)
@@ -117,7 +117,7 @@ export const chosenLetters = Effect.fnUntraced(function*(input: Choice, keeper: 
   const parts = yield* Effect.forEach(
     partitions,
     (topic) =>
-      // A broker deletes an idle partition, and the topic stays.
+      // Treat a missing partition as empty, because a broker may delete an idle partition and keep the topic.
       Effect.catchIf(Stream.runCollect(chosenOfPartition({ ...input, topic }, keeper)), PulsarAdmin.isNotFound, () =>
         Effect.succeed([])),
     { concurrency: 8 }
@@ -126,7 +126,7 @@ export const chosenLetters = Effect.fnUntraced(function*(input: Choice, keeper: 
   return Stream.fromArray(all.slice(0, firstOf(input)))
 }, Stream.unwrap)
 
-/** Selects the letters for a resend or drop once, so that a copy that is dead-lettered again isn't resent in a loop. */
+/** Selects the dead letters for a resend or drop once, so that a copy that is dead-lettered again isn't resent in a loop. */
 export const chooseLetters = Effect.fnUntraced(
   function*(input: Choice & { readonly wholeBatches: boolean }, keeper: Backlog | undefined) {
     const chosen = yield* Stream.runCollect(chosenLetters(input, keeper))

@@ -25,7 +25,7 @@ const listFlags = {
   ...Flags.adminConnection
 }
 
-/** The topics that have the default name of a topic's dead letter topics. None for a role that may not list them. */
+/** Finds a topic's dead letter topics by their default names. Empty if the role may not list topics. */
 const deadLetterTopicsOf = Effect.fnUntraced(function*(topic: string) {
   const name = fullName(topic)
   const namespace = name.split("/").slice(2, 4).join("/")
@@ -35,7 +35,7 @@ const deadLetterTopicsOf = Effect.fnUntraced(function*(topic: string) {
 
 const totalOf = (letters: ReadonlyArray<Letter>): number => letters.reduce((sum, { messages }) => sum + messages, 0)
 
-/** Counts letters by their error. */
+/** Counts dead letters by their error. */
 const summaryOf = (letters: ReadonlyArray<Letter>): string => {
   const groups = Map.groupBy(letters, ({ errorTag, reason }) => errorTag ?? reason ?? "without a reason")
   const counts = Array.from(groups, ([why, same]) => `${totalOf(same)} ${why}`).join(", ")
@@ -91,7 +91,8 @@ const dropLetters = Effect.fnUntraced(function*(input: Command.Command.Config.In
     )
   }
   const letters = yield* chooseLetters(input, keeper)
-  // The name of a topic in place of its dead letter topic's would drop a backlog that is in use.
+  // Refuse a topic that doesn't look like a dead letter topic. If the user named the original topic by mistake, the command
+  // would drop a backlog that is in use.
   const isNamed = input.id.length > 0 || TopicName.baseOf(fullName(input.topic)).endsWith("-DLQ")
   const stranger = isNamed ? undefined : letters.find(({ originTopic }) => originTopic === null)
   if (stranger !== undefined) {

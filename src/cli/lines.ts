@@ -12,7 +12,7 @@ const empty = Buffer.alloc(0)
 const marks = [["efbbbf", undefined], ["fffe", "utf-16le"], ["feff", "utf-16be"]] as const
 
 class LineCutter {
-  /** The first bytes, while they may still become a byte order mark. */
+  /** The first bytes of the input, held back until it is clear whether they are a byte order mark. */
   private head: Buffer | undefined = empty
   private decoder: InstanceType<typeof TextDecoder> | undefined
   private rest: Array<Uint8Array> = []

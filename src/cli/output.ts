@@ -15,7 +15,10 @@ import * as Errors from "./errors.ts"
 export const name = "effect-pulsar"
 
 export interface Streams {
-  /** Succeeds when the operating system has taken every byte: what is acknowledged after that was written. */
+  /**
+   * Writes to standard output. It succeeds when the operating system has taken every byte, so a message can then be
+   * acknowledged safely.
+   */
   readonly stdout: (bytes: Uint8Array) => Effect.Effect<void, Errors.Failure>
   readonly stderr: (text: string) => void
 }
@@ -23,7 +26,7 @@ export interface Streams {
 /** The streams of the process, unless the caller of a command gives others. */
 export const Streams = Context.Reference<Streams>("effect-pulsar/cli/Streams", {
   defaultValue: () => {
-    // The write's callback reports the failure; without a listener the event would end the process.
+    // Ignore the error event, which without a listener would end the process. The write's callback reports the failure.
     process.stdout.on("error", () => {})
     return { stdout: isFile() ? writeFile : writeStream, stderr: (text) => void process.stderr.write(text) }
   }
@@ -59,7 +62,7 @@ export const report = Effect.fnUntraced(function*(failure: Errors.Failure, verbo
   for (const detail of verbose ? failure.details ?? [] : []) yield* note(`  because of: ${detail}`)
 })
 
-/** Warnings of the client, a line each. */
+/** The logger that writes the client's warnings to standard error, one line each. */
 export const logger: Logger.Logger<unknown, void> = Logger.make(({ fiber, logLevel, message }) => {
   const text = (Array.isArray(message) ? message : [message]).map(String).filter((part) => part !== "").join(" ")
   writeLine(fiber.getRef(Streams), `${name}: ${logLevel.toLowerCase()}: ${Errors.oneLine(text)}`)
@@ -84,7 +87,10 @@ export const presenter: CliOutput.Presenter = {
 
 const stdout = 1
 
-/** Whether standard output is a regular file or a device. Our own loop writes to those, and handles short writes. */
+/**
+ * Whether standard output is a regular file, or a device other than a terminal. This module writes to those itself, and
+ * handles short writes.
+ */
 const isFile = (): boolean => {
   try {
     const stat = Fs.fstatSync(stdout)

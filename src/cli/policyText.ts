@@ -57,7 +57,7 @@ const readers: { readonly [Name in keyof Changes]-?: (text: string) => unknown }
   maxMessageSize: parseSize
 }
 
-/** The name and the value of `ttl=12h`. */
+/** Parses an argument like `ttl=12h` into the policy's name and value. */
 export const parsePolicy = (text: string): readonly [name: string, value: unknown] | undefined => {
   const [, name = "", given] = /^(\w+)=(.+)$/.exec(text) ?? []
   const value = Object.hasOwn(readers, name) ? readers[name as keyof Changes](given.trim()) : undefined

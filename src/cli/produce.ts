@@ -179,7 +179,7 @@ const admitEmpty = Effect.fnUntraced(function*({ empty, key }: Input) {
 
 const isBlank = (line: Uint8Array): boolean => line.every((byte) => byte === 0x20 || byte === 0x09 || byte === 0x0d)
 
-/** Counts messages that have their receipts. */
+/** The callback for messages whose receipts have arrived, with their ids and their size. */
 type OnSent = (ids: ReadonlyArray<string | null>, bytes: number) => Effect.Effect<void>
 
 /** Gives a function that sends copies with the key and the properties of the flags. */

@@ -10,15 +10,15 @@ import type * as Scope from "effect/Scope"
 import * as Stdio from "effect/Stdio"
 import * as Output from "./output.ts"
 
-/** How far the work is. Whoever works changes it in place. */
+/** The progress of the work. The command updates these fields in place. */
 export interface State {
   /** The word at the start of the bar, such as `sending` or `receiving`. */
   readonly verb: string
   /** What is being worked on now. */
   subject: string
-  /** Bytes that are done. */
+  /** The bytes of the messages that are completely transferred. */
   bytes: number
-  /** Bytes of the message that is under way. */
+  /** The bytes transferred so far of the message that is in progress. */
   partial: number
   totalBytes: number | undefined
   messages: number
@@ -31,7 +31,7 @@ export interface State {
   readonly since: number
 }
 
-/** `25.0 MiB` */
+/** Formats a size in bytes, like `25.0 MiB`. */
 export const size = (bytes: number): string =>
   ByteSize.format(ByteSize.bytes(Math.round(bytes)), { system: "binary", precision: 1, trailingZeros: bytes >= 1024 })
 
@@ -95,7 +95,7 @@ export interface Progress {
 export const make = Effect.fnUntraced(function*(options: {
   readonly verb: string
   readonly quiet: boolean
-  /** Whether messages themselves go to the terminal. They would tear the bar apart. */
+  /** Whether the messages are printed to the same terminal. The bar is then hidden, because they would tear it apart. */
   readonly shared?: boolean | undefined
   readonly totalBytes?: number | undefined
   readonly totalMessages?: number | undefined

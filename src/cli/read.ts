@@ -68,8 +68,8 @@ const transactionWarning = Effect.logWarning(
 )
 
 /**
- * Warns of an open transaction. Only the admin API shows one, so this asks it only if its URL was given, and for 2 seconds
- * at most.
+ * Warns if the topic has an open transaction, which hides later messages. Only the admin API shows that, so the check runs
+ * only if an admin URL was given, and for 2 seconds at most.
  */
 const warnOfTransaction = Effect.fnUntraced(function*(input: Input) {
   if ((yield* Client.namedAdminUrlOf(input)) === undefined) return
@@ -148,7 +148,8 @@ const printAll = Effect.fnUntraced(function*(input: Input) {
       return Effect.as(Effect.logWarning(`message ${message.messageId} is left out: ${why}`), false)
     }),
     Stream.take(Option.getOrElse(input.count, () => Number.MAX_SAFE_INTEGER)),
-    // A reader emits single messages. The buffer gathers those that come during a write.
+    // A reader emits one message at a time. Buffer those that arrive during a write to standard output, to print them
+    // together.
     Stream.buffer({ capacity: 16 }),
     Stream.runForEachArray(print)
   )

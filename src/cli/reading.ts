@@ -88,7 +88,10 @@ export const matcher = (
   (Option.isNone(filter.key) || filter.key.value === message.key) &&
   filter.property.every(([name, value]) => message.properties[name] === value)
 
-/** Yields start positions further and further before a message. For a missing ledger the broker starts at the next one. */
+/**
+ * Yields start positions that lie further and further before a message. They may name a ledger that doesn't exist, because
+ * the broker then starts at the next one.
+ */
 function* startsBefore({ entryId, ledgerId, partition }: MessageId.MessageId, count: number) {
   for (let back = BigInt(count); back < entryId; back *= 8n) {
     yield new MessageId.MessageId(ledgerId, entryId - back, partition)
@@ -99,7 +102,10 @@ function* startsBefore({ entryId, ledgerId, partition }: MessageId.MessageId, co
   yield "earliest" as const
 }
 
-/** Merges partitions by time. Producers' clocks differ, so it sorts by the highest time so far, which keeps each partition's order. */
+/**
+ * Merges the messages of several partitions by time. Producers' clocks differ, so each message is sorted by the highest
+ * time so far in its partition, which keeps each partition's order.
+ */
 export const byTime = <A>(partitions: ReadonlyArray<ReadonlyArray<A>>, timeOf: (item: A) => number): Array<A> =>
   partitions.flatMap((items) => {
     let time = 0
@@ -125,7 +131,10 @@ const lastOfPartition = Effect.fnUntraced(
   }
 )
 
-/** The last messages up to these ends, by publish time. Reads only as far back as necessary. */
+/**
+ * The last messages of a topic up to the given end of each partition, ordered by publish time. Reads only as far back as
+ * necessary.
+ */
 export const lastMessages = (
   look: Look,
   ends: ReadonlyArray<TopicMessageId>,

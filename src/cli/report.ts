@@ -44,7 +44,7 @@ export const stateNames: Readonly<Record<PulsarAdmin.StallCause | PulsarAdmin.Su
   delayed: "delayed"
 }
 
-/** The verdict that stands for all partitions: trouble before doubt, and doubt before all else. */
+/** The worst of a subscription's verdicts over all partitions: a stall if there is one, else `unknown`, else `ok`. */
 const worstOf = (verdicts: ReadonlyArray<PulsarAdmin.Verdict>) => {
   const others = verdicts.filter(({ state }) => state !== "ok")
   return others.find(({ state }) => state !== "unknown") ?? others.at(0) ?? verdicts.at(0)

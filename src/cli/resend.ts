@@ -1,6 +1,6 @@
 /**
- * `effect-pulsar letters resend`: sends dead letters back. A letter is acknowledged after the receipt of its copy, so a
- * failure in between can duplicate a message but never lose it.
+ * `effect-pulsar letters resend`: sends dead letters back. A dead letter is acknowledged after the receipt of its copy, so
+ * a failure in between can duplicate a message but never lose it.
  */
 import * as Command from "effect/cli/Command"
 import * as Effect from "effect/Effect"
@@ -39,8 +39,9 @@ const resendFlags = {
 type ResendInput = Command.Command.Config.Infer<typeof resendFlags>
 
 /**
- * A copy for the retry topic. It keeps the origin properties, or a later dead letter would name the retry topic as its
- * origin. The Go client keeps them only if the message also has a retry count.
+ * Copies a dead letter for the retry topic. The copy keeps the properties that name the original topic, or a later dead
+ * letter would name the retry topic as its origin. The Go client keeps those properties only if the message also has a
+ * retry count.
  */
 const retryCopyOf = (letter: Envelope) =>
   Effect.map(copyOf(letter), (copy) => {
@@ -55,7 +56,10 @@ const retryCopyOf = (letter: Envelope) =>
     return { ...copy, fields: { ...copy.fields, properties } }
   })
 
-/** Sends the letters of `targets`, and takes each out of the map when it is acknowledged. Ends early when no more come. */
+/**
+ * Resends dead letters and acknowledges them. `targets` maps each one's message id to its destination topic, and an id is
+ * removed once it is acknowledged. Ends early if no dead letter arrives within `--timeout`.
+ */
 const sendBack = Effect.fnUntraced(function*(input: ResendInput, subscription: string, targets: Map<string, string>) {
   // Copies are not batched, so that a copy that fails again doesn't redeliver the others with it.
   const sendCopies = yield* makeCopier({ sending: "chunk", sendTimeout: Client.sendTimeoutOf(input) })
@@ -105,7 +109,7 @@ const resendLetters = Effect.fnUntraced(function*(input: ResendInput) {
   const subscription = keeper?.subscription ?? Option.getOrElse(input.subscription, () => defaultKeeper)
   const unsent = new Map(going.map(({ letter, topic }) => [String(letter.messageId), topic]))
   const sent = () => going.length - unsent.size
-  /** The letters that are still unacknowledged after the resend. Undefined until the check has run. */
+  /** The dead letters that are still unacknowledged after the resend. Undefined until the result has been checked. */
   let waiting: ReadonlySet<string> | undefined
   const check = Effect.map(withAdmin(findKeeper({ ...input, subscription: Option.some(subscription) })), (now) => {
     const isAcknowledged = (id: MessageId) =>

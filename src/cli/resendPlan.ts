@@ -1,7 +1,7 @@
 /**
- * Where `letters resend` sends each letter, and which letters stay. `lookAtTarget` asks the broker; the rest is pure.
- *
- * A letter is acknowledged once its copy is sent. So a letter stays unless something keeps the copy.
+ * Decides where `letters resend` sends each dead letter, and which ones it leaves alone. `lookAtTarget` asks the broker;
+ * the rest is pure. A dead letter is acknowledged once its copy is sent, so it is resent only if a subscription or
+ * retention will keep the copy.
  */
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
@@ -21,9 +21,12 @@ export interface Route {
 }
 
 export interface Target {
-  /** All subscriptions that get a copy, without the broker's own and without readers. */
+  /**
+   * The subscriptions of the destination topic that would get a resent message, without the broker's own and without
+   * readers.
+   */
   readonly subscriptions: ReadonlyArray<string>
-  /** The subscriptions that each partition has. */
+  /** The subscriptions that exist on every partition of the destination topic. */
   readonly everywhere: ReadonlyArray<string>
   readonly hasRetention: boolean
   readonly isCompacted: boolean
@@ -61,8 +64,9 @@ export const lookAtTarget = Effect.fnUntraced(
 )
 
 /**
- * The topics that may be a letter's target, the likeliest first. The Go client names no subscription in a letter, and a consumer
- * of several topics names its retry topic after the first. In both cases the dead letter topic's name gives the retry topic's.
+ * The topics to which a dead letter may be resent, the likeliest first. The retry topic's name is also guessed from the
+ * dead letter topic's, because the message doesn't always give it: the Go client records no subscription, and a consumer
+ * of several topics names its retry topic after the first topic.
  */
 export const candidatesOf = ({ originSubscription, originTopic }: Waiting, route: Route): ReadonlyArray<string> => {
   const origin = originTopic && TopicName.baseOf(originTopic)
@@ -104,8 +108,8 @@ const decide = (letter: Waiting, route: Route, targets: Targets): Decision => {
 }
 
 /**
- * Keeps all letters of a batch if one of them stays. A broker without batch index acknowledgement ignores a partial
- * acknowledgement, and other brokers forget it at an unload.
+ * Resends no dead letter of a batch unless all of the batch can be resent. A broker without batch index acknowledgement
+ * ignores the acknowledgement of a part of a batch, and other brokers forget it at an unload.
  */
 const keepBatchesWhole = (decisions: ReadonlyArray<Decision>): ReadonlyArray<Decision> => {
   const entryOf = ({ letter: { messageId } }: Decision) => `${keyOf(messageId)}:${messageId.partition}`
@@ -139,7 +143,7 @@ export const planResend = (letters: ReadonlyArray<Waiting>, route: Route, target
     going,
     staying,
     receiversOf,
-    /** The subscriptions that get the copies, one line per topic. */
+    /** The lines of the plan that name the subscriptions that get the resent messages, one line per topic. */
     deliveries: Array.from(Map.groupBy(going, ({ topic }) => topic), ([topic, same]) => {
       const receivers = receiversOf(topic)
       const others = receivers.filter((name) => same.some(({ letter }) => (letter.originSubscription ?? name) !== name))
@@ -147,7 +151,7 @@ export const planResend = (letters: ReadonlyArray<Waiting>, route: Route, target
         (receivers.length === 0 ? "no subscription" : receivers.join(", ")) +
         (others.length > 0 ? `; for ${others.join(", ")} they may be duplicates, which --to-retry avoids` : "")
     }),
-    /** Why letters are not resent, one line per reason. */
+    /** Why some dead letters are not resent, one line per reason. */
     refusals: Array.from(
       Map.groupBy(staying, ({ obstacle }) => obstacle),
       ([obstacle, [{ letter }, ...more]]) =>

@@ -70,7 +70,7 @@ const attempt = <A>(subject: string, run: () => A): Effect.Effect<A, Errors.Fail
 
 const textOf = ({ data }: SchemaInfo): string => new TextDecoder().decode(data)
 
-/** The root's name and its fields. */
+/** Summarizes a schema in one line: the name of its top-level type, and that type's fields. */
 const summaryOf = (schema: SchemaInfo | undefined): string => {
   if (schema?.type === "KEY_VALUE") {
     const parts = Object.entries(splitSchema(schema)).map(([part, it]) =>
@@ -159,7 +159,10 @@ const ofFile = Effect.fnUntraced(function*(input: Input) {
   yield* show(input, [{ version: 0, schema: { type, name: "", data, properties: {} } }])
 })
 
-/** The topic's rules matter only for a codec that would register its schema. */
+/**
+ * Fetches the topic's schema compatibility policy for the check. It matters only for a codec that would register its
+ * schema.
+ */
 const policyOf = Effect.fnUntraced(function*(input: Input, mayRegister: boolean) {
   if (!mayRegister) return {}
   const circumstances = { ...input, topic: input.source }

@@ -16,7 +16,7 @@ export type Use = "read" | "write"
 const isCodec = (value: unknown): value is Codec<unknown> =>
   isObject(value) && typeof value.encode === "function" && typeof value.decode === "function" && "schemaInfo" in value
 
-/** `reference` is `FILE` or `FILE#EXPORT`. The export is a codec or a topic. */
+/** Imports the user's codec. `reference` is `FILE` or `FILE#EXPORT`, and the export is a codec or a topic. */
 export const loadCodec = Effect.fnUntraced(function*(reference: string) {
   const [, file, name] = /^(.*?)(?:#([^#/\\]+))?$/s.exec(reference)!
   const exports: Record<string, unknown> = yield* Effect.tryPromise({

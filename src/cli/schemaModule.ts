@@ -10,9 +10,12 @@ import { commentOf, Identifiers, listOf, literalOf, quoted } from "./schemaNames
 import { Declarations, type Format, typesIn } from "./schemaTypes.ts"
 
 export interface Origin {
-  /** The first words of the module. */
+  /** The text of the generated module's header comment. */
   readonly comment: string
-  /** The topic that has the schema. The module of a file has no topic, and its codec may register the definition. */
+  /**
+   * The topic that the schema came from. Undefined if it came from a file; the generated codec may then register its
+   * definition.
+   */
   readonly topic?: string | undefined
 }
 
@@ -28,7 +31,10 @@ class Module {
     this.isOfTopic = isOfTopic
   }
 
-  /** The codec's expression. `part` is empty, or names the part of a pair. */
+  /**
+   * The TypeScript expression of the codec for a schema. `part` is empty, or names the key or value part of a key/value
+   * schema.
+   */
   codecOf(schema: SchemaInfo | undefined, part = ""): string {
     const named = (word: string) => part === "" ? word : part + word[0].toUpperCase() + word.slice(1)
     switch (schema?.type) {
@@ -95,7 +101,7 @@ class Module {
   }
 }
 
-/** Throws a `Mismatch` for a schema that has no module. */
+/** Generates the source text of a TypeScript module for a schema. Throws a `Mismatch` if it can't. */
 export const moduleOf = (schema: SchemaInfo, { comment, topic }: Origin): string => {
   const module = new Module(topic !== undefined)
   const codec = module.codecOf(schema)

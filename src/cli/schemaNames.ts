@@ -31,7 +31,10 @@ export const indented = (lines: ReadonlyArray<string>): ReadonlyArray<string> =>
 
 const width = 120
 
-/** Items between brackets: on one line if they fit, else one a line. `used` is the width that is taken already. */
+/**
+ * Formats items between brackets: on one line if they fit, else one item per line. `used` is the part of the line's width
+ * that is already taken.
+ */
 export const listOf = (open: string, items: ReadonlyArray<string>, close: string, used: number): string => {
   const gap = open.endsWith("{") && items.length > 0 ? " " : ""
   const line = `${open}${gap}${items.join(", ")}${gap}${close}`

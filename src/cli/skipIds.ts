@@ -1,6 +1,6 @@
 /**
  * `effect-pulsar skip --id`: drops single messages of a backlog, or makes dead letters of them. A message is acknowledged
- * after the receipt of its letter, so a failure in between can duplicate it but never lose it.
+ * after the receipt of its dead letter, so a failure in between can duplicate it but never lose it.
  */
 import * as Effect from "effect/Effect"
 import * as Option from "effect/Option"
@@ -39,7 +39,7 @@ interface Found {
   readonly copy: Copy | undefined
 }
 
-/** The messages that an id means: one, or a whole batch. */
+/** Finds the messages that a typed id refers to: one message, or a whole batch. */
 const findMessages = Effect.fnUntraced(function*(input: Input, backlog: Backlog, id: MessageId) {
   const topic = topicOf(fullName(input.topic), id)
   if (!Object.hasOwn(backlog.cursors, topic)) {

@@ -38,7 +38,7 @@ interface Intent {
   readonly move: Move
   /** The text that follows "this will" in the prompt. */
   readonly summary: (subject: string) => string
-  /** The text that follows "consumers" in the plan: what happens to them. */
+  /** What happens to the subscription's consumers, as the text that follows the word "consumers" in the printed plan. */
   readonly onConsumers: string
   readonly apply: (subscriptions: PulsarAdmin.Subscriptions) => Effect.Effect<void, PulsarError | Errors.Failure>
 }

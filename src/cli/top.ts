@@ -36,7 +36,7 @@ type Input = Command.Command.Config.Infer<typeof flags>
 
 const head = ["TOPIC", "SUBSCRIPTION", "IN/S", "OUT/S", "BACKLOG", "TREND/S", "UNACKED", "REDLV/S", "CONS", "STATE"]
 
-/** The largest backlog comes first, because a screen may be too short for all rows. */
+/** The rows of the table, the largest backlog first, because a screen may be too short for all rows. */
 const rowsOf = (reports: ReadonlyArray<Report>): ReadonlyArray<ReadonlyArray<Cell>> =>
   reports.flatMap(({ findings, rateIn, subscriptions, topic }): Array<Array<Cell>> => {
     const cause = findings.find(({ subscription }) => subscription === undefined)?.cause
@@ -58,7 +58,10 @@ const rowsOf = (reports: ReadonlyArray<Report>): ReadonlyArray<ReadonlyArray<Cel
 
 /** The columns that a narrow screen leaves out, the least important first. */
 const optional = ["REDLV/S", "UNACKED", "OUT/S", "CONS", "IN/S", "TREND/S"]
-/** The room for a name, and the number of columns to leave out, from the widest layout to the narrowest. */
+/**
+ * The table's layouts, from the widest to the narrowest. Each gives the width for a name, and the number of columns to
+ * leave out.
+ */
 const layouts: ReadonlyArray<readonly [room: number, dropped: number]> = [
   ...[80, 60, 48, 40, 32, 28, 24, 20].map((room) => [room, 0] as const),
   ...optional.map((_, dropped) => [16, dropped] as const),
@@ -101,7 +104,8 @@ const watch = Effect.fnUntraced(function*(input: Input, isScreen: boolean) {
     const samples = results.flatMap((result) => result._tag === "Success" ? [result.success] : [])
     const trouble = results.flatMap((result) => result._tag === "Failure" ? [result.failure] : [])
       .find((error) => !(isListed && PulsarAdmin.isNotFound(error)))
-    // A wrong name or token ends the command. A broker that goes away later does not.
+    // Only a failure of the first update ends the command, as for a wrong name or token. A broker that goes away later does
+    // not.
     if (trouble !== undefined && look === 0 && (!isListed || samples.length === 0)) return yield* trouble
     const reports = samples.map((now) => reportOf(now, before.get(now.topic)))
     before = new Map(samples.map((one) => [one.topic, one]))

@@ -40,7 +40,10 @@ const parse = (bytes: Uint8Array) =>
     catch: () => `it is not JSON; a text needs its quotes, like '"hello"'`
   })
 
-/** Encodes by the topic's latest schema. A failure of its functions is a sentence about the input. */
+/**
+ * Makes the functions that encode JSON input with the topic's latest schema. They fail with a sentence that says what is
+ * wrong with the input.
+ */
 export const makeEncoder = Effect.fnUntraced(function*(topic: string) {
   const schema = yield* latestSchema(topic)
   if (schema === undefined) {

@@ -34,7 +34,10 @@ const decodeAnswer = Schema.decodeUnknownEffect(Schema.Record(
   Schema.Struct({
     status: Schema.String,
     openTimestamp: Schema.Number,
-    /** In spite of its name, the time to live in milliseconds. */
+    /**
+     * In spite of its name, this field of the broker is the transaction's time to live in milliseconds, not a point in
+     * time.
+     */
     timeoutAt: Schema.Number,
     producedPartitions: ByTopic,
     ackedPartitions: ByTopic

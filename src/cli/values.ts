@@ -46,7 +46,10 @@ export const parseId = (text: string): MessageId | undefined => {
 /** Formats an id without the `;` of a chunked id, at which a shell would end the command. */
 export const formatId = (id: MessageId): string => String(id).replace(";", "..")
 
-/** Whether a typed id means this message. An id without an index means a whole batch, and both ends of a chunked message mean it. */
+/**
+ * Whether an id that the user typed refers to this message. An id without a batch index refers to the whole batch. A
+ * chunked message matches the id of its first or its last chunk.
+ */
 export const isMeant = (typed: MessageId, id: MessageId): boolean =>
   [id, id.firstChunk].some((entry) => entry !== undefined && compareEntries(typed, entry) === 0) &&
   (typed.partition < 0 || id.partition < 0 || typed.partition === id.partition) &&

@@ -87,7 +87,10 @@ export interface Options {
   readonly host?: string | undefined
   /** The port to listen on. Default: a free port; in memory, a number that no other broker in the process uses. */
   readonly port?: number | undefined
-  /** Serves the admin API on this port; 0 is any free port. Default: no port. `layer` needs none for its admin client. */
+  /**
+   * The port on which to serve the admin API; 0 is any free port. Default: it is not served on a port. The admin client of
+   * {@link layer} works without one.
+   */
   readonly adminPort?: number | undefined
   /** Listens for TLS as well, on a port of its own. Certificate and key are PEM. */
   readonly tls?: {
@@ -132,15 +135,21 @@ export interface Options {
   readonly listeners?: ReadonlyArray<string> | undefined
   /** Whether producers that don't encrypt are refused. Default false. */
   readonly encryptionRequired?: boolean | undefined
-  /** The version in the handshake, like `"Pulsar Server2.10.5"`. The broker behaves the same with any version. */
+  /**
+   * The server version that the broker reports in the handshake, like `"Pulsar Server2.10.5"`. It doesn't change how the
+   * broker behaves.
+   */
   readonly serverVersion?: string | undefined
   /** How often idle clients are pinged. Default: never. */
   readonly keepAlive?: Duration.Input | undefined
   /** How long a Failover subscription waits before a new active consumer gets messages. Default 1 second. */
   readonly failoverDelay?: Duration.Input | undefined
-  /** Acknowledged entries are dropped, the oldest first, above this many stored bytes. Default 256 MiB. */
+  /** The limit on stored bytes. Above it, acknowledged entries are dropped, the oldest first. Default 256 MiB. */
   readonly retainedBytes?: number | undefined
-  /** How many commands, violations and acknowledgements (per subscription) are recorded. Default 10,000. */
+  /**
+   * How many of the newest commands, protocol violations and acknowledgements (per subscription) are kept for tests to
+   * inspect. Default 10,000.
+   */
   readonly logLimit?: number | undefined
   /** Whether `commands` keeps the bytes of every SEND. Default false. */
   readonly recordBodies?: boolean | undefined
@@ -390,7 +399,7 @@ export const make = Effect.fnUntraced(function*(
     stop: Effect.suspend(() => {
       broker.isUp = false
       hangUp()
-      // Reload only idle topics: a topic with clients is served by another broker of the cluster.
+      // Reload only the topics without clients. A topic that still has clients is served by another broker of the cluster.
       for (const topic of cluster.topics.values()) if (topic.isIdle) topic.reload()
       return Effect.forEach(listeners, ({ listener }) => listener.stop, { discard: true })
     }),
@@ -494,7 +503,7 @@ export const layer = (
       Effect.provideService(PulsarClient.Ending, letTimePass)
     )
     const admin = yield* Effect.provideService(
-      // A retry would wait for a TestClock that nobody moves.
+      // Turn the admin client's retries off, because a retry would wait for a TestClock that nobody advances.
       makeService({ adminUrl: broker.adminUrl ?? "http://localhost", auth: options.client?.auth, maxRetries: 0 }),
       HttpClient,
       memoryHttpClient(broker.broker)

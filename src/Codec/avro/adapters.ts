@@ -1,5 +1,5 @@
 /**
- * Values of Effect's classes as Avro values, and back.
+ * Converts values of Effect's classes, such as `Option` and `BigDecimal`, to Avro values and back.
  */
 import * as BigDecimal from "effect/BigDecimal"
 import * as DateTime from "effect/DateTime"
@@ -13,7 +13,7 @@ const dateTime: Adapter = { is: DateTime.isDateTime, fromAvro: DateTime.fromDate
 
 const bigDecimal: Adapter = {
   is: BigDecimal.isBigDecimal,
-  // Effect would parse an empty string as the decimal zero.
+  // Refuse an empty string, which Effect would parse as the decimal zero.
   fromAvro: (text: string) =>
     Option.getOrUndefined(text === "" ? Option.none() : BigDecimal.fromString(text)) ??
       mismatch("the text is no decimal"),
@@ -27,14 +27,17 @@ export const option: Adapter = { is: Option.isOption, fromAvro: Option.fromNullO
 
 export const undefinedForNull: Adapter = { is: (value) => value == null, fromAvro: () => undefined, toAvro: () => null }
 
-/** `{ _tag, value }`: tells apart two branches of a union that have the same values, such as `int` and `double`. */
+/**
+ * Wraps a value as `{ _tag, value }`, to tell apart union branches with the same JavaScript values, such as `int` and
+ * `double`.
+ */
 export const tagged = (_tag: unknown): Adapter => ({
   is: (box) => isObject(box) && box._tag === _tag,
   fromAvro: (value) => ({ _tag, value }),
   toAvro: (box) => box.value
 })
 
-/** Wraps a further adapter around the type's own adapter. */
+/** Returns the type with `outer` as its adapter. If the type already has an adapter, the two are chained. */
 export const adapted = (type: Type, outer: Adapter): Type => {
   const inner = type.adapter
   return {

@@ -20,8 +20,8 @@ export class Input {
   private at = 0
   private depth = 0
   /**
-   * The remaining memory allowance, in words. Records and nulls take no bytes, so the message size alone doesn't limit
-   * their memory.
+   * How much more memory the decoded values may take, in machine words. Records and nulls take no bytes in a message, so
+   * the message's size alone doesn't limit their memory.
    */
   private wordsLeft: number
   private emptyItemsLeft = 1_000_000
@@ -36,7 +36,7 @@ export class Input {
     return this.bytes.length - this.at
   }
 
-  /** Reads ahead, and then restores the position. */
+  /** Calls `read`, and then restores the position, so that the same bytes can be read again. */
   peek<A>(read: (input: Input) => A): A {
     const { at } = this
     const value = read(this)
@@ -44,7 +44,7 @@ export class Input {
     return value
   }
 
-  /** Begins a record, an array or a map. */
+  /** Begins reading a record, an array or a map, and checks the limits on nesting and memory. */
   enter(fields: number): void {
     if (++this.depth > maxDepth) tooDeep()
     if ((this.wordsLeft -= 8 + fields) < 0) mismatch(`${this.bytes.length} bytes announce too many values`)
@@ -129,7 +129,10 @@ export class Input {
 }
 
 const slabSize = 8192
-/** A buffer and the start of its unused rest. Small messages share one buffer: an allocation costs more than they do. */
+/**
+ * The buffer that the next message is written into, and the offset of its free space. Small messages share one buffer,
+ * because allocating a buffer costs more than encoding such a message.
+ */
 let spare: Buffer | undefined
 let spareStart = 0
 
@@ -148,7 +151,7 @@ export class Output {
   /** The bytes that were written, as a view of a shared buffer. The output can't be used afterwards. */
   finish(): Uint8Array {
     const { at, buffer, start } = this
-    // A message that fills the shared buffer keeps it, so the buffer is not reused.
+    // Offer the rest of the buffer to the next message, unless this message has filled or outgrown it.
     if (buffer.length === slabSize && at < slabSize) {
       spare = buffer
       spareStart = at

@@ -37,15 +37,16 @@ import { pairMembers } from "./unionPairing.ts"
 
 export interface BindOptions {
   /**
-   * Where the definition came from. `"derived"`: from the Effect Schema. `"given"`: from the user. `"read"` and
-   * `"write"`: from the topic, for that direction only.
+   * Where the Avro definition came from. `"derived"`: from the Effect Schema. `"given"`: from the user. `"read"` and
+   * `"write"`: from the topic, to be used only for reading or only for writing.
    */
   readonly origin: "derived" | "given" | "read" | "write"
-  /** Whether the user has chosen the unit of a derived definition's times. */
+  /** Whether the user has chosen the time unit of a definition that is derived from the Effect Schema. */
   readonly hasUnit?: boolean | undefined
   /**
-   * Whether `DateFromMillis` and similar schemas keep their own time unit when the definition names another. Stored
-   * messages and running consumers use such numbers, and the bytes don't show which unit a number has.
+   * Whether the number of a `DateFromMillis` or a similar schema is read and written unconverted when the Avro definition
+   * names another time unit. Stored messages and running consumers rely on such numbers, and the bytes don't show which
+   * unit a number has.
    */
   readonly keepsCounts?: boolean | undefined
   readonly doubts: Doubts
@@ -53,7 +54,7 @@ export interface BindOptions {
 
 interface Place {
   readonly path: string
-  /** Whether this part of the definition is derived, and not replaced by an annotation. */
+  /** Whether this part of the Avro definition is derived from the Effect Schema, and not given by an `avro` annotation. */
   readonly isDerived: boolean
 }
 
@@ -104,7 +105,10 @@ export const schemaFor = (type: Type): string => {
   }`
 }
 
-/** Finds the union member `{ _tag, value }` whose tag names the given non-record branch. */
+/**
+ * Finds the Effect Schema's union member of the form `{ _tag, value }` whose tag names the given Avro branch. Records have
+ * none.
+ */
 export const boxFor = (branch: Type, members: ReadonlyArray<Member>): Member | undefined =>
   branch.kind === "record" ? undefined : members.find((member) => {
     const properties = propertiesOf(member)
@@ -114,7 +118,10 @@ export const boxFor = (branch: Type, members: ReadonlyArray<Member>): Member | u
 const nullFormOf = ({ ast, isOptional }: Property): Field["nullAs"] =>
   hasForm(ast, "null") ? undefined : isOptional ? "absent" : hasForm(ast, "undefined") ? "undefined" : undefined
 
-/** The fixed value of a schema property that the definition lacks, as a list of zero or one object entries. */
+/**
+ * The value to give a property that the Effect Schema has and the Avro definition lacks, such as a `_tag`. It is returned
+ * as a list of zero or one object entries.
+ */
 const constantOf = (property: Property, isReading: boolean): ReadonlyArray<readonly [string, unknown]> => {
   const { ast, isOptional, literal, name } = property
   if (literal !== undefined && !(isReading && isOptional)) return [[name, literal]]
@@ -147,7 +154,8 @@ class Binder {
       type.kind === "union" && !type.branches.some((it) => it.kind === "record" && it.name === nameOf(branch))
     const boxes = branchesOf(type).map((branch) => mayBox(branch) ? boxFor(branch, all) : undefined)
     const members = all.filter((member) => !boxes.includes(member))
-    // With a topic's definition the schema may allow null. A null that the definition forbids fails when it is sent.
+    // If the definition is the topic's, the Effect Schema may allow a null that the definition forbids. Such a null fails when
+    // it is sent.
     const forms = new Set([
       "undefined",
       ...origin === "read" || origin === "write" ? ["null"] : [],
@@ -200,7 +208,8 @@ class Binder {
       const member = pairing.members.get(record)!
       doubts.raise(place.path, `${advice(member)}; it is taken for ${record.name}`)
     }
-    // A single untagged struct may read the fields that all records of the union have in common.
+    // If the Effect Schema has a single struct without a tag, let it read every record of the union that has all of its
+    // fields.
     const isCommon = structs.length === 1 && pairing.guessed.length === 1 && literalsOf(structs[0]).length === 0
     if (!isCommon) return pairing.members
     const names = [...propertiesOf(structs[0]).keys()]
@@ -238,7 +247,7 @@ class Binder {
 
   private bindCount(type: IntegerType, place: Place): IntegerType {
     const [counted, unit] = [type.member!.nanos, unitOf(type)]
-    // An Avro date has 32 bits, which can't hold a time in milliseconds.
+    // An Avro `date` is always converted, because its 32 bits can't hold a time in milliseconds.
     const differs = counted !== undefined && unit !== undefined && unit.nanos !== counted && unit.name !== "date"
     if (!differs || this.options.keepsCounts !== true) return type
     this.options.doubts.warn(

@@ -59,19 +59,20 @@ const checkCount = (count: number, bytes: number): void => {
   if (count > bytes) mismatch(`${count} items are announced, and ${bytes} bytes are left`)
 }
 
-/** Reads an Avro array. With `"nothing"` the items are only skipped. */
+/** Reads an Avro array as an array or a Set. With `as: "nothing"` the items are only skipped. */
 export const readArray = (readItem: Read, as: "array" | "Set" | "nothing"): Read => (input) => {
   const items: Array<unknown> | undefined = as === "nothing" ? undefined : []
   input.enter(0)
   for (let count = input.readBlockCount(); count > 0; count = input.readBlockCount()) {
     const before = input.remaining
     const first = readItem(input)
-    // The first item shows whether the items take any bytes: all values of a type do, or none does.
+    // Check the announced item count. The first item shows whether items take any bytes, because all values of a type do, or
+    // none does.
     if (input.remaining === before) input.countEmptyItems(count)
     else checkCount(count, before)
     if (items === undefined) { while (--count > 0) readItem(input) }
     else {
-      // V8 gives a growing array 17 slots at first.
+      // V8 gives a growing array 17 slots at first, so charge the memory budget for 16 more.
       input.budget.spend((count + (items.length === 0 ? 16 : 0)) * (as === "Set" ? sizes.entry : sizes.slot))
       items.push(first)
       while (--count > 0) items.push(readItem(input))
@@ -119,13 +120,13 @@ export interface Step {
 }
 
 /**
- * Reads a record, or skips it if there is no `reader`. The fields are planned at the first value, because a record may
- * be recursive.
+ * Reads a record, or skips it if there is no `reader` type. `plan` gives the steps that read the fields. It is called only
+ * at the first value, because a record may be recursive.
  */
 export const readRecord = (plan: () => ReadonlyArray<Step>, writer: RecordType, reader?: RecordType): Read => {
   const constants = reader?.constants
   const count = (reader?.fields.length ?? 0) + Object.keys(constants ?? {}).length
-  // V8 keeps an object that grew to many keys as a hash table.
+  // V8 keeps an object with more than 16 keys as a hash table, so each key is estimated at a higher memory cost.
   const size = reader === undefined ? 0 : sizes.object + count * (count > 16 ? sizes.entry : sizes.slot)
   let planned: ReadonlyArray<Step> | undefined
   return (input) => {

@@ -52,11 +52,12 @@ const looksLikeMillis = (count: number | bigint): boolean => count >= 1e12 && co
 const recordsOf = (type: Type): ReadonlyArray<RecordType> => branchesOf(type).filter((it) => it.kind === "record")
 
 /**
- * Matches a written time or decimal to the schema's time or decimal branch, where Avro's rules would choose a plain
- * type.
+ * Finds the branch of the reader's union for a written time or decimal: the branch that is a time or decimal too. Avro's
+ * own rules would choose a plain number or bytes.
  */
 const branchByMeaning = (writer: Type, wanted: Type): Type | undefined => {
-  // A derived definition turns `{ _tag: "bytes", value }` into a record. Leave the writer's values to that record.
+  // A derived definition turns the union member `{ _tag: "bytes", value }` into a record. If such a record wraps the writer's
+  // type, match no branch here, so that the record gets the value.
   const isBoxed = ({ member }: Type) => member !== undefined && boxFor(writer, [member]) !== undefined
   const hasOwnBranch = branchesOf(wanted).some(({ kind }) => kind === writer.kind)
   if (!hasOwnBranch && recordsOf(wanted).some(isBoxed)) return undefined
@@ -70,7 +71,10 @@ const branchByMeaning = (writer: Type, wanted: Type): Type | undefined => {
 const adapted = (read: Read, { adapter }: Type): Read =>
   adapter === undefined ? read : Values.costing(sizes.object, (input) => adapter.fromAvro(read(input)))
 
-/** The mark that records a value's union branch for the schema or a writer, when the value alone is ambiguous. */
+/**
+ * The mark to put on a decoded record or map, so that the Effect Schema or a later write knows its union branch. Undefined
+ * if the value alone shows its branch.
+ */
 const markFor = (branch: Type, union: Type): Mark | undefined => {
   if (union.kind !== "union" || (branch.kind !== "record" && branch.kind !== "map")) return undefined
   if (union.isBound) return union.members?.[union.branches.indexOf(branch)]?.node
@@ -80,11 +84,17 @@ const markFor = (branch: Type, union: Type): Mark | undefined => {
 }
 
 class Resolver {
-  /** The readers of named types, by writer and reader. A named type may be used any number of times. */
+  /**
+   * Caches the read functions of named types, by writer's type and reader's type, because a named type may occur many
+   * times.
+   */
   private readonly known = new Map<Type, Map<Type | undefined, Read>>()
   private readonly doubts: Doubts
   readonly findings: Array<Finding> = []
-  /** The deferred field plans of records. Each is otherwise built when its first value is read. */
+  /**
+   * The functions that work out how each record's fields are read. They normally run at the record's first value; a
+   * compatibility check runs them all at once.
+   */
   readonly plans: Array<() => unknown> = []
 
   constructor(doubts: Doubts) {
@@ -149,8 +159,8 @@ class Resolver {
   }
 
   /**
-   * Plans the reading of one union case. Only a message shows which case was written, so a case with different fields
-   * is not reported as a finding.
+   * Makes the read function for a union's record that may or may not be the written case. Only a message shows which case
+   * was written, so a compatibility check doesn't report that the two records' fields differ.
    */
   private quietly(reader: RecordType, writer: RecordType, readAs: (reader: Type) => Read): Read {
     const { length } = this.plans
@@ -222,7 +232,7 @@ class Resolver {
     let read: ReadCount = writer.kind === "int" ? (input) => input.readInt() : (input) => input.readLong()
     if (written === undefined && reader.isDefaultUnit === true) {
       const [readPlain, refuse] = [read, this.fail(path, withoutUnit)]
-      // The writer names no unit. Accept a number only if it must be microseconds, the default unit.
+      // The writer's schema names no time unit. Accept a number only if it is plausible as microseconds, the default unit.
       read = (input) => {
         const count = readPlain(input)
         return mayBeMicros(count) ? (this.doubts.raise(path, withoutUnit), count) : refuse()
@@ -296,7 +306,10 @@ class Resolver {
     return this.once(writer, reader, () => (this.plans.push(plan), Values.readRecord(plan, writer, reader)))
   }
 
-  /** Supplies a tag field that the writer's record lacks, if that record's name matches the tag. */
+  /**
+   * Supplies the value of a tag field that the reader has and the writer's record lacks, if the writer's record is named
+   * like the tag.
+   */
   private readTag(writer: RecordType, reader: RecordType, { name }: Field): Read | undefined {
     const tag = reader.member && literalsOf(reader.member).find((it) => it.name === name)?.literal
     const isNamed = tag === writer.fullName || isSameWord(tag, writer.name) ||

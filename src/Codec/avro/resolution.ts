@@ -42,24 +42,25 @@ export const branchFor = (writer: Type, branches: ReadonlyArray<Type>): Type | u
   if (!("name" in writer)) return readable.find(({ kind }) => kind === writer.kind) ?? readable[0]
   const named = readable as ReadonlyArray<Type & Named>
   const byName = named.find(({ fullName }) => fullName === writer.fullName) ?? named.find((it) => hasName(it, writer))
-  // If the reader has several records, an unknown name is a new union case. Choosing a record for it would be a guess.
+  // If the reader's union has several records and none has the writer's name, the writer has a new case. Return no branch,
+  // because any choice would be a guess.
   return byName ?? (named.length === 1 ? named[0] : undefined)
 }
 
-/** A position that exists in both the writer's type and the reader's type. */
+/** One place, such as a field, at which the writer's type is compared with the reader's type. */
 export interface Meeting {
   readonly path: string
-  /** One branch of the writer's type; undefined for a field that only the reader has. */
+  /** The writer's type at this place, or one branch of it if it is a union. Undefined for a field that only the reader has. */
   readonly from: Type | undefined
-  /** The reader's branch. Undefined when none can read the writer's. */
+  /** The reader's type, or its union branch, that reads `from`. Undefined if there is none. */
   readonly to: Type | undefined
   readonly written: Type | undefined
   readonly wanted: Type
 }
 
 /**
- * Pairs all positions of two types, as a broker does. A field that only the reader has is included if it has no
- * default.
+ * Pairs the writer's and the reader's type at every place, as a broker's compatibility check does. A field that only the
+ * reader has is included if it has no default.
  */
 export const meetingsOf = (writer: Type, reader: Type): ReadonlyArray<Meeting> => {
   const meetings: Array<Meeting> = []

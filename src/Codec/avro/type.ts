@@ -8,7 +8,10 @@ import { inField, maxDepth, mismatch, tooDeep } from "../mismatch.ts"
 import { isObject, parseJson, type PlainObject, utf8 } from "../plainData.ts"
 import { connectUnitOf, type Decimal, decimalOf, type TimeUnit, timeUnitOf } from "./logicalTypes.ts"
 
-/** The key under which a type or field keeps its JSON. It is a symbol, so that comparisons ignore docs and hints. */
+/**
+ * The key under which a parsed type or field keeps its original JSON. It is a symbol, so that comparisons of types ignore
+ * that JSON, with its docs and hints for Java.
+ */
 export const source = Symbol("source")
 
 /** Converts between Avro's values and those of a class such as `Option` or `BigDecimal`. */
@@ -22,9 +25,9 @@ export interface Adapter {
 interface Common {
   readonly [source]?: PlainObject
   readonly adapter?: Adapter | undefined
-  /** The Effect Schema member that this type is bound to. */
+  /** The Effect Schema, or the member of its union, whose values this Avro type reads and writes. */
   readonly member?: Member | undefined
-  /** The Effect Schema has no member for this type's values. */
+  /** Whether the Effect Schema accepts none of this Avro type's values. */
   readonly isUnwanted?: boolean | undefined
 }
 
@@ -41,7 +44,10 @@ export type Type =
 export interface UnionType extends Common {
   readonly kind: "union"
   readonly branches: ReadonlyArray<Type>
-  /** The Effect Schema member of each branch, for a bound union whose values don't show their branch. */
+  /**
+   * For each Avro branch, the matching member of the Effect Schema's union. Set only if a value alone doesn't show its
+   * branch.
+   */
   readonly members?: ReadonlyArray<Member | undefined> | undefined
   readonly isBound?: boolean
 }
@@ -57,9 +63,15 @@ export interface IntegerType extends Common {
   readonly kind: "int" | "long"
   readonly unit: TimeUnit | undefined
   readonly as: "number" | "bigint" | "Date"
-  /** The time unit is only the default of a derived definition, so it says nothing about a writer's plain number. */
+  /**
+   * Whether the time unit is merely the default, and not the user's choice. It then doesn't tell the unit of a number that
+   * a writer wrote without one.
+   */
   readonly isDefaultUnit?: boolean
-  /** The encoded number is in the Effect Schema's time unit, although the definition names another. */
+  /**
+   * Whether the number is read and written unconverted, in the Effect Schema's time unit, although the definition names
+   * another unit.
+   */
   readonly keepsCount?: boolean
 }
 
@@ -81,7 +93,7 @@ export interface RecordType extends Common, Named {
   readonly fields: Array<Field>
   /** Properties that every value has and the bytes lack, such as a `_tag`. */
   readonly constants?: PlainObject | undefined
-  /** The record's name was derived from its position, so the name doesn't identify a union case. */
+  /** Whether the record's name was generated from its position in the schema. Such a name doesn't identify a union case. */
   readonly isAnonymous?: boolean
 }
 

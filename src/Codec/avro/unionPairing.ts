@@ -38,7 +38,10 @@ const byFields: ReadonlyArray<Match> = [
   holds
 ]
 
-/** Whether a union member names a specific case, by identifier or tag, that no field of the record can confirm. */
+/**
+ * Whether a union member has an identifier or a tag, and the record has no field for that tag, so that no message could
+ * confirm that the two match.
+ */
 const claimsCase: Match = (record, member) =>
   !literalsOf(member).some(({ name }) => hasField(record, name)) &&
   (member.identifier !== undefined || literalsOf(member).length > 0)
@@ -80,10 +83,10 @@ export const pairMembers = (
   return { members, guessed: [...members.keys()].filter((record) => !certain.has(record)) }
 }
 
-/** Which of the reader's records reads a writer's record. */
+/** Which record of the reader's union reads a writer's record: always the same one, or one chosen by a field's value. */
 export type Case =
   | { readonly record: RecordType; readonly isGuess?: boolean }
-  /** The value of a field selects the record. */
+  /** The value of this field in each message selects the reader's record. */
   | { readonly field: string; readonly records: ReadonlyMap<unknown, RecordType> }
 
 const literalsIn = (writer: RecordType, { member }: RecordType) =>
@@ -148,6 +151,6 @@ export const caseFor = (
   if (record !== undefined) return { record }
   const [only] = readers
   if (readers.length > 1 || namesakesOf(only).length > 0 || only.constants !== undefined) return undefined
-  // The match is no guess if the bytes contain a literal, because the schema then checks it.
+  // The match counts as a guess unless the writer's record has a tag field, whose value the Effect Schema checks.
   return { record: only, isGuess: literalsIn(writer, only).length === 0 }
 }

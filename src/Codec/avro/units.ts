@@ -10,7 +10,7 @@ import { nanosPerMilli, type TimeUnit } from "./logicalTypes.ts"
 import { meetingsOf } from "./resolution.ts"
 import { describe, type IntegerType, source, type Type, unitOf } from "./type.ts"
 
-/** The time unit, in nanoseconds, of the numbers that a bound type writes. */
+/** The time unit, in nanoseconds, of the numbers that the codec writes for this type. */
 const nanosOf = (type: Type | undefined): bigint | undefined =>
   type && (("keepsCount" in type ? undefined : unitOf(type)?.nanos) ?? type.member?.nanos)
 
@@ -24,7 +24,7 @@ const timesOf = (own: Type, topic: Type) =>
     from !== undefined && to !== undefined && "unit" in from && nanosOf(from) !== undefined ? { from, path, to } : []
   )
 
-/** Whether a time may adopt the topic's unit: the user chose no unit, and the topic's holds all its values. */
+/** Whether a time field may adopt the topic's time unit: the user chose no unit, and the topic's unit loses no precision. */
 const mayTake = (time: IntegerType, unit: TimeUnit): boolean =>
   (time.isDefaultUnit === true || unitOf(time) === undefined) && unit.kind === time.kind &&
   unit.since === (time.member?.meaning === "Duration" ? "midnight" : "1970") &&
@@ -33,10 +33,11 @@ const mayTake = (time: IntegerType, unit: TimeUnit): boolean =>
 /** The time units to adopt from the topic, keyed by the JSON of the codec's types. */
 const unitsToTake = (own: Type, topic: Type): ReadonlyMap<unknown, TimeUnit | undefined> => {
   const units = new Map<unknown, TimeUnit | undefined>()
-  // A codec that writes numbers in the schema's own unit adopts none, because it would not convert them.
+  // A codec that writes times unconverted, in the Effect Schema's unit, adopts no unit from the topic.
   for (const { from, to } of keepsCounts(own) ? [] : timesOf(own, topic)) {
     const unit = unitOf(to)
-    // A record that is used in several fields may meet different units on the topic. It then adopts none.
+    // A record that is used in several fields may have different time units at those places on the topic. Its time then keeps
+    // its own unit.
     const isAgreed = !units.has(from[source]) || units.get(from[source]) === unit
     const takes = unit !== undefined && isAgreed && unit.nanos !== nanosOf(from) && mayTake(from, unit)
     units.set(from[source], takes ? unit : undefined)
@@ -44,7 +45,10 @@ const unitsToTake = (own: Type, topic: Type): ReadonlyMap<unknown, TimeUnit | un
   return units
 }
 
-/** A definition's JSON with the topic's units. `parsed` is its type, and `own` the same type bound to the schema. */
+/**
+ * Returns the JSON of the codec's definition, with the time units that it can adopt from the topic. `parsed` is the parsed
+ * definition, and `own` the same type bound to the Effect Schema.
+ */
 export const definitionInUnitsOf = (definition: unknown, parsed: Type, own: Type, topic: Type): unknown => {
   const units = unitsToTake(own, topic)
   const change = (json: unknown, type: Type): unknown => {
@@ -54,7 +58,7 @@ export const definitionInUnitsOf = (definition: unknown, parsed: Type, own: Type
     if (!isObject(json)) return json
     if (type.kind === "array") return { ...json, items: change(json.items, type.items) }
     if (type.kind === "map") return { ...json, values: change(json.values, type.values) }
-    // JSON without `fields` only refers to a record by name.
+    // A record's JSON without `fields` only refers to the record by name, so there is nothing to change in it.
     if (type.kind !== "record" || !Array.isArray(json.fields)) return json
     const fields = json.fields.map((it: PlainObject, i) => ({ ...it, type: change(it.type, type.fields[i].type) }))
     return { ...json, fields }

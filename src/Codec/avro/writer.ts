@@ -180,7 +180,8 @@ const threeStates = "the field is absent, and readers will get null; make it opt
 
 const writeRecord = (type: RecordType, scope: Scope, path: string): Write => {
   const { doubts } = scope
-  // Look for unknown keys only without an Effect Schema, which has already dropped them.
+  // Look for keys that the record's definition lacks only if there is no Effect Schema, because a schema has already dropped
+  // them.
   const names = type.member === undefined ? new Set(type.fields.map(({ name }) => name)) : undefined
   const write: Write = (output, record) => {
     if (!hasFields(record)) return expected(`a record ${type.name}`, record)
@@ -213,7 +214,8 @@ const writeRecord = (type: RecordType, scope: Scope, path: string): Write => {
         name,
         isInherited: name in Object.prototype,
         isAmbiguous: field.hasThreeStates === true && field.default == null,
-        // Write an absent value that means null as null. It must not be read back as the default.
+        // If an absent field stands for null, write null and not the field's default, which would be read back as a different
+        // value.
         fallback: field.nullAs === undefined ? encodeDefault(field) : undefined,
         write: compile(field.type, scope, pathTo(path, name))
       }
@@ -230,7 +232,7 @@ const compile = (type: Type, scope: Scope, path: string): Write => {
   return adapter === undefined ? write : (output, value) => write(output, value == null ? value : adapter.toAvro(value))
 }
 
-/** A derived definition has no null for an `undefined` in a list or a map. */
+/** Makes the writer of a list item or map value. It refuses `undefined` with advice if the definition allows no null there. */
 const compileItem = (type: Type, scope: Scope, path: string): Write => {
   const write = compile(type, scope, path)
   return takesNull(type) ? write : (output, value) =>

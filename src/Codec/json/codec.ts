@@ -107,7 +107,10 @@ const typeOf = perSchema((schema): Type | undefined =>
 /** Numbers that `JSON.parse` would change without an error: a `long` beyond 2^53, and the whole seconds of an `Instant`. */
 const riskyNumber = /(?:[:,[]\s*-?\d{16,}|\.0{9})\s*[,}\]]/
 
-/** A quick first test for `riskyNumber`. V8 skips through a text only for a pattern without counted repetitions. */
+/**
+ * A quick first test for `riskyNumber`. The digits are spelled out, because V8 searches much more slowly for a pattern
+ * with a counted repetition such as `\d{16}`.
+ */
 const manyDigits = new RegExp(`${"\\d".repeat(16)}|\\.${"0".repeat(9)}`)
 
 /** Like `JSON.stringify`, but returns undefined for a value that has no JSON form. */
@@ -136,7 +139,8 @@ export const makeJson = <A, I>(schema: Schema.Codec<A, I>, options: JsonOptions)
   const own = schemaInfo && typeOf(schemaInfo)
   const takesDefinition = options.register === false && options.definition === undefined
   const needsSchema = options.register === false && options.definition !== false
-  // Always use the exact parser for Kafka Connect, whose base64 decimals can look like a decimal's digits.
+  // Always use the slower, exact JSON reader for Kafka Connect's messages: their base64 decimals can look like plain digits,
+  // and would be misread without an error.
   const isAlwaysExact = needsSchema || javaForms ||
     (schemaInfo !== undefined && utf8.decode(schemaInfo.data).includes("connect.name"))
 
@@ -151,12 +155,12 @@ export const makeJson = <A, I>(schema: Schema.Codec<A, I>, options: JsonOptions)
       fromText: makeParser<A>(text.ast)
     }
   }
-  // A suspended schema may refer to a constant that is defined after the codec. So only a strict codec inspects it at
-  // once.
+  // A suspended schema may refer to a constant that is defined after the codec. So inspect the schema only at the first use,
+  // unless the codec is strict.
   let prepared = doubts.isStrict ? prepare() : undefined
   const steps = () => prepared ??= prepare()
 
-  /** Effect's own step from JSON to text starts a fiber, so it is used only to describe failures. */
+  /** Encodes a value to JSON text. Effect's own conversion to text starts a fiber, so it is used only to describe failures. */
   const toText = (value: A): Result.Result<string, Issue> => {
     const json = steps().toJson(value)
     const text = Result.isSuccess(json) ? stringify(json.success) : undefined
@@ -204,7 +208,8 @@ export const makeJson = <A, I>(schema: Schema.Codec<A, I>, options: JsonOptions)
         exact = parseExactly(text, budget)
       } catch (thrown) {
         if (budget.isSpent) throw thrown
-        // Fall back to the standard parser. It allows deeper nesting, and Effect then describes invalid JSON.
+        // The exact parser failed, so fall back to `JSON.parse`. It allows deeper nesting, and for invalid JSON Effect then
+        // gives the error text.
         return parse(text)
       }
       return new ForeignReader(doubts, budget, javaForms).read(exact, schema.ast, written, own)
@@ -254,7 +259,8 @@ export const makeJson = <A, I>(schema: Schema.Codec<A, I>, options: JsonOptions)
       if (finding !== undefined) throw inField(finding.path, new Mismatch(finding.message))
       return { encode: encodeBy(typeOf(stored)) }
     },
-    // Only a derived definition needs this check. One that the user gave is compared with the schema anyway.
+    // Compare time units with the topic's only for a derived definition. A definition that the user gave has already been
+    // compared with the Effect Schema.
     unitConflicts: !javaForms && own !== undefined && options.definition === undefined && hasCounts(schema.ast)
       ? unitConflicts
       : undefined

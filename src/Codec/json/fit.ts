@@ -54,7 +54,10 @@ const fits = (member: Member, type: Type): boolean => {
 }
 
 export interface Comparison {
-  /** The direction to check. `"own"` reports only problems that affect both reading and writing. */
+  /**
+   * Whether to check for reading or for writing. `"own"` is for the codec's own definition, and reports only problems that
+   * affect both.
+   */
   readonly use: "read" | "write" | "own"
   readonly javaForms: boolean
   /** The codec's own type, whose defaults stand in for fields that a writer lacks. */

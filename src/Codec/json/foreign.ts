@@ -22,7 +22,7 @@ const isCount = (member: Member): boolean =>
 const isDecimalText = (member: Member, type: Type | undefined): boolean =>
   Forms.isTextOf(member, "BigDecimal") || (member.form === "string" && type !== undefined && isDecimal(type))
 
-/** The schema for the children of a value that may be any JSON. */
+/** Finds the schema member that accepts any JSON. Such a member also describes everything nested in the value. */
 const anyOf = (members: ReadonlyArray<Member>): SchemaAST.AST | undefined =>
   members.find(({ form }) => form === "unknown" || form === "Json")?.node
 
@@ -31,7 +31,7 @@ const listItemsOf = (members: ReadonlyArray<Member>): SchemaAST.AST | undefined 
   return lists.length === 1 ? itemsOf(lists[0]) : anyOf(members)
 }
 
-/** The struct or the Record that an object belongs to, if that is clear. */
+/** Finds the union member, a struct or a Record, that a JSON object belongs to. Undefined if that is ambiguous. */
 const memberFor = (json: PlainObject, members: ReadonlyArray<Member>): Member | undefined => {
   const keyed = members.filter(({ form }) => form === "struct" || form === "Record")
   if (keyed.length === 1) return keyed[0]
@@ -64,7 +64,10 @@ const withoutUnit = "the number has no known unit of time; set register: false t
 export class ForeignReader {
   private readonly doubts: Doubts
   private readonly budget: Budget
-  /** Without `javaForms`, this codec writes a numeric time in the schema's unit, whatever the definition says. */
+  /**
+   * Whether the codec writes Java's JSON. If not, it writes a numeric time in the Effect Schema's unit, whatever the
+   * definition says.
+   */
   private readonly javaForms: boolean
 
   constructor(doubts: Doubts, budget: Budget, javaForms: boolean) {
@@ -125,7 +128,8 @@ export class ForeignReader {
     if (isInteger && (isRounded || !takesNumbers) && members.some((it) => Forms.isTextOf(it, "bigint"))) return digits
     if (!takesNumbers && members.some((it) => isDecimalText(it, type))) return digits
     if (!takesNumbers && members.some(Forms.isTime)) mismatch(`${withoutUnit}, or use Schema.DateFromMillis`)
-    // Java writes an `Instant` as seconds with nine decimals.
+    // Refuse a number with nine decimals for a numeric time. It is a Java `Instant` in seconds, and would be misread in the
+    // schema's unit.
     if (/\.0{9}$/.test(digits) && members.some(({ meaning, nanos }) => nanos !== undefined && meaning !== "Duration")) {
       mismatch(withoutUnit)
     }
@@ -187,10 +191,10 @@ const writeScalar = (json: string | number, members: ReadonlyArray<Member>, type
   return isNumber ? jsonNumber(json.replace(/^(-?)0+(?=\d)/, "$1")) : json
 }
 
-/** A copy of a schema's JSON, in the forms that Java has for the definition. */
+/** Converts the JSON that an Effect Schema encoded to the JSON that Java writes for the same definition. */
 export const toJavaForms = (json: unknown, ast: SchemaAST.AST | undefined, declared: Type | undefined): unknown => {
   if (ast === undefined || declared === undefined) return json
-  // Java would read a null number as 0.
+  // Refuse a null that the definition doesn't allow: Java would read a null number as 0.
   if (json === null) {
     return takesNull(declared)
       ? json

@@ -105,7 +105,10 @@ export const bytesOfBase64 = (text: string): Uint8Array | undefined => {
   return bytes.toString("base64") === text ? new Uint8Array(bytes) : undefined
 }
 
-/** The digits of a decimal that was written as a string. `1234` is also valid base64, so the writer's type decides. */
+/**
+ * Reads a decimal that was written as a JSON string, either as digits or in base64. `1234` could be both, so the writer's
+ * type decides.
+ */
 export const decimalOfText = (text: string, type: Type): string => {
   if (!("decimal" in type) || type.decimal === undefined) return text
   const bytes = isOfConnect(type) || !decimalPattern.test(text) ? bytesOfBase64(text) : undefined

@@ -6,7 +6,7 @@ import { mismatch } from "../mismatch.ts"
 import { jsonNumber } from "../plainData.ts"
 import { camelCase, type Declarations, type Declared, type FieldDescriptor, fieldTypes, labels } from "./descriptors.ts"
 
-/** The Java package and the classes around a type. */
+/** The Avro namespace of a Protobuf type: its Java package and the Java classes that enclose it. */
 const namespaceOf = ({ file: { name, options = {}, package: own }, outer }: Declared<unknown>): string => {
   const fileClass = options.javaOuterClassname ?? camelCase(`_${name.replace(/^.*\/|\.[^.]*$/g, "").toLowerCase()}`)
   const classes = options.javaMultipleFiles ? outer : [fileClass, ...outer]

@@ -92,7 +92,7 @@ const schemaInfoOf = (
   files: ReadonlyArray<FileDescriptor>,
   typeName: string
 ): SchemaInfo => {
-  // Encoding and decoding the descriptors drops the defaults that a library's objects inherit.
+  // Encode and decode the descriptors to get plain data, without the default values that a Protobuf library's objects inherit.
   const declarations = declarationsOf(decodeFiles(encodeFiles(files)))
   const definition = type === "PROTOBUF"
     ? avroDefinitionOf(declarations, typeName)

@@ -45,7 +45,7 @@ export const spendOnMessage = (budget: Budget, root: Shape, bytes: Uint8Array, k
       const wireType = tag & 7
       if (wireType === endGroup) return
       const field = shape.fields.get(tag >>> 3)
-      // V8 gives a growing array 17 slots at first.
+      // V8 gives a growing array 17 slots at first, so the estimate counts them all.
       if (field?.isRepeated && field !== last) budget.spend(16 * sizes.slot)
       if (field?.message?.isMapEntry && wireType === lengthDelimited) {
         reach = budget.spendOnKey(peekKey(field.message), field === last ? reach : 0)

@@ -45,7 +45,10 @@ const describeType = ({ delimited, resolvedType, type }: Field) => ({
   typeName: resolvedType?.fullName
 })
 
-/** The parser turns names into camel case. Newer versions remember the name in the file. */
+/**
+ * A name as it is written in the `.proto` file, where available. protobufjs turns names into camel case, and only newer
+ * versions keep the original.
+ */
 const nameOf = (object: ReflectionObject): string => (object as { protoName?: string }).protoName ?? object.name
 const entryNameOf = (field: Field): string => camelCase(`_${nameOf(field)}Entry`)
 

@@ -45,8 +45,8 @@ const checkedField = (field: Field, value: unknown, doubts: Doubts, depth: numbe
 const zeroFields = new WeakMap<Type, ReadonlyArray<readonly [field: Field, bytes: Uint8Array]>>()
 
 /**
- * The fields whose zero value must be written explicitly. The descriptors present a Protobuf edition as proto2, where
- * an absent field has no value.
+ * The fields whose zero value must be written explicitly. A type of a Protobuf edition is registered as proto2, where an
+ * omitted field has no value and doesn't mean zero.
  */
 const zerosOf = (type: Type) => {
   if (!zeroFields.has(type)) {

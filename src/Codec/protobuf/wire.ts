@@ -60,8 +60,8 @@ const zeroOf = ({ symbols, type }: FieldShape): unknown => {
 class MessageReader {
   private readonly reader: protobuf.Reader
   /**
-   * The most fields still to allocate. Two bytes can encode a message with any number of fields, so the size alone
-   * doesn't limit memory.
+   * How many more fields the reader may allocate. Two bytes can encode a message with any number of fields, so the
+   * payload's size alone doesn't limit memory.
    */
   private fieldsLeft: number
 

@@ -176,7 +176,7 @@ export class Cluster {
     }
   }
 
-  /** Counts stored bytes, and trims acknowledged entries each time a sizeable part of the limit has been added. */
+  /** Counts newly stored bytes, and drops acknowledged entries each time another eighth of `retainedBytes` has been stored. */
   stored(bytes: number): void {
     this.sinceTrim += bytes
     if (this.sinceTrim < this.options.retainedBytes / 8) return

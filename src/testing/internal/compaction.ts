@@ -1,8 +1,8 @@
 /**
  * Compaction as Pulsar 4.0 does it: the last message of each key stays, unless it is empty. Pure.
  *
- * The broker reads only the entry's own key where it can't open a batch. So an encrypted batch stays or goes as a whole, and
- * only the last chunk of a chunked message stays.
+ * If the broker can't read the messages inside an entry, it uses only the entry's own key. So an encrypted batch stays or
+ * goes as a whole, and only the last chunk of a chunked message stays.
  */
 import * as Result from "effect/Result"
 import { BatchView } from "../../Protocol/batchView.ts"

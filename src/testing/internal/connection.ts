@@ -69,7 +69,8 @@ export class Connection implements BrokerConnection, Session {
     this.broker = broker
     this.wire = wire
     this.outbox = new Outbox(wire, broker.outgoing)
-    // The limit covers the whole frame, but the splitter's limit excludes the four-byte size field.
+    // Subtract 4, because the broker's size limit covers the whole frame, while `FrameSplitter` excludes the four-byte size
+    // field.
     this.splitter = new FrameSplitter(broker.options.maxMessageSize + Frame.frameOverhead - 4)
     this.cancelDeadline = broker.schedule(handshakeMillis, () => this.close())
   }
@@ -141,7 +142,7 @@ export class Connection implements BrokerConnection, Session {
         this.broker.schedule(action.millis, handle)
         return
       case "Reply": {
-        // Record the CONNECT even when a script answers the handshake.
+        // Remember the client's CONNECT even when a test's script, and not the broker, answers the handshake.
         this.connect ??= received.command.connect ?? undefined
         const answers = action.answers(received)
         for (const answer of Array.isArray(answers) ? answers : [answers]) this.send(answer)
@@ -297,7 +298,7 @@ export class Connection implements BrokerConnection, Session {
     this.recentlyClosed.delete(producerId)
   }
 
-  /** Whether the client may still believe that it has this producer. */
+  /** Whether the broker closed this producer so recently that the client may not know yet. */
   isRecentlyClosed(producerId: number): boolean {
     return (this.recentlyClosed.get(producerId) ?? -Infinity) > this.broker.now()
   }

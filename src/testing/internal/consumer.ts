@@ -46,7 +46,10 @@ export interface ConsumerOptions {
   /** The consumer epoch. It is sent with every message once the client has set one (Exclusive and Failover). */
   readonly epoch: number | undefined
   readonly metadata: Readonly<Record<string, string>>
-  /** The consumer accepts any schema, so it doesn't stop another client from registering the topic's first one. */
+  /**
+   * Whether the consumer accepts any schema (AUTO_CONSUME). It then doesn't stop another client from registering the
+   * topic's first schema.
+   */
   readonly isAutoConsume?: boolean
   readonly readsCompacted?: boolean
   /** The consumer's sticky hash ranges on a Key_Shared subscription. */

@@ -46,11 +46,13 @@ const startMark = (log: EntryLog, subscribe: CommandSubscribe, now: number): num
   }
   if (subscribe.startMessageId == null) return initial
   const start = positionOf(subscribe.startMessageId)
-  // Only a start id leads to the compacted entries before the first stored ledger. The initial position does not.
+  // A start message id can reach compacted entries that lie before the first stored ledger. The initial position `Earliest`
+  // can't.
   const index = indexOf(log, start, subscribe.readCompacted)
   if (start.ledgerId < 0) return index - 1
   if (index < log.end) return index - 1
-  // For a start id past the end, the initial position decides. The exception is the id of the very next entry.
+  // A start message id past the topic's end is ignored, and the initial position decides. The exception is the id of the very
+  // next entry.
   const last = log.position(log.end - 1)
   return start.ledgerId === last.ledgerId && start.entryId === last.entryId + 1 ? log.end - 1 : initial
 }
@@ -103,7 +105,10 @@ const conflict = (topic: Topic, subscribe: CommandSubscribe): Refusal | undefine
   return undefined
 }
 
-/** Whether a topic is in use. Only producers may register the first schema of such a topic. */
+/**
+ * Whether a topic has entries, producers, or consumers other than AUTO_CONSUME ones. Only a producer may register the
+ * first schema of such a topic.
+ */
 const isInUse = (topic: Topic): boolean =>
   topic.log.end > 0 || topic.producers.size > 0 ||
   [...topic.subscriptions.values()].some(({ consumers }) => consumers.some(({ isAutoConsume }) => !isAutoConsume))

@@ -107,7 +107,7 @@ export const deliver = (
 export const tellEnd = (context: DispatcherContext, consumers: ReadonlyArray<Consumer>): void => {
   if (!context.isTerminated() || context.cursor.backlog(context.log.end) > 0) return
   for (const consumer of consumers) {
-    // A consumer that never granted permits has not tried to read past the end.
+    // Don't notify a consumer that never granted permits, because it has not tried to read past the end.
     if (consumer.endReached || consumer.granted === 0) continue
     consumer.endReached = true
     consumer.link.send({ type: Frame.CommandType.REACHED_END_OF_TOPIC, reachedEndOfTopic: { consumerId: consumer.id } })

@@ -49,7 +49,7 @@ export class EntryLog {
   /** The index of `entries[0]`. */
   private offset = 0
   private readonly ledgers: Array<Ledger> = []
-  /** Ledgers that are trimmed. The compacted entries still have their ids. */
+  /** The ledgers that have been deleted. They are remembered because compacted entries still have ids in them. */
   private readonly trimmed: Array<Ledger> = []
   private messageCount = 0
   /** The entries before `horizon` that survived compaction, by index. */
@@ -109,7 +109,7 @@ export class EntryLog {
     return entry
   }
 
-  /** Continues in a new ledger. An empty one is replaced, as a broker does when it loads a topic. */
+  /** Continues the log in a new ledger. If the current ledger is empty it is replaced, as when a broker loads a topic. */
   roll(ledgerId: number): void {
     if (this.ledgers[this.ledgers.length - 1].count === 0) this.ledgers.pop()
     this.ledgers.push({ id: ledgerId, first: this.end, count: 0 })
@@ -142,7 +142,10 @@ export class EntryLog {
     return ledger === undefined || entryId < 0 || entryId >= ledger.count ? undefined : ledger.first + entryId
   }
 
-  /** The position of an index, which may have been dropped; (first ledger, -1) before the first. */
+  /**
+   * The ledger and entry id of an index, even if its entry has been dropped. An index before the first entry gives entry
+   * -1 of the first ledger.
+   */
   position(index: number): Position {
     for (let i = this.ledgers.length - 1; i >= 0; i--) {
       const ledger = this.ledgers[i]

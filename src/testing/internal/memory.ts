@@ -8,7 +8,10 @@ import * as Latch from "effect/Latch"
 import * as Socket from "effect/socket/Socket"
 import type { Session, Wire } from "./wire.ts"
 
-/** What a paused broker lets a client write before its writes block: about a kernel's buffer. */
+/**
+ * How many bytes a client can write to a paused broker before its writes block: about the size of a kernel's socket
+ * buffer.
+ */
 const pausedBuffer = 64 * 1024
 
 const encoder = new TextEncoder()

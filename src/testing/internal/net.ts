@@ -29,7 +29,7 @@ const attach = (socket: Net.Socket, accept: (wire: Wire) => Session): void => {
       socket.uncork()
     },
     end: () => socket.destroySoon(),
-    // Only a bare TCP connection can be reset.
+    // Destroy a TLS socket without a TCP reset, because Node can reset only a plain TCP socket.
     destroy: () => socket instanceof Tls.TLSSocket ? socket.destroy() : socket.resetAndDestroy(),
     pause: () => socket.pause(),
     resume: () => socket.resume()

@@ -39,8 +39,8 @@ export class PendingAcks {
   }
 
   /**
-   * Whether an acknowledgement conflicts with an earlier one. A whole entry doesn't conflict with its committed parts,
-   * as on a real broker.
+   * Whether a transactional acknowledgement conflicts with an earlier one. As on a real broker, acknowledging a whole
+   * batch doesn't conflict with committed acknowledgements of some of its messages.
    */
   conflicts({ index, left, messages }: PendingAck): boolean {
     if (this.cursor.isAcked(index) || this.hides(index)) return true

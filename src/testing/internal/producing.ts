@@ -98,7 +98,7 @@ const onProducer: Handler = (connection, command) => {
             "org.apache.pulsar.broker.service.BrokerServiceException$NamingException: " +
               `Producer with name '${options.name}' is already connected to topic '${topic.name}'`
           )
-        // Check liveness only if the conflicting producer is on another connection. This one is clearly alive.
+        // Check liveness only if the conflicting producer is on another connection. The current connection is clearly alive.
         if (added.by.link === connection) return busy()
         return added.by.link.checkLiveness((alive) => alive ? creation.isCancelled || busy() : add())
       }
@@ -124,7 +124,8 @@ const onSend: Handler = (connection, command, { body, entry }) => {
   const id = Uint64.toNumber(send.producerId)
   const place = connection.producers.get(id)
   if (place === undefined) {
-    // The client may not have read yet that its producer was closed.
+    // Ignore a SEND for a producer that the broker has just closed, because the client may not have read the CLOSE_PRODUCER
+    // yet.
     if (connection.isRecentlyClosed(id)) return
     connection.violation("SendToUnknownProducer", `SEND for producer ${id}`)
     return connection.close()

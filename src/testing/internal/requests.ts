@@ -11,7 +11,10 @@ import { codeOf, refusal } from "./refusal.ts"
 import type { CommandName } from "./script.ts"
 import { partitionOf, type Topic } from "./topic.ts"
 
-/** Compiles a pattern for whole topic names. `undefined` matches all topics, because brokers ignore a long pattern. */
+/**
+ * Compiles a pattern for whole topic names. Returns `undefined`, which matches all topics, for an empty or invalid pattern
+ * and for one above 50 characters, which brokers ignore.
+ */
 const patternOf = (pattern: string): RegExp | undefined => {
   if (pattern === "" || pattern.length > 50) return undefined
   try {
@@ -56,7 +59,7 @@ export const requests: { readonly [Name in CommandName]?: Handler } = {
       })
     if (typeof name !== "string") return fail(name.error, name.message)
     const mayCreate = cluster.mayCreate(topic) && metadataAutoCreationEnabled
-    // A real broker also sends this error with an empty message.
+    // The text of this TopicNotFound error is empty, as on a real broker.
     if (!mayCreate && !cluster.exists(name) && partitionOf(name) < 0) return fail(codeOf("TopicNotFound"), "")
     connection.send({
       type: CommandType.PARTITIONED_METADATA_RESPONSE,

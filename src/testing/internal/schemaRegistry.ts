@@ -66,7 +66,7 @@ const isValid = (schema: SchemaInfo | undefined): boolean => {
   }
 }
 
-/** A definition with its extra properties, and without comments and namespaces. */
+/** Parses an Avro definition for comparison. It keeps extra properties, and drops docs, aliases and namespaces. */
 const detailsOf = ({ schemaData }: Schema): unknown =>
   JSON.parse(utf8.decode(schemaData), (key, value) => {
     if (key === "doc" || key === "aliases" || key === "namespace") return undefined
@@ -143,7 +143,7 @@ export class SchemaRegistry {
       checkCompatibility(this.historyOf(topic).schemas, schema, this.policyOf(topic).compatibility) === undefined
   }
 
-  /** A version, by default the latest. After a deletion the latest is a schema without a type. */
+  /** Returns a version of a topic's schema, by default the latest. After a deletion the latest is a schema without a type. */
   get(topic: string, wanted?: number): { readonly schema: Schema; readonly schemaVersion: Uint8Array } | undefined {
     const { first, schemas } = this.historyOf(topic)
     const version = wanted ?? first + schemas.length - 1
@@ -180,7 +180,7 @@ export class SchemaRegistry {
     return versionBytes(BigInt(first + at))
   }
 
-  /** A consumer registers its schema only on a topic that has none and is not in use. */
+  /** Checks a consumer's schema against the topic's. The schema is registered only if the topic has none and is not in use. */
   admitConsumer(topic: string, schema: Schema | null | undefined, isInUse: boolean): Refusal | undefined {
     if (schema == null || schema.type === autoConsume.type) return undefined
     const { compatibility } = this.policyOf(topic)

@@ -67,7 +67,7 @@ class SortedIndexes {
   inOrder(): ReadonlyArray<number> {
     if (!this.isSorted) this.sorted.sort((a, b) => a - b)
     this.isSorted = true
-    // An index that was deleted and added again appears twice in the array.
+    // Remove deleted indexes and duplicates: an index that was deleted and added again appears twice in the array.
     return this.sorted = this.sorted.filter((index, i, all) => this.members.has(index) && index !== all[i - 1])
   }
 }
@@ -97,7 +97,10 @@ export class SharedDispatcher implements Dispatcher {
   /** On Key_Shared, the consumer that holds unacknowledged entries of each slot, and their number. */
   private readonly slotHolders = new Map<number, { readonly consumer: Consumer; count: number }>()
   private ring: HashRing | undefined
-  /** Whether a read is waiting at the end of the topic. The next entry then bypasses the replay list, once. */
+  /**
+   * Whether the dispatcher has read to the end of the topic and waits there. On Shared, the next published entry is then
+   * dispatched ahead of the entries that wait for redelivery, once.
+   */
   private tailRead = false
   private dispatching = false
 
@@ -179,8 +182,8 @@ export class SharedDispatcher implements Dispatcher {
     this.redeliveries.delete(index)
     this.waiting.delete(index)
     const wasInReplay = this.replay.delete(index)
-    // The acknowledged entry may have blocked others: an orphan chunk on Shared, or a previous owner's last entry on
-    // Key_Shared.
+    // Dispatch again, because the acknowledged entry may have blocked others. On Shared it may be a chunk that no consumer
+    // could take. On Key_Shared it may be the last entry that a key's previous consumer held.
     if (wasInReplay || (freedSlot !== undefined && this.replay.size > 0)) this.dispatch()
     else tellEnd(this.context, this.consumers)
   }
@@ -311,8 +314,8 @@ export class SharedDispatcher implements Dispatcher {
   }
 
   /**
-   * The consumer that may get this entry now. `blocked` collects the slots of undeliverable entries, to keep their
-   * order.
+   * The consumer that may get this entry now. `blocked` collects the key hash slots of undeliverable entries, so that
+   * later entries of those keys wait too.
    */
   private takerOf(entry: Entry, proposed: Consumer, blocked: Set<number>): Consumer | undefined {
     if (this.type === "Shared") return this.chunkTaker(entry, proposed)
@@ -326,8 +329,8 @@ export class SharedDispatcher implements Dispatcher {
   }
 
   /**
-   * Later chunks go to the consumer that got the first. If none did they wait, because one consumer must get the whole
-   * message.
+   * The consumer that may get this chunk. Later chunks go to the consumer that got the first. If no consumer got the first
+   * they wait, because one consumer must get the whole message.
    */
   private chunkTaker(entry: Entry, proposed: Consumer): Consumer | undefined {
     const { metadata } = entry
@@ -377,7 +380,7 @@ export class SharedDispatcher implements Dispatcher {
   /** Holds back a delayed entry that is not due yet. */
   private holdBack(entry: Entry): boolean {
     const at = Uint64.toNumber(entry.metadata.deliverAtTime)
-    // A broker dispatches an entry at once if it is due within one tick of its timer.
+    // Like a real broker, dispatch a delayed entry at once if it is due within one second, the tick of the broker's timer.
     if (!this.context.isPersistent || at <= 0 || at <= this.context.now() + 1000) return false
     this.waiting.set(entry.index, at)
     this.arm(at)

@@ -46,7 +46,7 @@ export class Subscription {
   dispatcher: Dispatcher | undefined
   lastJoinedAt = 0
   lastAckedAt = 0
-  /** The deleted entry to which trimming has moved the cursor. */
+  /** The last deleted entry, if the deletion of old ledgers has moved this subscription's cursor to it. */
   trimmedTo: { readonly index: number; readonly position: Position } | undefined
   private readonly batchIndexAcks: boolean
   private readonly context: DispatcherContext
@@ -146,8 +146,8 @@ export class Subscription {
       const left = id.ackSet.length > 0 ? id.ackSet.map(Uint64.toBigInt) : undefined
       return [{ transaction, index, left, messages: index >= log.first ? log.at(index).messages : 1 }]
     })
-    // Take the entries from the consumer before the conflict check, as a real broker does. After a conflict, the
-    // command's other entries can't be redelivered on request.
+    // Remove the entries from their consumer before the conflict check, as a real broker does. So after a conflict, the
+    // consumer can't request redelivery of the other entries in the same ACK.
     for (const { index, left } of acks) if (left === undefined) this.dispatcher?.takeFromConsumer(index)
     if (acks.some((ack) => pendingAcks.conflicts(ack))) {
       return refusal("TransactionConflict", "the message is acknowledged already, or in pending ack status")

@@ -83,8 +83,8 @@ export class Topic {
   }
 
   /**
-   * Adds a producer, now or later through `ready`. If its name is held, the caller tries again once the holder proves
-   * dead.
+   * Adds a producer, now or later through `ready`. If another producer has its name, the result is `Held`, and the caller
+   * tries again if that producer's connection proves dead.
    */
   addProducer(
     options: ProducerOptions,
@@ -244,7 +244,7 @@ export class Topic {
     this.dropIfOver(subscription)
   }
 
-  /** A reader's subscription lives as long as its consumers. */
+  /** Deletes a non-durable subscription, such as a reader's, once it has no consumers. */
   dropIfOver(subscription: Subscription): void {
     if (!subscription.durable && subscription.consumers.length === 0) this.subscriptions.delete(subscription.name)
   }

@@ -53,7 +53,7 @@ export const transacting: { readonly [Name in CommandName]?: Handler } = {
     const { broker } = connection
     const id = Uint64.toNumber(tcId)
     const begun = missing(broker, id) ?? broker.cluster.coordinators.begin(id, Uint64.toNumber(txnTtlSeconds))
-    // A real coordinator with too many transactions doesn't respond either.
+    // Send no response if the coordinator has too many open transactions, as a real coordinator does.
     if (begun === undefined) return
     connection.send({
       type: CommandType.NEW_TXN_RESPONSE,

@@ -121,8 +121,8 @@ export interface VerbsFor<Peer> {
   /** Buffers all of the broker's writes. The returned function sends them as one write. */
   readonly glue: () => () => void
   /**
-   * Withholds send receipts, for one topic or all. Such a message is stored and dispatched, but counts as not
-   * persisted.
+   * Withholds send receipts, for one topic or all, until `releaseReceipts`. The messages are stored and dispatched, but
+   * deduplication treats them as not yet persisted.
    */
   readonly withholdReceipts: (topic?: string) => void
   /** Sends the oldest `count` withheld receipts. Without `count` it sends all of them, and stops withholding. */

@@ -64,7 +64,7 @@ export class Outbox {
     const afterwards = this.afterwards
     this.parts = []
     this.afterwards = []
-    // Run the callbacks before the write, because an in-memory client may respond during it.
+    // Run the `afterFlush` callbacks before the write, because an in-memory client may already respond during the write.
     for (const action of afterwards) action()
     if (parts.length === 0) return
     const { pieceSize } = this.mode
