@@ -52,8 +52,8 @@ export interface FailoverOptions {
   /** How long the cluster in use must be down before the client leaves it. Default 30 seconds. */
   readonly failoverDelay?: Duration.Input | undefined
   /**
-   * How long a preferred cluster must be up without a break before the client returns to it. `Duration.infinity`: never.
-   * Default 60 seconds.
+   * How long a preferred cluster must be up without a break before the client returns to it. With `Duration.infinity` the
+   * client never returns. Default 60 seconds.
    */
   readonly switchBackDelay?: Duration.Input | undefined
   /** The longest pause between two rounds of probes, which check whether the clusters are up. Default 10 seconds. */

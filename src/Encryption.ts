@@ -29,7 +29,8 @@ export interface PublicKey {
 }
 
 /**
- * A source of public keys. A producer queries it when it is created, and whenever it renews its data key.
+ * A source of public keys. A producer queries it when it is created, and whenever it renews its data key, the symmetric
+ * key that encrypts payloads.
  *
  * @category models
  */
@@ -110,7 +111,7 @@ export interface ConsumerOptions {
 }
 
 /**
- * A data key, encrypted for one recipient.
+ * The data key, which is the symmetric key of the payload, encrypted with one recipient's public key.
  *
  * @category models
  */

@@ -410,8 +410,8 @@ export class DecodeError extends Schema.TaggedError<DecodeError>(`${id}/DecodeEr
 export class EncryptionError extends Schema.TaggedError<EncryptionError>(`${id}/EncryptionError`)("EncryptionError", {
   message: Schema.String,
   /**
-   * `source`: the key source failed, timed out, or has no key of this name. `key`: the source returned an unsuitable
-   * key. `payload`: the payload doesn't decrypt with the data key.
+   * What went wrong. `source`: the key source failed, timed out, or has no key of this name. `key`: the source returned an
+   * unsuitable key. `payload`: the payload doesn't decrypt with the data key.
    */
   kind: Schema.Literals(["source", "key", "payload"]),
   /** The name of the key that caused the failure. */

@@ -43,7 +43,10 @@ export interface Options<A = unknown> {
    * `OUTBOX_ID`. Don't use the message id, because it changes when a message is sent again or retried.
    */
   readonly id?: ((message: Message<A>) => string | undefined) | undefined
-  /** How long an id is kept, by the database's clock. A later duplicate is handled again. Default 7 days. */
+  /**
+   * How long the id of a handled message is kept, by the database's clock. A duplicate that arrives after that is handled
+   * again. Default 7 days.
+   */
   readonly keep?: Duration.Input | undefined
 }
 

@@ -44,7 +44,10 @@ export interface Policy {
 export interface Finding {
   /** Whether the finding concerns reading or writing. */
   readonly use: "read" | "write"
-  /** `"warning"`: only some values fail, such as a null that the definition allows and the schema doesn't. */
+  /**
+   * How serious the finding is. `"warning"` means that only some values fail, such as a null that the definition allows
+   * and the schema doesn't.
+   */
   readonly severity: "error" | "warning"
   /** The schema versions to which the finding applies. */
   readonly versions: ReadonlyArray<number>

@@ -32,7 +32,10 @@ export interface KeyValue<out K, out V> {
  * @category models
  */
 export interface KeyValueOptions {
-  /** `"inline"`, the default: both parts are in the payload. `"separated"`: the pair's key is the message's key. */
+  /**
+   * Where a pair is stored. `"inline"`, the default: both parts are in the payload. `"separated"`: the pair's key is the
+   * message's key.
+   */
   readonly encoding?: "inline" | "separated" | undefined
 }
 

@@ -53,8 +53,8 @@ export interface SchemaInfo {
   /** The properties that are stored with the schema. */
   readonly properties: Readonly<Record<string, string>>
   /**
-   * With `false` the schema is never added to a topic. A consumer subscribes without it, and a producer needs an
-   * existing version of it.
+   * Whether the schema may be added to a topic. With `false` it never is. A consumer subscribes without it, and a producer
+   * needs an existing version of it.
    */
   readonly register?: false | undefined
 }
@@ -70,7 +70,10 @@ export interface DecodeContext {
   readonly schema?: SchemaInfo | undefined
   /** The schema version that the message carries, if any. */
   readonly schemaVersion?: Uint8Array | undefined
-  /** The key as it was sent: text or bytes. `null` is the null key of a separated pair. */
+  /**
+   * The key as it was sent: text or bytes. `null` if the message is a key/value pair in the separated encoding whose key
+   * is null.
+   */
   readonly key?: string | Uint8Array | null | undefined
   /** @internal Fetches the writer's schema, for a codec that needs it for few messages. Undefined when it is unavailable. */
   readonly fetchSchema?: Effect.Effect<SchemaInfo | undefined> | undefined

@@ -13,7 +13,10 @@ import type { SchemaInfo } from "./schemaInfo.ts"
 
 /** A reason why a codec can't read or write some or all values. */
 export interface Finding {
-  /** `"warning"`: only some values fail, such as a null that the definition allows and the schema doesn't. */
+  /**
+   * How serious the finding is. `"warning"` means that only some values fail, such as a null that the definition allows
+   * and the schema doesn't.
+   */
   readonly severity: "error" | "warning"
   /** The path of the field, with dots. Empty for the whole message. */
   readonly path: string

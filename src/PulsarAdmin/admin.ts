@@ -55,9 +55,9 @@ export interface Policies<Time = Duration.Duration, Size = number> {
   readonly retention?: { readonly time?: Time | undefined; readonly size?: Size | undefined }
   /** The age at which the broker acknowledges a message by itself, rounded up to seconds. Zero means never. */
   readonly ttl?: Time
-  /** The largest backlog of a subscription in bytes, and what the broker does beyond it. */
+  /** The limit on a subscription's backlog in bytes, and what the broker does when it is exceeded. */
   readonly backlogQuota?: { readonly size: Size; readonly policy: QuotaPolicy }
-  /** The maximum age of the oldest message in a backlog, and what the broker does beyond it. */
+  /** The maximum age of the oldest message in a backlog, and what the broker does when that age is exceeded. */
   readonly backlogAgeQuota?: { readonly age: Time; readonly policy: QuotaPolicy }
   /** Whether the broker drops a message whose producer and sequence id it has seen. */
   readonly deduplication?: boolean
@@ -235,7 +235,10 @@ export interface Topics {
   readonly internalStats: (topic: string) => Call<ByPartition<InternalStats>>
   /** The policies that are set on the topic itself. */
   readonly policies: (topic: string) => Call<TopicPolicies>
-  /** The retention that applies: the topic's, or else the namespace's or the broker's. Zero keeps nothing. */
+  /**
+   * The retention that applies: the topic's, or else the namespace's or the broker's. Zero means that acknowledged
+   * messages are not kept.
+   */
   readonly retention: (topic: string) => Call<NonNullable<TopicPolicies["retention"]>>
   /**
    * Changes the topic's policies. It validates all changes first, applies them one by one, and waits until the broker

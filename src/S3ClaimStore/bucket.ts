@@ -25,9 +25,9 @@ import { textOf } from "./xml.ts"
  * @since 0.1.0
  */
 export interface Credentials {
-  /** The public part, as in `AWS_ACCESS_KEY_ID`. */
+  /** The access key id, as in `AWS_ACCESS_KEY_ID`. */
   readonly accessKeyId: string
-  /** The secret part, as in `AWS_SECRET_ACCESS_KEY`. */
+  /** The secret access key, as in `AWS_SECRET_ACCESS_KEY`. */
   readonly secretAccessKey: Redacted.Redacted | string
   /** The token of temporary credentials, as in `AWS_SESSION_TOKEN`. */
   readonly sessionToken?: Redacted.Redacted | string | undefined

@@ -53,7 +53,10 @@ export interface AvroOptions extends FormatOptions {
   readonly jsr310?: boolean | undefined
   /** Java's `withAlwaysAllowNull`: the definition lets text, bytes, times, lists, maps and records be null. Default `true`. */
   readonly alwaysAllowNull?: boolean | undefined
-  /** Decodes a message without a schema version with the codec's definition. Default `false`: it is undecodable. */
+  /**
+   * Decodes a message without a schema version with the codec's definition. Default `false`: such a message is
+   * undecodable.
+   */
   readonly assumeOwnSchema?: boolean | undefined
   /** Wraps each value in a record with one field of this name, because brokers refuse a top-level union. Default none. */
   readonly envelope?: string | undefined

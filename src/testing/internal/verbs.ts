@@ -98,8 +98,8 @@ export interface VerbsFor<Peer> {
     options?: { readonly authoritative?: boolean | undefined }
   ) => void
   /**
-   * Tells a topic's producers and consumers that it has migrated to another cluster, and closes them. Later ones are
-   * sent there too.
+   * Tells a topic's producers and consumers that it has migrated to another cluster, and closes them. Producers and
+   * consumers that connect later are sent there too.
    */
   readonly topicMigrated: (topic: string, target: Peer | string) => void
 
