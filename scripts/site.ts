@@ -1,5 +1,6 @@
 /**
- * Builds the manual and the API reference as one site in `site/`, and fails if it has a dead link.
+ * Builds the manual and the API reference as one site in `site/`, and fails if it has a dead link or
+ * names a type that users can't import.
  *
  * The generator is TypeDoc. It needs an older TypeScript than the project, so it has its own packages in `scripts/site`.
  */
@@ -8,6 +9,7 @@ import { cpSync, existsSync, globSync, mkdirSync, readFileSync, rmSync, writeFil
 import { createRequire } from "node:module"
 import { dirname, join } from "node:path"
 import { deadLinks } from "./site/deadLinks.ts"
+import { inlineTypes } from "./site/inlineTypes.ts"
 
 const root = join(import.meta.dirname, "..")
 const tools = join(root, "scripts/site")
@@ -60,7 +62,7 @@ for (const page of pages) write(page, `---\ntitle: ${JSON.stringify(titleOf(page
 for (const file of globSync("src/**/*.d.ts", { cwd: stage })) {
   write(
     file,
-    readStaged(file).replace(/\*\/(?=\nexport declare const \w+: (?:[(<]|\{\s+[(<]))/g, "\n * @function\n */")
+    inlineTypes(readStaged(file)).replace(/\*\/(?=\nexport declare const \w+: (?:[(<]|\{\s+[(<]))/g, "\n * @function\n */")
   )
 }
 for (const file of modules) {
@@ -77,13 +79,7 @@ write(
     out,
     entryPoints: modules.sort(),
     projectDocuments: pages,
-    plugin: [
-      // Some public members have types that no module exports by name, such as the admin client's groups of calls.
-      join(tools, "node_modules/typedoc-plugin-missing-exports/index.js"),
-      join(tools, "publicNames.js"),
-      join(tools, "layout.js"),
-      join(tools, "search.js")
-    ],
+    plugin: ["publicNames.js", "layout.js", "search.js"].map((file) => join(tools, file)),
     customCss: join(tools, "site.css")
   })
 )

@@ -1,29 +1,16 @@
 /**
- * A TypeDoc plugin that limits what typedoc-plugin-missing-exports adds. The reference needs the unexported types of public
- * members, but not the compiler's `_base` constants or the data structures inside the chunk reducer's state.
+ * A TypeDoc plugin that hides the unexported types which public ones extend, such as the compiler's `_base` constants. The
+ * inherited members stay.
  */
-import { Converter, ReflectionKind } from "typedoc"
-
-const isNeeded = (added) =>
-  added.kindOf(ReflectionKind.Interface | ReflectionKind.TypeAlias) &&
-  (added.parent.name !== "Chunking" || /Chunk|Source$/.test(added.name))
+import { Converter } from "typedoc"
 
 export const load = (app) => {
-  const membersOf = (project) => project.children.flatMap((module) => module.children ?? [])
-  let exported
-  // The priorities put these two listeners before and after that of the other plugin.
-  app.converter.on(Converter.EVENT_RESOLVE_BEGIN, ({ project }) => {
-    exported = new Set(membersOf(project))
-  }, 2e9)
-  app.converter.on(Converter.EVENT_RESOLVE_BEGIN, ({ project }) => {
-    for (const member of membersOf(project)) {
-      if (!exported.has(member) && !isNeeded(member)) project.removeReflection(member)
-    }
-  }, 1e8)
   app.converter.on(Converter.EVENT_END, ({ project }) => {
+    const isPrivate = (type) => type.package === project.packageName && !type.reflection
     for (const member of Object.values(project.reflections)) {
+      if (member.extendedTypes?.some(isPrivate)) member.extendedTypes = member.typeHierarchy = undefined
       for (const link of ["inheritedFrom", "overwrites"]) {
-        if (/_base\b|^__type/.test(member[link]?.name ?? "")) member[link] = undefined
+        if (member[link] && !member[link].reflection) member[link] = undefined
       }
     }
   })
