@@ -1,12 +1,12 @@
 /**
  * A 25 MB file through Pulsar, in chunks, in a few seconds:
  *
- *     npm run demo                                       a broker in this process
- *     npm run demo -- --url pulsar://127.0.0.1:6650      a real one
+ *     node demo.ts                                 a broker in this process
+ *     node demo.ts --url pulsar://127.0.0.1:6650   a real one
  *
  * A producer sends the file as one message, which is too large for a broker to store in one piece. A consumer gets it as
- * one message from a Stream. In between travel chunks, which neither sees, unless it wants to: the client's telemetry
- * moves the progress bar and fills the table. Ends with exit code 0 when the SHA-256 of both sides is the same.
+ * one message from a Stream. Neither has to know of the chunks. Here the client's telemetry events for them
+ * move the progress bar and fill the table. Ends with exit code 0 when the SHA-256 of both sides is the same.
  */
 import * as NodeRuntime from "@effect/platform-node/NodeRuntime"
 import * as NodeServices from "@effect/platform-node/NodeServices"

@@ -1,12 +1,12 @@
 /**
  * A folder of files through Pulsar into another folder, whatever their size, in a few megabytes of memory:
  *
- *     npx node examples/file-drop.ts <from> <to>                     a broker in this process
- *     PULSAR_URL=pulsar://127.0.0.1:6650 npx node examples/file-drop.ts <from> <to>
+ *     node file-drop.ts <from> <to>                                      a broker in this process
+ *     PULSAR_URL=pulsar://127.0.0.1:6650 node file-drop.ts <from> <to>   a real one
  *
  * Each file is one message. It is read while its chunks leave, and written while they arrive: neither side has it in
- * memory. A file gets its name when its last byte is there, and the message is acknowledged after that; whatever goes
- * wrong before, the message comes again, whole.
+ * memory. A file gets its name when its last byte is there, and the message is acknowledged after that; after any
+ * earlier failure, the whole message is redelivered.
  */
 import * as NodeRuntime from "@effect/platform-node/NodeRuntime"
 import * as NodeServices from "@effect/platform-node/NodeServices"

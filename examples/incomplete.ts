@@ -1,12 +1,12 @@
 /**
- * What to do with a chunked message that never becomes whole:
+ * What to do with a chunked message that stays incomplete:
  *
- *     npx node examples/incomplete.ts                                a broker in this process
- *     PULSAR_URL=pulsar://127.0.0.1:6650 npx node examples/incomplete.ts
+ *     node incomplete.ts                                      a broker in this process
+ *     PULSAR_URL=pulsar://127.0.0.1:6650 node incomplete.ts   a real one
  *
  * A producer breaks off in the middle of a message and then sends a good one. The consumer takes whole and incomplete
- * messages from one stream. Of an incomplete one it keeps a record, and decides: once more the broker is asked for it,
- * in case only this consumer missed a part; when it comes back no more whole than before, it is acknowledged and gone.
+ * messages from one stream. It nacks an incomplete message once, in case only this consumer missed a chunk. If the
+ * redelivery is incomplete too, it acknowledges the message, which drops it.
  */
 import * as NodeRuntime from "@effect/platform-node/NodeRuntime"
 import { Config, Console, Effect, Layer, Option, Stream } from "effect"

@@ -1,8 +1,8 @@
 /**
  * The events and the permits of one chunked message:
  *
- *     npx node examples/telemetry.ts                                a broker in this process
- *     PULSAR_URL=pulsar://127.0.0.1:6650 npx node examples/telemetry.ts
+ *     node telemetry.ts                                      a broker in this process
+ *     PULSAR_URL=pulsar://127.0.0.1:6650 node telemetry.ts   a real one
  *
  * The message has three chunks, and the receiver queue holds two messages. It arrives because a chunk returns its permit at once.
  */

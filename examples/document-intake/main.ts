@@ -1,8 +1,8 @@
 /**
  * A document intake: files of any size that are dropped into a folder go through Pulsar to a worker.
  *
- *     npm run intake -- --folder ./intake                                  a broker in this process
- *     npm run intake -- --folder ./intake --url pulsar://127.0.0.1:6650    a real one
+ *     node main.ts --folder ./intake                                 a broker in this process
+ *     node main.ts --folder ./intake --url pulsar://127.0.0.1:6650   a real one
  *
  * `intake/inbox` is watched; move files there when they are whole. A file from 64 KiB on is streamed into a store
  * (`intake/store`), and its message is the key; a smaller one is the message itself. The worker gets either as a stream of
@@ -14,7 +14,7 @@
  * - killed after storing, before sending: the file is still in the inbox and is taken again; its object is the same one.
  * - killed after sending, before the file was removed: the message comes twice, and the worker writes the same file twice.
  * - an object that is missing, or is not the one that was stored: the worker's stream fails with an error that names the
- *   key; the message comes again, and after 3 times goes to the dead letter topic, where
+ *   key; the message is redelivered, and after 3 times goes to the dead letter topic, where
  *   `effect-pulsar claim show documents-intake-worker-DLQ --store intake/store` tells which objects are wanted.
  *
  * With `--once` it ends when the inbox is empty and every document is done.
