@@ -62,7 +62,10 @@ for (const page of pages) write(page, `---\ntitle: ${JSON.stringify(titleOf(page
 for (const file of globSync("src/**/*.d.ts", { cwd: stage })) {
   write(
     file,
-    inlineTypes(readStaged(file)).replace(/\*\/(?=\nexport declare const \w+: (?:[(<]|\{\s+[(<]))/g, "\n * @function\n */")
+    inlineTypes(readStaged(file)).replace(
+      /\*\/(?=\nexport declare const \w+: (?:[(<]|\{\s+[(<]))/g,
+      "\n * @function\n */"
+    )
   )
 }
 for (const file of modules) {

@@ -1,6 +1,6 @@
 import { assert, describe } from "@effect/vitest"
 import { Effect, Exit, Fiber, Schema, Scope, Stream } from "effect"
-import { Codec, type Consumer, PulsarAdmin } from "../../src/index.ts"
+import { Codec, Consumer, PulsarAdmin, Topic } from "../../src/index.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { assertAllAcked, receive, rest, settle, valuesOf } from "../support/consuming.ts"
 import { topicName } from "../support/memoryClient.ts"
@@ -310,6 +310,22 @@ describe("a subscription that changes", () => {
     on.plain("late")
     assert.deepStrictEqual([yield* rest(earliest), yield* rest(latest)], [["early", "late"], ["late"]])
   })
+
+  for (const [initialPosition, expected] of [["earliest", ["a", "b"]], ["latest", ["b"]]] as const) {
+    test(
+      `a pattern consumer from ${initialPosition} gets ${expected} of a topic that was created while it was stopped`,
+      function*({ broker }) {
+        const topic = Topic.matching("audit-.*", { codec: Codec.string })
+        const start = Consumer.make({ topic, subscription: "s", initialPosition })
+        broker.createTopic("audit-old")
+        yield* Effect.scoped(start)
+        broker.publishRaw("audit-new", {}, "a")
+        const consumer = yield* start
+        broker.publishRaw("audit-new", {}, "b")
+        assert.deepStrictEqual(yield* rest(consumer), [...expected])
+      }
+    )
+  }
 
   test("after a reset, ack of an earlier delivery still counts", function*({ broker, consume, plain }) {
     const consumer = yield* consume()

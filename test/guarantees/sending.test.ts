@@ -1,6 +1,6 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Exit, Fiber, Stream } from "effect"
-import { ClaimCheck, ClaimCheckStore, Codec, Producer, type PulsarError, Topic } from "../../src/index.ts"
+import { ClaimCheck, ClaimCheckStore, Codec, Producer, PulsarAdmin, type PulsarError, Topic } from "../../src/index.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { receive, rest, settle, valuesOf } from "../support/consuming.ts"
 import { topic } from "../support/memoryClient.ts"
@@ -24,6 +24,16 @@ describe("the order of sends", () => {
     yield* Fiber.joinAll(sending)
     assert.deepStrictEqual(storedOn(broker), values)
   }, { client: { memoryLimit: 100 } })
+
+  test("a key moves to another partition when partitions are added", function*({ broker }) {
+    broker.createPartitionedTopic("t", 2)
+    const producer = yield* Producer.make({ ...plain, partitionUpdateInterval: "1 second" })
+    yield* producer.send("before", { key: "c" })
+    yield* PulsarAdmin.PulsarAdmin.use(({ topics }) => topics.setPartitions("t", 3))
+    yield* pass(2)
+    yield* producer.send("after", { key: "c" })
+    assert.deepStrictEqual([0, 1, 2].map((i) => storedOn(broker, `t-partition-${i}`)), [["after"], ["before"], []])
+  })
 
   test("a message with replicateTo is sent alone, and keeps its order", function*({ broker, consume }) {
     const producer = yield* Producer.make({ topic })
