@@ -22,7 +22,7 @@ import { construct, tombstone } from "./Codec/mismatch.ts"
 import type { ByteSource, Codec, MakeOptions, Unsent } from "./Codec/model.ts"
 import * as Rules from "./Codec/optionRules.ts"
 import { type DecodeLimit, type FormatOptions } from "./Codec/options.ts"
-import { makeTextEncode } from "./Codec/pooledEncoding.ts"
+import { makeEncode } from "./Codec/pooledEncoding.ts"
 import * as Primitives from "./Codec/primitives.ts"
 import { makeProtobuf, type ProtobufType, type ProtobufValue } from "./Codec/protobuf/codec.ts"
 import { faultOf } from "./Codec/registration.ts"
@@ -112,7 +112,7 @@ export const bytes: Codec<Uint8Array> = make({
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true })
 const noData = new Uint8Array(0)
 
-const encodeText = makeTextEncode((value: string) =>
+const encodeText = makeEncode((value: string) =>
   typeof value === "string"
     ? Effect.succeed(value)
     : Effect.fail(new EncodeError({ message: `expected a string, got ${typeof value}` }))

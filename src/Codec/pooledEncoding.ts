@@ -5,7 +5,9 @@
  * the pool. Other callers get a buffer of their own, which they may transfer or read whole.
  */
 import * as Effect from "effect/Effect"
+import type * as Exit from "effect/Exit"
 import { Buffer } from "node:buffer"
+import { immediateExit } from "../internal/immediateExit.ts"
 import type { EncodeError } from "../PulsarError.ts"
 
 type Encode<A> = (value: A) => Effect.Effect<Uint8Array | null, EncodeError>
@@ -17,26 +19,24 @@ const encoder = new TextEncoder()
  */
 const pooled = new WeakMap<Encode<never>, Encode<never>>()
 
-const encodeBy = <A, B>(
-  write: (value: A) => Effect.Effect<B, EncodeError>,
-  toOwn: (written: B) => Uint8Array,
-  toPooled: (written: B) => Uint8Array
-): Encode<A> => {
+const toOwn = (written: string | Uint8Array): Uint8Array =>
+  typeof written === "string"
+    ? encoder.encode(written)
+    : written.length === written.buffer.byteLength
+    ? written
+    : new Uint8Array(written)
+
+/** Builds an `encode` with a pooled variant. `write` gives text, or bytes that may be a view of a shared buffer. */
+export const makeEncode = <A>(write: (value: A) => Effect.Effect<string | Uint8Array, EncodeError>): Encode<A> => {
   const encode: Encode<A> = (value) => Effect.mapEager(write(value), toOwn)
-  pooled.set(encode, (value) => Effect.mapEager(write(value), toPooled))
+  pooled.set(encode, (value) => {
+    const result = write(value)
+    const exit = immediateExit(result)
+    if (exit?._tag === "Success" && typeof exit.value !== "string") return exit as Exit.Exit<Uint8Array>
+    return Effect.mapEager(result, (written) => typeof written === "string" ? Buffer.from(written) : written)
+  })
   return encode
 }
-
-export const makeTextEncode = <A>(toText: (value: A) => Effect.Effect<string, EncodeError>): Encode<A> =>
-  encodeBy(toText, (text) => encoder.encode(text), (text) => Buffer.from(text))
-
-/** Builds an `encode` with a pooled variant. `toBytes` may return a view of a shared buffer. */
-export const makeBytesEncode = <A>(toBytes: (value: A) => Effect.Effect<Uint8Array, EncodeError>): Encode<A> =>
-  encodeBy(
-    toBytes,
-    (bytes) => bytes.length === bytes.buffer.byteLength ? bytes : new Uint8Array(bytes),
-    (bytes) => bytes
-  )
 
 /** The variant of `encode` that uses the buffer pool, or undefined if it has none. */
 export const pooledFormOf = <A>(encode: Encode<A>): Encode<A> | undefined => pooled.get(encode) as Encode<A> | undefined

@@ -9,7 +9,7 @@ import protobuf from "protobufjs/minimal.js"
 import * as Codec from "../Codec.ts"
 import { headerSizeOf } from "../Codec/avro/codec.ts"
 import { nameOf, parseType, type Type, unitOf } from "../Codec/avro/type.ts"
-import { makeWriter } from "../Codec/avro/writer.ts"
+import { makeWriteOf, makeWriter } from "../Codec/avro/writer.ts"
 import { Doubts } from "../Codec/doubts.ts"
 import { bytesOfBase64, typeAt } from "../Codec/json/javaForms.ts"
 import { saysSeparated, splitSchema } from "../Codec/keyValue.ts"
@@ -53,7 +53,7 @@ const branchValueOf = (json: unknown, branches: ReadonlyArray<Type>): unknown =>
   const fitting = others.flatMap((type) => {
     try {
       const value = avroValueOf(json, type)
-      makeWriter(type, strict, false)(value)
+      makeWriter(type, makeWriteOf(strict, false))(value)
       return [{ type, value }]
     } catch {
       return []
@@ -163,7 +163,7 @@ export const jsonCodecOf = (schema: Codec.SchemaInfo | undefined): Codec.Codec<a
     case "AVRO": {
       if (headerSizeOf(schema) > 0) mismatch("its messages begin with a header of Kafka Connect")
       const type = parseType(schema.data)
-      const write = makeWriter(type, strict, false)
+      const write = makeWriter(type, makeWriteOf(strict, false))
       return through((json) => write(avroValueOf(json, type)), Codec.bytes)
     }
     case "JSON":

@@ -8,6 +8,7 @@ import { maxShortLength, readShortText, writeShortText } from "../../internal/sh
 import type { Budget } from "../budget.ts"
 import { maxDepth, mismatch, tooDeep } from "../mismatch.ts"
 import { utf8 } from "../plainData.ts"
+import { SharedOutput } from "../sharedOutput.ts"
 
 const floatBytes = new Uint8Array(8)
 const floats = new DataView(floatBytes.buffer)
@@ -128,36 +129,8 @@ export class Input {
   }
 }
 
-const slabSize = 8192
-/**
- * The buffer that the next message is written into, and the offset of its free space. Small messages share one buffer,
- * because allocating a buffer costs more than encoding such a message.
- */
-let spare: Buffer | undefined
-let spareStart = 0
-
-export class Output {
-  private buffer: Buffer
-  private start: number
-  private at: number
+export class Output extends SharedOutput {
   private depth = 0
-
-  constructor() {
-    this.buffer = spare ?? Buffer.alloc(slabSize)
-    this.start = this.at = spare === undefined ? 0 : spareStart
-    spare = undefined
-  }
-
-  /** The bytes that were written, as a view of a shared buffer. The output can't be used afterwards. */
-  finish(): Uint8Array {
-    const { at, buffer, start } = this
-    // Offer the rest of the buffer to the next message, unless this message has filled or outgrown it.
-    if (buffer.length === slabSize && at < slabSize) {
-      spare = buffer
-      spareStart = at
-    }
-    return new Uint8Array(buffer.buffer, buffer.byteOffset + start, at - start)
-  }
 
   enter(): void {
     if (++this.depth > maxDepth) tooDeep()
@@ -165,16 +138,6 @@ export class Output {
 
   leave(): void {
     this.depth--
-  }
-
-  private reserve(length: number): Buffer {
-    if (this.at + length > this.buffer.length) {
-      const larger = Buffer.alloc(Math.max(slabSize, 2 * (this.at - this.start) + length + 1024))
-      this.at = this.buffer.copy(larger, 0, this.start, this.at)
-      this.start = 0
-      this.buffer = larger
-    }
-    return this.buffer
   }
 
   writeBoolean(value: boolean): void {

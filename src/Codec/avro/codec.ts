@@ -11,21 +11,25 @@ import { DecodeError } from "../../PulsarError.ts"
 import { definitionOf } from "../avroDefinition.ts"
 import { Budget, spendOnDecoding } from "../budget.ts"
 import { Doubts } from "../doubts.ts"
+import { onceUsedOften } from "../generated/onceUsedOften.ts"
+import { shapeOf } from "../generated/shape.ts"
+import { gaveUp } from "../generated/source.ts"
 import { failDecoding, failEncoding, mismatch, tombstone } from "../mismatch.ts"
 import { doubtsOf, type FormatOptions } from "../options.ts"
 import { formatJson, type PlainObject } from "../plainData.ts"
-import { makeBytesEncode } from "../pooledEncoding.ts"
+import { makeEncode } from "../pooledEncoding.ts"
 import { makeSchemaEncoder } from "../schemaEncoder.ts"
 import { type DecodeContext, javaProperties, perSchema, registerOf, type SchemaInfo } from "../schemaInfo.ts"
 import { makeParser, type Parse } from "../schemaParser.ts"
 import { encodeNeedsTopic, withRules } from "../topicRules.ts"
 import { withExactCases } from "../unionCases.ts"
 import { type BindOptions, bindType } from "./binding.ts"
+import { generateAvroWriter } from "./generatedWriter.ts"
 import { findingsOf, makeReader, type MessageReader } from "./reader.ts"
 import { canRead } from "./resolution.ts"
 import { parseDefinition, parseType, type Type } from "./type.ts"
 import { definitionInUnitsOf, hasTimes, keepsCounts, unitConflictsOf } from "./units.ts"
-import { makeWriter } from "./writer.ts"
+import { makeWriteOf, makeWriter } from "./writer.ts"
 
 /**
  * An Avro definition: the text of an `.avsc` file, or the parsed object.
@@ -94,9 +98,9 @@ const valueOf = (result: ReturnType<Parse<unknown>>): unknown => {
 
 /** The conversions between the user's values and the encoded side of the Effect Schema. */
 const conversionsOf = (schema: AnySchema | undefined, doubts: Doubts) => {
-  if (schema === undefined) return { toEncoded: Result.succeed, fromEncoded: Result.succeed }
+  if (schema === undefined) return { ast: undefined, toEncoded: Result.succeed, fromEncoded: Result.succeed }
   const exact = Schema.make<AnySchema>(withExactCases(schema.ast, "AVRO", doubts))
-  return { toEncoded: makeSchemaEncoder(exact), fromEncoded: makeParser(exact.ast) }
+  return { ast: exact.ast, toEncoded: makeSchemaEncoder(exact), fromEncoded: makeParser(exact.ast) }
 }
 
 /** The codec's own Avro definition. Undefined for a codec that uses the topic's. */
@@ -127,14 +131,17 @@ export const makeAvro = (source: AnySchema | AvroDefinition, options: AvroOption
   const own = ownDefinition(given, schema, options)
   const origin = given === undefined ? "derived" : "given"
   const type = own && bind(own.parsed, origin, !doubts.isStrict && options.register !== false)
-  const { fromEncoded, toEncoded } = conversionsOf(schema, doubts)
+  const { ast, fromEncoded, toEncoded } = conversionsOf(schema, doubts)
 
   const encodeBy = (type: Type, checksDefaults: boolean) => {
-    const write = makeWriter(type, doubts, checksDefaults)
-    return makeBytesEncode((value: unknown) => {
+    const writeOf = makeWriteOf(doubts, checksDefaults)
+    const write = makeWriter(type, writeOf)
+    const writeGenerated = onceUsedOften(() => ast && generateAvroWriter(shapeOf(ast), type, writeOf))
+    return makeEncode((value: unknown) => {
       try {
-        const encoded = valueOf(toEncoded(envelope === undefined ? value : { [envelope]: value }))
-        return doubts.logBefore(Exit.succeed(write(encoded)))
+        const whole = envelope === undefined ? value : { [envelope]: value }
+        const bytes = writeGenerated(whole)
+        return doubts.logBefore(Exit.succeed(bytes === gaveUp ? write(valueOf(toEncoded(whole))) : bytes))
       } catch (thrown) {
         return doubts.logBefore(failEncoding("the value doesn't fit its schema", thrown))
       }

@@ -296,9 +296,18 @@ const compilePlain = (type: Type, scope: Scope, path: string): Write => {
   }
 }
 
-/** Makes the writer of a type. With `checksDefaults` it throws if the type has an invalid default. */
-export const makeWriter = (type: Type, doubts: Doubts, checksDefaults: boolean): (value: unknown) => Uint8Array => {
-  const write = compile(type, { records: new Map(), doubts, checksDefaults }, "")
+/** Gives the function that writes a type. `path` is the type's place in the message, for warnings. */
+export type WriteOf = (type: Type, path: string) => Write
+
+/** With `checksDefaults` the result throws for a type that has an invalid default. */
+export const makeWriteOf = (doubts: Doubts, checksDefaults: boolean): WriteOf => {
+  const scope: Scope = { records: new Map(), doubts, checksDefaults }
+  return (type, path) => compile(type, scope, path)
+}
+
+/** Makes the writer of whole messages. */
+export const makeWriter = (type: Type, writeOf: WriteOf): (value: unknown) => Uint8Array => {
+  const write = writeOf(type, "")
   return (value) => {
     const output = new Output()
     write(output, value)

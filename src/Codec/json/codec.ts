@@ -12,6 +12,9 @@ import type { Type } from "../avro/type.ts"
 import { definitionOf } from "../avroDefinition.ts"
 import { Budget, spendOnDecoding } from "../budget.ts"
 import type { Doubts } from "../doubts.ts"
+import { onceUsedOften } from "../generated/onceUsedOften.ts"
+import { shapeOf } from "../generated/shape.ts"
+import { gaveUp } from "../generated/source.ts"
 import {
   failDecoding,
   failEncoding,
@@ -24,7 +27,7 @@ import {
 } from "../mismatch.ts"
 import { doubtsOf, type FormatOptions } from "../options.ts"
 import { formatJson, utf8 } from "../plainData.ts"
-import { makeTextEncode } from "../pooledEncoding.ts"
+import { makeEncode } from "../pooledEncoding.ts"
 import { makeSchemaEncoder } from "../schemaEncoder.ts"
 import { type DecodeContext, perSchema, registerOf, type SchemaInfo } from "../schemaInfo.ts"
 import { makeParser } from "../schemaParser.ts"
@@ -33,8 +36,10 @@ import { withExactCases } from "../unionCases.ts"
 import { jsonFormOf } from "./effectForm.ts"
 import { findingsOf, hasCounts, plainCount } from "./fit.ts"
 import { ForeignReader, toJavaForms } from "./foreign.ts"
+import { generateJsonReader } from "./generatedReader.ts"
+import { generateJsonWriter } from "./generatedWriter.ts"
 import { jsonTypeOf } from "./generic.ts"
-import { jsonText, parseExactly, spendOnJson } from "./text.ts"
+import { hasRiskyNumber, jsonText, parseExactly, spendOnJson } from "./text.ts"
 
 /**
  * How a JSON codec describes itself to the broker, and which JSON it writes.
@@ -104,15 +109,6 @@ const typeOf = perSchema((schema): Type | undefined =>
   schema.type === "JSON" ? jsonTypeOf(schema.data) : mismatch(`the schema is ${schema.type}, and not JSON`)
 )
 
-/** Numbers that `JSON.parse` would change without an error: a `long` beyond 2^53, and the whole seconds of an `Instant`. */
-const riskyNumber = /(?:[:,[]\s*-?\d{16,}|\.0{9})\s*[,}\]]/
-
-/**
- * A quick first test for `riskyNumber`. The digits are spelled out, because V8 searches much more slowly for a pattern
- * with a counted repetition such as `\d{16}`.
- */
-const manyDigits = new RegExp(`${"\\d".repeat(16)}|\\.${"0".repeat(9)}`)
-
 /** Like `JSON.stringify`, but returns undefined for a value that has no JSON form. */
 const stringify = (json: unknown): string | undefined => {
   try {
@@ -149,6 +145,7 @@ export const makeJson = <A, I>(schema: Schema.Codec<A, I>, options: JsonOptions)
     const json = Schema.make<Schema.Codec<A, Schema.Json>>(withExactCases(jsonFormOf(schema), "JSON", doubts))
     const text = Schema.fromJsonString(json)
     return {
+      ast: json.ast,
       toJson: makeSchemaEncoder(json),
       toText: makeSchemaEncoder(text),
       fromJson: makeParser<A>(json.ast),
@@ -167,8 +164,13 @@ export const makeJson = <A, I>(schema: Schema.Codec<A, I>, options: JsonOptions)
     return text === undefined ? steps().toText(value) : Result.succeed(text)
   }
 
+  const writeGenerated = onceUsedOften(() => javaForms ? undefined : generateJsonWriter(shapeOf(steps().ast)))
+  const readGenerated = onceUsedOften(() => isAlwaysExact ? undefined : generateJsonReader(shapeOf(steps().ast)))
+
   const encodeBy = (type: Type | undefined) =>
-    makeTextEncode((value: A) => {
+    makeEncode((value: A): Effect.Effect<string | Uint8Array, EncodeError> => {
+      const bytes = writeGenerated(value)
+      if (bytes !== gaveUp) return doubts.logBefore(Effect.succeed(bytes))
       try {
         const result = javaForms && type !== undefined
           ? Result.map(steps().toJson(value), (json) => JSON.stringify(toJavaForms(json, schema.ast, type)))
@@ -197,7 +199,7 @@ export const makeJson = <A, I>(schema: Schema.Codec<A, I>, options: JsonOptions)
     text: string,
     writer: SchemaInfo | undefined
   ): Result.Result<A, Issue> => {
-    if (!isAlwaysExact && !(manyDigits.test(text) && riskyNumber.test(text))) {
+    if (!isAlwaysExact && !hasRiskyNumber(text)) {
       const result = attempt(bytes, () => parse(text)) ?? steps().fromText(text)
       if (Result.isSuccess(result)) return result
     }
@@ -218,6 +220,8 @@ export const makeJson = <A, I>(schema: Schema.Codec<A, I>, options: JsonOptions)
 
   const decode = (bytes: Uint8Array | null, context?: DecodeContext): Effect.Effect<A, DecodeError> => {
     if (bytes === null) return Effect.fail(tombstone)
+    const value = Budget.measures(bytes, maxSize) ? gaveUp : readGenerated(bytes)
+    if (value !== gaveUp) return doubts.logBefore(Effect.succeed(value as A))
     let text: string
     try {
       text = jsonText.decode(bytes)

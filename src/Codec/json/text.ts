@@ -22,7 +22,20 @@ export class JsonNumber {
 export const digitsOf = (json: unknown): string | undefined =>
   typeof json === "number" ? String(json) : json instanceof JsonNumber ? json.digits : undefined
 
-const [quote, backslash, comma, colon, point, openList, openObject] = Array.from(`"\\,:.[{`, (it) => it.charCodeAt(0))
+const codesOf = (text: string) => Array.from(text, (it) => it.charCodeAt(0))
+export const [quote, backslash, comma, colon, point, minus, zero] = codesOf(`"\\,:.-0`)
+export const [openList, closeList, openObject, closeObject] = codesOf("[]{}")
+
+/** Numbers that `JSON.parse` would change without an error: a `long` beyond 2^53, and the whole seconds of an `Instant`. */
+const riskyNumber = /(?:[:,[]\s*-?\d{16,}|\.0{9})\s*[,}\]]/
+
+/**
+ * A quick first test for `riskyNumber`. The digits are spelled out, because V8 searches much more slowly for a pattern
+ * with a counted repetition such as `\d{16}`.
+ */
+const manyDigits = new RegExp(`${"\\d".repeat(16)}|\\.${"0".repeat(9)}`)
+
+export const hasRiskyNumber = (text: string): boolean => manyDigits.test(text) && riskyNumber.test(text)
 
 /** Charges the memory budget for the values in a JSON text, before any is built. */
 export const spendOnJson = (budget: Budget, bytes: Uint8Array): void => {

@@ -15,7 +15,7 @@ import type { Doubts } from "../doubts.ts"
 import { failDecoding, failEncoding, mismatch, tombstone } from "../mismatch.ts"
 import { doubtsOf, type FormatOptions } from "../options.ts"
 import { formatJson, isObject } from "../plainData.ts"
-import { makeBytesEncode } from "../pooledEncoding.ts"
+import { makeEncode } from "../pooledEncoding.ts"
 import { javaProperties, registerOf, type SchemaInfo } from "../schemaInfo.ts"
 import { avroDefinitionOf } from "./avroDefinition.ts"
 import { declarationsOf, decodeFiles, encodeFiles, fieldTypes, type FileDescriptor, labels } from "./descriptors.ts"
@@ -122,7 +122,7 @@ const partsOf = <A>(
   return {
     contentType: "application/x-protobuf",
     schemaInfo: { ...schemaInfoOf(schemaType, files, typeName), ...registerOf(options) },
-    encode: makeBytesEncode((value: A): Effect.Effect<Uint8Array, EncodeError> => {
+    encode: makeEncode((value: A): Effect.Effect<Uint8Array, EncodeError> => {
       try {
         return doubts.logBefore(Effect.succeed(write(value as never)))
       } catch (thrown) {

@@ -1,0 +1,33 @@
+/**
+ * Generates a codec's reader or writer once the codec is used often, so that a program with a few messages doesn't pay for it.
+ */
+import { callsBeforeCompiling } from "../schemaParser.ts"
+import { gaveUp } from "./source.ts"
+
+export type Generated<I, A> = (input: I) => A | typeof gaveUp
+
+/** Code that gives up this many times more than it succeeds is dropped, because each attempt is wasted work. */
+const maxFailures = 1000
+
+/**
+ * Runs the code from `generate`. It gives up before that code exists, where the runtime forbids code generation, and when
+ * the code throws.
+ */
+export const onceUsedOften = <I, A>(generate: () => Generated<I, A> | undefined): Generated<I, A> => {
+  let calls = 0
+  let failures = 0
+  let run: Generated<I, A> | undefined
+  return (input) => {
+    let result: A | typeof gaveUp = gaveUp
+    try {
+      if (calls <= callsBeforeCompiling && calls++ === callsBeforeCompiling) run = generate()
+      if (run === undefined) return gaveUp
+      result = run(input)
+    } catch {
+      // Effect's parser meets the same problem, and reports it.
+    }
+    if (result !== gaveUp) failures = Math.max(0, failures - 1)
+    else if (++failures === maxFailures) run = undefined
+    return result
+  }
+}

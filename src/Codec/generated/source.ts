@@ -1,0 +1,83 @@
+/**
+ * Builds the source text of a generated reader or writer, and turns it into a function.
+ *
+ * Generated code handles only valid values in their usual form, and describes no error. For any other value it gives up, and
+ * the codec starts again with Effect's parser. Of a schema, only field names become source text, as JSON strings.
+ */
+import * as SchemaAST from "effect/SchemaAST"
+import { makeParser, type Parse } from "../schemaParser.ts"
+import { type Shape, tagsOf, type Union } from "./shape.ts"
+
+/** The result of generated code that has given up. In the source its name is `gaveUp`. */
+export const gaveUp = Symbol("gaveUp")
+
+export const quoted = (name: string): string => JSON.stringify(name)
+
+const valueOf = (result: ReturnType<Parse<unknown>>): unknown => result._tag === "Success" ? result.success : gaveUp
+
+export class Source {
+  private readonly constants: Array<unknown> = []
+  private readonly functions: Array<string> = []
+  private readonly names = new Map<object, Map<object | undefined, string>>()
+
+  /** The name by which the generated code refers to a value. */
+  constant(value: unknown): string {
+    return `c${this.constants.push(value) - 1}`
+  }
+
+  /** The name of the function for a shape, or for a shape and a `variant`. `text` gives its parameters and its body. */
+  define(shape: Shape, text: () => string, variant?: object): string {
+    const names = this.names.get(shape) ?? new Map<object | undefined, string>()
+    this.names.set(shape, names)
+    if (!names.has(variant)) {
+      const defined = text()
+      names.set(variant, `f${this.functions.length}`)
+      this.functions.push(`function f${this.functions.length}${defined}`)
+    }
+    return names.get(variant)!
+  }
+
+  /** An expression: whether `value` is a valid primitive or constant. Of a list or struct it checks only the kind and the tags. */
+  test(shape: Union["members"][number], value: string): string {
+    switch (shape.kind) {
+      case "constant":
+        return `Object.is(${value}, ${this.constant(shape.value)})`
+      case "list":
+        return `Array.isArray(${value})`
+      case "struct":
+        return [
+          `typeof ${value} === "object" && ${value} !== null && !Array.isArray(${value})`,
+          ...tagsOf(shape).map(([name, tag]) => `${value}[${quoted(name)}] === ${this.constant(tag)}`)
+        ].join(" && ")
+      default:
+        return [
+          `typeof ${value} === "${shape.kind}"`,
+          ...shape.filters.map((filter) =>
+            `!${this.constant(filter)}.run(${value}, ${this.constant(shape.ast)}, options)`
+          )
+        ].join(" && ")
+    }
+  }
+
+  /** The name of a function that decodes with Effect's parser, and returns the result or `gaveUp`. */
+  decoder({ ast }: Shape): string {
+    const decode = makeParser(ast)
+    return this.constant((input: unknown) => valueOf(decode(input)))
+  }
+
+  /** Like `decoder`, for encoding. */
+  encoder({ ast }: Shape): string {
+    // Effect encodes a struct that lacks a field with a decoding default. Inside a plain object that stands for a class, the
+    // codec refuses that struct, so the generated code must give up.
+    const check = makeParser(SchemaAST.toType(ast))
+    const encode = makeParser(SchemaAST.flip(ast))
+    return this.constant((value: unknown) => check(value)._tag === "Success" ? valueOf(encode(value)) : gaveUp)
+  }
+
+  /** Evaluates an expression that uses the constants and functions. Throws where the runtime forbids code generation. */
+  evaluate<A>(expression: string): A {
+    const names = this.constants.map((_, i) => `c${i}`).join()
+    const text = `"use strict"; const [${names}] = constants\n${this.functions.join("\n")}\nreturn ${expression}`
+    return Function("constants", "gaveUp", "options", text)(this.constants, gaveUp, {})
+  }
+}

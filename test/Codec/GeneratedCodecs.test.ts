@@ -1,0 +1,257 @@
+/**
+ * The code that a JSON or Avro codec generates gives the bytes, values, errors and warnings of Effect's parser.
+ */
+import { assert, describe, it } from "@effect/vitest"
+import { Arbitrary, Effect, Logger, Schema } from "effect"
+import { inspect } from "node:util"
+import { vi } from "vitest"
+import * as Codec from "../../src/Codec.ts"
+import { onceUsedOften } from "../../src/Codec/generated/onceUsedOften.ts"
+import { gaveUp } from "../../src/Codec/generated/source.ts"
+import { callsBeforeCompiling } from "../../src/Codec/schemaParser.ts"
+import { damaged } from "./damaged.ts"
+import { seeded } from "./randomDefinitions.ts"
+
+type Random = (below: number) => number
+type AnySchema = Schema.Codec<any, any>
+
+const pick = <A>(random: Random, choices: ReadonlyArray<A>): A => choices[random(choices.length)]
+
+const plainLeaves: ReadonlyArray<AnySchema> = [
+  ...[Schema.String, Schema.NonEmptyString, Schema.String.check(Schema.isMaxLength(3)), Schema.Boolean],
+  ...[
+    Schema.Number,
+    Schema.Finite,
+    Schema.Int,
+    Schema.Number.check(Schema.isGreaterThan(0)),
+    Schema.Literals(["a", "b"])
+  ]
+]
+const otherLeaves: ReadonlyArray<AnySchema> = [
+  ...[Schema.BigInt, Schema.Date, Schema.Uint8Array, Schema.DateFromString, Schema.FiniteFromString, Schema.Trim],
+  ...[Schema.Literal(0), Schema.Literals([1, 12, true, "é\"", "NaN"]), Schema.Null, Schema.Json],
+  Schema.Union([Schema.Number, Schema.String]),
+  Schema.Union([Schema.String, Schema.Number, Schema.Boolean]),
+  Schema.Union([Schema.Int, Schema.Finite], { mode: "oneOf" })
+]
+
+const randomSchema = (random: Random): AnySchema => {
+  let names = 0
+  const field = (depth: number): AnySchema => {
+    const schema = any(depth)
+    switch (random(12)) {
+      case 0:
+        return Schema.optional(schema)
+      case 1:
+        return Schema.optionalKey(schema)
+      case 2:
+        return Schema.optional(Schema.NullOr(schema))
+      case 3:
+        return pick<AnySchema>(random, [
+          Schema.OptionFromOptionalKey(schema),
+          Schema.String.pipe(Schema.withDecodingDefault(Effect.succeed("default"))),
+          Schema.UndefinedOr(schema)
+        ])
+      default:
+        return schema
+    }
+  }
+  const fields = (depth: number) =>
+    Object.fromEntries(Array.from({ length: 1 + random(4) }, (_, i) => [
+      random(40) === 0 ? pick(random, ["toString", "7", "a\"b`${c}\\", "é"]) : "abcd"[i],
+      field(depth + 1)
+    ]))
+  const record = (depth: number, tag?: string): AnySchema => {
+    const all: Record<string, AnySchema> = {
+      ...tag === undefined ? {} : { _tag: Schema.Literal(tag) },
+      ...fields(depth)
+    }
+    const name = tag ?? `Class${names++}`
+    return random(2) === 0 ? Schema.Struct(all) : class extends (Schema.Class<any>(name)(all) as any) {} as never
+  }
+  const any = (depth: number): AnySchema => {
+    switch (depth > 2 ? random(9) : random(20)) {
+      case 8:
+        return pick(random, otherLeaves)
+      case 9:
+      case 10:
+        return Schema.Array(any(depth + 1))
+      case 11:
+      case 12:
+        return Schema.NullOr(any(depth + 1))
+      case 13:
+      case 14:
+        return record(depth)
+      case 15:
+        return Schema.Union([record(depth, `Case${names++}`), record(depth, `Case${names++}`)])
+      case 16:
+        return Schema.Union([any(depth + 1), any(depth + 1)])
+      case 17:
+        return pick<AnySchema>(random, [
+          Schema.Record(Schema.String, any(depth + 1)),
+          Schema.Array(any(depth + 1)).check(Schema.isMaxLength(1)),
+          Schema.Struct(fields(depth)).check(Schema.makeFilter((it) => Object.keys(it).length < 5)),
+          Schema.Option(any(depth + 1))
+        ])
+      case 18:
+        return pick(random, otherLeaves)
+      default:
+        return pick(random, plainLeaves)
+    }
+  }
+  return record(0)
+}
+
+const texts = [
+  ...[
+    "-0",
+    "0.0",
+    "01",
+    "1.",
+    ".5",
+    "-",
+    "1.5.2",
+    "1e3",
+    "1.0E10",
+    "1e999",
+    "0.1",
+    "12",
+    "123456789012345.6",
+    "0.30000000000000004"
+  ],
+  ...[
+    "9007199254740993",
+    "1.000000000",
+    "null",
+    "true",
+    "nullx",
+    "[]",
+    "{}",
+    " 1",
+    `"NaN"`,
+    `"\\u0061"`,
+    `"\\\\"`,
+    `"\\"`
+  ],
+  ...[`"é"`, `"\t"`, `"\x7f"`, `"${"long ".repeat(9)}\\""`, `1,"a":1`, `1,"extra":1`, "1,", ""]
+]
+
+/** JSON as other programs write it, or with a mistake: another order of keys, white space, or another value. */
+const rewritten = (bytes: Uint8Array, random: Random): Uint8Array => {
+  const text = Buffer.from(bytes).toString()
+  const values = [...text.matchAll(/(?<=[:[,])("[^"]*"(?!:)|[\w.+-]+)/g)]
+  const value = pick(random, values) ?? Object.assign([text], { index: 0 })
+  const reversed = (_: string, it: any) =>
+    it?.constructor === Object ? Object.fromEntries(Object.entries(it).toReversed()) : it
+  return Buffer.from(
+    [
+      () => JSON.stringify(JSON.parse(text), reversed, random(2)),
+      () => JSON.stringify(damaged(JSON.parse(text), random)) ?? "",
+      () => text.slice(0, value.index) + pick(random, texts) + text.slice(value.index + value[0].length)
+    ][Math.min(2, random(5))]()
+  )
+}
+
+const withOneByteChanged = (bytes: Uint8Array, random: Random): Uint8Array => {
+  if (bytes.length === 0) return Uint8Array.of(0)
+  const at = random(bytes.length)
+  return random(4) === 0
+    ? bytes.subarray(0, at)
+    : Buffer.from(bytes).fill(random(random(2) === 0 ? 256 : 8), at, at + 1)
+}
+
+/** The result in words, which show classes, the order of keys and -0, and the warnings. */
+const outcomeOf = (effect: Effect.Effect<unknown, { readonly message: string }>) => {
+  const lines: Array<unknown> = []
+  const result = Effect.runSync(effect.pipe(
+    Effect.catch(({ message }) => Effect.succeed(`failed: ${message}`)),
+    Effect.provide(Logger.layer([Logger.make(({ message }) => lines.push(message))]))
+  ))
+  return inspect([result, lines], { depth: null, maxArrayLength: null, maxStringLength: null })
+}
+
+const decodeWith = (codec: Codec.Codec<any>, bytes: Uint8Array) => codec.decode(bytes, { schema: codec.schemaInfo })
+
+/** Takes a codec past the calls after which it generates code, without a value that could cause a warning. */
+const warmedUp = (codec: Codec.Codec<any>): Codec.Codec<any> => {
+  for (let i = 0; i <= callsBeforeCompiling; i++) {
+    outcomeOf(Effect.andThen(Effect.ignore(codec.encode(undefined)), decodeWith(codec, Uint8Array.of(0xff))))
+  }
+  return codec
+}
+
+const makers = { json: (schema: AnySchema) => Codec.json(schema), avro: (schema: AnySchema) => Codec.avro(schema) }
+
+const samplesOf = (schema: AnySchema, seed: number) =>
+  Effect.runSync(Effect.orElseSucceed(Arbitrary.sampleEffect(Arbitrary.schema(schema), { count: 4, seed }), () => []))
+
+describe.each(["json", "avro"] as const)("the generated code of Codec.%s", (format) => {
+  it("gives the plain codec's bytes, values, errors and warnings for random schemas and damaged input", () => {
+    const seeds = Number(process.env.GENERATED_SCHEMAS ?? 150)
+    let compared = 0
+    for (let seed = 1; seed <= seeds; seed++) {
+      const random = seeded(seed)
+      const schema = randomSchema(random)
+      let plain: Codec.Codec<any>
+      try {
+        plain = makers[format](schema)
+      } catch {
+        // Avro has no definition for some schemas.
+        continue
+      }
+      // The plain codec stays below the number of calls that would make it generate code.
+      outcomeOf(Effect.andThen(Effect.ignore(plain.encode(undefined)), decodeWith(plain, Uint8Array.of(0xff))))
+      const generated = warmedUp(makers[format](schema))
+      const compare = (run: (codec: Codec.Codec<any>) => Parameters<typeof outcomeOf>[0], input: unknown) => {
+        assert.strictEqual(outcomeOf(run(generated)), outcomeOf(run(plain)), `seed ${seed}: ${inspect(input)}`)
+        compared++
+      }
+      for (const value of samplesOf(schema, seed)) {
+        for (const it of [value, { ...value }, ...Array.from({ length: 6 }, () => damaged(value, random))]) {
+          compare((codec) => codec.encode(it), it)
+        }
+        const bytes = Effect.runSync(Effect.orElseSucceed(plain.encode(value), () => null))
+        for (let i = 0; bytes !== null && i < 20; i++) {
+          const change = format === "json" && i < 16 ? rewritten : withOneByteChanged
+          const changed = i === 0 ? bytes : change(bytes, random)
+          compare((codec) => decodeWith(codec, changed), Buffer.from(changed).toString())
+        }
+      }
+    }
+    assert.isAbove(compared, 40 * seeds)
+  }, 600_000)
+
+  it("is used for an ordinary schema: a field is checked once, and JSON.parse gets no message", () => {
+    const check = vi.fn(() => true)
+    const Line = Schema.Struct({ sku: Schema.String.check(Schema.makeFilter(check)), price: Schema.Number })
+    class Order extends Schema.Class<Order>("Order")({
+      lines: Schema.Array(Line),
+      state: Schema.Literals(["open", "paid"]),
+      note: Schema.optional(Schema.String),
+      parent: Schema.NullOr(Schema.Int),
+      at: Schema.Date
+    }) {}
+    const fields = { lines: [{ sku: "é", price: 0.1 }], state: "paid", parent: null, at: new Date(1) } as const
+    const order = new Order(fields)
+    const codec = warmedUp(makers[format](Order))
+    const parse = vi.spyOn(JSON, "parse")
+    check.mockClear()
+    // Effect's parser checks a plain object in place of a class more than once.
+    const bytes = Effect.runSync(codec.encode(fields))!
+    assert.strictEqual(check.mock.calls.length, 1)
+    assert.deepStrictEqual(Effect.runSync(decodeWith(codec, bytes)), order)
+    assert.isFalse(parse.mock.calls.some(([text]) => text.startsWith("{")))
+    parse.mockRestore()
+  })
+})
+
+describe("generated code that mostly gives up", () => {
+  it("is no longer tried", () => {
+    const run = vi.fn((value: number) => value === 0 ? value : gaveUp)
+    const often = onceUsedOften<number, number>(() => run)
+    for (let i = 0; i < 10_000; i++) often(i % 2)
+    assert.strictEqual(often(0), 0)
+    for (let i = 0; i < 10_000; i++) often(1)
+    assert.strictEqual(often(0), gaveUp)
+  })
+})
