@@ -194,11 +194,10 @@ export class BatchContainer implements BatchCollector {
     const item = group.item(index)
     const payload = payloadOf(item)
     const last = this.ranges.at(-1)
-    if (
-      last !== undefined && last.group === group && last.start + last.count === index &&
-      last.sequenceId + last.count === sequenceId
-    ) last.count++
-    else this.ranges.push({ group, start: index, sequenceId, count: 1 })
+    if (last === undefined) this.ranges = [{ group, start: index, sequenceId, count: 1 }]
+    else if (last.group === group && last.start + last.count === index && last.sequenceId + last.count === sequenceId) {
+      last.count++
+    } else this.ranges.push({ group, start: index, sequenceId, count: 1 })
     if (this.count === 0) {
       this.firstSequenceId = sequenceId
       this.outerKeys = 3 * (item.fields?.partitionKey?.length ?? 0) + (item.fields?.orderingKey?.length ?? 0)

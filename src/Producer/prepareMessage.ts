@@ -84,7 +84,9 @@ export const makeSender = Effect.fnUntraced(
       if (sessions.length === 1 && typeof settings.routing !== "function") return sessions[0]
       let index: number
       try {
-        index = route(fields?.partitionKey, sessions.length, monotonicMillis(clock))
+        const key = fields?.partitionKey
+        // Only a message without a key is routed by the time, and reading the clock is slow.
+        index = route(key, sessions.length, key === undefined ? monotonicMillis(clock) : 0)
       } catch (cause) {
         return fail(new PulsarError.InvalidConfigError({ message: `the routing function threw: ${cause}` }))
       }

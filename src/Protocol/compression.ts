@@ -20,6 +20,7 @@ import { asBuffer, standalone } from "../internal/bytes.ts"
 import * as JsFallbacks from "./jsFallbacks.ts"
 import * as NativePackages from "./nativePackages.ts"
 import { pulsar } from "./PulsarApiGenerated.js"
+import { maxSmallLz4, packSmallLz4 } from "./smallLz4.ts"
 
 /** The compression algorithms for message payloads. */
 export type CompressionType = "none" | "lz4" | "zlib" | "zstd" | "snappy"
@@ -126,7 +127,9 @@ export const compress = (type: CompressionType, bytes: Uint8Array): Uint8Array =
     case "none":
       return bytes
     case "lz4":
-      return native(type)!.compressSync(asBuffer(bytes)).subarray(lz4Prefix)
+      return bytes.length <= maxSmallLz4
+        ? packSmallLz4(bytes)
+        : native(type)!.compressSync(asBuffer(bytes)).subarray(lz4Prefix)
     case "zlib":
       return zlib.deflateSync(bytes)
     case "zstd":

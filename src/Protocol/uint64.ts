@@ -10,7 +10,8 @@ import type { Long } from "./PulsarApiGenerated.js"
 export const max: bigint = 0xffffffffffffffffn
 
 /** The unsigned value of a decoded 64-bit field. */
-export const toBigInt = (value: Long): bigint => (BigInt(value.high >>> 0) << 32n) | BigInt(value.low >>> 0)
+export const toBigInt = (value: Long): bigint =>
+  value.high === 0 ? BigInt(value.low >>> 0) : (BigInt(value.high >>> 0) << 32n) | BigInt(value.low >>> 0)
 
 /** Splits an unsigned 64-bit value into the two 32-bit halves that the protobuf encoder takes. */
 export const fromBigInt = (

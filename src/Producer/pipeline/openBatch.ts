@@ -65,9 +65,10 @@ export class OpenBatch {
     // Single sends in one batch share a send group, and so a timeout. With key-based batching each needs its own group,
     // because they end up in different entries.
     if (this.singles === undefined || this.deps.settings.batching!.byKey) {
-      this.singles = this.state.sends.begin(new SingleSends(this.deps.now()))
+      this.singles = this.state.sends.begin(new SingleSends(this.deps.now(), item, resume))
+    } else {
+      this.singles.add(item, resume)
     }
-    this.singles.add(item, resume)
     this.add(this.singles, this.state.sequenceIds.next)
   }
 

@@ -187,11 +187,13 @@ export class CallGroup extends SendGroup {
  * because a batch times out with its oldest message. Each send then costs only three array slots until its receipt.
  */
 export class SingleSends extends SendGroup {
-  private readonly callers: Array<Resume<SendReceipt>> = []
+  private readonly callers: Array<Resume<SendReceipt>>
 
-  constructor(since: number) {
-    super(0, since)
-    this.items = []
+  /** Begins with the first send, because an array that grows from empty gets 17 slots, and batching by key has one send a group. */
+  constructor(since: number, item: Item, resume: Resume<SendReceipt>) {
+    super(1, since)
+    this.items = [item]
+    this.callers = [resume]
   }
 
   add(item: Item, resume: Resume<SendReceipt>): void {
