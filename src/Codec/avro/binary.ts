@@ -147,6 +147,8 @@ export class Output extends SharedOutput {
   /** Writes a safe integer, or a `bigint` of 64 bits. */
   writeLong(value: number | bigint): void {
     const buffer = this.reserve(10)
+    // Most numbers are lengths and indexes, which take one byte.
+    if (typeof value === "number" && value >= 0 && value < 64) return void (buffer[this.at++] = 2 * value)
     const small = Number(value)
     if (Math.abs(small) < 2 ** 52) {
       let zigzag = small < 0 ? -2 * small - 1 : 2 * small
@@ -161,7 +163,10 @@ export class Output extends SharedOutput {
 
   writeFloat(value: number, size: 4 | 8): void {
     const buffer = this.reserve(size)
-    this.at = size === 4 ? buffer.writeFloatLE(value, this.at) : buffer.writeDoubleLE(value, this.at)
+    if (size === 4) floats.setFloat32(0, value, true)
+    else floats.setFloat64(0, value, true)
+    for (let i = 0; i < size; i++) buffer[this.at + i] = floatBytes[i]
+    this.at += size
   }
 
   writeFixed(bytes: Uint8Array): void {

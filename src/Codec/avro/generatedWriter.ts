@@ -66,6 +66,12 @@ export const generateAvroWriter = (
         return `(out.writeLong(${index}), ${writeTested(shape, type.branches[index], path)})`
       }
     }
+    if (type.adapter === undefined && shape.kind === "string" && type.kind === "string") {
+      return "(out.writeString(it), true)"
+    }
+    if (type.adapter === undefined && shape.kind === "number" && type.kind === "double") {
+      return "(out.writeFloat(it, 8), true)"
+    }
     if (isLeaf(shape)) return writeAsIs(type, path, "it")
     if (type.adapter === undefined && shape.kind === "list" && type.kind === "array") {
       return call(() =>

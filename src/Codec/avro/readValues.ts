@@ -4,9 +4,11 @@
 import { sizes } from "../budget.ts"
 import { inField, mismatch } from "../mismatch.ts"
 import { type PlainObject, setOwn } from "../plainData.ts"
+import { callsBeforeCompiling } from "../schemaParser.ts"
 import type { Input } from "./binary.ts"
+import { generateReadFields, type ReadFields, type Step } from "./generatedFields.ts"
 import { type Decimal, formatDecimal, toDate } from "./logicalTypes.ts"
-import type { EnumType, Field, IntegerType, RecordType } from "./type.ts"
+import type { EnumType, IntegerType, RecordType } from "./type.ts"
 
 export type Read = (input: Input) => unknown
 export type ReadCount = (input: Input) => number | bigint
@@ -112,11 +114,21 @@ export const readUnion = (branches: ReadonlyArray<Read>): Read => (input) => {
   return (branches[index] ?? mismatch(`the union has no branch number ${index}`))(input)
 }
 
-/** How to read one field of a record. `target` is undefined if the reader's type lacks the field. */
-export interface Step {
-  readonly name: string
-  readonly read: Read
-  readonly target: Field | undefined
+const readEachField = (steps: ReadonlyArray<Step>, constants: PlainObject | undefined): ReadFields => (input) => {
+  const record: PlainObject = constants === undefined ? {} : { ...constants }
+  let i = 0
+  try {
+    for (; i < steps.length; i++) {
+      const { read, target } = steps[i]
+      const value = read(input)
+      if (target === undefined) continue
+      if (value !== null || target.nullAs === undefined) setOwn(record, target.name, value)
+      else if (target.nullAs === "undefined") setOwn(record, target.name, undefined)
+    }
+  } catch (thrown) {
+    throw inField(steps[i].name, thrown)
+  }
+  return record
 }
 
 /**
@@ -128,24 +140,18 @@ export const readRecord = (plan: () => ReadonlyArray<Step>, writer: RecordType, 
   const count = (reader?.fields.length ?? 0) + Object.keys(constants ?? {}).length
   // V8 keeps an object with more than 16 keys as a hash table, so each key is estimated at a higher memory cost.
   const size = reader === undefined ? 0 : sizes.object + count * (count > 16 ? sizes.entry : sizes.slot)
-  let planned: ReadonlyArray<Step> | undefined
+  let steps: ReadonlyArray<Step> | undefined
+  let readFields: ReadFields | undefined
+  let calls = 0
   return (input) => {
-    const steps = planned ??= plan()
-    const record: PlainObject = constants === undefined ? {} : { ...constants }
+    readFields ??= readEachField(steps = plan(), constants)
+    // Without an Effect Schema the application gets these objects, and would see a different order of keys.
+    if (calls <= callsBeforeCompiling && calls++ === callsBeforeCompiling && reader?.member !== undefined) {
+      readFields = generateReadFields(steps!, constants) ?? readFields
+    }
     input.enter(writer.fields.length)
     input.budget.spend(size)
-    let i = 0
-    try {
-      for (; i < steps.length; i++) {
-        const { read, target } = steps[i]
-        const value = read(input)
-        if (target === undefined) continue
-        if (value !== null || target.nullAs === undefined) setOwn(record, target.name, value)
-        else if (target.nullAs === "undefined") setOwn(record, target.name, undefined)
-      }
-    } catch (thrown) {
-      throw inField(steps[i].name, thrown)
-    }
+    const record = readFields(input)
     input.leave()
     return record
   }
