@@ -495,6 +495,7 @@ describe("an unknown key", () => {
       [consumer, "nAckRedeliverTimeoutMs", "nackDelay"],
       [consumer, "ackTimeoutMs", "ackTimeout"],
       [consumer, "deadLetterPolicy", "deadLetter"],
+      [consumer, "subscriptionType", "type"],
       [consumer, "maxRecieveBytes", "maxReceiveBytes"],
       [producer, "producerName", "name"],
       [producer, "compressionType", "compression"],
@@ -544,7 +545,7 @@ describe("other spellings", () => {
     assert.deepStrictEqual([made.length, read({ serviceUrl, memoryLimit: 1, backoff: { initial: 2, max: 3 } })], [4, 3])
   })
 
-  it.effect("true and false as text count as booleans, even where a name or an object is allowed", () =>
+  it.effect("an option accepts the texts true and false as booleans, even if it also takes a name or an object", () =>
     inWorld(Effect.gen(function*() {
       const broker = yield* TestBroker.TestBroker
       const { permits } = yield* consumer({

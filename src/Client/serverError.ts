@@ -57,7 +57,7 @@ export const toReason = (code: number, text: string): PulsarError.Reason => {
     case codes.ProducerBlockedQuotaExceededException:
       return new PulsarError.QuotaExceededError({ message, policy: "producer_exception" })
     case codes.TopicNotFound:
-      return new PulsarError.TopicNotFoundError({ message })
+      return new PulsarError.TopicNotFoundError({ message: text === "" ? "the topic doesn't exist" : message })
     case codes.TopicTerminatedError:
       return new PulsarError.TopicTerminatedError({ message })
     case codes.IncompatibleSchema:

@@ -71,7 +71,10 @@ export interface Options {
   /** How long the broker may take to reopen the session. */
   readonly operationTimeout: Duration.Duration
   readonly sessionState: Pick<SessionState, "untilLost" | "ended">
-  /** Opens the session on a connection, within this time. Succeeds with whether it is open; see `SessionState.open`. */
+  /**
+   * Creates the producer or subscribes the consumer on a connection, and takes at most `within`. The result is false if the
+   * session was closed or lost its connection meanwhile.
+   */
   readonly open: (connection: Connection, within: Duration.Duration) => Effect.Effect<boolean, PulsarError>
   /**
    * Checks that the topic still exists before a lost session is reopened, because reopening would recreate a deleted

@@ -41,7 +41,7 @@ const ask = <A>(
     onFailure: (cause) => {
       const failure = Cause.squash(cause)
       const told = failure instanceof Error ? failure.message : String(failure)
-      const message = `the ${kind} key ${shown(keyName)} can't be had: ${told}`
+      const message = `the ${kind} key ${shown(keyName)} is not available: ${told}`
       return Effect.fail(new EncryptionError({ message, kind: "source", keyName, cause: failure }))
     }
   })

@@ -10,9 +10,9 @@ import * as Effect from "effect/Effect"
 import * as Stream from "effect/Stream"
 import * as PulsarError from "../PulsarError.ts"
 
-const isLonger = (length: number) => `the stream has more than the ${length} bytes that were said`
+const isLonger = (length: number) => `the stream has more than the declared length of ${length} bytes`
 const isShorter = (length: number, received: number) =>
-  `the stream ended after ${received} of the ${length} bytes that were said`
+  `the stream ended after ${received} bytes, before the declared length of ${length} bytes`
 
 /** Wraps a stream so that it fails with a `StreamError` if its length differs from the declared one. */
 export const exactly = <E, R>(

@@ -76,15 +76,17 @@ const change = (input: Input) =>
     const steps = Object.entries(changes).map(([policy, value]) =>
       `${policy}: from ${formatPolicy(before.get(policy))} to ${formatPolicy(value)}`
     )
+    const changesAnything = Object.entries(changes).map(([policy, value]) => value !== null || before.has(policy))
+    const warnOfPart = (done: number) => {
+      const made = steps.filter((_, i) => i < done && changesAnything[i])
+      return made.length === 0 ? Effect.void : Effect.logWarning(`only these changes are made: ${made.join("; ")}`)
+    }
     return {
       summary: `change the policies of ${level} ${name}`,
       details: [...steps, ...expiring, ...warningsOf(changes)],
       facts: { [level]: name, changes: withMillis(changes) },
       act: Effect.forEach(Object.entries(changes), ([policy, value], done) =>
-        Effect.tapError(calls.setPolicies(name, { [policy]: value }), () =>
-          done === 0
-            ? Effect.void
-            : Effect.logWarning(`only these changes are made: ${steps.slice(0, done).join("; ")}`))),
+        Effect.tapError(calls.setPolicies(name, { [policy]: value }), () => warnOfPart(done))),
       check: Effect.map(calls.policies(name), (after) =>
         Object.entries(changes).filter(([policy, value]) =>
           (value !== null) !== (policy in after)

@@ -1,6 +1,6 @@
 /** Suggests the name that the user probably meant by an unknown one. Pure. */
 
-/** Names of the Java and Node clients that share no word with ours. */
+/** Names of the Java and Node clients for which the closest of our names would be the wrong one. */
 const foreignNames: ReadonlyArray<readonly [theirs: RegExp, ours: string]> = [
   [/^(nack|negativeack).*backoff/, "nackBackoff"],
   [/^(nack|negativeack)redeliver/, "nackDelay"],
@@ -8,6 +8,7 @@ const foreignNames: ReadonlyArray<readonly [theirs: RegExp, ours: string]> = [
   [/^(enablechunking|chunkingenabled)/, "sending"],
   [/^(maxpendingchunkedmessage|autoackoldestchunked|expiretimeofincomplete)/, "chunks"],
   [/^acknowledgmentgroup/, "ackGrouping"],
+  [/^subscriptiontype/, "type"],
   [/^subscriptionmode/, "durable"],
   [/^(cryptokeyreader|cryptofailureaction|publickeypath|privatekeypath)/, "encryption"],
   [/^authentication/, "auth"],

@@ -94,7 +94,7 @@ describe("sending with a claim check", () => {
         for (const other of [length - 1, length + 1]) {
           const error = yield* inTime(Effect.flip(producer.sendStream(streamOf(filled(other)), { length })))
           assert.strictEqual(error.reason._tag, "StreamError")
-          assert.match(error.message, new RegExp(`${length} bytes that were said`))
+          assert.match(error.message, new RegExp(`declared length of ${length} bytes`))
         }
       }
       // Known before anything is stored.

@@ -18,6 +18,10 @@ describe("ServerError", () => {
     for (let code = -1; code < 40; code++) assert.isTrue(errorOf(code, "").reason.message.length > 0)
   })
 
+  it("a missing topic is described in words when the broker sends no text", () => {
+    assert.strictEqual(errorOf(pulsar.proto.ServerError.TopicNotFound, "").reason.message, "the topic doesn't exist")
+  })
+
   it("a broker's multi-line, repeated error text is printed once and on one line", () => {
     // A shortened form of Pulsar 4.0.8's error for an incompatible schema.
     const text =

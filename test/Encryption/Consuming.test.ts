@@ -1,6 +1,6 @@
 /**
  * Consumers that decrypt, against a broker in memory: what is handed over, in which order, and what becomes of messages
- * whose key can't be had, or whose bytes were changed.
+ * whose key is not available, or whose bytes were changed.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Duration, Effect, Fiber, Redacted, Stream } from "effect"

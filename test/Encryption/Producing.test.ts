@@ -1,6 +1,6 @@
 /**
  * Producers that encrypt, against a broker in memory: what stands on the topic, how large it gets, and what happens
- * when keys can't be had.
+ * when keys are not available.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Duration, Effect, Exit, Fiber, Scope, Stream } from "effect"
@@ -214,7 +214,7 @@ describe("unavailable public keys", () => {
         const [source, kind, text] of [
           [keys, "source", "no public key of this name"],
           [{ publicKey: () => Effect.succeed({ pem: "x" }) }, "key", "not a public key"],
-          [{ publicKey: () => Effect.succeed(undefined as never) }, "source", "can't be had"],
+          [{ publicKey: () => Effect.succeed(undefined as never) }, "source", "is not available"],
           [{ publicKey: () => Effect.die(new Error("boom")) }, "source", "boom"],
           [
             {

@@ -433,7 +433,7 @@ describe.skipIf("missing" in broker || isMissing(postgresProgram, noPostgres))("
       assert.strictEqual(yield* count("numbers"), 399)
     })
 
-    test("takes any text as an id, and names the option for a message without one", function*() {
+    test("accepts any text as a message's id, and its error for a message without an id names the option to set", function*() {
       const inbox = yield* SqlInbox.make({ name: "n" })
       const long = randomBytes(5000).toString("hex")
       const ids = ["\0", "\\u0000", "\ud800", "\ud801", `'); --`, `${long}a`, `${long}b`]

@@ -249,19 +249,25 @@ describe.skipIf("missing" in broker)("changes on a real broker", () => {
     assert.deepStrictEqual([code, `${stdout}`, yield* stored(name)], [0, "resent 2 letters\n", ["b", "c"]])
   })
 
-  test("the first letters are the oldest of all partitions, in a list and in a change", function*(admin, name) {
-    const dlq = `${name}-DLQ`
-    yield* admin.topics.create(dlq, { partitions: 4 })
-    yield* admin.subscriptions.create(dlq, "s")
-    yield* admin.topics.delete(`${dlq}-partition-3`)
-    const ids: Array<string> = []
-    for (const partition of [2, 0, 1, 2, 0]) ids.push(`${(yield* send(`${dlq}-partition-${partition}`, ["x"]))[0]}`)
-    const idsOf = (...args: ReadonlyArray<string>) =>
-      Effect.map(cli("letters", ...args, dlq, "--json"), (lines) => jsonLines(lines).map(({ messageId }) => messageId))
-    assert.deepStrictEqual(yield* idsOf("list"), ids)
-    assert.deepStrictEqual(yield* idsOf("drop", "-n3", "-y"), ids.slice(0, 3))
-    assert.deepStrictEqual(yield* idsOf("list"), ids.slice(3))
-  })
+  test(
+    "`letters list` and `letters drop` begin with the oldest dead letters of all partitions",
+    function*(admin, name) {
+      const dlq = `${name}-DLQ`
+      yield* admin.topics.create(dlq, { partitions: 4 })
+      yield* admin.subscriptions.create(dlq, "s")
+      yield* admin.topics.delete(`${dlq}-partition-3`)
+      const ids: Array<string> = []
+      for (const partition of [2, 0, 1, 2, 0]) ids.push(`${(yield* send(`${dlq}-partition-${partition}`, ["x"]))[0]}`)
+      const idsOf = (...args: ReadonlyArray<string>) =>
+        Effect.map(
+          cli("letters", ...args, dlq, "--json"),
+          (lines) => jsonLines(lines).map(({ messageId }) => messageId)
+        )
+      assert.deepStrictEqual(yield* idsOf("list"), ids)
+      assert.deepStrictEqual(yield* idsOf("drop", "-n3", "-y"), ids.slice(0, 3))
+      assert.deepStrictEqual(yield* idsOf("list"), ids.slice(3))
+    }
+  )
 
   test("letters drop spares a topic that holds no letters", function*({ subscriptions }, name) {
     yield* subscriptions.create(name, "s")
@@ -286,7 +292,7 @@ describe.skipIf("missing" in broker)("changes on a real broker", () => {
     assert.match(`${(yield* attempt("letters", "drop", dlq, "--dry-run")).stdout}`, /s loses 3 letters: 3 without/)
   })
 
-  test("the plan to delete a partition says that it is only one", function*({ topics }, name) {
+  test("`delete --dry-run` of one partition says that only that partition is deleted", function*({ topics }, name) {
     yield* topics.create(name, { partitions: 2 })
     yield* send(`${name}-partition-1`, ["a"])
     const plan = `${yield* cli("delete", `${name}-partition-1`, "--dry-run")}`
@@ -307,7 +313,7 @@ describe.skipIf("missing" in broker)("changes on a real broker", () => {
 
   test("when a policy change is refused, the error lists the earlier ones that were made", function*({ topics }, name) {
     yield* topics.create(name)
-    const sets = ["--set", "backlogQuota=2GiB,producer_exception", "--set", "retention=1GiB"]
+    const sets = ["--remove", "ttl", "--set", "backlogQuota=2GiB,producer_exception", "--set", "retention=1GiB"]
     const { code, stderr } = yield* attempt("policies", name, ...sets, "-y")
     assert.match(stderr, /warn: only these changes are made: backlogQuota: [^;]*\n.*etention/)
     assert.deepStrictEqual([code, Object.keys(yield* topics.policies(name))], [1, ["backlogQuota"]])

@@ -224,7 +224,7 @@ export const claims = (broker: Effect.Effect<Broker, never, Scope.Scope>): void 
     }))
 
   it.live(
-    "claim orphans lists and deletes nothing if a message is encrypted, since its key can't be read",
+    "`claim orphans` fails and deletes nothing if a message is encrypted, because it can't read that message's claim key",
     () =>
       Effect.gen(function*() {
         const { url } = yield* broker

@@ -21,6 +21,7 @@ export const heavyFiles = [
   "test/Client/Lookup.test.ts",
   "test/Client/Outages.test.ts",
   "test/Codec/CompiledSchemas.test.ts",
+  "test/Codec/GeneratedCodecs.test.ts",
   "test/Consumer/Delivery.test.ts",
   "test/Consumer/Seek.test.ts",
   "test/Consumer/Silence.test.ts",

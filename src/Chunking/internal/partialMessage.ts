@@ -85,7 +85,7 @@ export interface Past {
 }
 
 /**
- * The reducer's immutable state. Treat it as opaque, and read it with getters such as `pendingMessages` and
+ * The immutable state of chunk assembly. Treat it as opaque, and read it with getters such as `pendingMessages` and
  * `pendingBytes`.
  *
  * @category models

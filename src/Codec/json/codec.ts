@@ -49,7 +49,7 @@ import { hasRiskyNumber, jsonText, parseExactly, spendOnJson } from "./text.ts"
 export interface JsonOptions extends FormatOptions {
   /** The name of the record in the definition. Default: the schema's identifier or class name, else `Record`. */
   readonly name?: string | undefined
-  /** The namespace of the records, for a Java class its package. Default none. */
+  /** The Avro namespace of the records in the definition. For a Java class it is the package. Default none. */
   readonly namespace?: string | undefined
   /**
    * The Avro definition to register. Default: derived from the Effect Schema, or with `register: false` the topic's.

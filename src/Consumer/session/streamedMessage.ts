@@ -175,8 +175,8 @@ export class StreamedMessage {
   }
 
   /**
-   * The first chunk with unread bytes. A fully read chunk is freed only now, because with `reuseBuffers` the application
-   * may use its bytes until this pull.
+   * Returns the first chunk with unread bytes, for a pull of the stream. It frees the chunk that the previous pull read to
+   * its end: with `reuseBuffers` the application may use those bytes until it pulls again.
    */
   private next(): Item | undefined {
     const item = this.items.peek()

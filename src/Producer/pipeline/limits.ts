@@ -160,7 +160,7 @@ export class SendLimits {
  */
 const noSlotError = (before: number, limit: number): QueueFullError =>
   new QueueFullError({
-    message: `${before} messages wait for receipts, maxPendingMessages is ${limit}`,
+    message: `${before} earlier messages are pending or waiting, and maxPendingMessages is ${limit}`,
     bound: "maxPendingMessages"
   })
 

@@ -18,7 +18,10 @@ interface BrokerUrls {
   readonly tlsServiceUrl: string | undefined
 }
 
-/** The members of the public `Verbs`. `Peer` is the type of another broker, to which clients can be sent. */
+/**
+ * The operations that inspect and change a test broker, which `TestBroker.Verbs` exports. `Peer` is the type of a second test
+ * broker, to which an operation can redirect the clients.
+ */
 export interface VerbsFor<Peer> {
   /** Creates a namespace, given as `tenant/namespace`. */
   readonly createNamespace: (namespace: string) => void
