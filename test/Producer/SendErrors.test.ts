@@ -2,7 +2,7 @@
  * A SEND_ERROR or receipt that names a message other than the oldest affects only the message that it names.
  */
 import { assert, describe, it } from "@effect/vitest"
-import { Duration, Effect, Exit, Fiber } from "effect"
+import { Duration, Effect, Exit, Fiber, Option } from "effect"
 import { TestClock } from "effect/testing"
 import { MemoryBudget } from "../../src/Client/memoryBudget.ts"
 import type { Settings } from "../../src/Producer/options.ts"
@@ -33,6 +33,7 @@ const item = (size: number, sequenceId?: number): Item => ({
 /** Creates a session, by default without batching, and records the outcome of each send. */
 const outcomes = (batching: Settings["batching"] = undefined, topic = bytesTopic.name) => {
   const heard: Array<string> = []
+  const errors: Array<PulsarError> = []
   const budget = new MemoryBudget(0)
   const made = makeSession(budget, { batching, topic })
   const send = (...items: ReadonlyArray<Item>) => {
@@ -41,9 +42,10 @@ const outcomes = (batching: Settings["batching"] = undefined, topic = bytesTopic
       assert.strictEqual(heard[at], "waiting", "heard twice")
       const exit = effect as Exit.Exit<ReadonlyArray<SendReceipt>, PulsarError>
       heard[at] = Exit.isSuccess(exit) ? exit.value[0]._tag : "failed"
+      errors.push(...Option.toArray(Exit.findErrorOption(exit)))
     })
   }
-  return { ...made, budget, heard, send }
+  return { ...made, budget, errors, heard, send }
 }
 
 describe("Producer: errors and receipts by id", () => {
@@ -118,7 +120,7 @@ describe("Producer: errors and receipts by id", () => {
     for (
       const batching of [undefined, { maxMessages: 1, maxBytes: 1000, maxDelay: Duration.millis(1), byKey: false }]
     ) {
-      const { connect, heard, send } = outcomes(batching)
+      const { connect, errors, heard, send } = outcomes(batching)
       const connection = connect(5000)
       for (const size of [10, 20, 30]) send({ ...item(size), alone: batching === undefined ? size : undefined })
       connection.refuse(codes.ChecksumError, 0)
@@ -126,6 +128,7 @@ describe("Producer: errors and receipts by id", () => {
       assert.strictEqual(next.written.length, 3, "sent again, with what came behind")
       for (const id of [0, 1, 2]) next.duplicate(id)
       assert.deepStrictEqual(heard, ["failed", "Deduplicated", "Deduplicated"])
+      assert.deepNestedInclude(errors[0], { "reason._tag": "ServerError", "reason.code": 9 })
     }
   })
 

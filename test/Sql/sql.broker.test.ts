@@ -17,6 +17,7 @@ import { noPostgres, type Postgres, postgresProgram, startPostgres } from "../se
 import { logs } from "../support/logs.ts"
 import { start } from "../support/memoryClient.ts"
 import { isMissing } from "../support/skipping.ts"
+import { contentOf, pipeline } from "../Transaction/support.ts"
 import { startProcess, storm } from "./storm.ts"
 import { count, database, newDatabase, ordersTopic, pulsar, until } from "./support.ts"
 
@@ -279,6 +280,27 @@ describe.skipIf("missing" in broker || isMissing(postgresProgram, noPostgres))("
       assert.strictEqual(log.lines.findIndex((line) => line.includes("works again")), log.lines.length - 1)
     })
 
+    for (const isLimited of [false, true]) {
+      test(
+        `a row above the topic's size limit ${
+          isLimited ? "keeps its order with" : "is overtaken without"
+        } the producer's limits`,
+        function*(sql) {
+          const [topic, large] = [textTopic(), "x".repeat(200_000)]
+          const probe = yield* Producer.make({ topic })
+          yield* Effect.promise(() => api.setMaxMessageSize(topic.name, 100_000))
+          // The policy takes a moment to reach the topic.
+          yield* Effect.eventually(Effect.flip(probe.send(large)))
+          const [consumer, outbox] = [yield* subscribe(topic), yield* SqlOutbox.make({ topic })]
+          yield* sql.withTransaction(outbox.sendAll(["1", large, "3"], () => ({ key: "k" })))
+          const producer = isLimited ? { maxMessageSize: 50_000, batching: { maxBytes: 50_000 } } : {}
+          yield* Effect.forkScoped(outbox.relay({ producer }))
+          const expected = isLimited ? ["1", large, "3"] : ["1", "3"]
+          assert.deepStrictEqual(yield* valuesOf(consumer, expected.length), expected)
+        }
+      )
+    }
+
     test("leaves the database's connections to the service while the broker is down", function*(_, url) {
       const { broker, client } = yield* start()
       const oneConnection = yield* Layer.build(Layer.fresh(database(url, { maxConnections: 1 })))
@@ -386,24 +408,52 @@ describe.skipIf("missing" in broker || isMissing(postgresProgram, noPostgres))("
       }
     )
 
-    test("handles a message again that a successful handler has nacked or sent to the retry topic", function*() {
-      const topic = textTopic()
-      const deadLetter = { maxRedeliverCount: 5, retryTopic: true } as const
-      const consumer = yield* Consumer.make({ topic, subscription: "s", type: "shared", nackDelay: 10, deadLetter })
-      const inbox = yield* SqlInbox.make<string>({ name: "n", id: ({ value }) => value })
-      yield* (yield* Producer.make({ topic })).send("a")
-      let calls = 0
-      yield* Effect.forkScoped(
-        consumer.run(inbox.once((message) =>
-          ++calls === 1
-            ? consumer.nack(message.messageId)
-            : calls === 2
-            ? consumer.reconsumeLater(message, 1)
-            : Effect.void
-        ))
+    test(
+      "commits, and handles the message again, when a successful handler nacks it or makes a retry or a dead letter",
+      function*(sql) {
+        const [topic, dead] = [textTopic(), textTopic()]
+        const letters = yield* subscribe(dead)
+        const deadLetter = { maxRedeliverCount: 5, retryTopic: true, topic: dead.name } as const
+        const consumer = yield* Consumer.make({ topic, subscription: "s", type: "shared", nackDelay: 10, deadLetter })
+        const inbox = yield* SqlInbox.make<string>({ name: "n", id: ({ value }) => value })
+        const producer = yield* Producer.make({ topic })
+        yield* Effect.andThen(sql`CREATE TABLE calls (n int)`, producer.send("a"))
+        let calls = 0
+        yield* Effect.forkScoped(
+          consumer.run(inbox.once((message) => {
+            const decisions = [
+              consumer.nack(message.messageId),
+              consumer.reconsumeLater(message, 1),
+              consumer.deadLetter(message)
+            ]
+            return Effect.andThen(sql`INSERT INTO calls VALUES (1)`, decisions[calls++] ?? Effect.void)
+          }))
+        )
+        yield* producer.sendAll(yield* valuesOf(letters, 1))
+        yield* until(count("pulsar_inbox"), (rows) => rows === 1)
+        assert.deepStrictEqual([calls, yield* count("calls")], [4, 4])
+      }
+    )
+
+    test("in runTransactions an abort loses the handler's sends, but not its outbox rows", function*() {
+      const { broker, client } = yield* start()
+      const { consumer, feed, input, output, producer } = yield* Effect.provideService(
+        pipeline(),
+        PulsarClient.PulsarClient,
+        client
       )
-      yield* until(Effect.sync(() => calls), (count) => count === 3)
-      yield* until(count("pulsar_inbox"), (rows) => rows === 1)
+      const inbox = yield* SqlInbox.make<string>({ name: "n", id: ({ value }) => value })
+      const outbox = yield* SqlOutbox.make({ topic: output })
+      const handler = inbox.onceAll(() =>
+        Effect.map(
+          Effect.all([outbox.send("row"), producer.send("sent"), producer.flush]),
+          () => broker.abortTransactions()
+        )
+      )
+      yield* Effect.andThen(feed("a"), Effect.forkScoped(consumer.runTransactions(handler)))
+      yield* until(Effect.sync(() => broker.backlog(input.name, "s")), (entries) => entries === 0)
+      assert.isEmpty(yield* Effect.provideService(contentOf(output), PulsarClient.PulsarClient, client))
+      assert.strictEqual(yield* count("pulsar_outbox"), 1)
     })
 
     test("gives a batch handler the new messages, and one bad message becomes one dead letter", function*(sql) {

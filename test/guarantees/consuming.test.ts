@@ -1,9 +1,9 @@
 import { assert, describe } from "@effect/vitest"
-import { Effect, Exit, Fiber, Schema, Scope, Stream } from "effect"
-import { Codec, Consumer, PulsarAdmin, Topic } from "../../src/index.ts"
+import { Context, Effect, Exit, Fiber, Layer, ManagedRuntime, Schema, Scope, Stream } from "effect"
+import { Codec, Consumer, Producer, PulsarAdmin, type PulsarClient, Topic } from "../../src/index.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { assertAllAcked, receive, rest, settle, valuesOf } from "../support/consuming.ts"
-import { topicName } from "../support/memoryClient.ts"
+import { topic, topicName } from "../support/memoryClient.ts"
 import { fork, pass, storedOn, test } from "./support.ts"
 
 const abc = ["a", "b", "c"]
@@ -158,6 +158,38 @@ describe("messages that stay unacknowledged", () => {
   })
 })
 
+describe("a program without Effect", () => {
+  test("dispose finishes the pending sends and acknowledgements", function*({ broker, plain }) {
+    const Out = Context.Service<Producer.Producer<string>>("Out")
+    const In = Context.Service<Consumer.Consumer<string>>("In")
+    const runtime = ManagedRuntime.make(Layer.provide(
+      Layer.merge(
+        Producer.layer(Out, { topic: Topic.make("out", topic) }),
+        Consumer.layer(In, { topic, subscription: "s" })
+      ),
+      Layer.succeedContext(yield* Effect.context<PulsarClient.PulsarClient>())
+    ))
+    const [producer, consumer] = yield* Effect.promise(() => runtime.runPromise(Effect.all([Out, In])))
+    plain("a")
+    yield* consumer.ack(yield* consumer.receive)
+    runtime.runFork(producer.send("b"))
+    const state = () => ({ backlog: broker.backlog("t", "s"), sent: broker.entries("out").length })
+    assert.deepStrictEqual(state(), { backlog: 1, sent: 0 })
+    yield* Effect.promise(() => runtime.dispose())
+    assert.deepStrictEqual(state(), { backlog: 0, sent: 1 })
+  })
+
+  test("run nacks a message when the handler's promise rejects, and acknowledges it when it resolves", function*(on) {
+    on.plain("a")
+    let calls = 0
+    const handle = () => ++calls === 1 ? Promise.reject(new Error("busy")) : Promise.resolve()
+    yield* fork((yield* on.consume(shared)).run(() => Effect.tryPromise(handle)))
+    yield* pass(4)
+    assert.strictEqual(calls, 2)
+    assertAllAcked(on.broker)
+  })
+})
+
 describe("redelivery", () => {
   for (const type of ["shared", "exclusive"] as const) {
     test(`${type}: an acknowledgement cancels the redelivery of a nack`, function*({ broker, consume, plain }) {
@@ -273,6 +305,17 @@ describe("dead letters and retries", () => {
     assert.deepStrictEqual(broker.stats("t-s-RETRY").subscriptions, {})
   })
 
+  test("a retry message from receive is acknowledged by the message, and not by its id", function*(on) {
+    const consumer = yield* on.consume(retrying)
+    on.plain("a")
+    yield* Effect.andThen(consumer.reconsumeLater(yield* consumer.receive, "1 second"), pass(2))
+    const retried = yield* consumer.receive
+    yield* Effect.andThen(consumer.ack(retried.messageId), pass(1))
+    assert.strictEqual(on.broker.backlog("t-s-RETRY", "s"), 1)
+    yield* Effect.andThen(consumer.ack(retried), pass(1))
+    assert.strictEqual(on.broker.backlog("t-s-RETRY", "s"), 0)
+  })
+
   test("a Stream ends only when the retry topic is terminated too", function*({ broker, consume, plain }) {
     const consumer = yield* consume(retrying)
     plain("a")
@@ -309,6 +352,15 @@ describe("a subscription that changes", () => {
     yield* pass(2)
     on.plain("late")
     assert.deepStrictEqual([yield* rest(earliest), yield* rest(latest)], [["early", "late"], ["late"]])
+  })
+
+  test("a consumer goes on at the earliest message when its topic is created again during an outage", function*(on) {
+    const consumer = yield* on.consume({ initialPosition: "latest" })
+    yield* Effect.andThen(on.broker.stop, settle)
+    on.broker.deleteTopic("t")
+    on.plain("early")
+    yield* Effect.andThen(on.broker.start, pass(3))
+    assert.deepStrictEqual(yield* rest(consumer), ["early"])
   })
 
   for (const [initialPosition, expected] of [["earliest", ["a", "b"]], ["latest", ["b"]]] as const) {

@@ -173,16 +173,49 @@ describe("deduplication", () => {
     )
   }
 
-  test("a send that is repeated after a TimeoutError is stored twice", function*({ broker }) {
-    const producer = yield* Producer.make({ ...plain, name: "p", sendTimeout: "1 second" })
-    broker.withholdReceipts()
-    const sending = yield* fork(reasonOf(producer.send("a")))
-    yield* pass(2)
-    assert.strictEqual(yield* Fiber.join(sending), "TimeoutError")
-    broker.releaseReceipts()
-    yield* producer.send("a")
-    assert.deepStrictEqual(storedOn(broker), ["a", "a"])
-  }, { deduplication: true })
+  for (const sequenceId of [undefined, 0]) {
+    test(
+      `a send that is repeated after a TimeoutError is stored ${
+        sequenceId === 0 ? "once with" : "twice without"
+      } its sequenceId`,
+      function*({ broker }) {
+        const producer = yield* Producer.make({ ...plain, name: "p", sendTimeout: "1 second" })
+        broker.withholdReceipts()
+        const sending = yield* fork(reasonOf(producer.send("a")))
+        yield* pass(2)
+        assert.strictEqual(yield* Fiber.join(sending), "TimeoutError")
+        broker.releaseReceipts()
+        yield* producer.send("a", { sequenceId })
+        assert.deepStrictEqual(storedOn(broker), sequenceId === 0 ? ["a"] : ["a", "a"])
+      },
+      { deduplication: true }
+    )
+  }
+
+  for (const byKey of [false, true]) {
+    test(
+      `a replay after a crash between two batches loses ${byKey ? "a message with" : "nothing without"} byKey`,
+      function*(on) {
+        const copy = Effect.scoped(Effect.gen(function*() {
+          const producer = yield* Producer.make({
+            topic,
+            name: "p",
+            sendTimeout: "1 second",
+            batching: { byKey, maxMessages: byKey ? 3 : 2 }
+          })
+          yield* producer.sendAll(abc, (_, sequenceId) => ({ key: "xyx"[sequenceId], sequenceId }))
+        }))
+        const relent = on.broker.on("SEND", 2, TestBroker.drop)
+        const crashing = yield* fork(reasonOf(copy))
+        yield* pass(3)
+        assert.strictEqual(yield* Fiber.join(crashing), "TimeoutError")
+        relent()
+        yield* copy
+        assert.sameMembers(yield* rest(yield* on.consume()), byKey ? ["b", "c"] : abc)
+      },
+      { deduplication: true }
+    )
+  }
 
   for (const name of [undefined, "copy"]) {
     test(

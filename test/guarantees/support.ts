@@ -1,5 +1,5 @@
 /**
- * The tests in this folder each hold one statement of the manual about loss, duplicates or order. They run on TestBroker
+ * The tests in this folder each hold one statement of the manual about loss, duplicates or order. Most run on TestBroker
  * under TestClock.
  */
 import { it } from "@effect/vitest"

@@ -1,6 +1,6 @@
 import { assert, describe } from "@effect/vitest"
-import { Effect } from "effect"
-import { Transaction } from "../../src/index.ts"
+import { Effect, Fiber } from "effect"
+import { Consumer, Producer, Transaction } from "../../src/index.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { receive, rest } from "../support/consuming.ts"
 import { aborted, committed, contentOf, numbered, pipeline, valuesOf } from "../Transaction/support.ts"
@@ -63,6 +63,27 @@ describe("runTransactions", () => {
     assert.strictEqual(calls.join(""), "aaaaaab")
     assert.deepStrictEqual([yield* contentOf(output), on.broker.backlog(input.name, "s")], [["b"], 1])
   })
+
+  for (const [when, action] of [["before", TestBroker.drop], ["after", TestBroker.mute]] as const) {
+    test(`each output is made once when a worker is cut off ${when} its commit takes effect`, function*({ broker }) {
+      const { consumerOptions, input, output } = yield* Effect.scoped(Effect.tap(pipeline(), ({ feed }) => feed("a")))
+      let calls = 0
+      const worker = Effect.scoped(Effect.gen(function*() {
+        const [consumer, producer] = [yield* Consumer.make(consumerOptions), yield* Producer.make({ topic: output })]
+        yield* consumer.runTransactions((all) => (calls++, producer.sendAll(valuesOf(all))), { timeout: "5 seconds" })
+      }))
+      // As after a crash, the worker learns no outcome and can't abort.
+      const relent = broker.on("END_TXN", "always", action)
+      const crashing = yield* fork(worker)
+      yield* Effect.andThen(pass(1), broker.received("END_TXN"))
+      const stopping = yield* fork(Fiber.interrupt(crashing))
+      yield* Effect.andThen(pass(40), Fiber.join(stopping))
+      relent()
+      yield* Effect.andThen(fork(worker), pass(3))
+      assert.strictEqual(calls, when === "before" ? 2 : 1)
+      assert.deepStrictEqual([yield* contentOf(output), broker.backlog(input.name, "s")], [["a"], 0])
+    })
+  }
 
   test("each output is made once when the input's connection is lost before the commit", function*({ broker }) {
     const { consumer, feed, input, output, producer } = yield* pipeline()

@@ -1,0 +1,86 @@
+/**
+ * Statements of the manual about what Pulsar itself removes or delivers, which TestBroker can't prove.
+ */
+import { assert, describe } from "@effect/vitest"
+import { Effect } from "effect"
+import { randomUUID } from "node:crypto"
+import { inject } from "vitest"
+import { Codec, Consumer, Producer, Reader, Topic } from "../../src/index.ts"
+import { ofPulsar } from "../conformance/broker.ts"
+import { readAll, values } from "../conformance/continuity.ts"
+import { eventually, idOf, needs, receiveN, testOn, textTopic } from "../conformance/support.ts"
+import { admin } from "../pulsar/admin.ts"
+
+const given = inject("broker")
+
+describe.skipIf("missing" in given).concurrent("a real Pulsar", () => {
+  if ("missing" in given) return
+  const test = testOn(() => ofPulsar(given.serviceUrl, given.adminUrl))
+  const api = admin(given.adminUrl)
+  const texts = (name: string) => Topic.make(name, { codec: Codec.string })
+  const shared = { subscription: "s", type: "shared" } as const
+
+  test("a namespace's TTL removes delayed messages, dead letters and retries, unless their topic has ttl 0", () =>
+    Effect.gen(function*() {
+      const namespace = `public/ttl-${randomUUID()}`
+      yield* Effect.promise(() => api.createNamespace(namespace))
+      /** Leaves one message each in the topic, its dead letter topic and its retry topic, and returns their names. */
+      const fill = Effect.fnUntraced(function*(name: string) {
+        const topic = texts(`persistent://${namespace}/${name}`)
+        const deadLetter = { maxRedeliverCount: 5, retryTopic: true, initialSubscription: "s" } as const
+        const consumer = yield* Consumer.make({ topic, ...shared, deadLetter })
+        const producer = yield* Producer.make({ topic, batching: false })
+        yield* producer.sendAll(["dead", "retried"])
+        yield* producer.send("delayed", { deliverAfter: "1 hour" })
+        const [dead, retried] = yield* receiveN(consumer, 2)
+        yield* Effect.all([consumer.deadLetter(dead), consumer.reconsumeLater(retried, "1 hour"), consumer.flushAcks])
+        return ["", "-s-DLQ", "-s-RETRY"].map((suffix) => topic.name + suffix)
+      })
+      const backlogs = (names: ReadonlyArray<string>) => Promise.all(names.map((name) => api.backlog(name, "s")))
+
+      const spared = yield* fill("spared")
+      for (const name of spared) {
+        yield* Effect.promise(() => api.run(({ topics }) => topics.setPolicies(name, { ttl: 0 })))
+      }
+      const exposed = yield* fill("exposed")
+      yield* eventually("stored", () => backlogs([...spared, ...exposed]), (all) => all.every((n) => n === 1))
+      // A broker looks for expired messages whenever a policy is set, and otherwise only every five minutes.
+      const expire = () =>
+        api.run(({ namespaces }) => namespaces.setPolicies(namespace, { ttl: "1 second" })).then(() =>
+          backlogs(exposed)
+        )
+      yield* eventually("expired", expire, (all) => all.every((n) => n === 0))
+      assert.deepStrictEqual(yield* Effect.promise(() => backlogs(spared)), [1, 1, 1])
+    }))
+
+  for (const initialSubscription of [undefined, "support"]) {
+    test(`trimming ${initialSubscription ? "keeps a dead letter with" : "deletes a dead letter without"} initialSubscription`, () =>
+      Effect.gen(function*() {
+        yield* needs("3.0", "a topic can't be trimmed on request")
+        const [topic, letters] = [textTopic(), textTopic()]
+        const deadLetter = { topic: letters.name, initialSubscription }
+        const consumer = yield* Consumer.make({ topic, ...shared, deadLetter })
+        yield* (yield* Producer.make({ topic })).send("a")
+        yield* consumer.deadLetter(yield* consumer.receive)
+        // Only a closed ledger is trimmed, and an unload closes it.
+        yield* Effect.promise(() => api.unload(letters.name))
+        yield* (yield* Producer.make({ topic: letters })).send("later")
+        const trim = () =>
+          api.request("POST", `${letters.name.replace("://", "/")}/trim`).then(() => api.internalStats(letters.name))
+        yield* eventually("trimmed", trim, ({ ledgers }) => ledgers.length === (initialSubscription ? 2 : 1))
+        const stored = yield* readAll(yield* Reader.make({ topic: letters, start: "earliest" }))
+        assert.deepStrictEqual(stored, initialSubscription ? ["a", "later"] : ["later"])
+      }))
+  }
+
+  test("after a seek into a batch, another Shared consumer gets its earlier messages, unless the broker has batch index acks", (broker) =>
+    Effect.gen(function*() {
+      const topic = textTopic()
+      const seeker = yield* Consumer.make({ topic, ...shared, startPaused: true })
+      const receipts = yield* (yield* Producer.make({ topic })).sendAll(["a", "b", "c"])
+      yield* seeker.seek(idOf(receipts[1]), { inclusive: true })
+      const expected = (yield* Effect.promise(broker.takesBatchIndexAcks)) ? ["b", "c"] : ["a", "b", "c"]
+      const other = yield* Consumer.make({ topic, ...shared })
+      assert.deepStrictEqual(values(yield* receiveN(other, expected.length)), expected)
+    }))
+})
