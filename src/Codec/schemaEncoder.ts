@@ -3,6 +3,7 @@
  *
  * TypeScript accepts `{ ...order }` as an `Order`, but the class's own schema accepts only instances.
  */
+import * as Effect from "effect/Effect"
 import * as Schema from "effect/Schema"
 import * as SchemaAST from "effect/SchemaAST"
 import * as SchemaParser from "effect/SchemaParser"
@@ -10,17 +11,25 @@ import { isClass } from "./members.ts"
 import { copy, mapChildren, mapEncoding, oncePerNode } from "./schemaNodes.ts"
 import { makeParser, type Parse } from "./schemaParser.ts"
 
-/** The parser of a class's fields, which are its one type parameter. */
-const parseFields: SchemaAST.Declaration["run"] = ([fields]) => {
-  const parse = SchemaParser.decodeUnknownEffect(Schema.make<Schema.Codec<unknown>>(SchemaAST.toType(fields)))
-  return (input, _, options) => parse(input, options)
+/** Accepts an instance as it is, with its getters and methods. Of any other value it checks the class's fields. */
+const parseClass = (
+  node: SchemaAST.Declaration,
+  typeParameters: ReadonlyArray<SchemaAST.AST>
+): ReturnType<typeof node.run> => {
+  const parseInstance = node.run(typeParameters)
+  // A class has one type parameter, the struct of its fields.
+  const parseFields = SchemaParser.decodeUnknownEffect(
+    Schema.make<Schema.Codec<unknown>>(SchemaAST.toType(typeParameters[0]))
+  )
+  return (input, ast, options) =>
+    Effect.catchEager(parseInstance(input, ast, options), () => parseFields(input, options))
 }
 
 const openDeclaration = (node: SchemaAST.Declaration): SchemaAST.AST => {
   const typeParameters = node.typeParameters.map(openClasses)
   // When encoding, Effect passes the type parameters flipped. So ignore its arguments, and parse with the original type
   // parameters.
-  const run = isClass(node as SchemaAST.AST) ? () => parseFields(typeParameters) : node.run
+  const run = isClass(node as SchemaAST.AST) ? () => parseClass(node, typeParameters) : node.run
   return copy(node, { typeParameters, run })
 }
 

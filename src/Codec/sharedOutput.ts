@@ -4,6 +4,8 @@
 import { Buffer } from "node:buffer"
 
 const slabSize = 8192
+/** A message is copied out of a buffer with more unused room, because the client's `memoryLimit` counts only the message. */
+const maxUnusedBytes = 64 * 1024
 /**
  * The buffer that the next message is written into, and the offset of its free space. Small messages share one buffer,
  * because allocating a buffer costs more than encoding such a message.
@@ -30,7 +32,8 @@ export class SharedOutput {
       spare = buffer
       spareStart = at
     }
-    return new Uint8Array(buffer.buffer, buffer.byteOffset + start, at - start)
+    const bytes = new Uint8Array(buffer.buffer, buffer.byteOffset + start, at - start)
+    return buffer.length - at > maxUnusedBytes ? new Uint8Array(bytes) : bytes
   }
 
   protected reserve(length: number): Buffer {

@@ -8,6 +8,7 @@ import { vi } from "vitest"
 import * as Codec from "../../src/Codec.ts"
 import { onceUsedOften } from "../../src/Codec/generated/onceUsedOften.ts"
 import { gaveUp } from "../../src/Codec/generated/source.ts"
+import { pooledFormOf } from "../../src/Codec/pooledEncoding.ts"
 import { callsBeforeCompiling } from "../../src/Codec/schemaParser.ts"
 import { damaged } from "./damaged.ts"
 import { seeded } from "./randomDefinitions.ts"
@@ -242,6 +243,55 @@ describe.each(["json", "avro"] as const)("the generated code of Codec.%s", (form
     assert.deepStrictEqual(Effect.runSync(decodeWith(codec, bytes)), order)
     assert.isFalse(parse.mock.calls.some(([text]) => text.startsWith("{")))
     parse.mockRestore()
+  })
+
+  it("keeps the instances inside a plain object that stands for a class, as the plain codec does", () => {
+    class Money extends Schema.Class<Money>("Money")({ cents: Schema.Int }) {
+      get euros() {
+        return this.cents / 100
+      }
+    }
+    const prices = Schema.Array(Money).check(Schema.makeFilter((list) => list.every(({ euros }) => euros > 0)))
+    class Offer extends Schema.Class<Offer>("Offer")({ prices }) {}
+    const offer = new Offer({ prices: [new Money({ cents: 150 })] })
+    for (const codec of [makers[format](Offer), warmedUp(makers[format](Offer))]) {
+      assert.deepStrictEqual(Effect.runSync(codec.encode({ ...offer })), Effect.runSync(codec.encode(offer)))
+    }
+  })
+
+  it("does not grow with the symbols of a large enum", () => {
+    const symbols = Array.from({ length: 1000 }, (_, i) => `S${i}`)
+    const zone = Schema.Literals(symbols).annotate({ avro: { type: "enum", name: "Zone", symbols } })
+    const generate = vi.fn(Function)
+    vi.stubGlobal("Function", generate)
+    const codec = warmedUp(makers[format](Schema.Struct({ zone })))
+    vi.unstubAllGlobals()
+    assert.isBelow(Math.max(...generate.mock.calls.map((texts) => texts.join().length)), 10_000)
+    for (const value of [{ zone: "S0" }, { zone: "S999" }]) {
+      assert.deepStrictEqual(Effect.runSync(decodeWith(codec, Effect.runSync(codec.encode(value))!)), value)
+    }
+  })
+
+  it("gives a producer a large payload without much spare memory", () => {
+    const { encode } = warmedUp(makers[format](Schema.Struct({ texts: Schema.Array(Schema.String) })))
+    const bytes = Effect.runSync(pooledFormOf(encode)!({ texts: ["x".repeat(2e6), "y".repeat(1e5)] }))!
+    assert.isBelow(bytes.buffer.byteLength, 1.2 * bytes.length)
+  })
+})
+
+describe("a tagged union in JSON", () => {
+  it.each(["first", "last"])("is checked only as the member that its tag names, with the tag %s", (place) => {
+    const check = vi.fn(() => true)
+    const [version, data] = [Schema.Literal(1), Schema.String.check(Schema.makeFilter(check))]
+    const members = ["a", "b", "c"].map((it) => Schema.Literal(it)).map((type) =>
+      Schema.Struct(place === "first" ? { type, version, data } : { version, data, type })
+    )
+    const codec = warmedUp(Codec.json(Schema.Struct({ event: Schema.Union(members) }), { definition: false }))
+    const value = { event: { version: 1, data: "x", type: "c" } }
+    const bytes = Effect.runSync(codec.encode(value))!
+    check.mockClear()
+    assert.deepStrictEqual(Effect.runSync(decodeWith(codec, bytes)), value)
+    assert.strictEqual(check.mock.calls.length, 1)
   })
 })
 

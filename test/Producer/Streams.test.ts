@@ -137,7 +137,7 @@ describe("Producer: sendStream", () => {
         assert.strictEqual(own, "the disk")
         const short = yield* Effect.flip(it.sendStream(pieces(noise(size - 1)), { length: size }))
         assert.isTrue(short.reason._tag === "StreamError" && short.reason.received === size - 1)
-        assert.include(short.message, `${size - 1} of the ${size} bytes`)
+        assert.include(short.message, `${size - 1} bytes, before the declared length of ${size} bytes`)
         const long = yield* Effect.flip(it.sendStream(pieces(noise(size + 1)), { length: size }))
         assert.isTrue(long.reason._tag === "StreamError" && long.reason.length === size)
         const died = yield* Effect.exit(it.sendStream(Stream.die("a bug"), { length: size }))

@@ -4,19 +4,12 @@
  * It generates the code for records, arrays and nullable types. Every other type is written by its function from `writer.ts`.
  */
 import type { Generated } from "../generated/onceUsedOften.ts"
-import type { Field, Shape, Struct } from "../generated/shape.ts"
+import type { Field, Shape, Struct, Union } from "../generated/shape.ts"
 import { gaveUp, quoted, Source } from "../generated/source.ts"
 import { pathTo } from "../mismatch.ts"
 import { Output } from "./binary.ts"
-import { type RecordType, takesNull, type Type } from "./type.ts"
+import { branchesOf, type Field as AvroField, type RecordType, takesNull, type Type } from "./type.ts"
 import type { WriteOf } from "./writer.ts"
-
-const isLeaf = ({ kind }: Shape): boolean => kind !== "list" && kind !== "struct" && kind !== "union"
-
-/** Whether each Avro field is a field of the struct, and the struct's other fields are constants, such as a `_tag`. */
-const haveSameFields = ({ fields }: Struct, type: RecordType): boolean =>
-  type.member !== undefined && type.fields.every(({ name }) => fields.some((field) => field.name === name)) &&
-  fields.every(({ name, shape }) => shape.kind === "constant" || type.fields.some((field) => field.name === name))
 
 export const generateAvroWriter = (
   root: Shape,
@@ -41,66 +34,74 @@ export const generateAvroWriter = (
     return `(${cases.join("")}${writeParsed(shape, type, path)})`
   }
 
-  const writeField = ({ isOptional, name, shape }: Field, record: RecordType, outer: string): string => {
-    const field = record.fields.find((it) => it.name === name)
+  const writeField = (
+    { isOptional, shape }: Field,
+    { hasThreeStates, name, nullAs, type }: AvroField,
+    outer: string
+  ): string => {
     const path = pathTo(outer, name)
-    const take = `it = struct[${quoted(name)}]\n`
-    if (field === undefined) {
-      return `${take}if (!Object.is(it, ${source.constant((shape as { value?: unknown }).value)})) return false`
-    }
+    const isAbsent = `it === undefined && !(${quoted(name)} in struct)`
     // `writer.ts` has the rules for a missing value that is not simply null: a default, or a warning.
-    if (field.nullAs === undefined || field.hasThreeStates === true) {
-      return `${take}if (it === undefined || !(${write(shape, field.type, path)}) || it === undefined) return false`
-    }
-    const writeAbsent = isOptional ? writeAsIs(field.type, path, "undefined") : "false"
-    return `${take}if (!(it === undefined && !(${quoted(name)} in struct) ? ${writeAbsent} : ${
-      write(shape, field.type, path)
-    })) return false`
+    const isWritten = nullAs === undefined || hasThreeStates === true
+      ? `it !== undefined && ${write(shape, type, path)} && it !== undefined`
+      : `${isAbsent} ? ${isOptional ? writeAsIs(type, path, "undefined") : "false"} : ${write(shape, type, path)}`
+    return `it = struct[${quoted(name)}]
+      if (!(${isWritten})) return false`
   }
 
-  const writeTested = (shape: Shape, type: Type, path: string): string => {
-    const call = (text: () => string) => `${source.define(shape, text, type)}(out, it)`
-    if (type.adapter === undefined && type.kind === "union" && type.branches.length === 2 && takesNull(type)) {
-      const index = type.branches[0].kind === "null" ? 1 : 0
-      if (shape.kind !== "constant") {
-        return `(out.writeLong(${index}), ${writeTested(shape, type.branches[index], path)})`
-      }
+  /** Undefined unless each Avro field is a field of the struct, and the struct's other fields are constants, such as a `_tag`. */
+  const writeFields = (struct: Struct, record: RecordType, path: string): string | undefined => {
+    const left = new Map(struct.fields.map((field) => [field.name, field]))
+    const lines: Array<string> = []
+    for (const avroField of record.fields) {
+      const field = left.get(avroField.name)
+      if (field === undefined) return undefined
+      left.delete(field.name)
+      lines.push(writeField(field, avroField, path))
     }
-    if (type.adapter === undefined && shape.kind === "string" && type.kind === "string") {
-      return "(out.writeString(it), true)"
+    for (const { name, shape } of left.values()) {
+      if (shape.kind !== "constant") return undefined
+      lines.push(`if (!${source.test(shape, `struct[${quoted(name)}]`)}) return false`)
     }
-    if (type.adapter === undefined && shape.kind === "number" && type.kind === "double") {
-      return "(out.writeFloat(it, 8), true)"
+    return lines.join("\n")
+  }
+
+  /** Like `write`, for a value that has passed `source.test`. */
+  const writeTested = (shape: Union["members"][number], type: Type, path: string): string => {
+    const call = (body: () => string) => `${source.define(shape, () => `(out, value) { ${body()} }`, type)}(out, it)`
+    const kind = type.adapter === undefined ? type.kind : undefined
+    if (kind === "union" && shape.kind !== "constant" && branchesOf(type).length === 2 && takesNull(type)) {
+      const index = branchesOf(type).findIndex((branch) => branch.kind !== "null")
+      return `(out.writeLong(${index}), ${writeTested(shape, branchesOf(type)[index], path)})`
     }
-    if (isLeaf(shape)) return writeAsIs(type, path, "it")
-    if (type.adapter === undefined && shape.kind === "list" && type.kind === "array") {
+    if (shape.kind === "string" && kind === "string") return "(out.writeString(it), true)"
+    if (shape.kind === "number" && kind === "double") return "(out.writeFloat(it, 8), true)"
+    if (shape.kind !== "list" && shape.kind !== "struct") return writeAsIs(type, path, "it")
+    if (shape.kind === "list" && type.kind === "array" && kind !== undefined) {
       return call(() =>
-        `(out, list) {
-          out.enter()
-          if (list.length > 0) out.writeLong(list.length)
-          for (let i = 0; i < list.length; i++) {
-            let it = list[i]
-            if (!(${write(shape.item, type.items, path)}) || it === undefined) return false
-          }
-          out.writeLong(0)
-          out.leave()
-          return true
-        }`
+        `out.enter()
+        if (value.length > 0) out.writeLong(value.length)
+        for (let i = 0; i < value.length; i++) {
+          let it = value[i]
+          if (!(${write(shape.item, type.items, path)}) || it === undefined) return false
+        }
+        out.writeLong(0)
+        out.leave()
+        return true`
       )
     }
-    if (
-      type.adapter === undefined && shape.kind === "struct" && type.kind === "record" && haveSameFields(shape, type)
-    ) {
-      const place = ({ name }: Field) => type.fields.findIndex((it) => it.name === name)
-      return call(() =>
-        `(out, struct) {
-          let it
-          out.enter()
-          ${shape.fields.toSorted((a, b) => place(a) - place(b)).map((it) => writeField(it, type, path)).join("\n")}
-          out.leave()
-          return true
-        }`
-      )
+    if (shape.kind === "struct" && type.kind === "record" && kind !== undefined && type.member !== undefined) {
+      return call(() => {
+        const fields = writeFields(shape, type, path)
+        return fields === undefined
+          ? `let it = value; return ${writeParsed(shape, type, path)}`
+          : `const struct = value
+            let it
+            out.enter()
+            ${fields}
+            out.leave()
+            return true`
+      })
     }
     return `(${writeParsed(shape, type, path)})`
   }

@@ -302,7 +302,11 @@ export type WriteOf = (type: Type, path: string) => Write
 /** With `checksDefaults` the result throws for a type that has an invalid default. */
 export const makeWriteOf = (doubts: Doubts, checksDefaults: boolean): WriteOf => {
   const scope: Scope = { records: new Map(), doubts, checksDefaults }
-  return (type, path) => compile(type, scope, path)
+  const known = new Map<Type, { readonly path: string; readonly write: Write }>()
+  return (type, path) => {
+    if (known.get(type)?.path !== path) known.set(type, { path, write: compile(type, scope, path) })
+    return known.get(type)!.write
+  }
 }
 
 /** Makes the writer of whole messages. */

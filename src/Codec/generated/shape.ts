@@ -118,9 +118,12 @@ const isPlainUnion = (ast: SchemaAST.AST): ast is SchemaAST.Union =>
 const flatten = (ast: SchemaAST.AST): ReadonlyArray<SchemaAST.AST> =>
   isPlainUnion(ast) ? ast.types.flatMap(flatten) : [ast]
 
+/** Generated code tries a union's members in turn. Effect's parser finds the later ones faster, in a table. */
+const maxMembers = 32
+
 const unionOf = (ast: SchemaAST.Union): Union => {
   const members: Array<Union["members"][number]> = []
-  for (const member of flatten(ast).map(shapeOf)) {
+  for (const member of flatten(ast).slice(0, maxMembers).map(shapeOf)) {
     if (member.kind === "delegated" || member.kind === "union" || members.some((it) => overlap(it, member))) break
     members.push(member)
   }

@@ -5,7 +5,7 @@
  */
 import { maxShortLength, readShortText } from "../../internal/shortText.ts"
 import type { Generated } from "../generated/onceUsedOften.ts"
-import type { Shape, Struct } from "../generated/shape.ts"
+import { type Shape, type Struct, tagsOf, type Union } from "../generated/shape.ts"
 import { gaveUp, quoted, Source } from "../generated/source.ts"
 import { utf8 } from "../plainData.ts"
 import {
@@ -45,11 +45,16 @@ class JsonInput {
     return true
   }
 
-  take(expected: Uint8Array): boolean {
+  isAt(expected: Uint8Array): boolean {
     const { at, bytes } = this
     if (at + expected.length > bytes.length) return false
     for (let i = 0; i < expected.length; i++) if (bytes[at + i] !== expected[i]) return false
-    this.at = at + expected.length
+    return true
+  }
+
+  take(expected: Uint8Array): boolean {
+    if (!this.isAt(expected)) return false
+    this.at += expected.length
     return true
   }
 
@@ -135,6 +140,10 @@ class JsonInput {
   }
 }
 
+/** The texts with which a struct's JSON begins if one of its tags comes first. */
+const beginningsOf = (shape: Shape): ReadonlyArray<string> =>
+  shape.kind === "struct" ? tagsOf(shape).map(([name, value]) => `{${quoted(name)}:${JSON.stringify(value)}`) : []
+
 export const generateJsonReader = (root: Shape): Generated<Uint8Array, unknown> | undefined => {
   if (root.kind === "delegated") return undefined
   const source = new Source()
@@ -146,7 +155,8 @@ export const generateJsonReader = (root: Shape): Generated<Uint8Array, unknown> 
     const keys = source.constant(fields.map(({ name }) => bytesOf(`${quoted(name)}:`)))
     const indexes = fields.map((_, i) => i)
     // The keys get the schema's order. An object literal is faster than assignments, so it has all keys that it can.
-    const literal = indexes.filter((i) => fields.slice(0, i + 1).every(({ isOptional }) => !isOptional))
+    const firstOptional = fields.findIndex(({ isOptional }) => isOptional)
+    const literal = firstOptional < 0 ? indexes : indexes.slice(0, firstOptional)
     return `if (!input.takeByte(${openObject})) return gaveUp
       let key = -1, ${indexes.map((i) => `v${i} = gaveUp`)}
       if (!input.takeByte(${closeObject})) {
@@ -172,6 +182,18 @@ export const generateJsonReader = (root: Shape): Generated<Uint8Array, unknown> 
       return ${construct === undefined ? "struct" : `${source.constant(construct)}(struct)`}`
   }
 
+  /**
+   * An expression: whether to try a union's member. A tagged struct is tried only if the object begins with a tag that no other
+   * member has. Otherwise each wrong member would read the fields before the tag, and run the application's checks on them.
+   */
+  const mayBegin = (member: Shape, { members }: Union): string => {
+    const beginnings = beginningsOf(member)
+    if (beginnings.length === 0) return "true"
+    const shared = members.flatMap((other) => other === member ? [] : beginningsOf(other))
+    const own = beginnings.filter((text) => !shared.includes(text))
+    return `(${own.map((text) => `input.isAt(${source.constant(bytesOf(text))}) || `).join("")}false)`
+  }
+
   const bodyOf = (shape: Shape): string => {
     switch (shape.kind) {
       case "constant": {
@@ -189,7 +211,9 @@ export const generateJsonReader = (root: Shape): Generated<Uint8Array, unknown> 
         return `const start = input.at
           let it
           ${
-          shape.members.map((member) => `if ((it = ${read(member)}) !== gaveUp) return it; input.at = start`).join("\n")
+          shape.members.map((member) =>
+            `if (${mayBegin(member, shape)} && (it = ${read(member)}) !== gaveUp) return it; input.at = start`
+          ).join("\n")
         }
           return ${read(shape.rest)}`
       case "list":
