@@ -3,6 +3,7 @@
  * No broker takes part. A figure is the best of several rounds, in CPU time of the thread.
  */
 import { Effect, Schema } from "effect"
+import { setImmediate } from "node:timers/promises"
 import * as Codec from "../src/Codec.ts"
 import { startJavaGolden } from "../test/interop/javaGolden.ts"
 
@@ -55,7 +56,9 @@ console.log("| codec | bytes | encodes a second | decodes a second |\n| --- | --
 for (const [format, codec] of [["avro", Codec.avro(Trade)], ["json", Codec.json(Trade)]] as const) {
   const bytes = Effect.runSync(codec.encode(trade))!
   const context = { schema: codec.schemaInfo }
-  Effect.runSync(codec.decode(bytes, context))
+  // A codec that is used often imports Effect's compiler, which needs a turn of the event loop.
+  for (let i = 0; i < 1000; i++) Effect.runSync(codec.decode(bytes, context))
+  await import("effect/schema/SchemaJITCompiler").then(() => setImmediate())
   printRow(`\`Codec.${format}\``, bytes, [
     rateOf(() => codec.encode(trade)),
     rateOf(() => codec.decode(bytes, context))
