@@ -194,6 +194,7 @@ export class BatchContainer implements BatchCollector {
     const item = group.item(index)
     const payload = payloadOf(item)
     const last = this.ranges.at(-1)
+    // A first `push` would give the array 17 slots, and batching by key mostly needs one.
     if (last === undefined) this.ranges = [{ group, start: index, sequenceId, count: 1 }]
     else if (last.group === group && last.start + last.count === index && last.sequenceId + last.count === sequenceId) {
       last.count++

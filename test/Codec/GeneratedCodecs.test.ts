@@ -11,12 +11,9 @@ import { gaveUp } from "../../src/Codec/generated/source.ts"
 import { pooledFormOf } from "../../src/Codec/pooledEncoding.ts"
 import { callsBeforeCompiling } from "../../src/Codec/schemaParser.ts"
 import { damaged } from "./damaged.ts"
-import { seeded } from "./randomDefinitions.ts"
+import { pick, type Random, seeded } from "./randomDefinitions.ts"
 
-type Random = (below: number) => number
 type AnySchema = Schema.Codec<any, any>
-
-const pick = <A>(random: Random, choices: ReadonlyArray<A>): A => choices[random(choices.length)]
 
 const plainLeaves: ReadonlyArray<AnySchema> = [
   ...[Schema.String, Schema.NonEmptyString, Schema.String.check(Schema.isMaxLength(3)), Schema.Boolean],

@@ -13,7 +13,7 @@ export const seeded = (seed: number): Random => {
   return (below) => (state = state * 48271 % 0x7fffffff) % below
 }
 
-const pick = <A>(random: Random, items: ReadonlyArray<A>): A => items[random(items.length)]
+export const pick = <A>(random: Random, items: ReadonlyArray<A>): A => items[random(items.length)]
 
 export const shuffled = <A>(random: Random, items: ReadonlyArray<A>): Array<A> =>
   items.map((item) => [random(1e6), item] as const).sort(([a], [b]) => a - b).map(([, item]) => item)

@@ -1,6 +1,6 @@
 /**
- * Generates the function that reads the fields of one record type. It builds the value as an object literal, which is several
- * times faster than a loop that sets each key.
+ * Generates the function that reads the fields of one record type. It builds the value as an object literal, which is
+ * faster than a loop that sets each key.
  */
 import { quoted, Source } from "../generated/source.ts"
 import { inField } from "../mismatch.ts"
@@ -26,7 +26,8 @@ export const generateReadFields = (steps: ReadonlyArray<Step>, constants: PlainO
   ]
   // In an object literal this name would set the prototype.
   if (fields.some(({ name }) => name === "__proto__")) return undefined
-  const present = fields.filter(({ nullAs }) => nullAs !== "absent")
+  const properties = fields.filter(({ nullAs }) => nullAs !== "absent")
+    .map(({ name, nullAs, value }) => `${quoted(name)}: ${value}${nullAs ? " ?? undefined" : ""}`)
   const optional = fields.filter(({ nullAs }) => nullAs === "absent")
   const fail = source.constant((i: number, thrown: unknown) => inField(steps[i].name, thrown))
   try {
@@ -34,9 +35,7 @@ export const generateReadFields = (steps: ReadonlyArray<Step>, constants: PlainO
       let i = 0
       try {
         ${steps.map(({ read }, i) => `i = ${i}; const v${i} = ${source.constant(read)}(input)`).join("\n")}
-        const record = { ${
-      present.map(({ name, nullAs, value }) => `${quoted(name)}: ${value}${nullAs ? " ?? undefined" : ""}`)
-    } }
+        const record = { ${properties.join()} }
         ${optional.map(({ name, value }) => `if (${value} !== null) record[${quoted(name)}] = ${value}`).join("\n")}
         return record
       } catch (thrown) {

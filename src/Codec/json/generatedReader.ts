@@ -157,16 +157,18 @@ export const generateJsonReader = (root: Shape): Generated<Uint8Array, unknown> 
     // The keys get the schema's order. An object literal is faster than assignments, so it has all keys that it can.
     const firstOptional = fields.findIndex(({ isOptional }) => isOptional)
     const literal = firstOptional < 0 ? indexes : indexes.slice(0, firstOptional)
+    const assignments = indexes.slice(literal.length).map((i) =>
+      `if (v${i} !== gaveUp) struct[${quoted(fields[i].name)}] = v${i}`
+    )
+    const cases = fields.map(({ shape }, i) =>
+      `case ${i}: if ((v${i} = ${read(shape)}) === gaveUp) return gaveUp; break`
+    )
     return `if (!input.takeByte(${openObject})) return gaveUp
       let key = -1, ${indexes.map((i) => `v${i} = gaveUp`)}
       if (!input.takeByte(${closeObject})) {
         do {
           switch (key = input.key(${keys}, key + 1)) {
-            ${
-      fields.map(({ shape }, i) => `case ${i}: if ((v${i} = ${read(shape)}) === gaveUp) return gaveUp; break`).join(
-        "\n"
-      )
-    }
+            ${cases.join("\n")}
             default: return gaveUp
           }
         } while (input.takeByte(${comma}))
@@ -174,11 +176,7 @@ export const generateJsonReader = (root: Shape): Generated<Uint8Array, unknown> 
       }
       ${indexes.map((i) => fields[i].isOptional ? "" : `if (v${i} === gaveUp) return gaveUp`).join("\n")}
       const struct = { ${literal.map((i) => `${quoted(fields[i].name)}: v${i}`)} }
-      ${
-      indexes.slice(literal.length).map((i) => `if (v${i} !== gaveUp) struct[${quoted(fields[i].name)}] = v${i}`).join(
-        "\n"
-      )
-    }
+      ${assignments.join("\n")}
       return ${construct === undefined ? "struct" : `${source.constant(construct)}(struct)`}`
   }
 
@@ -207,15 +205,15 @@ export const generateJsonReader = (root: Shape): Generated<Uint8Array, unknown> 
       case "delegated":
         return `const json = input.json()
           return json === gaveUp ? gaveUp : ${source.decoder(shape)}(json)`
-      case "union":
+      case "union": {
+        const attempts = shape.members.map((member) =>
+          `if (${mayBegin(member, shape)} && (it = ${read(member)}) !== gaveUp) return it; input.at = start`
+        )
         return `const start = input.at
           let it
-          ${
-          shape.members.map((member) =>
-            `if (${mayBegin(member, shape)} && (it = ${read(member)}) !== gaveUp) return it; input.at = start`
-          ).join("\n")
-        }
+          ${attempts.join("\n")}
           return ${read(shape.rest)}`
+      }
       case "list":
         return `if (!input.takeByte(${openList})) return gaveUp
           if (input.takeByte(${closeList})) return []

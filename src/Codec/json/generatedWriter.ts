@@ -107,14 +107,13 @@ export const generateJsonWriter = (root: Shape): Generated<unknown, Uint8Array> 
       case "delegated":
         return `out.json(${source.encoder(shape)}(it))`
       case "union":
-        return call(() =>
-          `(out, it) {
-            ${
-            shape.members.map((member) => `if (${source.test(member, "it")}) return ${writeTested(member)}`).join("\n")
-          }
+        return call(() => {
+          const cases = shape.members.map((member) => `if (${source.test(member, "it")}) return ${writeTested(member)}`)
+          return `(out, it) {
+            ${cases.join("\n")}
             return ${writeTested(shape.rest)}
           }`
-        )
+        })
       case "list":
         return call(() =>
           `(out, list) {
