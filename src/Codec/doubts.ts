@@ -33,7 +33,16 @@ export class Doubts {
   warn(text: string): void {
     if (this.known.has(text) || this.known.size >= maxWarnings) return
     this.known.add(text)
-    this.pending.push(`${this.codec}: ${text}`)
+    this.pending.push(text)
+  }
+
+  get pendingCount(): number {
+    return this.pending.length
+  }
+
+  /** Takes back all pending warnings but the first `count`. They can be raised again. */
+  keepPending(count: number): void {
+    for (const text of this.pending.splice(count)) this.known.delete(text)
   }
 
   /** Logs the pending warnings, and then returns the result. */
@@ -41,6 +50,6 @@ export class Doubts {
     if (this.pending.length === 0) return result
     const warnings = this.pending
     this.pending = []
-    return Effect.andThen(Effect.forEach(warnings, (text) => Effect.logWarning(text)), result)
+    return Effect.andThen(Effect.forEach(warnings, (text) => Effect.logWarning(`${this.codec}: ${text}`)), result)
   }
 }

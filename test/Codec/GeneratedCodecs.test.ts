@@ -6,6 +6,7 @@ import { Arbitrary, Effect, Logger, Schema } from "effect"
 import { inspect } from "node:util"
 import { vi } from "vitest"
 import * as Codec from "../../src/Codec.ts"
+import { Doubts } from "../../src/Codec/doubts.ts"
 import { onceUsedOften } from "../../src/Codec/generated/onceUsedOften.ts"
 import { gaveUp } from "../../src/Codec/generated/source.ts"
 import { pooledFormOf } from "../../src/Codec/pooledEncoding.ts"
@@ -295,7 +296,7 @@ describe("a tagged union in JSON", () => {
 describe("generated code that mostly gives up", () => {
   it("is no longer tried", () => {
     const run = vi.fn((value: number) => value === 0 ? value : gaveUp)
-    const often = onceUsedOften<number, number>(() => run)
+    const often = onceUsedOften<number, number>(new Doubts("Codec.json", false), () => run)
     for (let i = 0; i < 10_000; i++) often(i % 2)
     assert.strictEqual(often(0), 0)
     for (let i = 0; i < 10_000; i++) often(1)

@@ -24,6 +24,7 @@ import { makeParser, type Parse } from "../schemaParser.ts"
 import { encodeNeedsTopic, withRules } from "../topicRules.ts"
 import { withExactCases } from "../unionCases.ts"
 import { type BindOptions, bindType } from "./binding.ts"
+import { generateAvroReader } from "./generatedReader.ts"
 import { generateAvroWriter } from "./generatedWriter.ts"
 import { findingsOf, makeReader, type MessageReader } from "./reader.ts"
 import { canRead } from "./resolution.ts"
@@ -136,7 +137,7 @@ export const makeAvro = (source: AnySchema | AvroDefinition, options: AvroOption
   const encodeBy = (type: Type, checksDefaults: boolean) => {
     const writeOf = makeWriteOf(doubts, checksDefaults)
     const write = makeWriter(type, writeOf)
-    const writeGenerated = onceUsedOften(() => ast && generateAvroWriter(shapeOf(ast), type, writeOf))
+    const writeGenerated = onceUsedOften(doubts, () => ast && generateAvroWriter(shapeOf(ast), type, writeOf))
     return makeEncode((value: unknown) => {
       try {
         const whole = envelope === undefined ? value : { [envelope]: value }
@@ -152,14 +153,24 @@ export const makeAvro = (source: AnySchema | AvroDefinition, options: AvroOption
     const written = typeOf(writer)
     return [written, type ?? bind(written, "read")]
   }
-  const readerOf = perSchema((writer) => makeReader(...typesFor(writer), headerSizeOf(writer), doubts))
+  const readerOf = perSchema((writer) => {
+    const [types, offset] = [typesFor(writer), headerSizeOf(writer)]
+    const readEncoded = makeReader(...types, offset, doubts)
+    const readGenerated = onceUsedOften(doubts, () => ast && generateAvroReader(shapeOf(ast), types, offset, doubts))
+    return (bytes: Uint8Array): unknown => {
+      const isMeasured = Budget.measures(bytes, maxSize)
+      const value = isMeasured ? gaveUp : readGenerated(bytes)
+      if (value !== gaveUp) return value
+      const budget = new Budget(bytes, maxSize)
+      const encoded = readEncoded(bytes, budget)
+      if (schema !== undefined && isMeasured) spendOnDecoding(budget, encoded, schema.ast)
+      return valueOf(fromEncoded(encoded))
+    }
+  })
 
   const read = (bytes: Uint8Array, writer: SchemaInfo): Exit.Exit<unknown, DecodeError> => {
     try {
-      const budget = new Budget(bytes, maxSize)
-      const encoded = readerOf(writer)(bytes, budget)
-      if (schema !== undefined && Budget.measures(bytes, maxSize)) spendOnDecoding(budget, encoded, schema.ast)
-      const value = valueOf(fromEncoded(encoded))
+      const value = readerOf(writer)(bytes)
       return Exit.succeed(envelope === undefined ? value : (value as PlainObject)[envelope])
     } catch (thrown) {
       return failDecoding("the message can't be read as AVRO", thrown)

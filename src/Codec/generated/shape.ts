@@ -148,9 +148,13 @@ const primitiveKinds = { String: "string", Number: "number", Boolean: "boolean" 
 
 const make = (ast: SchemaAST.AST): Shape => {
   if (ast._tag === "String" || ast._tag === "Number" || ast._tag === "Boolean") {
-    return ast.encoding === undefined || isJsonNumber(ast)
-      ? { kind: primitiveKinds[ast._tag], ast, filters: filtersOf(ast.checks) }
-      : delegated(ast)
+    if (ast.encoding !== undefined && !isJsonNumber(ast)) return delegated(ast)
+    const filters = filtersOf(ast.checks)
+    return {
+      kind: primitiveKinds[ast._tag],
+      ast,
+      filters: ast.encoding ? [...filtersOf(Schema.Finite.ast.checks), ...filters] : filters
+    }
   }
   if (hasChecks(ast)) return delegated(ast)
   const construct = constructorOf(ast)

@@ -6,7 +6,7 @@
  */
 import * as SchemaAST from "effect/SchemaAST"
 import { makeParser, type Parse } from "../schemaParser.ts"
-import { type Shape, tagsOf, type Union } from "./shape.ts"
+import { type Shape, type Struct, tagsOf, type Union } from "./shape.ts"
 
 /** The result of generated code that has given up. In the source its name is `gaveUp`. */
 export const gaveUp = Symbol("gaveUp")
@@ -57,6 +57,18 @@ export class Source {
           )
         ].join(" && ")
     }
+  }
+
+  /** Statements that return a struct. Its decoded fields are in the variables `v0`, `v1` and so on, and are `gaveUp` if absent. */
+  build({ construct, fields }: Struct): string {
+    // The keys get the schema's order. An object literal is faster than assignments, so it has all keys that it can.
+    const firstOptional = fields.findIndex(({ isOptional }) => isOptional)
+    const literal = firstOptional < 0 ? fields : fields.slice(0, firstOptional)
+    const assignments = fields.map(({ name }, i) => `if (v${i} !== gaveUp) struct[${quoted(name)}] = v${i}`)
+    return `${fields.map(({ isOptional }, i) => isOptional ? "" : `if (v${i} === gaveUp) return gaveUp`).join("\n")}
+      const struct = { ${literal.map(({ name }, i) => `${quoted(name)}: v${i}`)} }
+      ${assignments.slice(literal.length).join("\n")}
+      return ${construct === undefined ? "struct" : `${this.constant(construct)}(struct)`}`
   }
 
   /** The name of a function that decodes with Effect's parser, and returns the result or `gaveUp`. */

@@ -164,8 +164,11 @@ export const makeJson = <A, I>(schema: Schema.Codec<A, I>, options: JsonOptions)
     return text === undefined ? steps().toText(value) : Result.succeed(text)
   }
 
-  const writeGenerated = onceUsedOften(() => javaForms ? undefined : generateJsonWriter(shapeOf(steps().ast)))
-  const readGenerated = onceUsedOften(() => isAlwaysExact ? undefined : generateJsonReader(shapeOf(steps().ast)))
+  const writeGenerated = onceUsedOften(doubts, () => javaForms ? undefined : generateJsonWriter(shapeOf(steps().ast)))
+  const readGenerated = onceUsedOften(
+    doubts,
+    () => isAlwaysExact ? undefined : generateJsonReader(shapeOf(steps().ast))
+  )
 
   const encodeBy = (type: Type | undefined) =>
     makeEncode((value: A): Effect.Effect<string | Uint8Array, EncodeError> => {

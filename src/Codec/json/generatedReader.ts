@@ -151,20 +151,14 @@ export const generateJsonReader = (root: Shape): Generated<Uint8Array, unknown> 
   /** An expression that reads a value, and gives it or `gaveUp`. */
   const read = (shape: Shape): string => `${source.define(shape, () => `(input) { ${bodyOf(shape)} }`)}(input)`
 
-  const readStruct = ({ construct, fields }: Struct): string => {
+  const readStruct = (struct: Struct): string => {
+    const { fields } = struct
     const keys = source.constant(fields.map(({ name }) => bytesOf(`${quoted(name)}:`)))
-    const indexes = fields.map((_, i) => i)
-    // The keys get the schema's order. An object literal is faster than assignments, so it has all keys that it can.
-    const firstOptional = fields.findIndex(({ isOptional }) => isOptional)
-    const literal = firstOptional < 0 ? indexes : indexes.slice(0, firstOptional)
-    const assignments = indexes.slice(literal.length).map((i) =>
-      `if (v${i} !== gaveUp) struct[${quoted(fields[i].name)}] = v${i}`
-    )
     const cases = fields.map(({ shape }, i) =>
       `case ${i}: if ((v${i} = ${read(shape)}) === gaveUp) return gaveUp; break`
     )
     return `if (!input.takeByte(${openObject})) return gaveUp
-      let key = -1, ${indexes.map((i) => `v${i} = gaveUp`)}
+      let key = -1, ${fields.map((_, i) => `v${i} = gaveUp`)}
       if (!input.takeByte(${closeObject})) {
         do {
           switch (key = input.key(${keys}, key + 1)) {
@@ -174,10 +168,7 @@ export const generateJsonReader = (root: Shape): Generated<Uint8Array, unknown> 
         } while (input.takeByte(${comma}))
         if (!input.takeByte(${closeObject})) return gaveUp
       }
-      ${indexes.map((i) => fields[i].isOptional ? "" : `if (v${i} === gaveUp) return gaveUp`).join("\n")}
-      const struct = { ${literal.map((i) => `${quoted(fields[i].name)}: v${i}`)} }
-      ${assignments.join("\n")}
-      return ${construct === undefined ? "struct" : `${source.constant(construct)}(struct)`}`
+      ${source.build(struct)}`
   }
 
   /**
