@@ -12,7 +12,7 @@ import { gaveUp } from "../../src/Codec/generated/source.ts"
 import { pooledFormOf } from "../../src/Codec/pooledEncoding.ts"
 import { callsBeforeCompiling } from "../../src/Codec/schemaParser.ts"
 import { damaged } from "./damaged.ts"
-import { pick, type Random, seeded } from "./randomDefinitions.ts"
+import { pick, type Random, seeded, shuffled } from "./randomDefinitions.ts"
 
 type AnySchema = Schema.Codec<any, any>
 
@@ -49,7 +49,8 @@ const randomSchema = (random: Random): AnySchema => {
         return pick<AnySchema>(random, [
           Schema.OptionFromOptionalKey(schema),
           Schema.String.pipe(Schema.withDecodingDefault(Effect.succeed("default"))),
-          Schema.UndefinedOr(schema)
+          Schema.UndefinedOr(schema),
+          Schema.OptionFromOptionalNullOr(schema)
         ])
       default:
         return schema
@@ -169,12 +170,13 @@ const outcomeOf = (effect: Effect.Effect<unknown, { readonly message: string }>)
   return inspect([result, lines], { depth: null, maxArrayLength: null, maxStringLength: null })
 }
 
-const decodeWith = (codec: Codec.Codec<any>, bytes: Uint8Array) => codec.decode(bytes, { schema: codec.schemaInfo })
+const decodeWith = (codec: Codec.Codec<any>, bytes: Uint8Array, schema = codec.schemaInfo) =>
+  codec.decode(bytes, { schema })
 
 /** Takes a codec past the calls after which it generates code, without a value that could cause a warning. */
-const warmedUp = (codec: Codec.Codec<any>): Codec.Codec<any> => {
+const warmedUp = (codec: Codec.Codec<any>, writer = codec.schemaInfo): Codec.Codec<any> => {
   for (let i = 0; i <= callsBeforeCompiling; i++) {
-    outcomeOf(Effect.andThen(Effect.ignore(codec.encode(undefined)), decodeWith(codec, Uint8Array.of(0xff))))
+    outcomeOf(Effect.andThen(Effect.ignore(codec.encode(undefined)), decodeWith(codec, Uint8Array.of(0xff), writer)))
   }
   return codec
 }
@@ -239,6 +241,7 @@ describe.each(["json", "avro"] as const)("the generated code of Codec.%s", (form
     const bytes = Effect.runSync(codec.encode(fields))!
     assert.strictEqual(check.mock.calls.length, 1)
     assert.deepStrictEqual(Effect.runSync(decodeWith(codec, bytes)), order)
+    assert.strictEqual(check.mock.calls.length, 2)
     assert.isFalse(parse.mock.calls.some(([text]) => text.startsWith("{")))
     parse.mockRestore()
   })
@@ -274,6 +277,100 @@ describe.each(["json", "avro"] as const)("the generated code of Codec.%s", (form
     const { encode } = warmedUp(makers[format](Schema.Struct({ texts: Schema.Array(Schema.String) })))
     const bytes = Effect.runSync(pooledFormOf(encode)!({ texts: ["x".repeat(2e6), "y".repeat(1e5)] }))!
     assert.isBelow(bytes.buffer.byteLength, 1.2 * bytes.length)
+  })
+})
+
+/** An Avro definition as another version may have it: fields and branches are moved, fields are added, dropped or nullable. */
+const evolved = (type: any, random: Random): any => {
+  if (Array.isArray(type)) return shuffled(random, type.map((branch) => evolved(branch, random)))
+  if (type.type === "array") return { ...type, items: evolved(type.items, random) }
+  if (type.type !== "record") return type === "long" && random(4) === 0 ? "int" : type
+  const fields = type.fields.filter(() => random(8) > 0).map(({ name, type }: any) => ({
+    name,
+    type: evolved(Array.isArray(type) || type === "null" || random(4) > 0 ? type : ["null", type], random)
+  }))
+  const added = { name: "added", type: { type: "array", items: "string" }, default: ["x"] }
+  return { ...type, fields: shuffled(random, random(2) === 0 ? fields : [...fields, added]) }
+}
+
+describe("the generated Avro reader", () => {
+  const attempt = <A>(effect: Effect.Effect<A, unknown>) =>
+    Effect.runSync(Effect.provide(Effect.orElseSucceed(effect, () => null), Logger.layer([])))
+
+  it("gives the plain codec's values, errors and warnings for other versions of the definition", () => {
+    const seeds = Number(process.env.GENERATED_SCHEMAS ?? 150)
+    let read = 0
+    for (let seed = 1; seed <= seeds; seed++) {
+      const random = seeded(seed)
+      const schema = randomSchema(random)
+      let plain: Codec.Codec<any>, generic: Codec.Codec<any>, writer: Codec.Codec<any>
+      try {
+        plain = Codec.avro(schema)
+        const definition = JSON.parse(Buffer.from(plain.schemaInfo!.data).toString())
+        generic = Codec.avro(definition)
+        writer = Codec.avro(evolved(definition, random))
+      } catch {
+        // Avro has no definition for some schemas, and a moved field may use a name before its definition.
+        continue
+      }
+      const generated = warmedUp(Codec.avro(schema), writer.schemaInfo)
+      for (const value of samplesOf(schema, seed)) {
+        const bytes = attempt(
+          plain.encode(value).pipe(
+            Effect.flatMap((own) => decodeWith(generic, own!)),
+            Effect.flatMap(writer.encode)
+          )
+        )
+        for (let i = 0; bytes !== null && i < 10; i++) {
+          const changed = i === 0 ? bytes : withOneByteChanged(bytes, random)
+          const [actual, expected] = [generated, plain].map((it) =>
+            outcomeOf(decodeWith(it, changed, writer.schemaInfo))
+          )
+          assert.strictEqual(actual, expected, `seed ${seed}: ${Buffer.from(changed).toString("hex")}`)
+          if (!expected.includes("failed: ")) read++
+        }
+      }
+    }
+    assert.isAbove(read, 2 * seeds)
+  }, 600_000)
+
+  it("reads a list in several blocks, also with their sizes", () => {
+    const check = vi.fn(() => true)
+    const items = Schema.Array(Schema.Int.check(Schema.makeFilter(check)))
+    const codec = warmedUp(Codec.avro(Schema.Struct({ items }), { alwaysAllowNull: false }))
+    // The blocks are [1, 2], [3] with a negative count and its size, and the end.
+    const bytes = Uint8Array.of(4, 2, 4, 1, 2, 6, 0)
+    assert.deepStrictEqual(Effect.runSync(decodeWith(codec, bytes)), { items: [1, 2, 3] })
+    assert.strictEqual(check.mock.calls.length, 3)
+  })
+
+  it("keeps the limit on items that take no bytes", () => {
+    const schema = Schema.Struct({ rows: Schema.Array(Schema.Array(Schema.Null)), text: Schema.String })
+    const codec = warmedUp(Codec.avro(schema, { alwaysAllowNull: false }))
+    const rows = Array.from({ length: 200 }, () => Array.from({ length: 6000 }, () => null))
+    const bytes = Effect.runSync(codec.encode({ rows, text: "x".repeat(6000) }))!
+    assert.include(outcomeOf(Effect.asVoid(decodeWith(codec, bytes))), "more than a million empty items")
+  })
+
+  it("treats a number that is not finite like the plain codec, in the JSON form of a schema", () => {
+    const schema = Schema.toCodecJson(Schema.Struct({ number: Schema.Number })) as AnySchema
+    const [plain, generated] = [Codec.avro(schema), warmedUp(Codec.avro(schema))]
+    assert.strictEqual(outcomeOf(generated.encode({ number: NaN })), outcomeOf(plain.encode({ number: NaN })))
+    const bytes = Buffer.from(Effect.runSync(plain.encode({ number: 1 }))!)
+    bytes.writeDoubleLE(NaN, bytes.length - 8)
+    assert.strictEqual(outcomeOf(decodeWith(generated, bytes)), outcomeOf(decodeWith(plain, bytes)))
+  })
+})
+
+describe("the generated Avro writer", () => {
+  it("warns of a field only once a value is written", () => {
+    const schema = Schema.Struct({ amount: Schema.Int.annotate({ avro: "float" }), count: Schema.Int })
+    const [plain, generated] = [Codec.avro(schema), warmedUp(Codec.avro(schema))]
+    for (const value of [1.5, 1].map((count) => ({ amount: 2 ** 24 + 1, count }))) {
+      const outcome = outcomeOf(generated.encode(value))
+      assert.strictEqual(outcome, outcomeOf(plain.encode(value)))
+      assert.strictEqual(outcome.includes("loses digits"), value.count === 1)
+    }
   })
 })
 
