@@ -77,7 +77,7 @@ export interface BatchOptions {
   readonly maxMessages?: number | undefined
   /** The maximum payload bytes in a batch, before compression. Default 131072 (128 KiB). */
   readonly maxBytes?: number | undefined
-  /** How long the first message of a batch waits for more messages. Default 1 millisecond. */
+  /** The longest time that the first message of a batch waits for more messages. Default 1 millisecond. */
   readonly maxDelay?: Duration.Input | undefined
   /**
    * Whether each key gets its own batch. Use it for Key_Shared subscriptions, which dispatch a whole batch by the key

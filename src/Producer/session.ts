@@ -33,6 +33,7 @@ import {
 import * as Uint64 from "../Protocol/uint64.ts"
 import * as PulsarError from "../PulsarError.ts"
 import type { TelemetryEvent } from "../Telemetry.ts"
+import type { BatchTimer } from "./batchTimer.ts"
 import { ChunkEvents } from "./chunkEvents.ts"
 import type { PayloadEncryption } from "./encryption.ts"
 import { EntryWriter } from "./entryWriter.ts"
@@ -74,7 +75,7 @@ export class ProducerSession implements ProducerHandler {
   private opened = false
   /** True from a cluster switch until the producer is open on the new cluster. */
   private isSwitching = false
-  private timer: Fiber.Fiber<void> | undefined
+  private readonly batchTimer: BatchTimer
   private readonly runFork: (effect: Effect.Effect<void>) => Fiber.Fiber<void>
   private outage: Outage | undefined
   /**
@@ -86,6 +87,7 @@ export class ProducerSession implements ProducerHandler {
   constructor(
     settings: Settings,
     deps: {
+      readonly batchTimer: BatchTimer
       readonly budget: MemoryBudget
       readonly clock: Clock.Clock
       readonly lookup: Lookup
@@ -95,6 +97,7 @@ export class ProducerSession implements ProducerHandler {
     }
   ) {
     this.settings = settings
+    this.batchTimer = deps.batchTimer
     this.clock = deps.clock
     this.lookup = deps.lookup
     this.runFork = deps.runFork
@@ -109,9 +112,7 @@ export class ProducerSession implements ProducerHandler {
       now: () => monotonicMillis(this.clock),
       write: (frame) => this.sessionState.connection?.outbox.writeEntry(frame, onWritable) ?? false,
       whyNoReceipt: (since) => whyNoReceipt(this.sessionState, this.outage, since, settings),
-      afterBatchDelay: (f) => {
-        this.timer = deps.runFork(Effect.andThen(Effect.sleep(settings.batching!.maxDelay), Effect.sync(f)))
-      }
+      afterBatchDelay: (f) => this.batchTimer.start(this, f)
     })
     const { producerId } = settings
     this.sessionState = new SessionState({
@@ -170,7 +171,7 @@ export class ProducerSession implements ProducerHandler {
 
   private giveUp(error: PulsarError.PulsarError): void {
     this.pipeline.fail(error)
-    this.timer?.interruptUnsafe()
+    this.batchTimer.cancel(this)
     this.pipeline.run()
   }
 

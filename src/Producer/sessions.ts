@@ -14,6 +14,7 @@ import { PulsarClient } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
 import { emitter } from "../Telemetry.ts"
 import * as TopicName from "../TopicName.ts"
+import { BatchTimer } from "./batchTimer.ts"
 import { makePayloadEncryption } from "./encryption.ts"
 import * as Metrics from "./metrics.ts"
 import type { Checked } from "./options.ts"
@@ -26,6 +27,7 @@ export const openSessions = Effect.fnUntraced(
     const { internals } = yield* PulsarClient
     const clock = yield* Clock.Clock
     const runFork = Effect.runForkWith(yield* Effect.context<never>())
+    const batchTimer = new BatchTimer(settings.batching?.maxDelay ?? 0, runFork)
     const emit = yield* emitter
     const instance = uuidV4()
     const board = yield* ConnectionState.board({ canIdle: false })
@@ -78,7 +80,7 @@ export const openSessions = Effect.fnUntraced(
         })
         const session = new ProducerSession(
           { ...settings, topic, partition, instance, producerId: internals.nextProducerId() },
-          { budget: internals.budget, clock, lookup: internals.lookup, runFork, emit, encryption }
+          { batchTimer, budget: internals.budget, clock, lookup: internals.lookup, runFork, emit, encryption }
         )
         yield* Effect.acquireRelease(
           Effect.sync(() => begun.add(session)),

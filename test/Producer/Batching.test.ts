@@ -276,6 +276,23 @@ describe("Producer: names and deduplication", () => {
 })
 
 describe("Producer: partitions", () => {
+  it.effect("the open batches of all partitions leave together, at the oldest one's maxDelay", () =>
+    Effect.gen(function*() {
+      const { broker, producer } = yield* start()
+      broker.createPartitionedTopic(topic, 2)
+      const it = yield* producer({ topic: textTopic, batching: { maxDelay: 100 }, routing: ({ key }) => Number(key) })
+      const sendTo = (key: string) => Effect.forkChild(it.send("x", { key }), { startImmediately: true })
+      for (const order of [["0", "1"], ["1", "0"]]) {
+        const first = yield* sendTo(order[0])
+        yield* TestClock.adjust(99)
+        const second = yield* sendTo(order[1])
+        assert.strictEqual(yield* it.pendingMessages, 2)
+        yield* TestClock.adjust(1)
+        yield* Fiber.joinAll([first, second])
+      }
+      assert.deepStrictEqual([0, 1].map((i) => broker.entries(`${topic}-partition-${i}`).length), [2, 2])
+    }))
+
   it.effect("a routing function that throws or returns an invalid partition fails only that send", () =>
     Effect.gen(function*() {
       const { broker, producer } = yield* start()

@@ -11,6 +11,7 @@ import type { Lookup } from "../../src/Client/lookup.ts"
 import type { MemoryBudget } from "../../src/Client/memoryBudget.ts"
 import * as Codec from "../../src/Codec.ts"
 import * as Producer from "../../src/Producer.ts"
+import { BatchTimer } from "../../src/Producer/batchTimer.ts"
 import type { PayloadEncryption } from "../../src/Producer/encryption.ts"
 import type { Settings } from "../../src/Producer/options.ts"
 import type { Item, SendReceipt } from "../../src/Producer/pipeline/pendingSend.ts"
@@ -241,6 +242,10 @@ export const makeSession = (
 } => {
   const now = { millis: 1_000_000 }
   let timers: Array<Effect.Effect<void>> = []
+  const runFork = (effect: Effect.Effect<void>) => {
+    timers.push(effect)
+    return { interruptUnsafe: () => {} } as never
+  }
   const session = new ProducerSession(
     {
       topic: bytesTopic.name,
@@ -266,16 +271,14 @@ export const makeSession = (
       ...settings
     },
     {
+      batchTimer: new BatchTimer(0, runFork),
       budget,
       clock: {
         currentTimeMillisUnsafe: () => now.millis,
         monotonicTimeNanosUnsafe: () => BigInt(now.millis) * 1_000_000n
       } as Clock.Clock,
       lookup: {} as Lookup,
-      runFork: (effect) => {
-        timers.push(effect)
-        return { interruptUnsafe: () => {} } as never
-      },
+      runFork,
       emit: undefined,
       encryption
     }
