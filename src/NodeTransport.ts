@@ -21,6 +21,11 @@ const lingerMillis = 1000
 
 /** The read buffer size of a plain socket. With Node's default of 64 KiB, large messages arrive a fifth slower. */
 const readBytes = 256 * 1024
+/**
+ * The most bytes to read straight into a large frame at once. Node makes up to 32 reads before it turns to timers and other
+ * sockets. With reads of `readBytes`, a message of 25 MB takes a third more CPU time.
+ */
+const directReadBytes = 1024 * 1024
 
 /**
  * Use `onread` only on Node itself. Effect's socket also listens for `readable`, and on Bun a socket that has both
@@ -84,7 +89,7 @@ const plain = (host: string, port: number): Effect.Effect<Socket.Socket> => {
       onread: {
         // Node asks for the next buffer after each read. Read straight into the frame that is being received only while a pull
         // waits, because the frame's free space may be outdated otherwise.
-        buffer: () => (waiting && readTargets.get(pull)?.room?.subarray(0, readBytes)) ?? buffer,
+        buffer: () => (waiting && readTargets.get(pull)?.room?.subarray(0, directReadBytes)) ?? buffer,
         callback: (count, filled) => {
           const resume = waiting
           waiting = undefined
