@@ -26,6 +26,8 @@ const workloads = [
   }
 ]
 
+const floors = [["no client", "stream"], ["a bare socket", "bare"]]
+
 const payload = join(buildFolder, "payload")
 
 /** Without `broker` the URL is that of the stub broker. `prefix` goes in front of each driver's command. */
@@ -58,15 +60,9 @@ export const compareBytes = async (settings: Settings, url: string, broker: Admi
     const results = new Results()
     for (let round = 0; round < rounds; round++) {
       for (const { command, label } of drivers) await results.measure(label, withFlags(command, mode))
-      if (broker === undefined && mode === "chunked-consume") {
-        await results.measure("no client", [
-          ...prefix,
-          ...clients.floor("chunks"),
-          new URL(url).port,
-          topic,
-          `${size}`,
-          `${count}`
-        ])
+      for (const [label, way] of broker === undefined && mode === "chunked-consume" ? floors : []) {
+        const words = [new URL(url).port, topic, `${size}`, `${count}`, way]
+        await results.measure(label, [...prefix, ...clients.floor("chunks"), ...words])
       }
     }
     await broker?.deleteTopic(topic, true)

@@ -1,16 +1,20 @@
 /**
- * Receives large messages from the stub broker without a client: `chunksFloor.js PORT TOPIC SIZE COUNT`.
+ * Receives large messages from the stub broker without a client: `chunksFloor.js PORT TOPIC SIZE COUNT bare|stream`.
  *
- * The socket reads straight into a new buffer for each message, and nothing is parsed or checked. Effect is loaded, because
- * the collector's work depends on the size of the heap.
+ * The socket reads straight into a new buffer for each message, and no frame is parsed. `bare` does nothing else. `stream` also
+ * computes the protocol's checksum, and passes each buffer through a Stream to a handler. The modules for schemas and
+ * configuration are loaded, because the collector's work depends on the size of the heap.
  */
+import { crc32c } from "@node-rs/crc32"
 import "effect/Config"
+import * as Effect from "effect/Effect"
+import * as Queue from "effect/Queue"
 import "effect/Schema"
-import "effect/Stream"
+import * as Stream from "effect/Stream"
 import { connect } from "node:net"
 import { startRound } from "./round.js"
 
-const [port, topic, sizeText, countText] = process.argv.slice(2)
+const [port, topic, sizeText, countText, mode] = process.argv.slice(2)
 const [size, count] = [Number(sizeText), Number(countText)]
 
 const text = (field: number, value: string) => [field << 3 | 2, value.length, ...Buffer.from(value)]
@@ -23,19 +27,31 @@ const connectFrame = frame(2, [...text(1, "floor"), ...number(4, 21)])
 const subscribe = frame(4, [...text(1, topic), ...text(2, "s"), ...number(3, 0), ...number(4, 1), ...number(5, 1)])
 const flow = frame(11, [...number(1, 1), 2 << 3, 0xff, 0xff, 0x7f])
 
-let message = Buffer.allocUnsafeSlow(size)
-let filled = 0
 let left = count + (count >> 1)
 let endRound = () => {}
 
-const onRead = (length: number): boolean => {
-  if ((filled += length) < size) return true
-  message = Buffer.allocUnsafeSlow(size)
-  filled = 0
+const handle = (): void => {
   if (--left === count) endRound = startRound(count)
-  if (left > 0) return true
+  if (left > 0) return
   endRound()
   process.exit(0)
+}
+
+const queue = Effect.runSync(Queue.unbounded<Uint8Array>())
+Effect.runFork(Stream.runForEach(Stream.fromQueue(queue), () => Effect.sync(handle)))
+
+let message = Buffer.allocUnsafeSlow(size)
+let filled = 0
+let checksum = 0
+
+const onRead = (length: number): boolean => {
+  if (mode === "stream") checksum = crc32c(message.subarray(filled, filled + length), checksum)
+  if ((filled += length) < size) return true
+  if (mode === "stream") Queue.offerUnsafe(queue, message)
+  else handle()
+  message = Buffer.allocUnsafeSlow(size)
+  filled = 0
+  return true
 }
 
 connect({ host: "127.0.0.1", port: Number(port), onread: { buffer: () => message.subarray(filled), callback: onRead } })
