@@ -27,7 +27,7 @@ const defaultLimit = (messageSize: number): number => {
   return Math.max(heapLimit / 8, Math.min(32 * messageSize, (heapLimit - 400e6) / 2))
 }
 
-/** Below this size no message comes near the default limit. */
+/** Below this size a message comes near the default limit only in a very small heap. */
 const smallMessage = 16 * 1024
 
 export class Budget {

@@ -6,6 +6,7 @@ import { Arbitrary, Effect, Logger, Schema } from "effect"
 import { inspect } from "node:util"
 import { vi } from "vitest"
 import * as Codec from "../../src/Codec.ts"
+import { Budget } from "../../src/Codec/budget.ts"
 import { Doubts } from "../../src/Codec/doubts.ts"
 import { onceUsedOften } from "../../src/Codec/generated/onceUsedOften.ts"
 import { gaveUp } from "../../src/Codec/generated/source.ts"
@@ -36,6 +37,7 @@ const otherLeaves: ReadonlyArray<AnySchema> = [
 
 const randomSchema = (random: Random): AnySchema => {
   let names = 0
+  const tagName = pick(random, ["_tag", "kind"])
   const field = (depth: number): AnySchema => {
     const schema = any(depth)
     switch (random(12)) {
@@ -63,7 +65,7 @@ const randomSchema = (random: Random): AnySchema => {
     ]))
   const record = (depth: number, tag?: string): AnySchema => {
     const all: Record<string, AnySchema> = {
-      ...tag === undefined ? {} : { _tag: Schema.Literal(tag) },
+      ...tag === undefined ? {} : { [tagName]: Schema.Literal(tag) },
       ...fields(depth)
     }
     const name = tag ?? `Class${names++}`
@@ -342,6 +344,55 @@ describe("the generated Avro reader", () => {
     const bytes = Uint8Array.of(4, 2, 4, 1, 2, 6, 0)
     assert.deepStrictEqual(Effect.runSync(decodeWith(codec, bytes)), { items: [1, 2, 3] })
     assert.strictEqual(check.mock.calls.length, 3)
+  })
+
+  it.each([3, 32])("reads a union of %i structs by a field that names the case, with little code", (length) => {
+    const members = Array.from({ length }, (_, i) => Schema.Struct({ kind: Schema.Literal(`k${i}`), n: Schema.Int }))
+    const generate = vi.fn(Function)
+    vi.stubGlobal("Function", generate)
+    const codec = warmedUp(Codec.avro(Schema.Struct({ event: Schema.Union(members) })))
+    vi.unstubAllGlobals()
+    const reader = generate.mock.calls.map((texts) => texts.join()).find((text) => text.includes("switch"))!
+    assert.isBelow(reader.length, 20_000)
+    assert.strictEqual(reader.includes(`"kind": v`), length === 3)
+    for (const event of [{ kind: "k0", n: 1 }, { kind: "k2", n: 2 }]) {
+      assert.deepStrictEqual(Effect.runSync(decodeWith(codec, Effect.runSync(codec.encode({ event }))!)), { event })
+    }
+  })
+
+  it("does not warn again of a record that also has a place which no message uses", () => {
+    const record = (name: string, fields: object) => ({
+      type: "record",
+      name,
+      fields: Object.entries(fields).map(([name, type]) => ({ name, type }))
+    })
+    const writer = Codec.avro(record("Order", {
+      refund: ["null", record("Refund", { made: record("Stamp", { at: "long" }) })],
+      payment: record("Payment", { booked: "Stamp" })
+    }))
+    const Stamp = Schema.Struct({ at: Schema.Date }).annotate({ identifier: "Stamp" })
+    const codec = Codec.avro(Schema.Struct({
+      refund: Schema.NullOr(Schema.Struct({ made: Stamp })),
+      payment: Schema.Struct({ booked: Stamp })
+    }))
+    const bytes = Effect.runSync(writer.encode({ refund: null, payment: { booked: { at: 1_700_000_000_000_000n } } }))!
+    const outcomes = Array.from({ length: 200 }, () => outcomeOf(decodeWith(codec, bytes, writer.schemaInfo)))
+    assert.include(outcomes[0], "payment.booked.at")
+    assert.deepStrictEqual([...new Set(outcomes.slice(1))].map((it) => it.includes("no unit of time")), [false])
+  })
+
+  it("keeps the default limit on memory", () => {
+    const schema = Schema.Struct({ rows: Schema.Array(Schema.Struct({ n: Schema.Int })) })
+    const [plain, generated] = [Codec.avro(schema), warmedUp(Codec.avro(schema))]
+    const bytes = Effect.runSync(plain.encode({ rows: Array.from({ length: 1000 }, () => ({ n: 1 })) }))!
+    const spend = vi.spyOn(Budget.prototype, "spend")
+    const spentBy = (codec: Codec.Codec<any>) => {
+      spend.mockClear()
+      Effect.runSync(decodeWith(codec, bytes))
+      return spend.mock.calls.reduce((sum, [size]) => sum + size, 0)
+    }
+    assert.isAtLeast(spentBy(generated), spentBy(plain))
+    spend.mockRestore()
   })
 
   it("keeps the limit on items that take no bytes", () => {

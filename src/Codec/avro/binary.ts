@@ -105,12 +105,6 @@ export class Input {
     return Math.abs(count)
   }
 
-  /** Like `readBlockCount`, for items that take at least a byte each. */
-  readBlockOfItems(): number {
-    const count = this.readBlockCount()
-    return count > this.remaining ? endsEarly() : count
-  }
-
   readFloat(size: 4 | 8): number {
     const start = this.skip(size)
     for (let i = 0; i < size; i++) floatBytes[i] = this.bytes[start + i]

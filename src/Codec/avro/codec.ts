@@ -26,7 +26,7 @@ import { withExactCases } from "../unionCases.ts"
 import { type BindOptions, bindType } from "./binding.ts"
 import { generateAvroReader } from "./generatedReader.ts"
 import { generateAvroWriter } from "./generatedWriter.ts"
-import { findingsOf, makeReader, type MessageReader } from "./reader.ts"
+import { findingsOf, makeRead, makeReader, type MessageReader } from "./reader.ts"
 import { canRead } from "./resolution.ts"
 import { parseDefinition, parseType, type Type } from "./type.ts"
 import { definitionInUnitsOf, hasTimes, keepsCounts, unitConflictsOf } from "./units.ts"
@@ -79,7 +79,7 @@ const typeOf = (schema: SchemaInfo): Type =>
 /** Reads the messages of a writer's schema as plain values. */
 export const avroReaderOf = (schema: SchemaInfo): MessageReader => {
   const type = typeOf(schema)
-  return makeReader(type, type, headerSizeOf(schema), new Doubts("Codec.auto", true))
+  return makeReader(makeRead(type, type, new Doubts("Codec.auto", true)), headerSizeOf(schema))
 }
 
 const withoutWriter = (context: DecodeContext | undefined) =>
@@ -154,9 +154,9 @@ export const makeAvro = (source: AnySchema | AvroDefinition, options: AvroOption
     return [written, type ?? bind(written, "read")]
   }
   const readerOf = perSchema((writer) => {
-    const [types, offset] = [typesFor(writer), headerSizeOf(writer)]
-    const readEncoded = makeReader(...types, offset, doubts)
-    const readGenerated = onceUsedOften(doubts, () => ast && generateAvroReader(shapeOf(ast), types, offset, doubts))
+    const [read, offset] = [makeRead(...typesFor(writer), doubts), headerSizeOf(writer)]
+    const readEncoded = makeReader(read, offset)
+    const readGenerated = onceUsedOften(doubts, () => ast && generateAvroReader(shapeOf(ast), read, offset))
     return (bytes: Uint8Array): unknown => {
       const isMeasured = Budget.measures(bytes, maxSize)
       const value = isMeasured ? gaveUp : readGenerated(bytes)

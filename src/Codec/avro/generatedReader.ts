@@ -1,20 +1,19 @@
 /**
  * Generates a function that reads and checks an Avro message in one pass.
  *
- * It generates the code for records, arrays and unions. Every other type is read by its function from `reader.ts`, which also
- * decides how the writer's type and the reader's fit together.
+ * It follows the `parts` of the plain reader, and generates the code for records, arrays and unions. For every other value it
+ * calls the plain reader's function. So `reader.ts` alone decides how the writer's type and the reader's fit together.
  */
-import { Budget } from "../budget.ts"
-import type { Doubts } from "../doubts.ts"
+import { Budget, sizes } from "../budget.ts"
 import type { Generated } from "../generated/onceUsedOften.ts"
-import { type List, type Shape, type Struct, tagsOf } from "../generated/shape.ts"
-import { gaveUp, Source } from "../generated/source.ts"
+import { type Constant, type List, type Primitive, type Shape, type Struct, tagsOf } from "../generated/shape.ts"
+import { Source } from "../generated/source.ts"
 import { literalsOf } from "../members.ts"
-import { pathTo } from "../mismatch.ts"
-import { Input } from "./binary.ts"
-import { type Branch, Resolver } from "./reader.ts"
-import type { Read } from "./readValues.ts"
-import type { Field, RecordType, Type } from "./type.ts"
+import { mismatch } from "../mismatch.ts"
+import type { Input } from "./binary.ts"
+import { makeReader } from "./reader.ts"
+import type { Read, RecordParts } from "./readValues.ts"
+import type { Field, RecordType } from "./type.ts"
 
 /** Where a value goes in the generated code. */
 interface Target {
@@ -25,109 +24,105 @@ interface Target {
 
 const membersOf = (shape: Shape): ReadonlyArray<Shape> => shape.kind === "union" ? shape.members : [shape]
 
+const isScalar = (shape: Shape): shape is Primitive | Constant => "filters" in shape || shape.kind === "constant"
+
+/** The struct with a record's tags. `withExactCases` has made each union of structs without tags a delegated shape. */
 const structFor = ({ member }: RecordType, shape: Shape): Struct | undefined => {
   const literals = new Map(member && literalsOf(member).map(({ literal, name }) => [name, literal]))
   return membersOf(shape).filter((it) => it.kind === "struct")
     .find((struct) => tagsOf(struct).every(([name, tag]) => literals.get(name) === tag))
 }
 
+/** Reads the number of items in an array's next block. It charges the memory budget at least what the plain reader does. */
+const readBlock = (input: Input): number => {
+  const count = input.readBlockCount()
+  input.budget.spend(sizes.list + (count + 16) * sizes.slot)
+  return count <= input.remaining ? count : mismatch("a block has more items than bytes")
+}
+
 export const generateAvroReader = (
   root: Shape,
-  [written, wanted]: readonly [Type, Type],
-  offset: number,
-  doubts: Doubts
+  plain: Read,
+  offset: number
 ): Generated<Uint8Array, unknown> | undefined => {
   if (root.kind === "delegated") return undefined
   const source = new Source()
-  const resolver = new Resolver(doubts)
+
+  const call = (f: (input: Input) => unknown) => `${source.constant(f)}(input)`
 
   const assign = ({ variable }: Target, value: string) => `if ((${variable} = ${value}) === gaveUp) return gaveUp`
 
-  /** An expression that decodes the encoded value in the variable `it`. */
-  const decode = (shape: Shape): string => {
-    const checks = () =>
-      membersOf(shape).map((member) =>
-        member.kind === "list" || member.kind === "struct" || member.kind === "union" || member.kind === "delegated"
-          ? ""
-          : `if (${source.test(member, "it")}) return it`
-      )
-    const otherwise = () => "filters" in shape || "value" in shape ? "gaveUp" : `${source.decoder(shape)}(it)`
-    return `${source.define(shape, () => `(it) { ${checks().join("\n")}; return ${otherwise()} }`)}(it)`
-  }
+  /** The name of the function that decodes a value of the plain reader. */
+  const decoderOf = (shape: Shape): string =>
+    source.define(shape, () => {
+      if (isScalar(shape)) return `(it) { return ${source.test(shape, "it")} ? it : gaveUp }`
+      const tests = membersOf(shape).filter(isScalar).map((member) => `${source.test(member, "it")} ? it : `)
+      return `(it) { return ${tests.join("")}${source.decoder(shape)}(it) }`
+    })
 
   /** Statements that decode the value of an expression. */
-  const decodeInto = (target: Target, encoded: string): string =>
+  const decode = (target: Target, encoded: string): string =>
     `it = ${encoded}${target.nullAs === "undefined" ? " ?? undefined" : ""}
-    ${target.nullAs === "absent" ? "if (it !== null)" : ""} ${assign(target, decode(target.shape))}`
+    ${target.nullAs === "absent" ? "if (it !== null)" : ""} ${assign(target, `${decoderOf(target.shape)}(it)`)}`
 
-  const call = (read: Read) => `${source.constant(read)}(input)`
-
-  const readList = ({ item }: List, written: Type, wanted: Type, path: string): string =>
-    // `readValues.ts` has the limits for items that take no bytes.
-    `const list = new Array(input.readBlockOfItems())
+  /** Gives up at an item that takes no bytes, because the plain reader has the limit for those. */
+  const readList = ({ item }: List, readItem: Read): string =>
+    `const list = new Array(${call(readBlock)})
     let it, item
     input.enter(0)
     for (let i = 0; i < list.length;) {
       const { remaining } = input
-      ${read({ variable: "item", shape: item }, written, wanted, path)}
+      ${read({ variable: "item", shape: item }, readItem)}
       if (input.remaining === remaining) return gaveUp
       list[i++] = item
-      if (i === list.length && (it = input.readBlockOfItems()) > 0) list.length += it
+      if (i === list.length && (it = ${call(readBlock)}) > 0) list.length += it
     }
     input.leave()
     return list`
 
-  const readStruct = (struct: Struct, writer: RecordType, reader: RecordType, path: string): string => {
+  const readStruct = (struct: Struct, { enter, reader, steps }: RecordParts): string => {
     const targets = new Map(struct.fields.map(({ name, shape }, i) => [name, { variable: `v${i}`, shape }]))
     const constants = Object.entries(reader.constants ?? {})
-      .map(([name, value]) => decodeInto(targets.get(name)!, source.constant(value)))
-    const fields = resolver.stepsOf(writer, reader, path).map(({ name, read: readPlain, target: field }, i) => {
-      if (field === undefined) return call(readPlain)
-      const target = { ...targets.get(field.name)!, nullAs: field.nullAs }
-      return i < writer.fields.length
-        ? read(target, writer.fields[i].type, field.type, pathTo(path, name))
-        : decodeInto(target, call(readPlain))
-    })
+      .map(([name, value]) => decode(targets.get(name)!, source.constant(value)))
+    const fields = steps().map(({ read: readField, target }) =>
+      target === undefined ? call(readField) : read({ ...targets.get(target.name)!, nullAs: target.nullAs }, readField)
+    )
     return `let it, ${struct.fields.map((_, i) => `v${i} = gaveUp`)}
-      input.enter(${writer.fields.length})
-      ${[...constants, ...fields].join("\n")}
+      ${[call(enter), ...constants, ...fields].join("\n")}
       input.leave()
       ${source.build(struct)}`
   }
 
-  const readBranch = (target: Target, { read, reader, writer }: Branch, path: string): string => {
+  /** Statements that do the work of `plain` and decode its value, or return `gaveUp`. */
+  const read = (target: Target, plain: Read): string => {
+    const { parts } = plain
     const readBy = (shape: Shape, body: () => string) =>
-      assign(target, `${source.define(shape, () => `(input) { ${body()} }`, read)}(input)`)
-    if (writer.kind === "array" && reader?.kind === "array" && reader.asSet !== true) {
+      assign(target, `${source.define(shape, () => `(input) { ${body()} }`, plain)}(input)`)
+    if (parts?.kind === "choice") {
+      const cases = Array.from(parts.cases, ([key, it]) => `case ${source.constant(key)}: ${read(target, it)}; break`)
+      return `switch (${call(parts.choose)}) {
+        ${cases.join("\n")}
+        default: return gaveUp
+      }`
+    }
+    if (parts?.kind === "array") {
       const list = membersOf(target.shape).find((it) => it.kind === "list")
-      if (list !== undefined) return readBy(list, () => readList(list, writer.items, reader.items, path))
+      if (list !== undefined) return readBy(list, () => readList(list, parts.readItem))
     }
-    if (writer.kind === "record" && reader?.kind === "record") {
-      const struct = structFor(reader, target.shape)
-      if (struct !== undefined) return readBy(struct, () => readStruct(struct, writer, reader, path))
+    if (parts?.kind === "record") {
+      const struct = structFor(parts.reader, target.shape)
+      if (struct !== undefined) return readBy(struct, () => readStruct(struct, parts))
     }
-    return decodeInto(target, call(read))
+    return decode(target, call(plain))
   }
 
-  /** Statements that read a value, or return `gaveUp`. */
-  const read = (target: Target, written: Type, wanted: Type, path: string): string => {
-    const branches = resolver.branchesOf(written, wanted, path).map((branch) => readBranch(target, branch, path))
-    if (written.kind !== "union") return branches[0]
-    return `switch (input.readInt()) {
-      ${branches.map((statements, i) => `case ${i}: ${statements}; break`).join("\n")}
-      default: return gaveUp
-    }`
-  }
-
-  const run = source.evaluate<(input: Input) => unknown>(`(input) => {
-    let it, value
-    ${read({ variable: "value", shape: root }, written, wanted, "")}
-    return value
-  }`)
-  return (bytes) => {
-    const input = new Input(bytes, new Budget(bytes))
-    input.skip(offset)
-    const value = run(input)
-    return input.remaining === 0 ? value : gaveUp
-  }
+  const readMessage = makeReader(
+    source.evaluate(`(input) => {
+      let it, value
+      ${read({ variable: "value", shape: root }, plain)}
+      return value
+    }`),
+    offset
+  )
+  return (bytes) => readMessage(bytes, new Budget(bytes))
 }

@@ -10,7 +10,27 @@ import { generateReadFields, type ReadFields, type Step } from "./generatedField
 import { type Decimal, formatDecimal, toDate } from "./logicalTypes.ts"
 import type { EnumType, IntegerType, RecordType } from "./type.ts"
 
-export type Read = (input: Input) => unknown
+export interface Read {
+  (input: Input): unknown
+  /** What the function does, for `generatedReader.ts`. A function that wraps this one has no parts, and is called as it is. */
+  readonly parts?: Parts | undefined
+}
+
+export type Parts =
+  | { readonly kind: "choice"; readonly choose: Read; readonly cases: ReadonlyMap<unknown, Read> }
+  | { readonly kind: "array"; readonly readItem: Read }
+  | RecordParts
+
+export interface RecordParts {
+  readonly kind: "record"
+  readonly reader: RecordType
+  /** Checks the limits on nesting and memory. `input.leave` must follow the fields. */
+  readonly enter: (input: Input) => void
+  readonly steps: () => ReadonlyArray<Step>
+}
+
+export const withParts = (parts: Parts | undefined, read: Read): Read => Object.assign(read, { parts })
+
 export type ReadCount = (input: Input) => number | bigint
 
 /** Wraps a reader so that each value charges `size` bytes to the memory budget. */
@@ -62,28 +82,29 @@ const checkCount = (count: number, bytes: number): void => {
 }
 
 /** Reads an Avro array as an array or a Set. With `as: "nothing"` the items are only skipped. */
-export const readArray = (readItem: Read, as: "array" | "Set" | "nothing"): Read => (input) => {
-  const items: Array<unknown> | undefined = as === "nothing" ? undefined : []
-  input.enter(0)
-  for (let count = input.readBlockCount(); count > 0; count = input.readBlockCount()) {
-    const before = input.remaining
-    const first = readItem(input)
-    // Check the announced item count. The first item shows whether items take any bytes, because all values of a type do, or
-    // none does.
-    if (input.remaining === before) input.countEmptyItems(count)
-    else checkCount(count, before)
-    if (items === undefined) { while (--count > 0) readItem(input) }
-    else {
-      // V8 gives a growing array 17 slots at first, so charge the memory budget for 16 more.
-      input.budget.spend((count + (items.length === 0 ? 16 : 0)) * (as === "Set" ? sizes.entry : sizes.slot))
-      items.push(first)
-      while (--count > 0) items.push(readItem(input))
+export const readArray = (readItem: Read, as: "array" | "Set" | "nothing"): Read =>
+  withParts(as === "array" ? { kind: "array", readItem } : undefined, (input) => {
+    const items: Array<unknown> | undefined = as === "nothing" ? undefined : []
+    input.enter(0)
+    for (let count = input.readBlockCount(); count > 0; count = input.readBlockCount()) {
+      const before = input.remaining
+      const first = readItem(input)
+      // Check the announced item count. The first item shows whether items take any bytes, because all values of a type do, or
+      // none does.
+      if (input.remaining === before) input.countEmptyItems(count)
+      else checkCount(count, before)
+      if (items === undefined) { while (--count > 0) readItem(input) }
+      else {
+        // V8 gives a growing array 17 slots at first, so charge the memory budget for 16 more.
+        input.budget.spend((count + (items.length === 0 ? 16 : 0)) * (as === "Set" ? sizes.entry : sizes.slot))
+        items.push(first)
+        while (--count > 0) items.push(readItem(input))
+      }
     }
-  }
-  input.leave()
-  if (items !== undefined) input.budget.spend(as === "Set" ? sizes.bytes : sizes.list)
-  return as === "Set" ? new Set(items) : items
-}
+    input.leave()
+    if (items !== undefined) input.budget.spend(as === "Set" ? sizes.bytes : sizes.list)
+    return as === "Set" ? new Set(items) : items
+  })
 
 export const readMap = (readValue: Read, as: "object" | "Map" | "nothing"): Read => (input) => {
   const map: Map<string, unknown> | PlainObject | undefined = as === "Map"
@@ -109,10 +130,13 @@ export const readMap = (readValue: Read, as: "object" | "Map" | "nothing"): Read
   return map
 }
 
-export const readUnion = (branches: ReadonlyArray<Read>): Read => (input) => {
-  const index = input.readInt()
-  return (branches[index] ?? mismatch(`the union has no branch number ${index}`))(input)
-}
+const readIndex: Read = (input) => input.readInt()
+
+export const readUnion = (branches: ReadonlyArray<Read>): Read =>
+  withParts({ kind: "choice", choose: readIndex, cases: new Map(branches.entries()) }, (input) => {
+    const index = input.readInt()
+    return (branches[index] ?? mismatch(`the union has no branch number ${index}`))(input)
+  })
 
 const readEachField = (steps: ReadonlyArray<Step>, constants: PlainObject | undefined): ReadFields => (input) => {
   const record: PlainObject = constants === undefined ? {} : { ...constants }
@@ -140,19 +164,23 @@ export const readRecord = (plan: () => ReadonlyArray<Step>, writer: RecordType, 
   const count = (reader?.fields.length ?? 0) + Object.keys(constants ?? {}).length
   // V8 keeps an object with more than 16 keys as a hash table, so each key is estimated at a higher memory cost.
   const size = reader === undefined ? 0 : sizes.object + count * (count > 16 ? sizes.entry : sizes.slot)
-  let steps: ReadonlyArray<Step> | undefined
-  let readFields: ReadFields | undefined
-  let calls = 0
-  return (input) => {
-    readFields ??= readEachField(steps = plan(), constants)
-    // Without an Effect Schema the application gets these objects, and would see a different order of keys.
-    if (calls <= callsBeforeCompiling && calls++ === callsBeforeCompiling && reader?.member !== undefined) {
-      readFields = generateReadFields(steps!, constants) ?? readFields
-    }
+  const enter = (input: Input) => {
     input.enter(writer.fields.length)
     input.budget.spend(size)
+  }
+  let planned: ReadonlyArray<Step> | undefined
+  const steps = () => planned ??= plan()
+  let readFields: ReadFields | undefined
+  let calls = 0
+  return withParts(reader && { kind: "record", reader, enter, steps }, (input) => {
+    readFields ??= readEachField(steps(), constants)
+    // Without an Effect Schema the application gets these objects, and would see a different order of keys.
+    if (calls <= callsBeforeCompiling && calls++ === callsBeforeCompiling && reader?.member !== undefined) {
+      readFields = generateReadFields(steps(), constants) ?? readFields
+    }
+    enter(input)
     const record = readFields(input)
     input.leave()
     return record
-  }
+  })
 }

@@ -84,15 +84,10 @@ const markFor = (branch: Type, union: Type): Mark | undefined => {
     : undefined
 }
 
-/** How one branch of a writer's type is read. */
-export interface Branch {
-  readonly writer: Type
-  readonly read: Read
-  /** The reader's branch, if `read` does nothing but read the writer's branch as this one. */
-  readonly reader?: Type | undefined
-}
+/** If a field names a union's case, each written record may be each of the reader's, and each such pair needs code of its own. */
+const maxGeneratedPairs = 64
 
-export class Resolver {
+class Resolver {
   /**
    * Caches the read functions of named types, by writer's type and reader's type, because a named type may occur many
    * times.
@@ -122,24 +117,14 @@ export class Resolver {
   }
 
   resolve(written: Type, wanted: Type, path: string): Read {
-    const reads = this.branchesOf(written, wanted, path).map(({ read }) => read)
-    return written.kind === "union" ? Values.readUnion(reads) : reads[0]
+    const reads = branchesOf(written).map((writer) => this.resolveBranch(writer, written, wanted, path))
+    const read = written.kind === "union" ? Values.readUnion(reads) : reads[0]
+    return wanted.kind === "union" ? adapted(read, wanted) : read
   }
 
-  branchesOf(written: Type, wanted: Type, path: string): ReadonlyArray<Branch> {
-    return branchesOf(written).map((writer) => {
-      const branch = this.resolveBranch(writer, written, wanted, path)
-      const isAdapted = wanted.kind === "union" && wanted.adapter !== undefined
-      return isAdapted ? { writer, read: adapted(branch.read, wanted) } : branch
-    })
-  }
-
-  private resolveBranch(writer: Type, written: Type, wanted: Type, path: string): Branch {
-    const unreadable = (to = nameOf(wanted)) => ({
-      writer,
-      read: this.fail(path, `the writer's ${nameOf(writer)} can't be read as ${to}`)
-    })
-    const readAs = (reader: Type | undefined): Branch => {
+  private resolveBranch(writer: Type, written: Type, wanted: Type, path: string): Read {
+    const unreadable = (to = nameOf(wanted)) => this.fail(path, `the writer's ${nameOf(writer)} can't be read as ${to}`)
+    const readAs = (reader: Type | undefined): Read => {
       if (reader === undefined || !isReadable(writer, reader)) return unreadable()
       if (reader.isUnwanted && reader.kind === "record") return unreadable("any struct of the schema")
       if (reader.isUnwanted) {
@@ -153,8 +138,7 @@ export class Resolver {
       }
       const read = adapted(this.resolvePlain(writer, reader, path), reader)
       const mark = markFor(reader, wanted)
-      if (mark !== undefined) return { writer, read: Values.costing(sizes.list, (input) => marked(read(input), mark)) }
-      return { writer, read, reader: reader.adapter === undefined && !reader.isUnwanted ? reader : undefined }
+      return mark === undefined ? read : Values.costing(sizes.list, (input) => marked(read(input), mark))
     }
     if (written === wanted) return readAs(writer)
     if (writer.kind !== "record") return readAs(branchByMeaning(writer, wanted))
@@ -166,26 +150,26 @@ export class Resolver {
       )
       const [{ fields }] = found.records.values()
       const peek = this.peekAt(writer, fields.find(({ name }) => name === found.field)!, path)
-      const read: Read = (input) => {
+      const isSmall = recordsOf(written).length * reads.size <= maxGeneratedPairs
+      return Values.withParts(isSmall ? { kind: "choice", choose: peek, cases: reads } : undefined, (input) => {
         const literal = peek(input)
         return (reads.get(literal) ?? mismatch(`no member of the union has ${found.field}: ${String(literal)}`))(input)
-      }
-      return { writer, read }
+      })
     }
-    const branch = readAs(found.record)
-    if (found.isGuess !== true) return branch
+    const read = readAs(found.record)
+    if (found.isGuess !== true) return read
     const problem = `the writer's ${writer.name} is one of ${nameOf(written)}, and the reader has no case of this name`
     this.findings.push((this.doubts.isStrict ? errorAt : warningAt)(path, problem))
-    return { writer, read: (input) => (this.doubts.raise(path, problem), branch.read(input)) }
+    return (input) => (this.doubts.raise(path, problem), read(input))
   }
 
   /**
    * Makes the read function for a union's record that may or may not be the written case. Only a message shows which case
    * was written, so a compatibility check doesn't report that the two records' fields differ.
    */
-  private quietly(reader: RecordType, writer: RecordType, readAs: (reader: Type) => Branch): Read {
+  private quietly(reader: RecordType, writer: RecordType, readAs: (reader: Type) => Read): Read {
     const { length } = this.plans
-    const { read } = readAs(reader)
+    const read = readAs(reader)
     const { targets, unwritten } = pairFields(writer.fields, reader.fields)
     if (unwritten.length > 0 || targets.includes(undefined)) this.plans.length = length
     return read
@@ -309,25 +293,22 @@ export class Resolver {
   }
 
   private resolveRecord(writer: RecordType, reader: RecordType | undefined, path: string): Read {
-    const plan = () => this.stepsOf(writer, reader, path)
+    const plan = (): ReadonlyArray<Step> => {
+      const { targets, unwritten } = pairFields(writer.fields, reader?.fields ?? [])
+      return [
+        ...writer.fields.map(({ name, type }, i) => {
+          const target = targets[i]?.isSkipped ? undefined : targets[i]
+          const read = target === undefined ? this.skip(type) : this.resolve(type, target.type, pathTo(path, name))
+          return { name, read, target }
+        }),
+        ...unwritten.filter(({ isSkipped }) => !isSkipped).map((target) => ({
+          name: target.name,
+          read: this.readTag(writer, reader!, target) ?? this.readDefault(target, pathTo(path, target.name)),
+          target
+        }))
+      ]
+    }
     return this.once(writer, reader, () => (this.plans.push(plan), Values.readRecord(plan, writer, reader)))
-  }
-
-  /** The steps for the writer's fields in their order, followed by those for the fields that only the reader has. */
-  stepsOf(writer: RecordType, reader: RecordType | undefined, path: string): ReadonlyArray<Step> {
-    const { targets, unwritten } = pairFields(writer.fields, reader?.fields ?? [])
-    return [
-      ...writer.fields.map(({ name, type }, i) => {
-        const target = targets[i]?.isSkipped ? undefined : targets[i]
-        const read = target === undefined ? this.skip(type) : this.resolve(type, target.type, pathTo(path, name))
-        return { name, read, target }
-      }),
-      ...unwritten.filter(({ isSkipped }) => !isSkipped).map((target) => ({
-        name: target.name,
-        read: this.readTag(writer, reader!, target) ?? this.readDefault(target, pathTo(path, target.name)),
-        target
-      }))
-    ]
   }
 
   /**
@@ -385,18 +366,18 @@ export class Resolver {
 
 export type MessageReader = (bytes: Uint8Array, budget: Budget) => unknown
 
+export const makeRead = (writer: Type, reader: Type, doubts: Doubts): Read =>
+  new Resolver(doubts).resolve(writer, reader, "")
+
 /**
  * Makes the reader of whole messages, which skips a header of `offset` bytes. Leftover bytes often reveal a wrong
  * schema.
  */
-export const makeReader = (writer: Type, reader: Type, offset: number, doubts: Doubts): MessageReader => {
-  const read = new Resolver(doubts).resolve(writer, reader, "")
-  return (bytes, budget) => {
-    const input = new Input(bytes, budget)
-    input.skip(offset)
-    const value = read(input)
-    return input.remaining === 0 ? value : mismatch(`${input.remaining} bytes are left behind the value`)
-  }
+export const makeReader = (read: Read, offset: number): MessageReader => (bytes, budget) => {
+  const input = new Input(bytes, budget)
+  input.skip(offset)
+  const value = read(input)
+  return input.remaining === 0 ? value : mismatch(`${input.remaining} bytes are left behind the value`)
 }
 
 /** The fields at which reading messages of the writer's type would fail. */

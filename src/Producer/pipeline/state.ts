@@ -36,7 +36,7 @@ export interface Deps {
   readonly write: (frame: Frame.EntryFrame) => boolean
   /** Explains why a send has probably had no receipt since the given time. */
   readonly whyNoReceipt: (since: number) => string
-  /** Calls back once, when the batch delay is over. */
+  /** Calls back once, at the latest when the batch delay is over. */
   readonly afterBatchDelay: (f: () => void) => void
 }
 
