@@ -23,7 +23,7 @@ const lingerMillis = 1000
 const readBytes = 256 * 1024
 /**
  * The most bytes to read straight into a large frame at once. Node makes up to 32 reads before it turns to timers and other
- * sockets. With reads of `readBytes`, a message of 25 MB takes a third more CPU time.
+ * sockets. With reads of `readBytes`, a message of 25 MB takes about a third more CPU time.
  */
 const directReadBytes = 1024 * 1024
 

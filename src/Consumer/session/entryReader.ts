@@ -125,8 +125,8 @@ interface Deps {
 }
 
 /**
- * After a pooled message of this size, the connection yields to the application. Node otherwise reads megabytes first,
- * and the next message would need a second buffer. Yielding more often would slow the connection in a busy process.
+ * After a chunked message of this size, the connection yields to the application. Node otherwise reads megabytes first,
+ * and the next message's buffer would be in memory beside it. Yielding more often would slow the connection in a busy process.
  */
 const yieldAfterBytes = 4 * 1024 * 1024
 const notDecompressed = "could not be decompressed, and will be redelivered"
@@ -427,6 +427,9 @@ export class EntryReader {
   private lendBuffer(received: DeliveredEntry, payload: Uint8Array): void {
     if (this.spare === undefined || !ChunkPlacement.isPlaced(payload)) return
     received.reuseBuffer = this.spare.lend(payload.buffer)
+  }
+
+  private yieldAfter(payload: Uint8Array): void {
     const { connection } = this.deps.subscription
     if (connection !== undefined && payload.length >= yieldAfterBytes) connection.yieldsAfterRead = true
   }
@@ -490,6 +493,7 @@ export class EntryReader {
           }
           received.ackGuard?.release(allOf(received))
           this.lendBuffer(received, payload)
+          this.yieldAfter(payload)
           buffer.addMessage(new Message<never>(received, -1, payload, undefined, -1, output.permits), output.heldBytes)
           break
         }
