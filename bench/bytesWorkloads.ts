@@ -48,7 +48,9 @@ export const compareBytes = async (settings: Settings, url: string, broker: Admi
       ? `nb-size${size}-${mode.startsWith("chunked") ? "chunk5000000" : "batch100"}`
       : `bench-${randomUUID()}`
     const withFlags = (command: Command, mode: string): Command => {
-      const flags = { url, topic, mode, size, count, warmup: count >> 1, payload, subscription: randomUUID() }
+      // A consumer of made-up messages compares them with nothing, and the payload would only count in its memory.
+      const file = broker === undefined && mode.includes("consume") ? {} : { payload }
+      const flags = { url, topic, mode, size, count, warmup: count >> 1, ...file, subscription: randomUUID() }
       const words = Object.entries(flags).flatMap(([flag, value]) => [`--${flag}`, String(value)])
       return [...prefix, ...command, ...words, "--max-pending", String(maxPending)]
     }
