@@ -366,6 +366,7 @@ class Resolver {
 
 export type MessageReader = (bytes: Uint8Array, budget: Budget) => unknown
 
+/** Makes the function that reads one value of the writer's type as the reader's. */
 export const makeRead = (writer: Type, reader: Type, doubts: Doubts): Read =>
   new Resolver(doubts).resolve(writer, reader, "")
 

@@ -149,12 +149,9 @@ const primitiveKinds = { String: "string", Number: "number", Boolean: "boolean" 
 const make = (ast: SchemaAST.AST): Shape => {
   if (ast._tag === "String" || ast._tag === "Number" || ast._tag === "Boolean") {
     if (ast.encoding !== undefined && !isJsonNumber(ast)) return delegated(ast)
-    const filters = filtersOf(ast.checks)
-    return {
-      kind: primitiveKinds[ast._tag],
-      ast,
-      filters: ast.encoding ? [...filtersOf(Schema.Finite.ast.checks), ...filters] : filters
-    }
+    // The JSON form turns NaN and the infinities into text, which is left to Effect's parser.
+    const finite = ast.encoding === undefined ? [] : filtersOf(Schema.Finite.ast.checks)
+    return { kind: primitiveKinds[ast._tag], ast, filters: [...finite, ...filtersOf(ast.checks)] }
   }
   if (hasChecks(ast)) return delegated(ast)
   const construct = constructorOf(ast)
