@@ -8,7 +8,7 @@ import type * as Fiber from "effect/Fiber"
 type RunFork = (effect: Effect.Effect<void>) => Fiber.Fiber<void>
 
 /** A defect of one partition must not keep the batches of the others open. */
-const logDefect = (defect: unknown) => Effect.logError("sending a batch", defect)
+const logDefect = (defect: unknown) => Effect.logError("a batch could not be built", defect)
 
 export class BatchTimer {
   private waiting = new Map<object, () => void>()
