@@ -4,8 +4,7 @@
 import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import type * as Fiber from "effect/Fiber"
-
-type RunFork = (effect: Effect.Effect<void>) => Fiber.Fiber<void>
+import type { RunFork } from "../internal/runFork.ts"
 
 /** A defect of one partition must not keep the batches of the others open. */
 const logDefect = (defect: unknown) => Effect.logError("a batch could not be built", defect)

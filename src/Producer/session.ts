@@ -7,7 +7,6 @@
 import type * as Clock from "effect/Clock"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
-import type * as Fiber from "effect/Fiber"
 import type * as Scope from "effect/Scope"
 import * as BrokerVersion from "../Client/brokerVersion.ts"
 import type { Connection } from "../Client/connection.ts"
@@ -19,6 +18,7 @@ import * as ServerError from "../Client/serverError.ts"
 import { SessionState } from "../Client/sessionState.ts"
 import type { Change } from "../ConnectionState.ts"
 import { monotonicMillis } from "../internal/monotonicMillis.ts"
+import type { RunFork } from "../internal/runFork.ts"
 import * as Frame from "../Protocol/frame.ts"
 import {
   type BaseCommand,
@@ -76,7 +76,7 @@ export class ProducerSession implements ProducerHandler {
   /** True from a cluster switch until the producer is open on the new cluster. */
   private isSwitching = false
   private readonly batchTimer: BatchTimer
-  private readonly runFork: (effect: Effect.Effect<void>) => Fiber.Fiber<void>
+  private readonly runFork: RunFork
   private outage: Outage | undefined
   /**
    * Whether a fatal send error has arrived, and the producer is about to fail. It first asks the broker whether the
@@ -91,7 +91,7 @@ export class ProducerSession implements ProducerHandler {
       readonly budget: MemoryBudget
       readonly clock: Clock.Clock
       readonly lookup: Lookup
-      readonly runFork: (effect: Effect.Effect<void>) => Fiber.Fiber<void>
+      readonly runFork: RunFork
       readonly emit: ((event: TelemetryEvent) => void) | undefined
       readonly encryption?: PayloadEncryption | undefined
     }

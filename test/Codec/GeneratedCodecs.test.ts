@@ -13,6 +13,7 @@ import { gaveUp } from "../../src/Codec/generated/source.ts"
 import { pooledFormOf } from "../../src/Codec/pooledEncoding.ts"
 import { callsBeforeCompiling } from "../../src/Codec/schemaParser.ts"
 import { damaged } from "./damaged.ts"
+import { recordOf } from "./golden.ts"
 import { pick, type Random, seeded, shuffled } from "./randomDefinitions.ts"
 
 type AnySchema = Schema.Codec<any, any>
@@ -361,15 +362,10 @@ describe("the generated Avro reader", () => {
   })
 
   it("does not warn again of a record that also has a place which no message uses", () => {
-    const record = (name: string, fields: object) => ({
-      type: "record",
-      name,
-      fields: Object.entries(fields).map(([name, type]) => ({ name, type }))
-    })
-    const writer = Codec.avro(record("Order", {
-      refund: ["null", record("Refund", { made: record("Stamp", { at: "long" }) })],
-      payment: record("Payment", { booked: "Stamp" })
-    }))
+    const writer = Codec.avro(recordOf({
+      refund: ["null", recordOf({ made: recordOf({ at: "long" }, "Stamp") }, "Refund")],
+      payment: recordOf({ booked: "Stamp" }, "Payment")
+    }, "Order"))
     const Stamp = Schema.Struct({ at: Schema.Date }).annotate({ identifier: "Stamp" })
     const codec = Codec.avro(Schema.Struct({
       refund: Schema.NullOr(Schema.Struct({ made: Stamp })),

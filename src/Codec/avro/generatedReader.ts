@@ -22,14 +22,14 @@ interface Target {
   readonly nullAs?: Field["nullAs"]
 }
 
-const membersOf = (shape: Shape): ReadonlyArray<Shape> => shape.kind === "union" ? shape.members : [shape]
+const alternativesOf = (shape: Shape): ReadonlyArray<Shape> => shape.kind === "union" ? shape.members : [shape]
 
 const isScalar = (shape: Shape): shape is Primitive | Constant => "filters" in shape || shape.kind === "constant"
 
 /** The struct with a record's tags. `withExactCases` has made each union of structs without tags a delegated shape. */
 const structFor = ({ member }: RecordType, shape: Shape): Struct | undefined => {
   const literals = new Map(member && literalsOf(member).map(({ literal, name }) => [name, literal]))
-  return membersOf(shape).filter((it) => it.kind === "struct")
+  return alternativesOf(shape).filter((it) => it.kind === "struct")
     .find((struct) => tagsOf(struct).every(([name, tag]) => literals.get(name) === tag))
 }
 
@@ -56,7 +56,7 @@ export const generateAvroReader = (
   const decoderOf = (shape: Shape): string =>
     source.define(shape, () => {
       if (isScalar(shape)) return `(it) { return ${source.test(shape, "it")} ? it : gaveUp }`
-      const tests = membersOf(shape).filter(isScalar).map((member) => `${source.test(member, "it")} ? it : `)
+      const tests = alternativesOf(shape).filter(isScalar).map((member) => `${source.test(member, "it")} ? it : `)
       return `(it) { return ${tests.join("")}${source.decoder(shape)}(it) }`
     })
 
@@ -106,7 +106,7 @@ export const generateAvroReader = (
       }`
     }
     if (parts?.kind === "array") {
-      const list = membersOf(target.shape).find((it) => it.kind === "list")
+      const list = alternativesOf(target.shape).find((it) => it.kind === "list")
       if (list !== undefined) return readBy(list, () => readList(list, parts.readItem))
     }
     if (parts?.kind === "record") {

@@ -27,6 +27,7 @@ import type { SchemaInfo } from "../../Codec/schemaInfo.ts"
 import { resolve } from "../../internal/callUserCode.ts"
 import { monotonicMillis } from "../../internal/monotonicMillis.ts"
 import * as O from "../../internal/options.ts"
+import type { RunFork } from "../../internal/runFork.ts"
 import type { Envelope, UndecodableMessage } from "../../Message.ts"
 import { type EntryId, lastOf, type MessageId } from "../../MessageId.ts"
 import * as Producer from "../../Producer.ts"
@@ -208,7 +209,7 @@ export interface Deps extends Omit<LetterTopicDeps, "produce" | "scope"> {
   /** The schema for a dead letter or retry topic: the schema of its source topics' codecs, if they all have the same. */
   readonly schemaFor: (topic: string) => SchemaInfo | undefined
   readonly emit: ((event: TelemetryEvent) => void) | undefined
-  readonly runFork: (effect: Effect.Effect<void>) => Fiber.Fiber<void>
+  readonly runFork: RunFork
   /** Makes a producer on a topic, for the lifetime of the scope. */
   readonly produce: (topic: string, initialSubscription: string | undefined) => LetterTopicDeps["produce"]
 }

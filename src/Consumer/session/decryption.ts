@@ -18,6 +18,7 @@ import * as DataKey from "../../Encryption/dataKey.ts"
 import * as EncryptionContext from "../../Encryption/encryptionContext.ts"
 import type { ConsumerDecryptionFailed } from "../../Encryption/encryptionTelemetry.ts"
 import { Fifo } from "../../internal/fifo.ts"
+import type { RunFork } from "../../internal/runFork.ts"
 import type { EntryId } from "../../MessageId.ts"
 import {
   type BrokerEntryMetadata,
@@ -31,7 +32,7 @@ import type { OnDecryptionFailure, Settings } from "../settings.ts"
 import type { Acknowledgements } from "./acknowledgements.ts"
 import type { SessionBuffer } from "./sessionBuffer.ts"
 import type { Subscription } from "./subscription.ts"
-import type { RunFork, Timers } from "./timers.ts"
+import type { Timers } from "./timers.ts"
 
 /** An entry as it came from the broker, with the permits that it has used. It may still be encrypted. */
 export interface Arrived {

@@ -18,6 +18,7 @@ import { SpareBuffers } from "../../Chunking/spareBuffers.ts"
 import * as BrokerVersion from "../../Client/brokerVersion.ts"
 import type { ConsumerDecryptionFailed } from "../../Encryption/encryptionTelemetry.ts"
 import { forbidTransfer, pinsMore } from "../../internal/bytes.ts"
+import type { RunFork } from "../../internal/runFork.ts"
 import { IncompleteMessage, Message } from "../../Message.ts"
 import * as MessageId from "../../MessageId.ts"
 import { BatchView } from "../../Protocol/batchView.ts"
@@ -45,7 +46,7 @@ import type { SkipWatch } from "./skipWatch.ts"
 import { StallWatch } from "./stalls.ts"
 import { StreamedMessages } from "./streamingAssembly.ts"
 import type { Subscription } from "./subscription.ts"
-import type { RunFork, Timers } from "./timers.ts"
+import type { Timers } from "./timers.ts"
 
 /**
  * The permits that the broker has used for an entry that is skipped or corrupt. The batch size is read without verifying

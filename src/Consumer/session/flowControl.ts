@@ -7,12 +7,12 @@
 import * as Effect from "effect/Effect"
 import * as MutableRef from "effect/MutableRef"
 import * as Ref from "effect/Ref"
+import type { RunFork } from "../../internal/runFork.ts"
 import type { Emit } from "../../Telemetry.ts"
 import type { PermitAccount } from "../consumer.ts"
 import type { Settings } from "../settings.ts"
 import * as Permits from "./permits.ts"
 import type { Subscription } from "./subscription.ts"
-import type { RunFork } from "./timers.ts"
 
 export type Share = Pick<Settings, "receiverQueueSize" | "maxReceiveBytes">
 

@@ -5,13 +5,14 @@
  * The session sends the redelivery requests when they are due.
  */
 import * as Effect from "effect/Effect"
+import type { RunFork } from "../../internal/runFork.ts"
 import { compareEntries, type EntryId, firstOf, lastOf } from "../../MessageId.ts"
 import type { LetterWriter } from "../deadLetter/writer.ts"
 import type { DelayOf, Settings } from "../settings.ts"
 import { DelayQueue } from "./delayQueue.ts"
 import { allOf, type DeliveredEntry, type EntryMessage } from "./deliveredEntry.ts"
 import type { ReceiveStats } from "./stats.ts"
-import type { RunFork, Timers } from "./timers.ts"
+import type { Timers } from "./timers.ts"
 
 const minute = 60_000
 const longest = 60 * minute

@@ -7,6 +7,7 @@
  */
 import type * as Clock from "effect/Clock"
 import { monotonicMillis } from "../../internal/monotonicMillis.ts"
+import type { RunFork } from "../../internal/runFork.ts"
 import { compareEntries } from "../../MessageId.ts"
 import * as Uint64 from "../../Protocol/uint64.ts"
 import type { Emit } from "../../Telemetry.ts"
@@ -18,7 +19,7 @@ import { FlowControl } from "./flowControl.ts"
 import { type MessageQueue, type Queued, type Undecoded, unpack } from "./messageQueue.ts"
 import type { QueuedBatch } from "./queuedBatch.ts"
 import type { Subscription } from "./subscription.ts"
-import type { RunFork, Timers } from "./timers.ts"
+import type { Timers } from "./timers.ts"
 
 interface Deps {
   readonly clock: Clock.Clock

@@ -13,6 +13,7 @@ import * as Effect from "effect/Effect"
 import type { Connection } from "../../Client/connection.ts"
 import * as ServerError from "../../Client/serverError.ts"
 import type { SilenceCause } from "../../ConnectionState.ts"
+import type { RunFork } from "../../internal/runFork.ts"
 import { comparePositions, type EntryId, further, isEntry } from "../../MessageId.ts"
 import type { PulsarError } from "../../PulsarError.ts"
 import type { Settings } from "../settings.ts"
@@ -20,7 +21,7 @@ import { isBefore, type Last } from "./continuity.ts"
 import { probe } from "./probe.ts"
 import type { SessionBuffer } from "./sessionBuffer.ts"
 import type { BrokerView, Subscription } from "./subscription.ts"
-import type { RunFork, Timers } from "./timers.ts"
+import type { Timers } from "./timers.ts"
 
 const firstWaitMillis = 1000
 const longestWaitMillis = 60_000

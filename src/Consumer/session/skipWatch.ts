@@ -8,13 +8,14 @@
  * remains after that is natural.
  */
 import * as Effect from "effect/Effect"
+import type { RunFork } from "../../internal/runFork.ts"
 import { before, comparePositions, type EntryId, isEntry, keyOf } from "../../MessageId.ts"
 import { isEnd } from "../position.ts"
 import { isBefore, type Last } from "./continuity.ts"
 import type { Cursor, Gap } from "./cursor.ts"
 import type { SessionBuffer } from "./sessionBuffer.ts"
 import type { Subscription } from "./subscription.ts"
-import type { RunFork, Timers } from "./timers.ts"
+import type { Timers } from "./timers.ts"
 
 interface Deps {
   readonly topic: string

@@ -9,6 +9,7 @@ import type * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import type * as Fiber from "effect/Fiber"
 import { monotonicMillis } from "../../internal/monotonicMillis.ts"
+import type { RunFork } from "../../internal/runFork.ts"
 
 export type Timer =
   /** Sends the grouped acknowledgements, `ackGrouping.maxDelay` after the first of them. */
@@ -29,8 +30,6 @@ export type Timer =
 interface Listener {
   onTimer(timer: Timer, now: number): void
 }
-
-export type RunFork = (effect: Effect.Effect<void>) => Fiber.Fiber<void>
 
 export class Timers {
   private readonly clock: Clock.Clock

@@ -12,6 +12,7 @@ import * as Backoff from "../../Client/backoff.ts"
 import { versionOf } from "../../Client/schemas.ts"
 import type { SessionState } from "../../Client/sessionState.ts"
 import { identityOf, type SchemaInfo } from "../../Codec/schemaInfo.ts"
+import type { RunFork } from "../../internal/runFork.ts"
 import { withTimeLimit } from "../../internal/withTimeLimit.ts"
 import type { MessageMetadata } from "../../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../../PulsarError.ts"
@@ -56,7 +57,7 @@ export class WriterSchemas {
   private readonly topic: string
   private readonly settings: SchemaSettings
   private readonly sessionState: SessionState
-  private readonly runFork: (effect: Effect.Effect<void>) => Fiber.Fiber<void>
+  private readonly runFork: RunFork
   private waiting: Fiber.Fiber<void> | undefined
 
   constructor(topic: string, settings: SchemaSettings, sessionState: SessionState, runFork: WriterSchemas["runFork"]) {
