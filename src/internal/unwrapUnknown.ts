@@ -1,0 +1,23 @@
+import * as Cause from "effect/Cause"
+
+/** How the placeholder text of `Effect.try` and `Effect.tryPromise` begins. */
+const placeholder = "An error occurred in Effect."
+/** A cause can be its own cause. */
+const maxDepth = 8
+
+/**
+ * The error that the user's code threw inside `Effect.try` or `Effect.tryPromise`. Their `UnknownError` says nothing
+ * about it. Any other error, and an `UnknownError` with a text of the user's, is returned as it is.
+ */
+export const unwrapUnknown = (error: unknown): unknown => {
+  let inner = error
+  try {
+    for (let depth = 0; depth < maxDepth && Cause.isUnknownError(inner); depth++) {
+      if (inner.cause == null || (inner.message !== "" && !inner.message.startsWith(placeholder))) break
+      inner = inner.cause
+    }
+  } catch {
+    // The user's error may be a proxy, or have a getter that throws.
+  }
+  return inner
+}
