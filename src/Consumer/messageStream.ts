@@ -10,6 +10,7 @@ import * as Arr from "effect/Array"
 import * as Effect from "effect/Effect"
 import * as Stream from "effect/Stream"
 import type { Delivery, Envelope } from "../Message.ts"
+import { pulsar } from "../Protocol/PulsarApiGenerated.js"
 import type { PulsarError } from "../PulsarError.ts"
 import type { LetterWriter } from "./deadLetter/writer.ts"
 import type { MessageDelivery, Taking } from "./delivery.ts"
@@ -24,7 +25,7 @@ interface Deps {
   readonly letters: LetterWriter | undefined
   readonly queue: MessageQueue
   readonly sessions: Sessions
-  readonly settings: Pick<Checked, "ackTimeoutOf">
+  readonly settings: Pick<Checked, "ackTimeoutOf" | "subscribe">
 }
 
 /** The pause between two checks for the end of the topic doubles, from the first value to the longest. */
@@ -44,8 +45,9 @@ export const messageStreams =
     // inside the Stream, unseen by the application.
     const isApart = letters === undefined ? undefined : (message: Envelope) => letters.isLast(message)
     // With an ack timeout, emit messages singly. Otherwise a message's timeout would run while earlier ones are
-    // handled.
-    const most = settings.ackTimeoutOf === undefined ? messageDelivery.most : 1
+    // handled. On Failover too, because emitted messages can't be taken back when the consumer turns passive.
+    const isFailover = settings.subscribe.subType === pulsar.proto.CommandSubscribe.SubType.Failover
+    const most = settings.ackTimeoutOf === undefined && !isFailover ? messageDelivery.most : 1
     const keep = (deliveries: Array<Delivery<A>>) => {
       const delivered = deliver(deliveries)
       return Arr.isArrayNonEmpty(delivered) ? delivered : undefined

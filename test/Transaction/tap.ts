@@ -13,7 +13,10 @@ type Rule = (forward: () => void, cut: () => void) => void
 
 export type Tap = Effect.Success<ReturnType<typeof tap>>
 
-export const tap = Effect.fnUntraced(function*(serviceUrl: string) {
+export const tap = Effect.fnUntraced(function*(
+  serviceUrl: string,
+  options: Omit<PulsarClient.Options, "serviceUrl"> = {}
+) {
   const { hostname, port } = new URL(serviceUrl)
   const passed: Array<{ readonly name: CommandName; readonly command: BaseCommand }> = []
   const rules = new Map<CommandName, Rule>()
@@ -44,13 +47,13 @@ export const tap = Effect.fnUntraced(function*(serviceUrl: string) {
     pump(client, broker)
     pump(broker, client)
   })
+  const stop = () => {
+    for (const socket of sockets) socket.destroy()
+    server.close()
+  }
   yield* Effect.acquireRelease(
     Effect.callback<void>((resume) => void server.listen(0, "127.0.0.1", () => resume(Effect.void))),
-    () =>
-      Effect.sync(() => {
-        for (const socket of sockets) socket.destroy()
-        server.close()
-      })
+    () => Effect.sync(stop)
   )
   const own = { host: "127.0.0.1", port: (server.address() as Net.AddressInfo).port }
   // Whichever address a lookup names, the connection goes through here.
@@ -62,7 +65,9 @@ export const tap = Effect.fnUntraced(function*(serviceUrl: string) {
     )
   ).pipe(Layer.provide(NodeTransport.layer))
   return {
-    client: yield* Effect.provide(PulsarClient.make({ serviceUrl }), transport),
+    client: yield* Effect.provide(PulsarClient.make({ ...options, serviceUrl }), transport),
+    /** Cuts the client off for good, as a crash of its process does. */
+    stop,
     /** The names of the commands that have passed, in both directions. */
     names: (pattern: RegExp) => passed.map(({ name }) => name).filter((name) => pattern.test(name)),
     commands: (name: CommandName) => passed.filter((one) => one.name === name).map(({ command }) => command),

@@ -2,10 +2,11 @@
  * Who is active, unsubscribing by force and the partitions of a topic, on the TestBroker and on a real Pulsar.
  */
 import { assert, describe } from "@effect/vitest"
-import { Effect, Exit, Fiber, Scope, Stream } from "effect"
+import { Effect, Exit, Fiber, Latch, Scope, Stream } from "effect"
 import { Consumer, Producer, PulsarClient } from "../../src/index.ts"
+import { tap } from "../Transaction/tap.ts"
 import type { Broker } from "./broker.ts"
-import { eventually, needs, testOn, textTopic } from "./support.ts"
+import { eventually, needs, receiveN, testOn, textTopic } from "./support.ts"
 
 /** A consumer, with all values of `isActive` that it had until it was closed. */
 const watched = Effect.fnUntraced(function*(options: Omit<Consumer.Options<string>, "subscription">) {
@@ -46,6 +47,62 @@ export const activity = (name: string, getBroker: () => Broker) =>
         assert.isFalse((yield* third.consumer.activeState).isActive)
       }))
 
+    type Handler = (value: string) => Effect.Effect<void>
+    const ways: Record<string, (consumer: Consumer.Consumer<string>, handle: Handler) => Effect.Effect<void, unknown>> =
+      {
+        "run": (consumer, handle) => consumer.run(({ value }) => handle(value)),
+        "run by key": (consumer, handle) =>
+          consumer.run(({ value }) => handle(value), { ordering: "key", concurrency: 4 }),
+        "runBatches": (consumer, handle) => consumer.runBatches(([{ value }]) => handle(value), { maxMessages: 1 }),
+        "a Stream": (consumer, handle) =>
+          Stream.runForEach(
+            consumer.messages,
+            (message) => Effect.andThen(handle(message.value), consumer.ack(message))
+          )
+      }
+    for (const [way, consume] of Object.entries(ways)) {
+      test(`${way}: a Failover consumer that turns passive starts no further handler`, (broker) =>
+        Effect.gen(function*() {
+          yield* needs("4.0", "priorityLevel is ignored on a topic without partitions")
+          const topic = textTopic()
+          const old = yield* watched({ topic, priorityLevel: 1 })
+          const producer = yield* Producer.make({ topic, batching: false })
+          const values = Array.from({ length: 10 }, (_, i) => String(i))
+          yield* producer.sendAll(values, { key: "k" })
+          const started: Array<string> = []
+          const mayEnd = yield* Latch.make()
+          yield* Effect.forkScoped(consume(old.consumer, (value) =>
+            Effect.suspend(() => {
+              started.push(value)
+              return value === "3" ? mayEnd.await : Effect.void
+            })))
+          yield* eventually("backlog", () => broker.backlog(topic.name, "s"), (n) => n === 7)
+
+          const successor = yield* watched({ topic, priorityLevel: 0 })
+          yield* successor.consumer.ackAll(yield* receiveN(successor.consumer, 7))
+          yield* old.hasSeen(true, false)
+          yield* mayEnd.open
+          yield* successor.close
+          yield* producer.send("end", { key: "k" })
+          yield* eventually("started", async () => started, (values) => values.includes("end"))
+          assert.deepStrictEqual(started, ["0", "1", "2", "3", "end"])
+        }))
+    }
+
+    test("a Failover consumer that has lost its connection gives no queued message", (broker) =>
+      Effect.gen(function*() {
+        const topic = textTopic()
+        const wire = yield* tap(broker.serviceUrl)
+        const old = yield* Effect.provideService(watched({ topic }), PulsarClient.PulsarClient, wire.client)
+        yield* (yield* Producer.make({ topic })).sendAll(["0", "1"])
+        yield* old.consumer.receive
+        wire.stop()
+        yield* old.hasSeen(true, false)
+        assert.isEmpty(yield* old.consumer.receiveBatch({ maxWait: 0 }))
+        const successor = yield* watched({ topic })
+        assert.deepStrictEqual((yield* receiveN(successor.consumer, 2)).map(({ value }) => value), ["0", "1"])
+      }))
+
     test("Failover partitions are assigned in the order of the consumers' names", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
@@ -80,9 +137,7 @@ export const activity = (name: string, getBroker: () => Broker) =>
         yield* leaving.unsubscribeWith({ force: true })
         yield* other.hasSeen(true, false, true)
         assert.strictEqual(
-          yield* Effect.promise(() =>
-            broker.backlog(topic.name, "s")
-          ),
+          yield* Effect.promise(() => broker.backlog(topic.name, "s")),
           0
         )
       }), { backoff: { initial: "1 second", max: "1 second" } })

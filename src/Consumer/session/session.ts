@@ -561,6 +561,14 @@ export class ConsumerSession implements Receiver, ReadingSession {
     this.acks.duplicates.onClosed()
   }
 
+  /**
+   * Drops the undelivered messages, because the active consumer gets them too. Handling them here later would overwrite its
+   * newer results. A non-persistent topic gives each message to one consumer only.
+   */
+  onPassive(): void {
+    if (this.settings.isPersistent) this.startOver()
+  }
+
   onAnswer(answer: Last): void {
     this.continuity.onReached(this.cursor.furthest)
     this.continuity.onAnswer(answer)

@@ -16,7 +16,7 @@ import type { Lookup } from "../../Client/lookup.ts"
 import { autoConsume, withStoredEquivalent } from "../../Client/schemas.ts"
 import * as ServerError from "../../Client/serverError.ts"
 import * as ServiceUrl from "../../Client/serviceUrl.ts"
-import { SessionState } from "../../Client/sessionState.ts"
+import { type Lost, SessionState } from "../../Client/sessionState.ts"
 import { consumerJudge } from "../../Codec/compatibility.ts"
 import { resolve } from "../../internal/callUserCode.ts"
 import { withTimeLimit } from "../../internal/withTimeLimit.ts"
@@ -88,6 +88,8 @@ export interface Receiver extends Pick<ConsumerHandler, "reader" | "buffer" | "o
   onLocated(verdict: Verdict, from: MessageId.EntryId | undefined): boolean
   /** Called when the broker at this address has closed the consumer without naming another broker to go to. */
   onClosed(broker: string): void
+  /** Called when another consumer of the Failover subscription is active, or may have become active. */
+  onPassive(): void
   /** Called with each GET_LAST_MESSAGE_ID answer while the consumer is subscribed. */
   onAnswer(answer: Last): void
   /** Called when the consumer is subscribed. No message arrives until the session grants permits. */
@@ -201,13 +203,27 @@ export class Subscription implements ConsumerHandler {
   }
 
   onActiveChange(command: CommandActiveConsumerChange): void {
+    if (!command.isActive) this.stepDown()
     this.isActive = this.isChosen = command.isActive
     this.reportActive()
   }
 
+  private get isFailover(): boolean {
+    return this.settings.subscribe.subType === pulsar.proto.CommandSubscribe.SubType.Failover
+  }
+
   private reportActive(): void {
-    const needsNotice = this.settings.subscribe.subType === pulsar.proto.CommandSubscribe.SubType.Failover
-    this.deps.onActive?.(this.connection !== undefined && (this.isChosen || !needsNotice))
+    this.deps.onActive?.(this.connection !== undefined && (this.isChosen || !this.isFailover))
+  }
+
+  /** Call it before the application can learn that the consumer is passive. */
+  private stepDown(): void {
+    if (this.isFailover && this.connection !== undefined) this.deps.receiver.onPassive()
+  }
+
+  private lose(how: Lost): void {
+    if (how.onPurpose !== true) this.stepDown()
+    this.sessionState.lose(how)
   }
 
   onClosed({ assignedBrokerServiceUrl, assignedBrokerServiceUrlTls }: CommandCloseConsumer): void {
@@ -218,15 +234,15 @@ export class Subscription implements ConsumerHandler {
     // A broker closes the consumer during every seek. The topic has not moved, so resubscribe on the same connection.
     const onPurpose = this.isSeeking
     const here = onPurpose && this.connection !== undefined ? targetOf(this.connection) : undefined
-    this.sessionState.lose({ error: undefined, assigned: assigned ?? here, onPurpose })
+    this.lose({ error: undefined, assigned: assigned ?? here, onPurpose })
   }
 
   onMigrated(command: CommandTopicMigrated): void {
-    this.sessionState.lose(this.deps.lookup.migrated(command, this.settings.topic))
+    this.lose(this.deps.lookup.migrated(command, this.settings.topic))
   }
 
   onConnectionLost(error: PulsarError.PulsarError): void {
-    this.sessionState.lose({ error })
+    this.lose({ error })
   }
 
   // ---- subscribing and closing
