@@ -136,25 +136,28 @@ export class TransactionAcks implements AckParticipant {
   readonly quiet: Effect.Effect<void> = Effect.suspend(() => this.answers ?? Effect.void)
 
   /**
-   * Sends the transaction's acknowledgements. On Shared and Key_Shared each entry or chunked message gets its own command.
-   * There the broker removes all entries of a command from the consumer before it checks for a conflict. After one
-   * conflict, the command's other entries would not be delivered until the topic is unloaded.
+   * Sends one command for each entry or chunked message, because the broker ties the entries of a command together:
+   *
+   * - When it loads a topic, it replays the transactions' commands, and skips a whole command if one of its entries is
+   *   acknowledged. The committed part of a batch in that command would be delivered and committed again.
+   * - On Shared and Key_Shared it removes all entries of a command from the consumer before it checks for a conflict. After
+   *   one conflict, the other entries would not be delivered until the topic is unloaded.
    */
   private send(connection: Connection): Effect.Effect<void> {
-    const { session: { settings: { consumerId, singleActive }, subscription }, topic, transaction, valid } = this
-    const commands = (singleActive ? [valid] : valid.map((note) => [note])).flatMap((notes) =>
-      slices(connection, notes.flatMap((note) => this.idsOf(note))).map((messageId) => ({ messageId, notes }))
+    const { session: { settings: { consumerId }, subscription }, topic, transaction, valid } = this
+    const commands = valid.flatMap((note) =>
+      slices(connection, this.idsOf(note)).map((messageId) => ({ messageId, note }))
     )
     let left = commands.length
     if (left === 0) return Effect.void
     const answered = Deferred.makeUnsafe<void>()
     const ackType = pulsar.proto.CommandAck.AckType.Individual
-    const requestIds = commands.map(({ messageId, notes }) =>
+    const requestIds = commands.map(({ messageId, note }) =>
       connection.ask("ack", topic, (requestId) => ({
         type: CommandType.ACK,
         ack: { consumerId, ackType, messageId, requestId, ...transaction.id }
       }), (exit) => {
-        this.onAnswer(notes, exit)
+        this.onAnswer(note, exit)
         if (--left === 0) resolve(answered, Effect.void)
       })
     )
@@ -186,7 +189,7 @@ export class TransactionAcks implements AckParticipant {
     return [{ ...ids[0], batchSize, ackSet }]
   }
 
-  private onAnswer(notes: ReadonlyArray<Note>, exit: Exit.Exit<unknown, PulsarError>): void {
+  private onAnswer(note: Note, exit: Exit.Exit<unknown, PulsarError>): void {
     const error = Exit.findErrorOption(exit)
     if (error._tag === "Some") {
       // A `NotAllowedError` here is the broker's TransactionConflict. The client has ruled out that error's other causes
@@ -196,7 +199,7 @@ export class TransactionAcks implements AckParticipant {
         `a message is acknowledged already, or held by another transaction (${error.value.reason.message})`
       )
     }
-    for (const note of notes) note.answer = error._tag === "Some" ? "conflict" : "accepted"
+    note.answer = error._tag === "Some" ? "conflict" : "accepted"
   }
 
   private doomForConflict(why: string): void {
