@@ -92,16 +92,22 @@ const repeatFor = <A>(
   })
 
 /**
+ * The milliseconds after which the broker aborts a transaction. They stay finite even if the operation timeout is not.
+ * Otherwise a crashed client would block consumers forever.
+ */
+export const timeToLiveOf = (timeoutMillis: number, operationTimeout: Duration.Duration): number => {
+  const operationMillis = Duration.toMillis(operationTimeout)
+  return Math.ceil(timeoutMillis + (Number.isFinite(operationMillis) ? operationMillis : 30_000)) + marginMillis
+}
+
+/**
  * Opens a transaction whose work may take `timeoutMillis`. If the coordinator's response is lost, the request is
  * retried, and the unused first transaction expires on the broker.
  */
 export const begin = (timeoutMillis: number, deps: Deps): Effect.Effect<Commands, PulsarError.PulsarError> =>
   Effect.suspend(() => {
     const operationMillis = Duration.toMillis(deps.operationTimeout)
-    // The time to live stays finite even if the operation timeout is not. Otherwise a crashed client would block
-    // consumers forever.
-    const timeToLive = Math.ceil(timeoutMillis + (Number.isFinite(operationMillis) ? operationMillis : 30_000)) +
-      marginMillis
+    const timeToLive = timeToLiveOf(timeoutMillis, deps.operationTimeout)
     let writtenAt: number | undefined
     const opened = Effect.flatMap(deps.coordinators.next, (session) =>
       session.request((requestId) => {

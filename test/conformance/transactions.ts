@@ -17,7 +17,7 @@ import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { aborted, committed, contentOf, numbered, outcomeOf, pipeline, valuesOf } from "../Transaction/support.ts"
 import { type Tap, tap } from "../Transaction/tap.ts"
 import type { Broker } from "./broker.ts"
-import { allAcked, idOf, needs, nothingFor, receiveN, testOn, textTopic } from "./support.ts"
+import { allAcked, eventually, idOf, needs, nothingFor, receiveN, testOn, textTopic } from "./support.ts"
 
 export const transactions = (name: string, getBroker: () => Broker) =>
   describe(name, () => {
@@ -103,7 +103,7 @@ export const transactions = (name: string, getBroker: () => Broker) =>
       const added = wire.commands("ADD_PARTITION_TO_TXN").map((one) => one.addPartitionToTxn!.partitions.length)
       assert.deepStrictEqual(added, [3])
       assert.lengthOf(wire.commands("ADD_SUBSCRIPTION_TO_TXN"), 1)
-      assert.lengthOf(wire.commands("ACK"), 6)
+      assert.lengthOf(wire.commands("ACK"), 14)
       for (const partition of yield* PulsarClient.partitions(topic)) {
         for (const { subscription } of consumers) yield* allAcked(broker, partition, subscription)
       }
@@ -242,6 +242,85 @@ export const transactions = (name: string, getBroker: () => Broker) =>
       yield* source.sendAll(numbered(130))
       yield* committed(move(last, ...yield* receiveN(consumer, 130)))
       yield* allAcked(broker, input.name)
+    })
+
+    for (const type of ["exclusive", "failover"] as const) {
+      test(`${type}: the committed part of a cut batch stays acknowledged after an unload`, function*(broker) {
+        const { consumer, input, output, producer, source } = yield* pipeline({ type, batchIndexAck: true })
+        yield* source.sendAll(["0", "1"])
+        yield* source.sendAll(["2", "3"])
+        let calls = 0
+        yield* Effect.forkScoped(consumer.runTransactions(
+          Effect.fnUntraced(function*(messages) {
+            yield* producer.sendAll(valuesOf(messages))
+            if (calls++ === 0) yield* Transaction.afterCommit(Effect.promise(() => broker.unload(input.name)))
+          }),
+          { maxMessages: 3, maxWait: "1 second" }
+        ))
+        yield* eventually("calls", async () => calls, (count) => count > 1, 40)
+        yield* allAcked(broker, input.name)
+        assert.deepStrictEqual(yield* contentOf(output), numbered(4, ""))
+      })
+    }
+
+    test("withTransaction: the committed part of a cut batch stays acknowledged after an unload", function*(broker) {
+      const { consumer, input, move, source } = yield* pipeline({ type: "exclusive", batchIndexAck: true })
+      yield* source.sendAll(["0", "1"])
+      yield* source.sendAll(["2", "3"])
+      yield* committed(move(...yield* receiveN(consumer, 3)))
+      yield* consumer.receive
+      yield* Effect.promise(() => broker.unload(input.name))
+      assert.strictEqual((yield* consumer.receive).value, "3")
+    })
+
+    for (const [type, isInNewLedger] of [["exclusive", false], ["exclusive", true], ["failover", false]] as const) {
+      const where = isInNewLedger ? ", at the end of a ledger" : ""
+      test(`${type}: a successor waits for the messages of a crashed transaction${where}`, function*(broker) {
+        const [input, output] = [textTopic(), textTopic()]
+        const options = { topic: input, subscription: "s", type }
+        yield* Effect.scoped(Consumer.make({ ...options, topic: [input, output] }))
+        const source = yield* Producer.make({ topic: input, batching: false })
+        yield* source.sendAll(["0", "1"])
+        if (isInNewLedger) yield* Effect.promise(() => broker.unload(input.name))
+        yield* source.sendAll(["2", "3"])
+
+        const doomed = yield* tap(broker.serviceUrl, { operationTimeout: "3 seconds" })
+        yield* Effect.gen(function*() {
+          const [consumer, producer] = [yield* Consumer.make(options), yield* Producer.make({ topic: output })]
+          const messages = yield* receiveN(consumer, 2)
+          const held = doomed.hold("END_TXN")
+          const work = Effect.andThen(producer.sendAll(valuesOf(messages)), consumer.ackAll(messages))
+          yield* Effect.forkDetach(Effect.ignore(Transaction.withTransaction(work, { timeout: "3 seconds" })))
+          yield* held
+          doomed.stop()
+        }).pipe(Effect.provideService(PulsarClient.PulsarClient, doomed.client))
+        yield* eventually("consumers", () => broker.clients(input.name), ({ consumers }) => consumers === 0)
+
+        const [consumer, producer] = [yield* Consumer.make(options), yield* Producer.make({ topic: output })]
+        yield* Effect.forkScoped(consumer.runTransactions((messages) => producer.sendAll(valuesOf(messages))))
+        yield* eventually("backlog", () => broker.backlog(input.name, "s"), (n) => n === 0, 50)
+        assert.deepStrictEqual(yield* contentOf(output), numbered(4, ""))
+      })
+    }
+
+    test("runTransactions doesn't wait for markers, aborted messages or the end of a ledger", function*(broker, wire) {
+      const { consumer, consumerOptions, feed, input, move, output, producer, source } = yield* pipeline({
+        type: "exclusive"
+      })
+      yield* committed(source.send("a"))
+      yield* aborted(source.send("aborted"))
+      yield* committed(move(yield* consumer.receive))
+      yield* Effect.promise(() => broker.unload(input.name))
+      yield* feed("b")
+      yield* Effect.forkScoped(consumer.runTransactions((messages) => producer.sendAll(valuesOf(messages))))
+      yield* allAcked(broker, input.name)
+      assert.deepStrictEqual(yield* contentOf(output), ["a", "b"])
+      const closed = wire.commands("CLOSE_CONSUMER").map(({ closeConsumer }) => String(closeConsumer!.consumerId))
+      const own = wire.commands("SUBSCRIBE").find(({ subscribe }) =>
+        subscribe!.subscription === consumerOptions.subscription
+      )
+      // The unload closes the consumer once. Waiting would resubscribe.
+      assert.isAtMost(closed.filter((id) => id === String(own!.subscribe!.consumerId)).length, 1)
     })
 
     for (const isRestFirst of [true, false]) {

@@ -90,13 +90,19 @@ export class Runs<A> {
         return this.invalid("runTransactions", "it needs a durable subscription on persistent topics")
       }
       const limits = this.limitsOf(options)
-      const timeoutMillis = Duration.toMillis(options.timeout)
+      const own = {
+        batchIndexAck,
+        internals,
+        keepsOrder: options.concurrency === 1,
+        settlement,
+        timeoutMillis: Duration.toMillis(options.timeout),
+        topic
+      }
       return this.start(
         "runTransactions",
         // A shutdown aborts open transactions at once, but waits for a commit that has begun.
         { concurrency: options.concurrency, drainMillis: 0, graceMillis: Infinity },
-        (deps) =>
-          transactionJobs({ ...deps, batchIndexAck, internals, settlement, timeoutMillis, topic }, handler, limits)
+        (deps) => transactionJobs({ ...deps, ...own }, handler, limits)
       )
     })
 

@@ -18,12 +18,15 @@ import { Event, State } from "../session/messageState.ts"
 import type { Settlement } from "../settlement.ts"
 import { type Group, type GroupDeps, type GroupJob, groupJobs, halve, hold } from "./groupLoop.ts"
 import { HandlerCalls } from "./handlerCalls.ts"
+import { InputOrder } from "./inputOrder.ts"
 import type { Jobs } from "./workerPool.ts"
 
 export interface Deps<A> extends GroupDeps<A> {
   readonly topic: string
   readonly batchIndexAck: boolean
   readonly timeoutMillis: number
+  /** Whether one handler runs at a time, so that the output has the input's order. */
+  readonly keepsOrder: boolean
   readonly settlement: Settlement
   readonly internals: Internals
 }
@@ -60,6 +63,7 @@ class TransactionLoop<A, R> {
   private readonly deps: Deps<A>
   private readonly handler: (messages: Group<A>) => Effect.Effect<unknown, unknown, R>
   private readonly calls: HandlerCalls<A, unknown>
+  private readonly order: InputOrder | undefined
   /**
    * The entries whose handler has failed. They are tracked here because brokers count no redeliveries on Exclusive and
    * Failover.
@@ -70,6 +74,7 @@ class TransactionLoop<A, R> {
     this.deps = deps
     this.handler = handler
     this.calls = new HandlerCalls(deps)
+    this.order = deps.keepsOrder ? new InputOrder(deps) : undefined
   }
 
   /**
@@ -82,6 +87,7 @@ class TransactionLoop<A, R> {
 
   readonly handle = Effect.fnUntraced({ self: this }, function*(this: TransactionLoop<A, R>, group: Group<A>) {
     const { batchIndexAck, letters } = this.deps
+    if (this.order !== undefined) yield* this.order.keep(new Set(group.map(({ received }) => received.session)))
     const cause = yield* this.commit(group, [])
     if (cause === undefined) return
     const messages = hold(this.deps, group)

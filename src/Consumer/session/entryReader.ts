@@ -135,6 +135,8 @@ const validation = pulsar.proto.CommandAck.ValidationError
 const shared = pulsar.proto.CommandSubscribe.SubType.Shared
 
 export class EntryReader {
+  /** The first entry that has arrived in this epoch. */
+  firstArrived: MessageId.EntryId | undefined
   private readonly settings: Settings
   private readonly deps: Deps
   private readonly decryption: Decryption
@@ -196,6 +198,7 @@ export class EntryReader {
     }
     this.deps.skips?.onArrived(entry)
     cursor.onArrived(entry)
+    this.firstArrived ??= entry
     if (acks.duplicates.mayRepeat(entry) && acks.duplicates.isDone(entry)) {
       // Drop the redelivery of an acknowledged entry, and acknowledge it again: the broker counts it as unacknowledged.
       acks.addEntries([entry])
@@ -698,7 +701,7 @@ export class EntryReader {
    * them again.
    */
   forgetEpoch(): void {
-    this.heldFrom = undefined
+    this.firstArrived = this.heldFrom = undefined
     this.isWaitingForChunks = false
     this.step({ _tag: "Epoch", topic: this.settings.topic })
     this.streamed.forgetEpoch()

@@ -1,6 +1,6 @@
 /**
- * A short-lived non-durable subscription at one position. It answers two questions for which the protocol has no
- * request: whether a topic is terminated, and whether the broker can deliver the next entry at all.
+ * A short-lived non-durable subscription at one position. It answers questions for which the protocol has no request:
+ * whether a topic is terminated, whether the broker can deliver the next entry at all, and which entry that is.
  */
 import * as Deferred from "effect/Deferred"
 import type * as Duration from "effect/Duration"
@@ -9,13 +9,13 @@ import { randomUUID } from "node:crypto"
 import type { Connection } from "../../Client/connection.ts"
 import type { ConsumerHandler } from "../../Client/handlers.ts"
 import { resolve } from "../../internal/callUserCode.ts"
-import type { EntryId } from "../../MessageId.ts"
+import { entryFromProto, type EntryId } from "../../MessageId.ts"
 import { CommandType } from "../../Protocol/frame.ts"
 import { pulsar } from "../../Protocol/PulsarApiGenerated.js"
 import * as TopicPosition from "../position.ts"
 import type { Settings } from "../settings.ts"
 
-export type Heard = "entry" | "endOfTopic" | "closed" | "nothing"
+export type Heard = EntryId | "endOfTopic" | "closed" | "nothing"
 
 interface Options {
   readonly consumerId: number
@@ -31,7 +31,7 @@ export const probe = Effect.fnUntraced(
     const answer = Deferred.makeUnsafe<Heard>()
     const hear = (heard: Heard) => () => resolve(answer, Effect.succeed(heard))
     const listener: ConsumerHandler = {
-      reader: { onMessage: hear("entry") },
+      reader: { onMessage: ({ messageId }) => hear(entryFromProto(messageId))() },
       buffer: { onReadEnd: () => {} },
       onEndOfTopic: hear("endOfTopic"),
       onActiveChange: () => {},

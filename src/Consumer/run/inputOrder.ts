@@ -1,0 +1,129 @@
+/**
+ * Keeps the order of `runTransactions` on Exclusive and Failover when an earlier transaction was never ended.
+ *
+ * The broker withholds the messages that an open transaction has acknowledged, and delivers the later ones. After a crash
+ * it does so until the transaction expires. Waiting costs little, because that transaction holds back its output as long.
+ */
+import * as Effect from "effect/Effect"
+import { before, comparePositions, type EntryId } from "../../MessageId.ts"
+import type { Internals } from "../../PulsarClient.ts"
+import { timeToLiveOf } from "../../Transaction/commands.ts"
+import * as TopicPosition from "../position.ts"
+import { last } from "../seek.ts"
+import { isBefore } from "../session/continuity.ts"
+import type { Session } from "../session/deliveredEntry.ts"
+import { probe } from "../session/probe.ts"
+import type { ConsumerSession } from "../session/session.ts"
+
+/** The time between two looks grows from the shortest to the longest. A running consumer ends its commit much sooner. */
+const shortestPauseMillis = 250
+const longestPauseMillis = 5000
+const warnAfterMillis = 1000
+/** How late a broker may abort an expired transaction. */
+const expiryMarginMillis = 5000
+
+interface Deps {
+  readonly internals: Internals
+  readonly timeoutMillis: number
+  readonly now: () => number
+}
+
+/** A wait for the entries after this mark-delete position. */
+interface Wait {
+  readonly mark: EntryId
+  readonly since: number
+  stage: "begun" | "reported" | "givenUp"
+}
+
+export class InputOrder {
+  private readonly deps: Deps
+  /** The other transaction's time to live is unknown. It usually comes from the same program, so take this loop's. */
+  private readonly limitMillis: number
+  /** For each session, the last epoch whose messages may be handled. */
+  private readonly cleared = new WeakMap<Session, number>()
+  private readonly waits = new WeakMap<Session, Wait>()
+
+  constructor(deps: Deps) {
+    this.deps = deps
+    this.limitMillis = timeToLiveOf(deps.timeoutMillis, deps.internals.operationTimeout) + expiryMarginMillis
+  }
+
+  /**
+   * Call it before handling messages of these sessions. Where the broker withholds earlier messages, it pauses and requests
+   * the redelivery of everything, so that the given messages are outdated and must not be handled.
+   */
+  readonly keep = Effect.fnUntraced({ self: this }, function*(this: InputOrder, sessions: ReadonlySet<Session>) {
+    const blocked: Array<ConsumerSession> = []
+    let pause = longestPauseMillis
+    for (const session of sessions as ReadonlySet<ConsumerSession>) {
+      const { epoch, reader: { firstArrived } } = session
+      if (firstArrived === undefined || this.cleared.get(session) === epoch) continue
+      const waited = yield* this.waitedFor(session, firstArrived)
+      if (waited === undefined) this.cleared.set(session, epoch)
+      else {
+        blocked.push(session)
+        pause = Math.min(pause, Math.max(shortestPauseMillis, waited / 4))
+      }
+    }
+    if (blocked.length === 0) return
+    yield* Effect.sleep(pause)
+    for (const session of blocked) {
+      // Without a connection the request would do nothing, and the messages would be handled.
+      yield* session.subscription.sessionState.ready
+      session.redeliverUnacknowledged()
+    }
+  })
+
+  /** For how many milliseconds the session has waited for withheld messages. Undefined if it may go on. */
+  private readonly waitedFor = Effect.fnUntraced({ self: this }, function*(
+    this: InputOrder,
+    session: ConsumerSession,
+    first: EntryId
+  ) {
+    const mark = yield* markBeforeWithheld(session, first, this.deps.internals)
+    if (mark === undefined) return void this.waits.delete(session)
+    const known = this.waits.get(session)
+    const wait: Wait = known !== undefined && comparePositions(known.mark, mark) === 0
+      ? known
+      : { mark, since: this.deps.now(), stage: "begun" }
+    this.waits.set(session, wait)
+    const waited = this.deps.now() - wait.since
+    const stage = waited >= this.limitMillis ? "givenUp" : waited >= warnAfterMillis ? "reported" : "begun"
+    if (stage !== wait.stage) {
+      wait.stage = stage
+      const { topic } = session.settings
+      yield* Effect.logWarning(
+        stage === "reported"
+          ? `${topic}: an open transaction holds earlier messages, as after a crash; runTransactions waits up to ` +
+            `${Math.ceil(this.limitMillis / 1000)} s for them, to keep the order`
+          : `${topic}: the broker still withholds earlier messages, so later ones overtake them; ` +
+            "look for an open transaction with effect-pulsar transactions"
+      )
+    }
+    return stage === "givenUp" ? undefined : waited
+  })
+}
+
+/**
+ * The mark-delete position, if the broker has left out the entry after it and begun with `first`. The entry left out is
+ * unacknowledged, or the position would have moved past it. Undefined if nothing is left out, or the broker can't tell.
+ */
+const markBeforeWithheld = Effect.fnUntraced(function*(session: ConsumerSession, first: EntryId, internals: Internals) {
+  const { settings, subscription } = session
+  // Compaction leaves out unacknowledged entries too.
+  if (!settings.singleActive || subscription.readsCompacted) return undefined
+  const adjoins = (mark: EntryId) => !isBefore(mark, before(first))
+  if (subscription.markAtStart !== undefined && adjoins(subscription.markAtStart)) return undefined
+  // Ask again, because the broker acknowledges markers and aborted messages when it passes them.
+  const { mark } = yield* last(session, internals.operationTimeout)
+  if (mark === undefined || adjoins(mark)) return undefined
+  if (first.entryId > 0n) return mark
+  // The first entry begins a ledger. Only a read shows whether the position is at the end of the ledger before.
+  const heard = yield* probe(yield* subscription.sessionState.ready, settings, {
+    consumerId: internals.nextConsumerId(),
+    purpose: "probe",
+    from: TopicPosition.next(mark),
+    listenFor: "5 seconds"
+  })
+  return typeof heard === "object" && isBefore(heard, first) ? mark : undefined
+}, Effect.orElseSucceed(() => undefined))
