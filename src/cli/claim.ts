@@ -14,12 +14,12 @@ import type { Envelope } from "../Message.ts"
 import { compareEntries } from "../MessageId.ts"
 import { orphans } from "./claimOrphans.ts"
 import { framesOf } from "./claimScan.ts"
-import { isDeliverable, openAt, openStore, requireReadable, storeFlags } from "./claimSources.ts"
+import { isDeliverable, openStore, requireReadable, storeFlags, unlessMissing } from "./claimSources.ts"
 import * as Client from "./client.ts"
 import * as Errors from "./errors.ts"
 import * as Flags from "./flags.ts"
 import * as Output from "./output.ts"
-import { topicOf } from "./reading.ts"
+import { compactedOnly, openReader, topicOf } from "./reading.ts"
 import { isMeant, parseId } from "./values.ts"
 
 const showFlags = {
@@ -109,20 +109,18 @@ const runShow = Effect.fnUntraced(function*(input: Command.Command.Config.Infer<
   const store = yield* openStore(input)
   const write = yield* Output.stdoutWriter
   const wanted = Option.getOrUndefined(input.messageId)
-  const opened = yield* openAt(
-    wanted === undefined ? input : { ...input, topic: topicOf(input.topic, wanted) },
-    wanted ?? "earliest"
-  )
+  const source = wanted === undefined ? input : { ...input, topic: topicOf(input.topic, wanted) }
+  const reader = yield* unlessMissing(source.topic, openReader(source, wanted ?? "earliest", true))
   const messages = Stream.filter(
-    opened === undefined
+    reader === undefined
       ? Stream.empty
       : wanted === undefined
-      ? Stream.concat(opened.compacted, opened.stored)
+      ? Stream.concat(compactedOnly(source), reader.deliveriesToEnd)
       : Stream.filter(
         Stream.concat(
-          opened.compacted,
+          compactedOnly(source),
           Stream.takeWhile(
-            opened.stored,
+            reader.deliveriesToEnd,
             ({ messageId }) => compareEntries(messageId.firstChunk ?? messageId, wanted) <= 0
           )
         ),
@@ -143,7 +141,7 @@ const runShow = Effect.fnUntraced(function*(input: Command.Command.Config.Infer<
   )
   if (wanted !== undefined && count === 0) {
     return yield* Errors.failure(
-      `${input.topic} has no message ${wanted}: it was deleted, or the id is another topic's; check --message-id`
+      `${input.topic} has no message ${wanted}: it was deleted, an open transaction hides it, or the id is another topic's; check --message-id`
     )
   }
 })

@@ -13,15 +13,17 @@ import * as ClaimCheckStore from "../ClaimCheckStore.ts"
 import type { Delivery } from "../Message.ts"
 import { carryOut, dryRun } from "./change.ts"
 import { makeScan } from "./claimScan.ts"
-import { isBucket, isDeliverable, openAt, openStore, requireReadable, storeFlags } from "./claimSources.ts"
+import { isBucket, isDeliverable, openStore, requireReadable, storeFlags, unlessMissing } from "./claimSources.ts"
 import * as Client from "./client.ts"
 import * as Errors from "./errors.ts"
 import * as Flags from "./flags.ts"
 import { timeOf } from "./jsonLine.ts"
 import * as Output from "./output.ts"
 import { size as formatSize } from "./progress.ts"
+import { compactedOnly } from "./reading.ts"
 import { counted } from "./table.ts"
 import { parsePosition } from "./values.ts"
+import { findUnreadPartitions, openWhole, withOmissions } from "./wholeTopic.ts"
 
 /**
  * The minimum age of an object that may be deleted. A younger one may belong to a send in progress, which by default can
@@ -68,38 +70,40 @@ const orphansFlags = {
 
 type OrphansInput = Command.Command.Config.Infer<typeof orphansFlags>
 
-/** Removes the objects that messages refer to from `orphans`. Returns a reason for each topic that may refer to more. */
+/** Removes the objects that messages refer to from `orphans`. Returns the reasons why the topics may refer to more. */
 const leaveNeeded = Effect.fnUntraced(function*(input: OrphansInput, orphans: Map<string, unknown>, quiet: boolean) {
-  const read = <E, R>(deliveries: Stream.Stream<Delivery<unknown>, E, R>, scan: ReturnType<typeof makeScan>) =>
-    Stream.runForEach(
-      Stream.filter(deliveries, isDeliverable),
-      (message) => Effect.map(requireReadable(message), () => scan.add(message))
-    )
   const all = []
   for (const topic of input.topics) {
     const scan = makeScan(orphans)
-    const opened = yield* openAt({ ...input, topic }, "earliest")
-    // Read the compacted messages last, because the broker may compact and delete the original entries while they are being
-    // read.
-    if (opened !== undefined) yield* read(Stream.concat(opened.stored, opened.compacted), scan)
+    const add = (message: Delivery<unknown>) =>
+      isDeliverable(message) ? Effect.map(requireReadable(message), () => scan.add(message)) : Effect.void
+    const whole = yield* unlessMissing(topic, openWhole({ ...input, topic }))
+    if (whole !== undefined) {
+      // Read the compacted messages last, because the broker may compact and delete the original entries while they are
+      // being read.
+      yield* Stream.runForEach(Stream.concat(whole.deliveriesToEnd, compactedOnly({ ...input, topic })), add)
+      all.push({ topic, scan, whole, finish: whole.finish(add) })
+    }
     if (scan.count() === 0 && input.delete) {
       return yield* Errors.failure(
-        `${topic} has no messages, and nothing was deleted: check its name, or leave it out if it is empty`
+        `${topic} has no messages, and nothing was deleted: check its name, and leave it out only if stats shows it empty, ` +
+          "because an open transaction hides messages"
       )
     }
     if (!quiet) yield* Output.note(`${Output.name}: ${topic}: ${scan.count()} messages looked at`)
-    if (opened !== undefined) all.push({ topic, scan, stored: opened.stored })
   }
-  // Read the messages that arrived meanwhile. A retry, dead letter or resend may have moved a message from an unread topic to
-  // one that was already read.
-  for (const { scan, stored } of all) yield* read(stored, scan)
-  return all.flatMap(({ scan, topic }) => {
+  // Finish only now, to read the messages that arrived meanwhile. A retry, dead letter or resend may have moved a message from
+  // an unread topic to one that was already read.
+  const withheld = yield* Effect.forEach(all, ({ finish }) => finish)
+  const unread = yield* findUnreadPartitions(all.map(({ whole }) => whole))
+  const unclear = all.flatMap(({ scan, topic }) => {
     const doubt = scan.doubt(Option.getOrElse(input.unframedUntil, () => -1))
     return doubt === undefined ? [] : [
       `message ${doubt.messageId} of ${topic} ${doubt.why}, so it may hide a key; if such messages need no object, ` +
       `pass --unframed-until ${timeOf(doubt.publishTime)}`
     ]
   })
+  return [...withheld.flat(), ...unread, ...unclear]
 })
 
 const runOrphans = Effect.fnUntraced(function*(input: OrphansInput, quiet: boolean) {
@@ -113,7 +117,7 @@ const runOrphans = Effect.fnUntraced(function*(input: OrphansInput, quiet: boole
     Effect.sync(() => {
       if (object.putAt !== undefined && object.putAt <= putBefore) found.set(object.key, object)
     }))
-  const doubts = yield* leaveNeeded(input, found, quiet)
+  const doubts = yield* withOmissions(leaveNeeded(input, found, quiet))
   const orphans = Array.from(
     found.values(),
     ({ key, putAt, size }) => ({ key, size, putAt: timeOf(putAt), deleted: false })

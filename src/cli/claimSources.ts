@@ -9,9 +9,8 @@ import * as Option from "effect/Option"
 import * as FileSystemStore from "../ClaimCheck/fileSystemStore.ts"
 import * as ClaimCheckStore from "../ClaimCheckStore.ts"
 import type { Delivery } from "../Message.ts"
-import { type MessageId } from "../MessageId.ts"
+import type { PulsarError } from "../PulsarError.ts"
 import * as Errors from "./errors.ts"
-import { compactedOnly, type Look, openReader } from "./reading.ts"
 
 export const storeFlags = {
   store: Flag.String("store").pipe(
@@ -73,15 +72,13 @@ export const openStore = Effect.fnUntraced(
   }
 )
 
-/** Opens a reader, and treats a missing topic as empty: a dead letter topic exists only after its first dead letter. */
-export const openAt = (input: Look, start: "earliest" | MessageId) =>
-  openReader(input, start, true).pipe(
-    Effect.map((reader) => ({ stored: reader.deliveriesToEnd, compacted: compactedOnly(input) })),
-    Effect.catchReason(
-      "PulsarError",
-      "TopicNotFoundError",
-      () => Effect.as(Effect.logWarning(`${input.topic} does not exist`), undefined)
-    )
+/** Treats a missing topic as empty: a dead letter topic exists only after its first dead letter. */
+export const unlessMissing = <A, R>(topic: string, open: Effect.Effect<A, PulsarError, R>) =>
+  Effect.catchReason(
+    open,
+    "PulsarError",
+    "TopicNotFoundError",
+    () => Effect.as(Effect.logWarning(`${topic} does not exist`), undefined)
   )
 
 /** Whether a consumer could still get the message. It can't if the first chunk is deleted. */

@@ -42,18 +42,20 @@ export interface Look {
 
 type Start = Reader.Position | ((partition: { readonly topic: string; readonly partition: number }) => Reader.Position)
 
+export const readerOptions = (look: Look, start: Start, inclusive = false) => ({
+  ...patientOptions(look.timeout),
+  // Create only a non-persistent topic, which exists only while it is in use.
+  createTopic: look.topic.startsWith("non-persistent:"),
+  topic: rawTopic(look.topic),
+  subscriptionPrefix: look.subscriptionPrefix ?? "effect-pulsar",
+  receiverQueueSize: look.receiverQueueSize,
+  readCompacted: look.compacted,
+  start,
+  inclusive
+})
+
 export const openReader = (look: Look, start: Start, inclusive = false) =>
-  Reader.make({
-    ...patientOptions(look.timeout),
-    // Create only a non-persistent topic, which exists only while it is in use.
-    createTopic: look.topic.startsWith("non-persistent:"),
-    topic: rawTopic(look.topic),
-    subscriptionPrefix: look.subscriptionPrefix ?? "effect-pulsar",
-    receiverQueueSize: look.receiverQueueSize,
-    readCompacted: look.compacted,
-    start,
-    inclusive
-  })
+  Reader.make(readerOptions(look, start, inclusive))
 
 const readAll = (look: Look) =>
   Stream.unwrap(Effect.map(openReader(look, "earliest"), (reader) => reader.deliveriesToEnd))

@@ -18,6 +18,7 @@ import * as NodeTransport from "../../src/NodeTransport.ts"
 import * as Producer from "../../src/Producer.ts"
 import * as PulsarClient from "../../src/PulsarClient.ts"
 import * as Topic from "../../src/Topic.ts"
+import * as Transaction from "../../src/Transaction.ts"
 import { makePair, sourceOf } from "../support/keys.ts"
 import { assertFailure, folder, run, runOk } from "./runCli.ts"
 import type { Broker } from "./suite.ts"
@@ -57,6 +58,11 @@ const age = (file: string, hours: number) => {
 }
 
 const linesOf = (out: Buffer) => out.toString().split("\n").slice(0, -1)
+
+const deleteOrphans = (url: string, store: string, ...args: ReadonlyArray<string>) => {
+  for (const file of objectsIn(store)) age(file, 5)
+  return run(["claim", "orphans", ...args, "--url", url, "--store", store, "-q", "--older-than", "1h", "--delete"])
+}
 
 export const claims = (broker: Effect.Effect<Broker, never, Scope.Scope>): void => {
   it.live(
@@ -221,6 +227,47 @@ export const claims = (broker: Effect.Effect<Broker, never, Scope.Scope>): void 
         Effect.provide(Layer.provide(ClaimCheckStore.layerFileSystem({ folder: path }), NodeServices.layer))
       )
       assert.deepStrictEqual(objects.map((file) => Fs.readFileSync(file, "utf8")), ["paired"])
+    }))
+
+  it.live("claim orphans deletes nothing while an open transaction hides messages, and goes on after its end", () =>
+    Effect.gen(function*() {
+      const { url } = yield* broker
+      const [topic, store] = [newTopic(), yield* folder]
+      yield* send(url, topic, store, [randomBytes(2000)])
+      yield* send(url, newTopic(), store, [randomBytes(2000)])
+      yield* Effect.gen(function*() {
+        const producer = yield* Producer.make({ topic: Topic.make(topic, { codec: Codec.bytes }) })
+        const whileOpen = Effect.gen(function*() {
+          yield* producer.send(Buffer.of(0xac, 1, 0))
+          yield* Effect.promise(() => Effect.runPromise(send(url, topic, store, [randomBytes(2000)])))
+          const refused = yield* deleteOrphans(url, store, topic, "--timeout", "1500ms", "--unframed-until", "0s")
+          assertFailure(refused, 1, /nothing was deleted: .* entries that cannot be read yet.*open transaction/)
+          assert.lengthOf(objectsIn(store), 3)
+          return yield* Effect.fail("abort")
+        })
+        yield* Effect.flip(Transaction.withTransaction(whileOpen))
+        yield* Effect.flip(
+          Transaction.withTransaction(Effect.andThen(producer.send(Buffer.of(1)), Effect.fail("abort")))
+        )
+      }).pipe(
+        Effect.scoped,
+        Effect.provide(Layer.provide(PulsarClient.layer({ serviceUrl: url }), NodeTransport.layer))
+      )
+      // The topic now ends in entries that no reader gets: an aborted message, and markers.
+      assert.include(yield* deleteOrphans(url, store, topic), { code: 0, stderr: "" })
+      assert.lengthOf(objectsIn(store), 2)
+    }))
+
+  it.live("claim orphans deletes nothing unless it has read all partitions of a topic", () =>
+    Effect.gen(function*() {
+      const { partition, url } = yield* broker
+      const [topic, store] = [newTopic(), yield* folder]
+      yield* Effect.promise(() => partition(topic, 2))
+      const parts = [`${topic}-partition-0`, `${topic}-partition-1`]
+      for (const name of [...parts, newTopic()]) yield* send(url, name, store, [randomBytes(2000)])
+      assertFailure(yield* deleteOrphans(url, store, parts[0]), 1, /nothing was deleted: \S+-partition-1 was not read/)
+      assert.include(yield* deleteOrphans(url, store, ...parts), { code: 0, stderr: "" })
+      assert.lengthOf(objectsIn(store), 2)
     }))
 
   it.live(

@@ -43,7 +43,8 @@ describe.skipIf("missing" in broker)("the command line on a real broker", () => 
     publishers: async (topic) => (await stats(topic))?.publishers.length ?? 0,
     consumers: async (topic, subscription) => (await stats(topic))?.subscriptions[subscription]?.consumers.length ?? 0,
     backlog: api.backlog,
-    entries: async (topic) => (await api.internalStats(topic)).entriesAddedCounter
+    entries: async (topic) => (await api.internalStats(topic)).entriesAddedCounter,
+    partition: api.createPartitionedTopic
   }
 
   suite(Effect.promise(async () => {

@@ -32,7 +32,8 @@ const adapt = (broker: TestBroker.TestBroker): Broker => {
     publishers: async (topic) => stats(topic)?.publishers.length ?? 0,
     consumers: async (topic, subscription) => stats(topic)?.subscriptions[subscription]?.consumers.length ?? 0,
     backlog: async (topic, subscription) => broker.backlog(topic, subscription),
-    entries: async (topic) => stats(topic)?.numberOfEntries ?? 0
+    entries: async (topic) => stats(topic)?.numberOfEntries ?? 0,
+    partition: async (topic, partitions) => broker.createPartitionedTopic(topic, partitions)
   }
 }
 
@@ -64,6 +65,47 @@ describe("the command line on the embedded broker", () => {
       const deleted = yield* runOk(["claim", "orphans", ...claims, "--older-than", "1h", "--delete"])
       assert.match(deleted.toString(), new RegExp(`^deleted\t.*${ClaimCheck.keyOf(unneeded)}\n$`))
       assert.isTrue(yield* store.has(ClaimCheck.keyOf(letter)!))
+    }).pipe(Effect.provide(NodeServices.layer)))
+
+  it.live("claim orphans deletes nothing after a damaged entry, or when a partition is added during the scan", () =>
+    Effect.gen(function*() {
+      const broker = yield* TestBroker.make()
+      const path = yield* folder
+      const store = ClaimCheckStore.make(yield* FileSystemStore.make({ folder: path }))
+      const claim = (yield* ClaimCheck.wrap(Codec.string, { threshold: 0, store }).encode("needed"))!
+      for (const file of Object.keys(filesIn(path))) Fs.utimesSync(join(path, file), new Date(0), new Date(0))
+      const deleteOrphans = (topic: string) =>
+        run([
+          "claim",
+          "orphans",
+          topic,
+          "--store",
+          path,
+          "--url",
+          broker.serviceUrl,
+          "-q",
+          "--older-than",
+          "1h",
+          "--delete"
+        ])
+      const inline = new Uint8Array([0xac, 1, 0])
+
+      broker.publishRaw("damaged", { numMessagesInBatch: 2 }, claim)
+      broker.publishRaw("damaged", {}, inline)
+      assertFailure(yield* deleteOrphans("damaged"), 1, /nothing was deleted: .* is damaged/)
+
+      broker.createPartitionedTopic("growing", 1)
+      broker.publishRaw("growing-partition-0", {}, inline)
+      broker.on(
+        "FLOW",
+        1,
+        TestBroker.run(({ handle }) => {
+          broker.createPartitionedTopic("growing", 2)
+          broker.publishRaw("growing-partition-1", {}, claim)
+          handle()
+        })
+      )
+      assertFailure(yield* deleteOrphans("growing"), 1, /nothing was deleted: \S+growing-partition-1 was not read/)
     }).pipe(Effect.provide(NodeServices.layer)))
 
   it.live("a process ends by itself, with its exit code and nothing else on its streams", () =>

@@ -18,6 +18,8 @@ export interface Broker {
   readonly consumers: (topic: string, subscription: string) => Promise<number>
   readonly backlog: (topic: string, subscription: string) => Promise<number>
   readonly entries: (topic: string) => Promise<number>
+  /** Creates a partitioned topic. */
+  readonly partition: (topic: string, partitions: number) => Promise<void>
 }
 
 const newTopic = () => `persistent://public/default/cli-${randomUUID()}`
