@@ -194,11 +194,12 @@ export interface Internals<out A> {
 
 /** @internal */
 export const makeWithInternals = <A>(
-  options: Lenient<Options<A>>
+  options: Lenient<Options<A>>,
+  isTableView = false
 ): Effect.Effect<Internals<A>, PulsarError.PulsarError, PulsarClient | Scope.Scope> =>
   // Close the reader again if it can't seek to its start position.
   Effect.flatMap(PulsarClient, (client) =>
-    Supervisor.allOrNothing(Effect.provideService(open(options), PulsarClient, client)))
+    Supervisor.allOrNothing(Effect.provideService(open(options, isTableView), PulsarClient, client)))
 
 const rules = O.struct<Options<unknown>>()({
   ...receivingRules,
@@ -211,7 +212,8 @@ const rules = O.struct<Options<unknown>>()({
 })
 
 const open = Effect.fnUntraced(function*<A>(
-  given: Lenient<Options<A>>
+  given: Lenient<Options<A>>,
+  isTableView: boolean
 ): Effect.fn.Return<Internals<A>, PulsarError.PulsarError, PulsarClient | Scope.Scope> {
   const { internals } = yield* PulsarClient
   const clock = yield* Clock.Clock
@@ -243,6 +245,7 @@ const open = Effect.fnUntraced(function*<A>(
     startPaused: true
   }, {
     name: options.subscription ?? subscriptionPrefix,
+    isTableView,
     startOf: (partitions) => startsOf(partitions, start, inclusive, clock.currentTimeMillisUnsafe()),
     startOfNew: (partition) => {
       // Read a new partition from its beginning, unless a `start` function returns a position for it. If the function returns

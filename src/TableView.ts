@@ -119,7 +119,7 @@ export const make = Effect.fnUntraced(function*<A>(
     start: "earliest",
     readCompacted: true,
     onUndecodable: options.onUndecodable ?? "skip"
-  })
+  }, true)
   const { connection, topic } = source.reader
   const table = new Table<A>()
   const follower = new Follower(source, table)

@@ -36,6 +36,7 @@ const earliest = pulsar.proto.CommandSubscribe.InitialPosition.Earliest
 export interface Reading {
   /** The subscription name that metrics show. It is stable, whereas the name on the broker may differ for each reader. */
   readonly name: string
+  readonly isTableView: boolean
   /** The start position of each partition. A publish time needs a seek after subscribing. */
   readonly startOf: (
     partitions: ReadonlyArray<{ readonly topic: string; readonly partition: number }>
@@ -110,6 +111,7 @@ export const sessionOpener = Effect.fnUntraced(
           durable: own.durable || !isPersistent,
           startPaused: true,
           isReader: reading !== undefined,
+          isTableView: reading?.isTableView === true,
           reuseBuffers: settings.streaming && options.reuseBuffers,
           // Subscribe with AUTO_CONSUME, which skips the broker's schema compatibility check, if the codec has no single
           // schema or this is the retry topic. The retry topic registers schemas as messages fail, so its latest version may

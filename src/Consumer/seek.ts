@@ -117,7 +117,7 @@ const ask = <A>(
   session: ConsumerSession,
   request: (connection: Connection) => Effect.Effect<A, PulsarError.PulsarError>
 ): Effect.Effect<A, PulsarError.PulsarError> =>
-  Effect.flatMap(session.subscription.sessionState.ready, (connection) => {
+  Effect.flatMap(session.subscription.positioned, (connection) => {
     const isLost = Effect.as(session.subscription.sessionState.untilLost(), true)
     return Effect.catch(request(connection), (error) => {
       const { _tag } = error.reason

@@ -66,6 +66,11 @@ export interface Settings {
   readonly durable: boolean
   /** Whether the session belongs to a reader, whose delivered messages count as acknowledged and are never repeated. */
   readonly isReader: boolean
+  /**
+   * Whether that reader feeds a table view. The view chooses the position on another cluster or topic itself, and must learn
+   * that its topic was deleted.
+   */
+  readonly isTableView: boolean
   /** Where a non-durable subscription starts. Undefined: at `initialPosition`. */
   readonly start: TopicPosition.TopicPosition | undefined
   /** The fields of the SUBSCRIBE command that never change. */
@@ -129,6 +134,7 @@ export interface Checked extends
     | "partition"
     | "consumerId"
     | "isReader"
+    | "isTableView"
     | "isPersistent"
     | "receiptMillis"
     | "awaitReceipts"

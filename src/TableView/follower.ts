@@ -2,11 +2,10 @@
  * Keeps a table in sync with its topic.
  *
  * Only a full load reads the compacted topic. The view then follows the uncompacted messages, because compaction
- * removes tombstones. If the broker has trimmed messages that the view has not read, or the client has switched
- * clusters, the view reloads.
+ * removes tombstones. If the broker has trimmed the view's position, or the topic is another one now, the view reloads.
  *
- * A reload drops the keys that it doesn't find, because the topic may have been deleted and recreated. It keeps them
- * only if the reader had already seen the broker trim their messages.
+ * A reload drops the keys that it doesn't find only with evidence: the topic is compacted, was deleted, or is on another
+ * cluster. Otherwise it keeps them and warns, because a topic without retention loses its messages at any unload.
  */
 import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
@@ -26,20 +25,22 @@ export class Follower<A> {
   private readonly wakeUp = Latch.makeUnsafe()
   private readonly refreshes = new Set<Deferred.Deferred<void, PulsarError.PulsarError>>()
   /**
-   * How often the reader had found its position trimmed, or had switched clusters, at the last load. When these counts
-   * change, the view reloads.
+   * How often the reader had found its position trimmed, or its topic replaced by a deletion or a cluster switch, at the
+   * last load. When these counts change, the view reloads.
    */
-  private known = { trims: 0, knownTrims: 0, switches: 0 }
+  private known = { trims: 0, replacements: 0 }
   /**
    * Whether the topic is known to be compacted, because a load has read messages from before the trimmed position. Such
    * a topic loses no keys by trimming, so a key that is missing from it was deleted.
    */
   private isCompacted = false
   /**
-   * Whether the last load lost its connection. The topic may have been recreated meanwhile, which a read of the
-   * compacted topic can't detect, so the next load must drop the keys that it doesn't find.
+   * Whether no load of the present topic has finished without losing its connection. The table may then mix the keys of two
+   * topics, because a read of the compacted topic can't detect a recreation.
    */
-  private wasInterrupted = false
+  private isProvisional = true
+  /** How many keys the last load has kept without finding them. */
+  private unfound = 0
   /** Whether a reload is due or running. The reader's position then doesn't match the table. */
   private isReloading = false
   private isOver = false
@@ -75,23 +76,14 @@ export class Follower<A> {
     const sum = (count: (session: ConsumerSession) => number) => this.stored.reduce((sum, it) => sum + count(it), 0)
     return {
       trims: sum(({ trims }) => trims),
-      knownTrims: sum(({ knownTrims }) => knownTrims),
-      switches: sum(({ history }) => history.switches)
+      // A broker deletes an idle partition of a topic that goes on. A session fails if its partitioned topic is deleted.
+      replacements: sum(({ deletions, history, settings }) => history.switches + (settings.partition < 0 ? deletions : 0))
     }
   }
 
   private get isOutdated(): boolean {
-    const { switches, trims } = this.counts
-    return this.isReloading || switches !== this.known.switches || trims !== this.known.trims
-  }
-
-  /**
-   * Whether keys can be missing from the topic only because the broker trimmed old messages. A reload then keeps them.
-   */
-  private get isMerelyTrimmed(): boolean {
-    const { counts, known } = this
-    return !this.isCompacted && !this.wasInterrupted && counts.switches === known.switches &&
-      counts.trims - known.trims === counts.knownTrims - known.knownTrims
+    const { replacements, trims } = this.counts
+    return this.isReloading || replacements !== this.known.replacements || trims !== this.known.trims
   }
 
   private readonly apply = ({ key, value }: Message<A | null>): void => {
@@ -99,14 +91,14 @@ export class Follower<A> {
   }
 
   /**
-   * Reads the whole topic, and then replaces the table's contents in one step. It starts over if the client switches
-   * clusters meanwhile, or if the broker trims messages that are still unread.
+   * Reads the whole topic, and then replaces the table's contents in one step. It starts over if the topic is replaced
+   * meanwhile, or if the broker trims messages that are still unread.
    */
   readonly load: Effect.Effect<void, PulsarError.PulsarError> = Effect.gen({ self: this }, function*() {
     while (true) {
       if (this.isReloading) yield* this.rewind
       this.isReloading = true
-      const { switches, trims } = this.counts
+      const { replacements, trims } = this.counts
       const { state } = this.source.reader.connection
       const before = yield* state
       const found = new Map<string, A | null>()
@@ -129,33 +121,41 @@ export class Follower<A> {
       for (const session of this.stored) session.stopReadingCompacted()
       // Read on without compaction: the tombstones of deleted keys may come after the last compacted message.
       yield* this.source.forEach(note, true)
-      // Start over after a cluster switch. Do the same if the read position was trimmed while messages were arriving,
+      // Start over on another topic. Do the same if the read position was trimmed while messages were arriving,
       // because some may have been missed. Without new messages, that trim may be long past and hides nothing.
-      if (switches !== this.counts.switches || (!wasQuiet && trims !== this.counts.trims)) continue
+      if (replacements !== this.counts.replacements || (!wasQuiet && trims !== this.counts.trims)) continue
       this.isCompacted ||= this.stored.some(({ settings, trimmedUpTo }) => {
         const first = oldest.get(settings.topic)
         return first !== undefined && trimmedUpTo !== undefined && comparePositions(first, trimmedUpTo) <= 0
       })
       const isInterrupted = (yield* state) !== before && this.stored.length > 0
-      const keepsKeys = this.isMerelyTrimmed
+      const dropsKeys = this.isCompacted || this.isProvisional || replacements !== this.known.replacements
       this.known = this.counts
       this.isReloading = isInterrupted
-      this.wasInterrupted = isInterrupted && !keepsKeys
-      const gone = keepsKeys ? 0 : this.table.retain(found)
-      for (const [key, value] of found) this.table.set(key, value)
-      if (gone === 0) return
-      return yield* Effect.logWarning(
-        `${this.source.reader.topic}: the table view has lost ${gone} of its keys, because it had to read the topic anew ` +
-          "and the broker no longer has them; if nobody has deleted them, compact the topic or raise its retention"
-      )
+      this.isProvisional = isInterrupted && dropsKeys
+      return yield* this.adopt(found, dropsKeys)
     }
   })
 
+  /** Puts the result of a load into the table, and warns of the table's keys that are not in it. */
+  private adopt(found: ReadonlyMap<string, A | null>, dropsKeys: boolean): Effect.Effect<void> {
+    const { source: { reader: { topic } }, table, unfound } = this
+    const missing = table.keysBeside(found)
+    if (dropsKeys) { for (const key of missing) table.set(key, null) }
+    for (const [key, value] of found) table.set(key, value)
+    this.unfound = dropsKeys ? 0 : missing.length
+    if (missing.length === 0 || this.unfound === unfound && !dropsKeys) return Effect.void
+    return Effect.logWarning(
+      dropsKeys
+        ? `${topic}: the table view has lost ${missing.length} of its keys, because it had to read the topic anew ` +
+          "and the broker no longer has them; if nobody has deleted them, compact the topic or raise its retention"
+        : `${topic}: the table view keeps ${missing.length} of its keys that the broker no longer has, and that a new view ` +
+          "would lack; compact the topic or raise its retention, or restart if the topic was deleted and created again"
+    )
+  }
+
+  /** The only seek of a view. Its sessions don't resume by themselves on another cluster. */
   private readonly rewind = Effect.gen({ self: this }, function*() {
-    // After a cluster switch each session seeks by time. Wait for that, or it would undo the seek below.
-    while (this.stored.some((session) => session.isResuming && !session.subscription.sessionState.isClosed)) {
-      yield* Effect.sleep("50 millis")
-    }
     for (const { subscription } of this.stored) subscription.readsCompacted = true
     yield* this.source.reader.seek("earliest")
   })

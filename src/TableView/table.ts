@@ -94,11 +94,9 @@ export class Table<A> {
     for (const listener of this.listeners) listener.add(key, change, existed)
   }
 
-  /** Deletes the keys that a new read of the topic has not found, and returns their number. */
-  retain(found: ReadonlyMap<string, unknown>): number {
-    const gone = [...this.values.keys()].filter((key) => !found.has(key))
-    for (const key of gone) this.set(key, null)
-    return gone.length
+  /** The keys that a new read of the topic has not found. */
+  keysBeside(found: ReadonlyMap<string, unknown>): ReadonlyArray<string> {
+    return [...this.values.keys()].filter((key) => !found.has(key))
   }
 
   /** Fails all later reads, and the running Streams. */

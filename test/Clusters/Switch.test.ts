@@ -365,6 +365,7 @@ describe("a reader during a cluster switch", () => {
       const table = yield* use(TableView.make({ topic }))
       yield* Effect.andThen(client.switchTo(b), TestClock.adjust("1 second"))
       assert.deepStrictEqual([...yield* table.entries], [["price", "new"]])
+      assert.lengthOf(b.commands.filter(({ type }) => type === "SEEK"), 1)
     }))
 
   it.effect("a table view keeps updating after a switch", () =>

@@ -3,7 +3,7 @@
  * the figures.
  */
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
-import { Duration, Effect, Fiber, Layer, Schema, Stream } from "effect"
+import { Duration, Effect, Fiber, Layer, Schema, type Scope, Stream } from "effect"
 import { inject } from "vitest"
 import {
   Clusters,
@@ -17,7 +17,8 @@ import {
   Topic
 } from "../../src/index.ts"
 import { ofPulsar } from "../conformance/broker.ts"
-import { eventually, rawProducer } from "../conformance/support.ts"
+import { readAll, readN } from "../conformance/continuity.ts"
+import { eventually, rawProducer, textTopic } from "../conformance/support.ts"
 import { admin } from "../pulsar/admin.ts"
 import { type RunningBroker, startBroker } from "../pulsar/broker.ts"
 import { type DoorMode, startDoor } from "./door.ts"
@@ -190,6 +191,45 @@ describe.skipIf("missing" in inject("broker"))("two real clusters", { timeout: 4
         Effect.runPromise(table.entries), (all) =>
         [...all].join() === "price,new")
     }).pipe(Effect.scoped, clientOf(clusterOf(0))))
+
+  /** Makes an observer on the first cluster, and switches to the second, where only `end` is as new as the first's messages. */
+  const switchToOlder = Effect.fnUntraced(function*<A, E>(
+    observe: (topic: Topic.Topic<string>) => Effect.Effect<A, E, PulsarClient.PulsarClient | Scope.Scope>
+  ) {
+    const topic = textTopic()
+    const publishTime = Date.now() - 60_000
+    for (const [i, times] of [{ price: 0, other: 11_000 }, { price: 0, later: 0, end: 30_000 }].entries()) {
+      const { adminUrl, serviceUrl } = brokers[i]
+      yield* Effect.promise(() => admin(adminUrl).createTopic(topic.name))
+      const raw = yield* rawProducer(ofPulsar(serviceUrl, adminUrl), topic.name)
+      for (const [partitionKey, after] of Object.entries(times)) {
+        yield* raw.plain(partitionKey, { publishTime: publishTime + after, partitionKey })
+      }
+    }
+    const observer = yield* observe(topic)
+    yield* (yield* PulsarClient.PulsarClient).switchTo(clusterOf(1))
+    return observer
+  })
+  /** A round shows a fault only if `end` arrives between two seeks. */
+  const rounds = Array.from({ length: 16 })
+
+  it.live("a table view has all of the new cluster's keys after each of many switches", () =>
+    Effect.forEach(rounds, () =>
+      Effect.gen(function*() {
+        const view = yield* switchToOlder((topic) => TableView.make({ topic }))
+        yield* view.refresh
+        assert.sameMembers([...(yield* view.entries).keys()], ["price", "later", "end"])
+      }).pipe(Effect.scoped, clientOf(clusterOf(0))), { concurrency: 2 }))
+
+  it.live("a reader that seeks while it resumes on the new cluster gets every message", () =>
+    Effect.forEach(rounds, () =>
+      Effect.gen(function*() {
+        const reader = yield* switchToOlder((topic) =>
+          Effect.tap(Reader.make({ topic, start: "earliest" }), (reader) => readN(reader, 2))
+        )
+        yield* reader.seek("earliest")
+        assert.deepStrictEqual(yield* readAll(reader), ["price", "later", "end"])
+      }).pipe(Effect.scoped, clientOf(clusterOf(0))), { concurrency: 2 }))
 
   it.live("a reader resumes on the new cluster by publish time", () =>
     Effect.gen(function*() {

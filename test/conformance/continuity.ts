@@ -105,6 +105,16 @@ const receiveRest = Effect.fnUntraced(function*(consumer: Consumer.Consumer<stri
   }
 })
 
+const viewOfTwoKeys = Effect.fnUntraced(function*(broker: Broker) {
+  const topic = textTopic()
+  const put = (...keys: Array<string>) =>
+    Effect.scoped(Effect.flatMap(Producer.make({ topic }), (it) => it.sendAll(keys, (key) => ({ key }))))
+  const { pointTo, use } = yield* behindAddress(broker.serviceUrl)
+  const log = logs()
+  yield* put("a", "b")
+  return { log, pointTo, put, topic, view: yield* log.within(use(TableView.make({ topic }))) }
+})
+
 export const continuity = (name: string, getBroker: () => Broker, getAdmin: () => Admin) =>
   describe(name, () => {
     const test = testOn(getBroker)
@@ -278,7 +288,7 @@ export const continuity = (name: string, getBroker: () => Broker, getAdmin: () =
         }))
     }
 
-    test("when the service URL leads to a cluster with higher ids, no message is missed, and a table view equals a new one", (broker) =>
+    test("when the service URL leads to a cluster with higher ids, no message is missed, and a table view keeps its keys", (broker) =>
       Effect.gen(function*() {
         yield* needs("3.0", "a subscribe doesn't show that its position is gone")
         const topic = textTopic()
@@ -296,31 +306,36 @@ export const continuity = (name: string, getBroker: () => Broker, getAdmin: () =
         yield* across(consumer, pointTo(broker.serviceUrl))
         yield* consumer.ackCumulative(old)
         assert.deepStrictEqual(yield* readAll(reader), numbers(3))
-        yield* viewBecomes(view, { 0: "0", 1: "1", 2: "2" })
+        yield* viewBecomes(view, { 0: "0", 1: "1", 2: "2", old: "old" })
         yield* across(consumer, pointTo(broker.serviceUrl))
         assert.deepStrictEqual(yield* receiveRest(consumer, topic), numbers(3))
       }))
 
     for (const isAway of [false, true]) {
-      test(`a table view equals a new one after its topic is created again${isAway ? " during an outage" : ""}`, (broker) =>
+      test(`a table view drops its keys when it finds its topic deleted${isAway ? " after an outage" : ""}`, (broker) =>
         Effect.gen(function*() {
-          yield* needs("3.0", "a subscribe doesn't show that its position is gone")
-          const topic = textTopic()
-          const put = (...keys: Array<string>) =>
-            Effect.scoped(Effect.flatMap(Producer.make({ topic }), (it) => it.sendAll(keys, (key) => ({ key }))))
-          yield* put("a", "b")
-          const { pointTo, use } = yield* behindAddress(broker.serviceUrl)
-          const log = logs()
-          const view = yield* log.within(use(TableView.make({ topic })))
+          const { log, pointTo, put, topic, view } = yield* viewOfTwoKeys(broker)
           if (isAway) yield* pointTo(undefined)
           yield* Effect.promise(() => getAdmin().deleteTopic(topic.name, true))
-          yield* put("b", "c")
           if (isAway) yield* pointTo(broker.serviceUrl)
-          yield* view.refresh
+          yield* viewBecomes(view, {})
+          yield* Effect.andThen(put("b", "c"), view.refresh)
           assert.deepStrictEqual(Object.fromEntries(yield* view.entries), { b: "b", c: "c" })
-          assert.match(log.lines.join("\n"), /the table view has lost \d of its keys/)
+          assert.match(log.lines.join("\n"), /the table view has lost 2 of its keys/)
         }))
     }
+
+    test("a table view keeps its keys and warns when its topic is created again during an outage", (broker) =>
+      Effect.gen(function*() {
+        yield* needs("3.0", "a subscribe doesn't show that its position is gone")
+        const { log, pointTo, put, topic, view } = yield* viewOfTwoKeys(broker)
+        yield* pointTo(undefined)
+        yield* Effect.promise(() => getAdmin().deleteTopic(topic.name, true))
+        yield* put("b", "c")
+        yield* Effect.andThen(pointTo(broker.serviceUrl), view.refresh)
+        assert.deepStrictEqual(Object.fromEntries(yield* view.entries), { a: "a", b: "b", c: "c" })
+        assert.match(log.lines.join("\n"), /the table view keeps 1 of its keys/)
+      }))
 
     // ---- a reader's cursor is moved ------------------------------------------------------------------------------
 

@@ -163,7 +163,21 @@ export const oldTopics = (name: string, getBroker: () => Broker, getAdmin: () =>
         assert.deepStrictEqual(yield* Effect.andThen(compact, read), ["a2", "b2"])
       }))
 
-    test("a table view keeps the keys of trimmed messages, until the broker also trims the view's read position", () =>
+    test("a table view keeps its keys and warns when the topic is trimmed between two unloads", () =>
+      Effect.gen(function*() {
+        yield* needs("3.0", "a topic can't be trimmed on request")
+        const { put, topic, trim } = yield* table([])
+        const log = logs()
+        const view = yield* log.within(TableView.make({ topic }))
+        yield* Effect.andThen(put(["a", "b", "c"]), view.refresh)
+        yield* across(view, trim)
+        yield* across(view, Effect.promise(() => getAdmin().unload(topic.name)))
+        yield* view.refresh
+        assert.deepStrictEqual(Object.fromEntries(yield* view.entries), asEntries(["a", "b", "c"]))
+        assert.lengthOf(log.lines.filter((line) => /the table view keeps 3 of its keys/.test(line)), 1)
+      }))
+
+    test("a table view keeps the keys of trimmed messages, also when the broker trims the view's read position", () =>
       Effect.gen(function*() {
         yield* needs("3.0", "a topic can't be trimmed on request")
         const { put, topic, trim, trimClosed } = yield* table(["a", "b"])
@@ -181,7 +195,7 @@ export const oldTopics = (name: string, getBroker: () => Broker, getAdmin: () =>
         yield* Effect.andThen(pointTo(undefined), trim)
         yield* put(["d"])
         yield* pointTo(getBroker().serviceUrl)
-        yield* viewBecomes(view, asEntries(["d"]))
+        yield* viewBecomes(view, asEntries(["a", "b", "c", "d"]))
       }))
 
     test("a table view that has seen its whole topic trimmed keeps the keys over unloads", () =>

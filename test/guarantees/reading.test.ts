@@ -33,7 +33,7 @@ describe("a table view", () => {
     assert.deepStrictEqual([...(yield* view.entries).keys()], ["a", "b", "c"])
   })
 
-  test("notices trimming within a minute, and then keeps those keys when the topic is recreated", function*(on) {
+  test("keeps its keys when the topic is trimmed, and recreated unseen", function*(on) {
     const { request, subscriptions } = yield* PulsarAdmin.PulsarAdmin
     const view = yield* TableView.make({ topic })
     yield* subscriptions.create("t", "keeper")

@@ -29,8 +29,6 @@ export type Verdict =
   | "reset"
   /** The broker may have deleted the entries at which a non-durable session wanted to resume. */
   | "trimmed"
-  /** The broker may have deleted the entries to resume at, and the session had already seen the topic without any message. */
-  | "stillTrimmed"
   /** The topic lacks entries that it had, so it is another topic of the same name, and remembered ids name other messages. */
   | "otherTopic"
 
@@ -71,8 +69,6 @@ export class Continuity {
    * which closes consumers without moving the topic.
    */
   private closedOn: string | undefined
-  /** Whether the broker last reported the topic as empty, and no message has arrived since. */
-  private isEmpty = false
   /**
    * Set when a non-durable session starts in a later ledger than the topic's last entry. An entry that arrives from
    * between the two proves that the start position belongs to another topic.
@@ -92,22 +88,19 @@ export class Continuity {
       this.closedOn =
       this.unreached =
         undefined
-    this.isEmpty = this.isContradicted = false
+    this.isContradicted = false
   }
 
   onReached(entry: EntryId | undefined): void {
-    if (entry === undefined || !isEntry(entry) || (this.reach !== undefined && !isBefore(this.reach, entry))) return
-    this.reach = entry
-    this.isEmpty = false
+    if (entry !== undefined && isEntry(entry)) this.reach = later(this.reach, entry)
   }
 
   onAnswer({ last, mark }: Last): void {
     this.onReached(last)
-    this.isEmpty = !isEntry(last)
     if (mark === undefined) return
     if (this.durable) this.mark = later(this.mark, mark)
     // An empty topic has no last message, but its mark-delete position shows which ledger it has reached.
-    if (this.isEmpty && !isEntry(mark) && !isEnd(mark)) this.reach = later(this.reach, mark)
+    if (!isEntry(last) && !isEntry(mark) && !isEnd(mark)) this.reach = later(this.reach, mark)
   }
 
   /**
@@ -156,8 +149,7 @@ export class Continuity {
   private judge(subscribed: Subscribed): Verdict {
     const { answer, broker, from } = subscribed
     const known = this.mark
-    const trimmed = this.isEmpty ? "stillTrimmed" : "trimmed"
-    if (answer?.mark === undefined) return this.durable ? "maybeReset" : known === undefined ? "same" : trimmed
+    if (answer?.mark === undefined) return this.durable ? "maybeReset" : known === undefined ? "same" : "trimmed"
     const { last, mark } = answer
     // A trimmed topic has no last message, but the mark-delete position shows where it ends.
     const end = later(last, mark)
@@ -168,7 +160,7 @@ export class Continuity {
       if (known !== undefined && isEntry(known) && isBefore(mark, known)) return "reset"
       return endsEarly || this.closedOn === broker ? "maybeReset" : "same"
     }
-    return known !== undefined && from !== undefined && isBefore(later(known, before(from)), mark) ? trimmed : "same"
+    return known !== undefined && from !== undefined && isBefore(later(known, before(from)), mark) ? "trimmed" : "same"
   }
 
   /** Whether compaction or a reset can explain why the topic seems to end before an entry that it had. */

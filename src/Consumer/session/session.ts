@@ -38,7 +38,7 @@ import { Cursor } from "./cursor.ts"
 import { allOf, type DeliveredEntry, entriesOf, type EntryMessage, type Receipt, stateOf } from "./deliveredEntry.ts"
 import { EntryReader, type ReadingSession } from "./entryReader.ts"
 import type { MessageQueue, Undecoded } from "./messageQueue.ts"
-import { State } from "./messageState.ts"
+import { isFinal } from "./messageState.ts"
 import { Redelivery } from "./redelivery.ts"
 import { ResumeTime } from "./resumeTime.ts"
 import { SessionBuffer } from "./sessionBuffer.ts"
@@ -86,8 +86,8 @@ export class ConsumerSession implements Receiver, ReadingSession {
   readonly history = new ClusterHistory()
   /** How often a non-durable session found that the broker had trimmed the entries at which it wanted to resume. */
   trims = 0
-  /** How many of the trims counted in `trims` were found after the session had already seen the topic without any message. */
-  knownTrims = 0
+  /** How often a table view's session found that its topic had been deleted. */
+  deletions = 0
   /**
    * The mark-delete position when the session last found entries trimmed. Messages up to it remain only in the compacted
    * topic.
@@ -528,8 +528,8 @@ export class ConsumerSession implements Receiver, ReadingSession {
     const held = earlier === undefined ? firstHeld : MessageId.firstOf([earlier, firstHeld ?? earlier])
     this.continuity.onReached(this.cursor.furthest)
     // Don't resume at queued messages that are already acknowledged. The application may have acknowledged them after a Stream
-    // put them back.
-    const forgotten = this.beginEpoch().filter((message) => stateOf(message) !== State.acknowledged)
+    // put them back. Nor at void ones, which would undo the seek.
+    const forgotten = this.beginEpoch().filter((message) => !isFinal(stateOf(message)))
     return this.settings.durable ? undefined : this.cursor.resumeFrom(forgotten, held)
   }
 
@@ -544,16 +544,19 @@ export class ConsumerSession implements Receiver, ReadingSession {
 
   onLocated(verdict: Verdict, from: MessageId.EntryId | undefined): boolean {
     if (verdict === "reset" || verdict === "maybeReset") this.onReset(verdict === "reset")
-    if (verdict === "trimmed" || verdict === "stillTrimmed") {
+    if (verdict === "trimmed") {
       this.trims++
       this.trimmedUpTo = this.subscription.markAtStart
     }
-    if (verdict === "stillTrimmed") this.knownTrims++
     if (verdict !== "otherTopic") {
       return this.skips?.onSubscribed(this.subscription.markAtStart, from) ?? true
     }
     this.onOtherTopic()
     return this.settings.durable
+  }
+
+  onDeleted(): void {
+    this.deletions++
   }
 
   onClosed(broker: string): void {
@@ -698,10 +701,10 @@ export class ConsumerSession implements Receiver, ReadingSession {
    * cluster switch.
    */
   private onOtherTopic(): void {
-    const { durable, topic } = this.settings
+    const { durable, isTableView, topic } = this.settings
     const { switches } = this.history
     this.forgetIds(`before change ${switches}`, `after change ${switches}`)
-    if (!durable) this.resumeAt ??= TopicPosition.everything
+    if (!durable && !isTableView) this.resumeAt ??= TopicPosition.everything
     this.deps.runFork(Effect.logWarning(
       `${topic}: the broker lacks messages that this topic had, so the address may lead to another cluster now; ` +
         "going on as after a switch of clusters"
@@ -710,8 +713,8 @@ export class ConsumerSession implements Receiver, ReadingSession {
 
   /** Forgets everything that names an entry of the old cluster. */
   private forgetIds(from: string, to: string): void {
-    const { durable, topic } = this.settings
-    const time = durable ? undefined : this.resumeTime.onSwitch()
+    const { durable, isTableView, topic } = this.settings
+    const time = durable || isTableView ? undefined : this.resumeTime.onSwitch()
     // A seek to a publish time skips compacted messages. So a session that reads the whole compacted topic starts again at its
     // beginning instead.
     this.resumeAt = this.subscription.readsCompacted && this.cursor.isFromEarliest ? undefined : time
@@ -726,11 +729,6 @@ export class ConsumerSession implements Receiver, ReadingSession {
     this.acks.void(
       Exit.fail(PulsarError.make("ack", new PulsarError.NotAllowedError({ message: ofAnotherCluster }), topic))
     )
-  }
-
-  /** Whether the session has yet to find its position on a new cluster. */
-  get isResuming(): boolean {
-    return this.resumeAt !== undefined
   }
 
   /** Seeks to the session's position on the new cluster. After a failure the supervisor resubscribes. */

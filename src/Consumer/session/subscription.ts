@@ -88,6 +88,8 @@ export interface Receiver extends Pick<ConsumerHandler, "reader" | "buffer" | "o
   onLocated(verdict: Verdict, from: MessageId.EntryId | undefined): boolean
   /** Called when the broker at this address has closed the consumer without naming another broker to go to. */
   onClosed(broker: string): void
+  /** Called when a table view's resubscribe has found no topic. */
+  onDeleted(): void
   /** Called when another consumer of the Failover subscription is active, or may have become active. */
   onPassive(): void
   /** Called with each GET_LAST_MESSAGE_ID answer while the consumer is subscribed. */
@@ -172,6 +174,17 @@ export class Subscription implements ConsumerHandler {
     return this.seekAnswered !== undefined
   }
 
+  /**
+   * Waits until the consumer is subscribed and no SEEK is in flight. A broker confirms two SEEKs at once, and carries out
+   * only one.
+   */
+  readonly positioned: Effect.Effect<Connection, PulsarError.PulsarError> = Effect.suspend(() =>
+    Effect.flatMap(this.sessionState.ready, (connection) =>
+      this.seekAnswered === undefined
+        ? Effect.succeed(connection)
+        : Effect.andThen(Deferred.await(this.seekAnswered), this.positioned))
+  )
+
   // ---- commands from the broker
   // --------------------------------------------------------------------------------
 
@@ -252,9 +265,19 @@ export class Subscription implements ConsumerHandler {
   attach(connection: Connection, time: Duration.Duration): Effect.Effect<boolean, PulsarError.PulsarError> {
     const { schema: own, topic } = this.settings
     this.lastConnection = connection
-    const subscribeWith = (schema: Schema | undefined) =>
-      Effect.suspend(() => this.subscribe(connection, schema)).pipe(
+    const attempt = (schema: Schema | undefined, mustExist: boolean) =>
+      Effect.suspend(() => this.subscribe(connection, schema, mustExist)).pipe(
         Effect.retry({ while: ServerError.isOfEarlierAttempt, times: 3 })
+      )
+    // A topic that the subscribe creates again looks like a trimmed one. So a table view first asks for the existing topic.
+    const subscribeWith = (schema: Schema | undefined) =>
+      !this.settings.isTableView || this.subscribedOn === undefined ? attempt(schema, false) : Effect.catchIf(
+        attempt(schema, true),
+        ({ reason }) => reason._tag === "TopicNotFoundError",
+        () => {
+          this.deps.receiver.onDeleted()
+          return attempt(schema, false)
+        }
       )
     const subscribed = withStoredEquivalent(
       connection,
@@ -278,7 +301,8 @@ export class Subscription implements ConsumerHandler {
 
   private subscribe(
     connection: Connection,
-    schema: Schema | undefined
+    schema: Schema | undefined,
+    mustExist: boolean
   ): Effect.Effect<boolean, PulsarError.PulsarError> {
     const { receiver } = this.deps
     const { consumerId, subscribe, topic } = this.settings
@@ -294,6 +318,7 @@ export class Subscription implements ConsumerHandler {
         consumerId,
         requestId,
         consumerEpoch: this.epoch,
+        ...(mustExist ? { forceTopicCreation: false } : undefined),
         ...(subscribe.readCompacted === true ? { readCompacted: this.readsCompacted } : undefined),
         // A new connection may lead to another cluster, where the subscription doesn't exist yet. Create it at the earliest
         // message, or it would skip what producers have already sent there.
