@@ -262,8 +262,8 @@ export interface Subscriptions {
   readonly backlog: (topic: string, subscription: string) => Call<number>
   /**
    * The number of messages in the backlog, or in its part from the entry `from` on. All messages of a batch count, and
-   * each chunk counts as a message. The broker reads the backlog to count them. Undefined for a backlog above 10,000
-   * entries or 64 MiB, and before Pulsar 3.3.
+   * so do each chunk, each transaction marker and aborted messages. The broker reads the backlog to count them. Undefined
+   * for a backlog above 10,000 entries or 64 MiB, and before Pulsar 3.3.
    */
   readonly countMessages: (
     topic: string,
@@ -278,7 +278,7 @@ export interface Subscriptions {
   readonly expire: (topic: string, subscription: string, olderThan: Duration.Input) => Call
   /**
    * Moves the subscription to a position, which makes its consumers reconnect. A message id moves only its own partition.
-   * Refuses an id of another topic and a time in the future, because either would drop the backlog.
+   * Refuses an id of another topic. A time in the future drops the backlog, and logs a warning.
    */
   readonly reset: (topic: string, subscription: string, to: Position) => Call
   /** The oldest messages of the backlog, one by default. Nothing is acknowledged or created. */

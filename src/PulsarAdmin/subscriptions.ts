@@ -47,14 +47,18 @@ const bodyOf = (id: MessageId.MessageId) => {
   }
 }
 
-const requirePast = (millis: number): Call =>
+const warnOfFuture = (millis: number): Call =>
   Effect.flatMap(Clock.currentTimeMillis, (now) =>
     isFuture(millis, now)
-      ? invalid(`${new Date(millis).toJSON()} is in the future; to drop the whole backlog, move to "latest"`)
+      ? Effect.logWarning(
+        `${
+          new Date(millis).toJSON() ?? millis
+        } is in the future, so the backlog is dropped; check the clock, or move to "latest"`
+      )
       : Effect.void)
 
 /** The largest backlog whose messages a broker is asked to count. The entry limit is the broker's own default. */
-const countable = { entries: 10_000, bytes: 64 * 1024 * 1024 }
+export const countable = { entries: 10_000, bytes: 64 * 1024 * 1024 }
 
 const notFound = (subscription: string) =>
   fail(new PulsarError.TopicNotFoundError({ message: `there is no subscription ${JSON.stringify(subscription)}` }))
@@ -251,7 +255,7 @@ export const makeSubscriptions = (rest: Rest): Subscriptions => {
       "reset",
       Effect.fnUntraced(function*({ on, topic }, position) {
         const to = yield* resolve(position)
-        if (typeof to === "number") yield* requirePast(to)
+        if (typeof to === "number") yield* warnOfFuture(to)
         yield* reset(topic, on, to)
       })
     ),

@@ -39,8 +39,8 @@ export const statsWith = Effect.fnUntraced(function*(topic: string, subscription
  * Whether the topic has an open transaction. It hides its own and all later messages from readers, although the backlog
  * has them.
  */
-export const hasOpenTransaction = (stats: PulsarAdmin.TopicStats): boolean =>
-  [stats, ...Object.values(stats.partitions)].some(({ ongoingTxnCount }) => ongoingTxnCount > 0)
+export const hasOpenTransaction = (stats: PulsarAdmin.PartitionStats & Partial<PulsarAdmin.TopicStats>): boolean =>
+  [stats, ...Object.values(stats.partitions ?? {})].some(({ ongoingTxnCount }) => ongoingTxnCount > 0)
 
 /** The acknowledged entries of a cursor. Pure. */
 export const acknowledgedBy = (

@@ -115,7 +115,7 @@ const withDoubt = (error: PulsarError | Errors.Failure) => {
 
 /** Runs a change through the admin API, from reading the current state to printing the result. */
 export const planned = Effect.fnUntraced(
-  function*<Look extends Effect.Effect<unknown, unknown, PulsarAdmin.PulsarAdmin>>(
+  function*<Look extends Effect.Effect<unknown, unknown, unknown>>(
     input: Choices,
     look: (admin: PulsarAdmin.Service) => Generator<Look, AdminChange, never>
   ) {

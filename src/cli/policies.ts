@@ -72,7 +72,7 @@ const change = (input: Input) =>
     const ttl = Duration.toMillis(Duration.fromInputUnsafe(changes.ttl ?? 0))
     const expiring = ttl === 0 ? [] : level === "namespace"
       ? ["each subscription of the namespace loses its messages above the TTL"]
-      : yield* lossesOf(name, yield* admin.topics.stats(name), new Date(Math.max(0, Date.now() - ttl)))
+      : yield* lossesOf(input, name, yield* admin.topics.stats(name), new Date(Math.max(0, Date.now() - ttl)))
     const steps = Object.entries(changes).map(([policy, value]) =>
       `${policy}: from ${formatPolicy(before.get(policy))} to ${formatPolicy(value)}`
     )

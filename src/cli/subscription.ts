@@ -10,12 +10,14 @@ import * as Option from "effect/Option"
 import * as Schedule from "effect/Schedule"
 import { isMessageId } from "../MessageId.ts"
 import * as PulsarAdmin from "../PulsarAdmin.ts"
+import { isFuture } from "../PulsarAdmin/storage.ts"
 import { compactionSubscription } from "../PulsarAdmin/verdict.ts"
 import type { PulsarError } from "../PulsarError.ts"
 import { hasOpenTransaction, protectSystem, statsWith } from "./backlog.ts"
 import { changeFlags, type Outcome, planned, printDone, unless } from "./change.ts"
 import * as Client from "./client.ts"
 import { countLeft, describeAmount, entries, type Move, type MovePlan, planMove } from "./cursorPlan.ts"
+import { withEntries } from "./entries.ts"
 import * as Errors from "./errors.ts"
 import * as Flags from "./flags.ts"
 import { skipIds } from "./skipIds.ts"
@@ -34,26 +36,40 @@ const common = {
 
 type Input = Command.Command.Config.Infer<typeof subject & typeof common>
 
-interface Intent {
-  readonly move: Move
+/** `to` is the target of the plan, which keeps chunked messages whole. */
+interface Intent<To extends Move["to"] = Move["to"]> {
+  readonly move: Move & { readonly to: To }
   /** The text that follows "this will" in the prompt. */
-  readonly summary: (subject: string) => string
+  readonly summary: (subject: string, to: To) => string
   /** What happens to the subscription's consumers, as the text that follows the word "consumers" in the printed plan. */
   readonly onConsumers: string
-  readonly apply: (subscriptions: PulsarAdmin.Subscriptions) => Effect.Effect<void, PulsarError | Errors.Failure>
+  readonly apply: (
+    subscriptions: PulsarAdmin.Subscriptions,
+    to: To
+  ) => Effect.Effect<void, PulsarError | Errors.Failure>
 }
+
+const cutNote =
+  "the move cuts a chunked message, whose other chunks can stall a Shared subscription; skip --id drops a " +
+  "message with all its chunks"
 
 const detailsOf = (
   subscription: string,
   stats: PulsarAdmin.TopicStats,
-  { move, onConsumers }: Intent,
+  { move, onConsumers }: Pick<Intent, "move" | "onConsumers">,
   plan: MovePlan
 ) => {
   const { consumers } = stats.subscriptions[subscription]
   const clients = new Set(consumers.map(({ address, consumerName }) => `${consumerName} ${address}`)).size
   return [
     subscription === compactionSubscription && "the topic loses compacted messages for good",
-    `${subscription} loses ${describeAmount(plan.dropped)}`,
+    plan.loss,
+    move.to instanceof Date && isFuture(move.to.getTime(), Date.now()) &&
+    "the time is in the future, so the backlog is dropped",
+    plan.to !== move.to && "the given position is inside a chunked message, so the move takes that message whole",
+    plan.cutsMessage && cutNote,
+    !plan.seesChunks && stats.msgChunkPublished && typeof move.to !== "string" &&
+    "the entries could not be read, so the move may cut a chunked message; check --url",
     plan.dropped.entries !== 0 && hasOpenTransaction(stats) &&
     "a transaction is open, so the loss may include messages that read does not show",
     move.rewinds && `${subscription} gets ${describeAmount({ entries: plan.repeated, messages: null })} again`,
@@ -71,7 +87,11 @@ const patience = { schedule: Schedule.spaced("200 millis"), times: 25 }
 const checkMove = (plan: MovePlan, subscription: string) =>
   Effect.map(
     Effect.repeat(countLeft(plan, subscription), { ...patience, until: (left) => left === 0 }),
-    (left) => left === 0 ? [] : [`${entries(left)} that the plan drops are still in the backlog; look with stats`]
+    (left) =>
+      [
+        left > 0 && `${entries(left)} that the plan drops are still in the backlog; look with stats`,
+        plan.cutsMessage && cutNote
+      ].filter((line) => line !== false)
   )
 
 const checkGone = ({ subscription, topic }: Input) =>
@@ -91,7 +111,7 @@ const outcomeOf = ({ subscription, topic }: Input) =>
     onFailure: () => withoutBacklog
   })
 
-const change = (command: "reset" | "skip" | "unsubscribe", input: Input, intent: Intent) =>
+const change = <To extends Move["to"]>(command: "reset" | "skip" | "unsubscribe", input: Input, intent: Intent<To>) =>
   Client.runAdmin(
     command,
     input,
@@ -100,12 +120,18 @@ const change = (command: "reset" | "skip" | "unsubscribe", input: Input, intent:
       yield* protectSystem(subscription, input.allowSystem)
       const stats = yield* statsWith(topic, subscription)
       const backlogBefore = stats.subscriptions[subscription].msgBacklog
-      const plan = yield* planMove(fullName(topic), subscription, stats, intent.move)
+      const plan = yield* withEntries(
+        input,
+        topic,
+        (read) => planMove(fullName(topic), subscription, stats, intent.move, read)
+      )
+      // A plan shifts an id to an id, and a count to a count.
+      const to = plan.to as To
       return {
-        summary: intent.summary(`subscription ${subscription} of ${topic} (backlog: ${entries(backlogBefore)})`),
+        summary: intent.summary(`subscription ${subscription} of ${topic} (backlog: ${entries(backlogBefore)})`, to),
         details: detailsOf(subscription, stats, intent, plan),
         facts: { topic, subscription, backlogBefore, dropped: plan.dropped, repeated: { entries: plan.repeated } },
-        act: intent.apply(subscriptions),
+        act: intent.apply(subscriptions, to),
         ...command === "unsubscribe"
           ? { check: checkGone(input), outcome: Effect.succeed(withoutBacklog) }
           : { check: checkMove(plan, subscription), outcome: outcomeOf(input) }
@@ -120,9 +146,9 @@ export const reset = Command.make("reset", {
 }, (input) =>
   change("reset", input, {
     move: { to: input.to, rewinds: true },
-    summary: (subject) => `move ${subject} to ${typeof input.to === "string" ? input.to : input.to.toJSON()}`,
+    summary: (subject, to) => `move ${subject} to ${typeof to === "string" ? to : to.toJSON()}`,
     onConsumers: "connect again",
-    apply: ({ reset }) => reset(input.topic, input.subscription, input.to)
+    apply: ({ reset }, to) => reset(input.topic, input.subscription, to)
   })).pipe(
     Command.withShortDescription("Move a subscription to a time, an id or an end"),
     Command.withDescription(
@@ -139,7 +165,9 @@ export const skip = Command.make(
   "skip",
   {
     ...subject,
-    count: Flags.count("Skip the oldest entries of one partition. A batch is one entry, and so is each chunk"),
+    count: Flags.count(
+      "Skip the oldest entries of one partition. A batch is one entry. A chunked message is skipped whole"
+    ),
     olderThan: Flag.optional(
       Flags.age("older-than", "Skip the messages above this age. The broker finishes in the background")
     ),
@@ -158,28 +186,31 @@ export const skip = Command.make(
       return
     }
     const onConsumers = "may still handle messages that they have received"
-    const drop = (what: string, to: Move["to"], apply: Intent["apply"]) =>
+    const drop = <To extends Move["to"]>(to: To, what: (to: To) => string, apply: Intent<To>["apply"]) =>
       change("skip", input, {
         move: { to, rewinds: false },
-        summary: (subject) => `skip ${what} of ${subject}`,
+        summary: (subject, to) => `skip ${what(to)} of ${subject}`,
         onConsumers,
         apply
       })
     if (Option.isSome(count)) {
-      const to = { entries: count.value }
-      return yield* drop(`the oldest ${entries(to.entries)}`, to, ({ skip }) => skip(topic, subscription, to.entries))
+      return yield* drop(
+        { entries: count.value },
+        (to) => `the oldest ${entries(to.entries)}`,
+        ({ skip }, to) => skip(topic, subscription, to.entries)
+      )
     }
     if (Option.isSome(olderThan)) {
       // Round the age up, because the broker takes whole seconds.
       const age = Duration.seconds(Math.ceil(olderThan.value / 1000))
       const to = new Date(Math.max(0, Date.now() - Duration.toMillis(age)))
       return yield* drop(
-        `the messages older than ${Duration.format(age)}`,
         to,
+        () => `the messages older than ${Duration.format(age)}`,
         ({ expire }) => expire(topic, subscription, age)
       )
     }
-    return yield* drop("all messages", "latest", ({ skipAll }) => skipAll(topic, subscription))
+    return yield* drop("latest", () => "all messages", ({ skipAll }) => skipAll(topic, subscription))
   })
 ).pipe(
   Command.validate(({ all, count, deadLetter, id, olderThan, to }) => {

@@ -13,7 +13,8 @@ import * as TopicName from "../TopicName.ts"
 import { protectSystem, requireAllPartitions } from "./backlog.ts"
 import { changeFlags, changeJson, dryRun, planned, unless } from "./change.ts"
 import * as Client from "./client.ts"
-import { describeAmount, planMove } from "./cursorPlan.ts"
+import { planMove } from "./cursorPlan.ts"
+import { withEntries } from "./entries.ts"
 import * as Errors from "./errors.ts"
 import * as Flags from "./flags.ts"
 import { counted, fullName } from "./table.ts"
@@ -30,17 +31,21 @@ const connected = (stats: PulsarAdmin.TopicStats): number =>
   )
 
 /** What each subscription loses when the topic's messages before a position go. Fails when it can't see all partitions. */
-export const lossesOf = Effect.fnUntraced(function*(topic: string, stats: PulsarAdmin.TopicStats, to: Date | "latest") {
-  yield* requireAllPartitions(stats)
-  const names = Object.keys(stats.subscriptions).filter((name) =>
-    name !== compactionSubscription && stats.subscriptions[name].durable
-  )
-  return yield* Effect.forEach(names.sort(), (name) =>
-    Effect.map(
-      planMove(fullName(topic), name, stats, { to, rewinds: false }),
-      ({ dropped }) => `${name} loses ${describeAmount(dropped)}`
-    ))
-})
+export const lossesOf = Effect.fnUntraced(
+  function*(input: Flags.AdminConnection, topic: string, stats: PulsarAdmin.TopicStats, to: Date | "latest") {
+    yield* requireAllPartitions(stats)
+    const names = Object.keys(stats.subscriptions).filter((name) =>
+      name !== compactionSubscription && stats.subscriptions[name].durable
+    )
+    const plans = yield* withEntries(
+      input,
+      topic,
+      (read) =>
+        Effect.forEach(names.sort(), (name) => planMove(fullName(topic), name, stats, { to, rewinds: false }, read))
+    )
+    return plans.map(({ loss }) => loss)
+  }
+)
 
 export const create = Command.make(
   "create",
@@ -205,7 +210,7 @@ export const deleteTopic = Command.make(
           summary: TopicName.partitionIn(fullName(topic)) < 0
             ? `delete ${topic} with its messages, subscriptions and schemas`
             : `delete only the partition ${topic}, with its messages and subscriptions,`,
-          details: yield* lossesOf(topic, stats, "latest"),
+          details: yield* lossesOf(input, topic, stats, "latest"),
           facts: { topic, clients },
           act: topics.delete(topic, { force }),
           check: unless(

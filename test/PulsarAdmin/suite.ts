@@ -1,6 +1,6 @@
 /** The admin client on any broker. TestBroker and a real Pulsar both run these tests. */
 import { assert, it } from "@effect/vitest"
-import { Duration, Effect, type Layer, Schedule, Schema, type Scope } from "effect"
+import { Duration, Effect, type Layer, Logger, Schedule, Schema, type Scope } from "effect"
 import { randomUUID } from "node:crypto"
 import * as Codec from "../../src/Codec.ts"
 import * as Consumer from "../../src/Consumer.ts"
@@ -223,15 +223,20 @@ export const suite = (layer: Layer.Layer<Services, unknown>): void => {
     assert.deepStrictEqual([(yield* schemas.versions(plus)).length, (yield* schemas.versions(blank)).length], [0, 1])
   })
 
-  test("reset refuses an id of another topic, and a time in the future", function*({ subscriptions }, topic) {
+  test("reset refuses an id of another topic, and warns of a time in the future", function*({ subscriptions }, topic) {
     yield* subscriptions.create(topic, "s")
     const [own] = yield* send(topic, ["a", "b"])
     const [foreign] = yield* send(`${topic}-other`, ["c"])
     const beyond = new MessageId((own as MessageId).ledgerId, 3n)
-    for (const to of [foreign as MessageId, beyond, new Date("2062-12-25")]) {
+    for (const to of [foreign as MessageId, beyond]) {
       yield* assertRefused(subscriptions.reset(topic, "s", to), ({ reason }) => reason._tag === "InvalidConfigError")
     }
     assert.strictEqual(yield* subscriptions.backlog(topic, "s"), 2)
+    const warnings: Array<unknown> = []
+    const logger = Logger.layer([Logger.make(({ message }) => warnings.push(message))])
+    yield* Effect.provide(subscriptions.reset(topic, "s", new Date("2062-12-25")), logger)
+    assert.match(`${warnings}`, /2062-12-25\S+ is in the future, so the backlog is dropped/)
+    assert.strictEqual(yield* subscriptions.backlog(topic, "s"), 0)
   })
 
   test("creating a subscription doesn't move an existing cursor", function*({ subscriptions, topics }, topic) {

@@ -2,6 +2,7 @@
 import * as NodeServices from "@effect/platform-node/NodeServices"
 import { assert, describe } from "@effect/vitest"
 import { Effect, Schema, Stream } from "effect"
+import { randomBytes } from "node:crypto"
 import * as Fs from "node:fs"
 import { hostname } from "node:os"
 import { join } from "node:path"
@@ -17,9 +18,11 @@ import {
   Producer,
   PulsarAdmin,
   Reader,
-  Topic
+  Topic,
+  Transaction
 } from "../../src/index.ts"
 import { caseOf, fromHex } from "../Codec/golden.ts"
+import { freePort } from "../pulsar/ports.ts"
 import { clientsOf } from "../PulsarAdmin/real.ts"
 import { eventually, send, tester, texts } from "../PulsarAdmin/suite.ts"
 import { makePair, sourceOf } from "../support/keys.ts"
@@ -160,6 +163,37 @@ describe.skipIf("missing" in broker)("changes on a real broker", () => {
     }
   })
 
+  test("a plan counts no marker and no aborted message", function*({ subscriptions, topics }, name) {
+    yield* subscriptions.create(name, "s")
+    const { sendAll } = yield* Producer.make({ topic: texts(name) })
+    yield* Transaction.withTransaction(sendAll(["a", "b"]))
+    yield* Effect.flip(Transaction.withTransaction(Effect.andThen(sendAll(["c"]), Effect.fail("abort"))))
+    yield* eventually(topics.stats(name), (stats) => stats.subscriptions["s"].msgBacklog === 4)
+    for (const command of ["skip --all -s s", "reset --to latest -s s", "unsubscribe -s s", "delete --force"]) {
+      assert.include(`${yield* cli(...command.split(" "), name, "--dry-run")}`, "s loses 4 entries with 2 messages")
+    }
+    const plan = (url: string) =>
+      Effect.map(runOk(["skip", name, "-s", "s", "--all", "--dry-run"], { env: { ...env, PULSAR_URL: url } }), String)
+    assert.include(yield* plan(""), "4 entries with 2 messages")
+    assert.include(
+      yield* plan(`pulsar://127.0.0.1:${yield* Effect.promise(() => freePort())}`),
+      "with at most 5 messages"
+    )
+  })
+
+  test("skip --count and reset take a chunked message whole", function*({ subscriptions }, name) {
+    yield* subscriptions.create(name, "s")
+    // The admin API never answers a peek at a compressed chunk, so a plan must not ask for one.
+    const options = { topic: raw(name), sending: "chunk", maxMessageSize: 2000, compression: "zlib" } as const
+    const ids = yield* (yield* Producer.make(options)).sendAll([randomBytes(4000), randomBytes(4000), Buffer.of(1)])
+    const change = (...args: ReadonlyArray<string>) =>
+      Effect.map(cli(...args, name, "-s", "s", "-y", "--json"), (lines) => jsonLines(lines)[0])
+    assert.deepInclude(yield* change("skip", "-n1"), { dropped: { entries: 3, messages: 1 }, backlog: 4 })
+    const lastChunk = `${ids[1]}`.split(";")[1]
+    assert.deepInclude(yield* change("reset", "--to", lastChunk), { dropped: { entries: 0, messages: 0 }, backlog: 4 })
+    assert.deepInclude(yield* change("skip", "-n3"), { dropped: { entries: 3, messages: 1 }, backlog: 1 })
+  })
+
   test("a dry run counts messages, and an invalid position is refused before the prompt", function*(admin, name) {
     yield* admin.subscriptions.create(name, "s")
     yield* (yield* Producer.make({ topic: texts(name) })).sendAll(Array(1000).fill("x"))
@@ -170,8 +204,15 @@ describe.skipIf("missing" in broker)("changes on a real broker", () => {
         "  - s loses 1 entry with 1000 messages\n"
     )
     assertFailure(yield* attempt("reset", name, "-s", "s", "--to", `${foreign}`), 2, /is not on .*check --to/)
-    assertFailure(yield* attempt("reset", name, "-s", "s", "--to", "2062-12-25", "-y"), 2, /in the future/)
     assert.match(`${yield* cli("subscriptions", name)}`, /^s +None +1 .* 1000 +[\d.]+ KiB +\d+s +no consumer$/m)
+  })
+
+  test("a reset to a future time drops the backlog, and says so", function*({ subscriptions }, name) {
+    yield* subscriptions.create(name, "s")
+    yield* send(name, ["a", "b"])
+    const { code, stderr, stdout } = yield* attempt("reset", name, "-s", "s", "--to", "2062-12-25", "-y")
+    assert.match(stderr, /s loses 2 entries[^]*in the future, so the backlog is dropped[^]*warn: .* is in the future/)
+    assert.deepStrictEqual([code, `${stdout}`], [0, "done; the backlog is 0 entries\n"])
   })
 
   test(

@@ -108,6 +108,18 @@ describe("the command line on the embedded broker", () => {
       assertFailure(yield* deleteOrphans("growing"), 1, /nothing was deleted: \S+growing-partition-1 was not read/)
     }).pipe(Effect.provide(NodeServices.layer)))
 
+  it.live("a move between the chunks of a message gets a warning if other messages lie between them", () =>
+    Effect.gen(function*() {
+      const broker = yield* TestBroker.make({ adminPort: 0 })
+      broker.createSubscription("t", "s", "earliest")
+      const chunk = (chunkId: number) => ({ uuid: "u", chunkId, numChunksFromMsg: 2, totalChunkMsgSize: 2 })
+      for (const metadata of [chunk(0), {}, chunk(1), {}]) broker.publishRaw("t", metadata, Buffer.from("x"))
+      const skip = (...args: Array<string>) => run(["skip", "t", "-s", "s", "--admin-url", broker.adminUrl!, ...args])
+      assert.notMatch(`${(yield* skip("-n3", "--dry-run")).stdout}`, /chunk/)
+      assert.match((yield* skip("-n1", "-y")).stderr, /- the move cuts a chunked message[^]*warn: the move cuts/)
+      assert.strictEqual(broker.backlog("t", "s"), 3)
+    }))
+
   it.live("a process ends by itself, with its exit code and nothing else on its streams", () =>
     Effect.gen(function*() {
       const broker = yield* TestBroker.make({ adminPort: 0 })
