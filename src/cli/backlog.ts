@@ -42,6 +42,10 @@ export const statsWith = Effect.fnUntraced(function*(topic: string, subscription
 export const hasOpenTransaction = (stats: PulsarAdmin.PartitionStats & Partial<PulsarAdmin.TopicStats>): boolean =>
   [stats, ...Object.values(stats.partitions ?? {})].some(({ ongoingTxnCount }) => ongoingTxnCount > 0)
 
+export const transactionWarning = Effect.logWarning(
+  "a transaction is open, and hides all later messages; transactions --topic shows it"
+)
+
 /** The acknowledged entries of a cursor. Pure. */
 export const acknowledgedBy = (
   cursor: Pick<PulsarAdmin.CursorStats, "markDeletePosition" | "individuallyDeletedMessages">

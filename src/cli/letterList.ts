@@ -13,12 +13,15 @@ import type { Envelope } from "../Message.ts"
 import * as PulsarAdmin from "../PulsarAdmin.ts"
 import { compactionSubscription } from "../PulsarAdmin/verdict.ts"
 import * as PulsarClient from "../PulsarClient.ts"
-import { type Backlog, findBacklog, openBehindMarks } from "./backlog.ts"
+import * as TopicName from "../TopicName.ts"
+import { type Backlog, findBacklog, hasOpenTransaction, openBehindMarks, transactionWarning } from "./backlog.ts"
+import * as Client from "./client.ts"
 import { countOf, entryOf } from "./drop.ts"
 import * as Errors from "./errors.ts"
 import * as Flags from "./flags.ts"
 import { timeOf } from "./jsonLine.ts"
 import { byTime, matcher } from "./reading.ts"
+import { fullName, shortName } from "./table.ts"
 import { formatId, isMeant } from "./values.ts"
 
 export const choice = {
@@ -84,6 +87,38 @@ const letterOf = (message: Envelope) => {
       : "it is encrypted or damaged"
   }
 }
+
+const endsWith = (topic: string, suffix: string): boolean => TopicName.baseOf(fullName(topic)).endsWith(suffix)
+
+/** Whether nothing shows a message to be a dead letter. It may then belong to a backlog that is in use. */
+export const isStranger = (topic: string) => ({ originTopic }: Letter): boolean =>
+  originTopic === null && !endsWith(topic, "-DLQ")
+
+/** Finds a topic's dead letter topics by their default names. Empty if the role may not list topics. */
+export const deadLetterTopicsOf = Effect.fnUntraced(function*(topic: string) {
+  const name = fullName(topic)
+  const namespace = name.split("/").slice(2, 4).join("/")
+  const all = yield* Effect.orElseSucceed((yield* PulsarAdmin.PulsarAdmin).topics.list(namespace), () => [])
+  return all.filter((one) => one.startsWith(`${name}-`) && one.slice(name.length + 1).endsWith("-DLQ")).map(shortName)
+})
+
+/**
+ * Warns if the chosen messages may be a live backlog, or may not be all. Strangers are not refused, because a dead letter topic
+ * may have any name, and an application may write its own dead letters.
+ */
+export const warnOfDoubts = Effect.fnUntraced(
+  function*(input: Choice & Flags.AdminConnection, keeper: Backlog | undefined, hasStranger: boolean) {
+    if (keeper !== undefined && hasOpenTransaction(keeper.stats)) yield* transactionWarning
+    if (!hasStranger && !endsWith(input.topic, "-RETRY")) return
+    const others = keeper === undefined ? [] : yield* Client.runAdmin("letters", input, deadLetterTopicsOf(input.topic))
+    yield* Effect.logWarning(
+      `${input.topic} may be no dead letter topic, and its messages a backlog that is in use; ` +
+        (others.length > 0
+          ? `its dead letters are in ${others.join(", ")}`
+          : "dead letters are in TOPIC-SUBSCRIPTION-DLQ")
+    )
+  }
+)
 
 export const whyOf = ({ errorMessage, errorTag, reason }: Letter): string =>
   [reason, errorTag, errorMessage].filter(Boolean).join(": ")

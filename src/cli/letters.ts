@@ -4,18 +4,26 @@
 import * as Command from "effect/cli/Command"
 import * as Effect from "effect/Effect"
 import * as Stream from "effect/Stream"
-import * as PulsarAdmin from "../PulsarAdmin.ts"
-import * as TopicName from "../TopicName.ts"
 import { carryOut, changeFlags } from "./change.ts"
 import * as Client from "./client.ts"
 import { planDrop, splitBatches } from "./drop.ts"
 import * as Errors from "./errors.ts"
 import * as Flags from "./flags.ts"
-import { choice, chooseLetters, chosenLetters, findKeeper, type Letter, whyOf } from "./letterList.ts"
+import {
+  choice,
+  chooseLetters,
+  chosenLetters,
+  deadLetterTopicsOf,
+  findKeeper,
+  isStranger,
+  type Letter,
+  warnOfDoubts,
+  whyOf
+} from "./letterList.ts"
 import * as Output from "./output.ts"
 import { size } from "./progress.ts"
 import { resend } from "./resend.ts"
-import { counted, fullName, shortName, table } from "./table.ts"
+import { counted, shortName, table } from "./table.ts"
 import { formatId } from "./values.ts"
 
 const listFlags = {
@@ -24,14 +32,6 @@ const listFlags = {
   json: Flags.toggle("json", "Write one JSON object a letter, without its payload"),
   ...Flags.adminConnection
 }
-
-/** Finds a topic's dead letter topics by their default names. Empty if the role may not list topics. */
-const deadLetterTopicsOf = Effect.fnUntraced(function*(topic: string) {
-  const name = fullName(topic)
-  const namespace = name.split("/").slice(2, 4).join("/")
-  const all = yield* Effect.orElseSucceed((yield* PulsarAdmin.PulsarAdmin).topics.list(namespace), () => [])
-  return all.filter((one) => one.startsWith(`${name}-`) && one.slice(name.length + 1).endsWith("-DLQ")).map(shortName)
-})
 
 const totalOf = (letters: ReadonlyArray<Letter>): number => letters.reduce((sum, { messages }) => sum + messages, 0)
 
@@ -45,13 +45,23 @@ const summaryOf = (letters: ReadonlyArray<Letter>): string => {
 const showLetters = Effect.fnUntraced(function*(input: Command.Command.Config.Infer<typeof listFlags>) {
   const keeper = input.all ? undefined : yield* Client.runAdmin("letters", input, findKeeper(input))
   const letters = chosenLetters(input, keeper)
-  if (input.json) return yield* Stream.runForEachArray(letters, Output.printJson)
+  const isForeign = isStranger(input.topic)
+  if (input.json) {
+    let hasStranger = false
+    yield* Stream.runForEachArray(letters, (some) => {
+      hasStranger ||= some.some(isForeign)
+      return Output.printJson(some)
+    })
+    return yield* warnOfDoubts(input, keeper, hasStranger)
+  }
   const all = yield* Stream.runCollect(letters)
   if (all.length === 0) {
     const others = input.all ? [] : yield* Client.runAdmin("letters", input, deadLetterTopicsOf(input.topic))
     if (others.length > 0) yield* Effect.logWarning(`the dead letters of ${input.topic} are in ${others.join(", ")}`)
-    return yield* Output.print(["no letters"])
+    yield* Output.print(["no letters"])
+    return yield* warnOfDoubts(input, keeper, false)
   }
+  const [strangers, known] = [all.filter(isForeign), all.filter((letter) => !isForeign(letter))]
   yield* Output.print([
     ...table(
       ["ID", "TIME", "FROM", "SUBSCRIPTION", "KEY", "SIZE", "WHY"],
@@ -66,8 +76,10 @@ const showLetters = Effect.fnUntraced(function*(input: Command.Command.Config.In
       ])
     ),
     "",
-    summaryOf(all)
+    (known.length === 0 ? "no letters" : summaryOf(known)) +
+    (strangers.length === 0 ? "" : `; ${counted(totalOf(strangers), "message names", "messages name")} no origin`)
   ])
+  yield* warnOfDoubts(input, keeper, strangers.length > 0)
 })
 
 const list = Command.make("list", listFlags, (input) => Client.run("letters", input, () => showLetters(input))).pipe(
@@ -93,14 +105,14 @@ const dropLetters = Effect.fnUntraced(function*(input: Command.Command.Config.In
   const letters = yield* chooseLetters(input, keeper)
   // Refuse a topic that doesn't look like a dead letter topic. If the user named the original topic by mistake, the command
   // would drop a backlog that is in use.
-  const isNamed = input.id.length > 0 || TopicName.baseOf(fullName(input.topic)).endsWith("-DLQ")
-  const stranger = isNamed ? undefined : letters.find(({ originTopic }) => originTopic === null)
+  const stranger = input.id.length > 0 ? undefined : letters.find(isStranger(input.topic))
   if (stranger !== undefined) {
     return yield* Errors.failure(
       `message ${formatId(stranger.messageId)} names no origin, so ${input.topic} may be no dead letter topic; ` +
         "check the name, choose letters with --id, or use skip"
     )
   }
+  yield* warnOfDoubts(input, keeper, false)
   const ids = letters.map(({ messageId }) => messageId)
   const [part] = splitBatches(ids).parts
   if (part !== undefined) {

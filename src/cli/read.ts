@@ -11,7 +11,7 @@ import type { Envelope } from "../Message.ts"
 import { isMessageId, type MessageId } from "../MessageId.ts"
 import * as PulsarAdmin from "../PulsarAdmin.ts"
 import * as PulsarClient from "../PulsarClient.ts"
-import { findBacklog, hasOpenTransaction, isWaiting, openBehindMarks } from "./backlog.ts"
+import { findBacklog, hasOpenTransaction, isWaiting, openBehindMarks, transactionWarning } from "./backlog.ts"
 import * as Client from "./client.ts"
 import * as Errors from "./errors.ts"
 import * as Flags from "./flags.ts"
@@ -62,10 +62,6 @@ const warnOfCompacted = (input: Input) =>
           ? Effect.void
           : Effect.logWarning("older messages exist only in the compacted topic, and are left out; pass --compacted")
     })
-
-const transactionWarning = Effect.logWarning(
-  "a transaction is open, and hides all later messages; transactions --topic shows it"
-)
 
 /**
  * Warns if the topic has an open transaction, which hides later messages. Only the admin API shows that, so the check runs

@@ -16,7 +16,7 @@ import * as Client from "./client.ts"
 import { copyOf, makeCopier } from "./copies.ts"
 import * as Errors from "./errors.ts"
 import * as Flags from "./flags.ts"
-import { choice, chooseLetters, defaultKeeper, findKeeper } from "./letterList.ts"
+import { choice, chooseLetters, defaultKeeper, findKeeper, isStranger, warnOfDoubts } from "./letterList.ts"
 import * as Output from "./output.ts"
 import { patientOptions, rawTopic } from "./reading.ts"
 import { candidatesOf, lookAtTarget, planResend, type Route } from "./resendPlan.ts"
@@ -100,6 +100,7 @@ const resendLetters = Effect.fnUntraced(function*(input: ResendInput) {
   const withAdmin = <A, E, R>(work: Effect.Effect<A, E, R>) => Client.runAdmin("letters", input, work)
   const keeper = yield* withAdmin(findKeeper(input))
   const letters = yield* chooseLetters(input, keeper)
+  yield* warnOfDoubts(input, keeper, letters.some(isStranger(input.topic)))
   const topics = new Set(letters.flatMap((letter) => candidatesOf(letter, route)))
   const targets = yield* withAdmin(
     Effect.forEach(topics, (topic) => Effect.map(lookAtTarget(topic), (one) => [topic, one] as const))

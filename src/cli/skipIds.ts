@@ -5,12 +5,13 @@
 import * as Effect from "effect/Effect"
 import * as Option from "effect/Option"
 import * as Stream from "effect/Stream"
+import { hash } from "node:crypto"
 import * as Policy from "../Consumer/deadLetter/policy.ts"
 import type { Envelope } from "../Message.ts"
 import { compareEntries, type MessageId } from "../MessageId.ts"
 import * as PulsarAdmin from "../PulsarAdmin.ts"
 import * as TopicName from "../TopicName.ts"
-import { type Backlog, findBacklog, isWaiting, protectSystem } from "./backlog.ts"
+import { type Backlog, findBacklog, isWaiting, openBehindMarks, protectSystem } from "./backlog.ts"
 import { carryOut, type Choices } from "./change.ts"
 import * as Client from "./client.ts"
 import { type Copy, copyOf, makeCopier } from "./copies.ts"
@@ -68,6 +69,39 @@ const findMessages = Effect.fnUntraced(function*(input: Input, backlog: Backlog,
   )
 }, Effect.scoped)
 
+/** Identifies a dead letter by the message and the subscription that it comes from. */
+const identityOf = (payload: Uint8Array | null, properties: Readonly<Record<string, string>> = {}): string => {
+  const { originMessageId, realSubscription, realTopic } = Policy.property
+  const origin = [realTopic, realSubscription, originMessageId].map((name) => properties[name])
+  return JSON.stringify([...origin, payload && hash("sha256", payload)])
+}
+
+/**
+ * Leaves out the dead letters that already wait in a subscription of their topic. A cursor doesn't show which messages of a
+ * batch are acknowledged, so a message that was skipped before still seems to wait.
+ */
+const withoutWaiting = Effect.fnUntraced(
+  function*(input: Input, subscriptions: ReadonlyArray<string>, letters: ReadonlyArray<Copy>) {
+    const identities = letters.map(({ fields, payload }) => identityOf(payload, fields.properties))
+    const missing = new Set(identities)
+    for (const subscription of subscriptions) {
+      const backlog = yield* Client.runAdmin("skip", input, findBacklog(input.topic, subscription))
+      yield* Stream.runForEach(
+        Stream.filter((yield* openBehindMarks(input, backlog)).deliveriesToEnd, (one) => isWaiting(backlog, one)),
+        ({ payload, properties }) => Effect.sync(() => missing.delete(identityOf(payload, properties)))
+      )
+    }
+    return letters.filter((_, i) => missing.has(identities[i]))
+  },
+  Effect.scoped,
+  (find, { topic }, _, letters) =>
+    Effect.catch(
+      find,
+      ({ message }) =>
+        Effect.as(Effect.logWarning(`cannot tell whether ${topic} has these letters already: ${message}`), letters)
+    )
+)
+
 const planLetters = Effect.fnUntraced(function*(input: Input, found: ReadonlyArray<Found>) {
   const { subscription } = input
   const source = TopicName.baseOf(fullName(input.topic))
@@ -85,24 +119,30 @@ const planLetters = Effect.fnUntraced(function*(input: Input, found: ReadonlyArr
     initialSubscription: undefined,
     encryption: undefined
   }
-  const letters: Array<Copy> = []
+  const all: Array<Copy> = []
   for (const { copy, message } of found) {
     if (copy === undefined) {
       return yield* Errors.failure(`message ${message.messageId} is encrypted or damaged, and can't become a letter`)
     }
     const why = Policy.failureProperties(policy, message, "requested", undefined)
-    letters.push({ ...copy, fields: Policy.deadLetter(policy, message, why) })
+    all.push({ ...copy, fields: Policy.deadLetter(policy, message, why) })
   }
   const target = yield* Client.runAdmin("skip", { ...input, topic }, lookAtTarget(topic))
   const isKept = typeof target !== "string" && target.everywhere.length > 0
+  const letters = isKept && found.some(({ message }) => message.messageId.batchSize > 1)
+    ? yield* withoutWaiting({ ...input, topic }, target.everywhere, all)
+    : all
+  const known = all.length - letters.length
   const keep = PulsarAdmin.PulsarAdmin.use(({ subscriptions }) =>
     subscriptions.create(topic, defaultKeeper, { at: "earliest" })
   )
   return {
     topic,
     detail: `${shortName(topic)} gets ${counted(letters.length, "letter")}, for ` +
-      (isKept ? target.subscriptions.join(", ") : `the new subscription ${defaultKeeper}`),
+      (isKept ? target.subscriptions.join(", ") : `the new subscription ${defaultKeeper}`) +
+      (known === 0 ? "" : `; ${counted(known, "message has", "messages have")} a letter there already`),
     send: Effect.gen(function*() {
+      if (letters.length === 0) return
       if (!isKept) yield* Client.runAdmin("skip", { ...input, topic }, keep)
       yield* (yield* makeCopier({ sending: "chunk", sendTimeout: Client.sendTimeoutOf(input) }))(topic, letters)
     })

@@ -317,6 +317,54 @@ describe.skipIf("missing" in broker)("changes on a real broker", () => {
     assert.strictEqual(yield* subscriptions.backlog(name, "s"), 2)
   })
 
+  test("letters calls no live backlog letters", function*({ subscriptions }, name) {
+    const retry = `${name}-audit-RETRY`
+    for (const topic of [name, retry]) yield* subscriptions.create(topic, "audit")
+    yield* send(name, ["a", "b"])
+    yield* (yield* Producer.make({ topic: texts(retry) })).send("a", { properties: { REAL_TOPIC: name } })
+    const { stderr, stdout } = yield* attempt("letters", name, "-s", "audit")
+    assert.match(`${stdout}`, /\nno letters; 2 messages name no origin\n$/)
+    assert.match(stderr, /warn: .* may be no dead letter topic.*; dead letters are in TOPIC-SUBSCRIPTION-DLQ\n$/)
+    for (
+      const args of [[name, "--json"], ["resend", name, "--to", retry, "--dry-run"], [retry], [
+        "drop",
+        retry,
+        "--dry-run"
+      ]]
+    ) {
+      assert.match((yield* attempt("letters", ...args)).stderr, /warn: .* may be no dead letter topic/, `${args}`)
+    }
+    yield* subscriptions.create(`${name}-audit-DLQ`, "keep")
+    assert.match((yield* attempt("letters", name)).stderr, /its dead letters are in \S+-audit-DLQ\n$/)
+  })
+
+  test("letters warns of an open transaction, which hides letters", function*({ subscriptions }, name) {
+    yield* subscriptions.create(name, "keep")
+    const { send } = yield* Producer.make({ topic: texts(name) })
+    const { stderr } = yield* Transaction.withTransaction(Effect.andThen(send("a"), attempt("letters", name)))
+    assert.match(stderr, /warn: a transaction is open/)
+  })
+
+  test("a repeated skip --dead-letter of a part of a batch writes no second letter", function*(admin, name) {
+    for (const subscription of ["s", "t"]) yield* admin.subscriptions.create(name, subscription)
+    const [a] = yield* (yield* Producer.make({ topic: texts(name) })).sendAll(["a", "b"])
+    const dlq = `${name}-DLQ`
+    const skip = (subscription: string, id: string) =>
+      attempt("skip", name, "-s", subscription, "--id", id, "--dead-letter", "--to", dlq, "-y")
+    yield* skip("s", `${a}`)
+    const again = yield* skip("s", `${a}`)
+    assert.deepStrictEqual([again.code, yield* stored(dlq)], [0, ["a"]])
+    assert.match(again.stderr, /gets 0 letters.*1 message has a letter there already/)
+    yield* skip("s", `${a}`.replace(/:0$/, ""))
+    assert.deepStrictEqual(yield* stored(dlq), ["a", "b"])
+    // Neither another subscription's letter nor an acknowledged one keeps this message.
+    yield* skip("t", `${a}`)
+    yield* admin.subscriptions.skipAll(dlq, "letters")
+    yield* admin.subscriptions.reset(name, "t", "earliest")
+    yield* skip("t", `${a}`)
+    assert.deepStrictEqual(yield* stored(dlq), ["a", "b", "a", "a"])
+  })
+
   test("letters drop names an id that it does not find", function*({ subscriptions }, name) {
     yield* subscriptions.create(name, "s")
     const [id] = yield* send(name, ["a"])
