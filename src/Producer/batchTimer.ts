@@ -6,9 +6,6 @@ import * as Effect from "effect/Effect"
 import type * as Fiber from "effect/Fiber"
 import type { RunFork } from "../internal/runFork.ts"
 
-/** A defect of one partition must not keep the batches of the others open. */
-const logDefect = (defect: unknown) => Effect.logError("a batch could not be built", defect)
-
 export class BatchTimer {
   private waiting = new Map<object, () => void>()
   private fiber: Fiber.Fiber<void> | undefined
@@ -17,10 +14,10 @@ export class BatchTimer {
 
   constructor(maxDelay: Duration.Input, runFork: RunFork) {
     this.runFork = runFork
-    this.wait = Effect.flatMap(Effect.sleep(maxDelay), () => {
+    this.wait = Effect.map(Effect.sleep(maxDelay), () => {
       const due = this.waiting
       this.waiting = new Map()
-      return Effect.forEach(due.values(), (f) => Effect.catchDefect(Effect.sync(f), logDefect), { discard: true })
+      for (const f of due.values()) f()
     })
   }
 

@@ -102,7 +102,7 @@ export class ProducerSession implements ProducerHandler {
     this.lookup = deps.lookup
     this.runFork = deps.runFork
     this.entries = new EntryWriter(settings, () => this.clock.currentTimeMillisUnsafe(), deps.encryption)
-    const onWritable = () => this.pipeline.resending.writable()
+    const onWritable = () => this.pipeline.guard(() => this.pipeline.resending.writable())
     this.pipeline = new SendPipeline({
       settings,
       budget: deps.budget,
@@ -210,9 +210,10 @@ export class ProducerSession implements ProducerHandler {
     this.topicEpoch = undefined
     this.isSwitching = this.opened
     if (this.settings.onSwitch === "fail") this.pipeline.failAll(this.switched("the old cluster may have the message"))
-    else {this.pipeline.resending.leaveCluster(
-        this.switched("the beginning of the stream is on the old cluster, so send it again")
-      )}
+    else {
+      const error = this.switched("the beginning of the stream is on the old cluster, so send it again")
+      this.pipeline.guard(() => this.pipeline.resending.leaveCluster(error))
+    }
     this.pipeline.run()
   }
 
@@ -283,7 +284,7 @@ export class ProducerSession implements ProducerHandler {
     const isQueued = accessMode === WaitForExclusive
     return this.sessionState.open(connection, isQueued ? Effect.raceFirst(created, requeue) : created, () => {
       // Resend the pending entries before admitting new sends, to keep their order.
-      this.pipeline.resending.writeAll()
+      this.pipeline.guard(() => this.pipeline.resending.writeAll())
       this.pipeline.run()
     }).pipe(
       Effect.tapError((error) =>
@@ -310,7 +311,7 @@ export class ProducerSession implements ProducerHandler {
     if (this.isSwitching) this.skipUsedIds(Uint64.toNumber(success.lastSequenceId))
     this.isSwitching = false
     this.pipeline.receipts.deduplicatesChunks = BrokerVersion.deduplicatesChunks(connection.serverVersion)
-    this.pipeline.resending.limitTo(connection.maxMessageSize)
+    this.pipeline.guard(() => this.pipeline.resending.limitTo(connection.maxMessageSize))
   }
 
   // ---- close ---------------------------------------------------------------------------------------------------

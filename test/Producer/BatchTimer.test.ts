@@ -2,7 +2,7 @@
  * The timer that the partitions of a producer share.
  */
 import { assert, describe, it } from "@effect/vitest"
-import { Effect, type Fiber, Logger } from "effect"
+import { Effect, type Fiber } from "effect"
 import { TestClock } from "effect/testing"
 import { BatchTimer } from "../../src/Producer/batchTimer.ts"
 
@@ -45,14 +45,4 @@ describe("BatchTimer", () => {
       yield* TestClock.adjust(1)
       assert.strictEqual(calls, 1)
     }))
-
-  it.effect("ends the other partitions' batches when one throws", () =>
-    Effect.gen(function*() {
-      const { timer } = yield* start
-      let calls = 0
-      timer.start(first, assert.fail)
-      timer.start(second, () => calls++)
-      yield* TestClock.adjust(100)
-      assert.strictEqual(calls, 1)
-    }).pipe(Effect.provide(Logger.layer([]))))
 })

@@ -15,6 +15,8 @@ import type { Item } from "./pendingSend.ts"
 export class SendLimits {
   private taken = 0
   private inWindow = 0
+  /** The bytes that this producer has reserved of the client's memory budget, including `toGiveBack`. */
+  private reserved = 0
   private toGiveBack = 0
   private readonly settings: Pick<Settings, "maxPendingMessages" | "chunkWindow" | "streamWindow">
   private readonly budget: MemoryBudget
@@ -49,6 +51,7 @@ export class SendLimits {
   beginTurn(): void {
     const bytes = this.toGiveBack
     this.toGiveBack = 0
+    this.reserved -= bytes
     if (bytes > 0) this.budget.release(bytes)
     this.lacksMemory = false
   }
@@ -83,8 +86,28 @@ export class SendLimits {
    */
   takeMemory(bytes: number): boolean {
     const taken = this.budget.take(this.waiter, bytes)
-    if (!taken) this.lacksMemory = true
+    if (taken) this.reserved += bytes
+    else this.lacksMemory = true
     return taken
+  }
+
+  /** Reserves bytes only if they are free now. */
+  tryTakeMemory(bytes: number): boolean {
+    const taken = this.budget.tryTake(bytes)
+    if (taken) this.reserved += bytes
+    return taken
+  }
+
+  /** Reserves bytes regardless of the limit, for data that is already in memory. */
+  forceMemory(bytes: number): void {
+    this.budget.force(bytes)
+    this.reserved += bytes
+  }
+
+  /** Frees all queue slots and memory, whichever messages hold them. */
+  freeAll(): void {
+    this.taken = this.inWindow = 0
+    this.toGiveBack = this.reserved
   }
 
   free(bytes: number): void {

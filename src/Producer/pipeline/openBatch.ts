@@ -10,8 +10,14 @@ import type { Registered } from "../schemas.ts"
 import { type Item, payloadOf, type Resume, type SendGroup, type SendReceipt, SingleSends } from "./pendingSend.ts"
 import type { Deps, SendState } from "./state.ts"
 
+/** The part of the pipeline that its open batch needs. */
+interface Pipeline {
+  run(): void
+  guard(step: () => void): void
+}
+
 export class OpenBatch {
-  readonly container: BatchCollector
+  container: BatchCollector
   /** The serial number of the oldest send in the batch. It tells whether a `flush` is waiting for this batch. */
   serial = 0
   /**
@@ -24,17 +30,17 @@ export class OpenBatch {
   private schema: Registered | undefined
   private singles: SingleSends | undefined
   private lingering = false
-  private readonly flushForMemory = () => this.flush()
+  /** Flushes from outside the pipeline's own steps: from a timer, or for a producer that waits for memory. */
+  private readonly flushNow = () => this.pipeline.guard(() => this.flush())
   private readonly deps: Deps
   private readonly state: SendState
-  private readonly run: () => void
+  private readonly pipeline: Pipeline
 
-  constructor(deps: Deps, state: SendState, run: () => void) {
+  constructor(deps: Deps, state: SendState, pipeline: Pipeline) {
     this.deps = deps
     this.state = state
-    this.run = run
-    const limits = deps.settings.batching ?? { maxMessages: 1, maxBytes: 1, byKey: false }
-    this.container = limits.byKey ? new KeyedBatches(limits) : new BatchContainer(limits)
+    this.pipeline = pipeline
+    this.container = containerFor(deps.settings)
   }
 
   /** Flushes the open batch unless this message can join it. */
@@ -74,14 +80,14 @@ export class OpenBatch {
 
   /** Starts the batch delay timer, unless it is already running. */
   linger(): void {
-    this.deps.budget.holdingBack.add(this.flushForMemory)
+    this.deps.budget.holdingBack.add(this.flushNow)
     if (this.lingering) return
     // Set the flag first: a timer with zero delay may fire synchronously.
     this.lingering = true
     this.deps.afterBatchDelay(() => {
       this.lingering = false
-      this.flush()
-      this.run()
+      this.flushNow()
+      this.pipeline.run()
     })
   }
 
@@ -97,9 +103,20 @@ export class OpenBatch {
     }
   }
 
+  /** Forgets the batch, which an exception may have left half written. The caller must fail its sends. */
+  discard(): void {
+    this.container = containerFor(this.deps.settings)
+    this.takeBatches()
+  }
+
   private takeBatches(): ReadonlyArray<TakenBatch> {
-    this.deps.budget.holdingBack.delete(this.flushForMemory)
+    this.deps.budget.holdingBack.delete(this.flushNow)
     this.singles = undefined
     return this.container.takeAll()
   }
+}
+
+const containerFor = ({ batching }: Deps["settings"]): BatchCollector => {
+  const limits = batching ?? { maxMessages: 1, maxBytes: 1, byKey: false }
+  return limits.byKey ? new KeyedBatches(limits) : new BatchContainer(limits)
 }

@@ -119,7 +119,7 @@ export abstract class SendGroup {
   older: SendGroup | undefined = undefined
   newer: SendGroup | undefined = undefined
   /** The number of the group's messages that are neither confirmed nor failed yet. */
-  protected left: number
+  left: number
 
   constructor(size: number, since: number) {
     this.size = size

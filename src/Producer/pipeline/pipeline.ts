@@ -13,7 +13,7 @@
  */
 import * as Effect from "effect/Effect"
 import { callUserCode } from "../../internal/callUserCode.ts"
-import type * as PulsarError from "../../PulsarError.ts"
+import * as PulsarError from "../../PulsarError.ts"
 import type { OpenTransaction } from "../../Transaction/openTransaction.ts"
 import type { ByteStreamSource } from "../byteStream.ts"
 import type { Admission } from "../encryption.ts"
@@ -56,7 +56,7 @@ export class SendPipeline {
     const run = () => this.run()
     this.deps = deps
     this.state = new SendState(deps, new TransactionalEntries(this), run)
-    this.batch = new OpenBatch(deps, this.state, run)
+    this.batch = new OpenBatch(deps, this.state, this)
     this.receipts = new Receipts(deps, this.state, run)
     this.resending = new Resending(deps, this.state, this.batch)
   }
@@ -128,12 +128,17 @@ export class SendPipeline {
    */
   joinBatch(item: Item, resume: Resume<SendReceipt>): boolean {
     if (item.alone !== undefined || item.fields?.sequenceId !== undefined || !this.isClear) return false
-    this.batch.makeRoomFor(item, undefined)
-    if (!this.deps.budget.tryTake(payloadOf(item).length)) return false
-    this.batch.addSingle(item, resume)
+    let hasJoined = false
+    try {
+      this.batch.makeRoomFor(item, undefined)
+      hasJoined = this.state.limits.tryTakeMemory(payloadOf(item).length)
+      if (hasJoined) this.batch.addSingle(item, resume)
+    } catch (defect) {
+      this.recover(defect)
+    }
     // The first message of a batch must start the batch timer.
-    if (this.batch.container.count === 1) this.run()
-    return true
+    if (hasJoined && this.batch.container.count === 1) this.run()
+    return hasJoined
   }
 
   /** Whether a new message could skip the wait queue and go straight into the batch, provided that memory is free. */
@@ -178,7 +183,11 @@ export class SendPipeline {
     this.run()
     // Protect the payloads of the messages that still wait, in case the caller reuses its buffers. The others have
     // already been copied into a batch.
-    for (let i = group.next; i < group.size; i++) protect(items[i])
+    try {
+      for (let i = group.next; i < group.size; i++) protect(items[i])
+    } catch (defect) {
+      this.recover(defect)
+    }
   }
 
   /**
@@ -190,7 +199,11 @@ export class SendPipeline {
       return
     }
     this.isResuming = false
-    this.admitAll(group, group.progressedAt)
+    try {
+      this.admitAll(group, group.progressedAt)
+    } catch (defect) {
+      this.recover(defect)
+    }
     this.isResuming = true
   }
 
@@ -267,7 +280,11 @@ export class SendPipeline {
     while (this.again || this.state.answers.length > 0) {
       this.again = false
       this.state.limits.beginTurn()
-      this.pump()
+      try {
+        this.pump()
+      } catch (defect) {
+        this.recover(defect)
+      }
       this.state.limits.endTurn()
       for (let flush = this.state.sends.nextFlushed(); flush !== undefined; flush = this.state.sends.nextFlushed()) {
         const { error, resume } = flush
@@ -417,6 +434,27 @@ export class SendPipeline {
 
   // ---- timeouts, failure and flush -----------------------------------------------------------------------------
 
+  /** Runs a step that builds or writes entries, and recovers if it throws. The hot paths do the same without a closure. */
+  guard(step: () => void): void {
+    try {
+      step()
+    } catch (defect) {
+      this.recover(defect)
+    }
+  }
+
+  /**
+   * Fails all unfinished sends after an exception, as for lack of memory, and starts afresh. The step that threw may have
+   * left a message between two queues, where no receipt or timeout would find it.
+   */
+  private recover(cause: unknown): void {
+    const message = `a message could not be built or written, so the producer's pending sends fail: ${cause}`
+    this.batch.discard()
+    this.state.failUnfinished(this.state.error(new PulsarError.ConnectionError({ message, cause })))
+    // Resume the callers later, because another producer may be in the middle of a step.
+    queueMicrotask(() => this.run())
+  }
+
   /** Fails the sends that have timed out. The session's timer calls it periodically. */
   sweep(): void {
     if (failLateSends(this.deps, this.state, this.batch)) this.run()
@@ -457,7 +495,7 @@ export class SendPipeline {
       current !== undefined && isOwn(current.group) ? [current] : []
     )
     if (this.batch.transaction === transaction) this.batch.fail(error)
-    this.resending.writable()
+    this.guard(() => this.resending.writable())
     this.run()
   }
 

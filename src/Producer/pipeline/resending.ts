@@ -107,7 +107,7 @@ export class Resending {
     const isUnfinished = this.state.current === unbatched
     if (!this.splitAgain(unbatched) || isUnfinished) return
     while (!unbatched.isWritten) {
-      this.deps.budget.force(unbatched.nextSize)
+      this.state.limits.forceMemory(unbatched.nextSize)
       const entry = this.deps.entries.nextEntry(unbatched)
       this.state.limits.hold(entry)
       this.state.pending.push(entry)

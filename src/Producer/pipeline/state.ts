@@ -147,6 +147,26 @@ export class SendState {
     this.releaseDropped()
   }
 
+  /**
+   * Fails every unfinished send, without looking where its messages are. For use after an exception, which may have left a
+   * message in no queue at all.
+   */
+  failUnfinished(error: PulsarError.PulsarError): void {
+    this.current = undefined
+    this.queue.clear()
+    this.pending.clear()
+    this.limits.freeAll()
+    for (const group of this.sends.all) {
+      group.next = group.size
+      this.stats.failed(error, group.left)
+      this.sends.fail(group, error)
+      this.done(group, group.left)
+      // A caller that already has its answer ignores this one.
+      const answer = group.answerFor({ group, start: 0, count: group.size }, error)
+      if (answer !== undefined) this.answers.push(answer)
+    }
+  }
+
   /** Removes the remaining pending chunks of failed messages, so that they aren't resent. */
   releaseDropped(): void {
     for (const entry of this.pending.remove(({ unbatched }) => unbatched?.dropped === true)) this.limits.release(entry)

@@ -100,6 +100,12 @@ export class UnsettledSends {
     return this.flushes.length > 0 && serial < this.flushes[this.flushes.length - 1].serial
   }
 
+  get all(): ReadonlyArray<SendGroup> {
+    const groups: Array<SendGroup> = []
+    for (let group = this.oldest; group !== undefined; group = group.newer) groups.push(group)
+    return groups
+  }
+
   begin<Group extends SendGroup>(group: Group): Group {
     group.serial = this.serial++
     group.older = this.newest
