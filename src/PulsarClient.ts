@@ -13,6 +13,7 @@ import type * as Stream from "effect/Stream"
 import type * as Auth from "./Auth.ts"
 import type { ActiveCluster } from "./Client/activeCluster.ts"
 import * as Backoff from "./Client/backoff.ts"
+import { CloseRequests } from "./Client/closeRequests.ts"
 import type { LinkSettings } from "./Client/clusterLink.ts"
 import { openClusters, switchByHand } from "./Client/clusterSource.ts"
 import type * as ConnectionPool from "./Client/connectionPool.ts"
@@ -267,7 +268,14 @@ export const make = Effect.fnUntraced(function*(
   if (Duration.isGreaterThan(initial, max)) {
     return yield* PulsarError.invalidConfig("client", "backoff.initial is longer than backoff.max")
   }
-  const connections = { connectTimeout, operationTimeout, keepAliveInterval, connectionMaxIdle, clientVersion }
+  const connections = {
+    connectTimeout,
+    operationTimeout,
+    keepAliveInterval,
+    connectionMaxIdle,
+    clientVersion,
+    closeRequests: new CloseRequests()
+  }
   const board = yield* ConnectionState.board({ canIdle: true })
   const activity = new Activity(yield* Clock.Clock)
   const budget = new MemoryBudget(checked.memoryLimit)

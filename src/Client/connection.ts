@@ -23,6 +23,7 @@ import type { BaseCommand, BaseCommandInput } from "../Protocol/PulsarApiGenerat
 import * as Uint64 from "../Protocol/uint64.ts"
 import * as PulsarError from "../PulsarError.ts"
 import { type TlsOptions, Transport } from "../Transport.ts"
+import type { CloseRequests } from "./closeRequests.ts"
 import * as Errors from "./connectionErrors.ts"
 import { Credentials, tlsOf } from "./credentials.ts"
 import { Handlers } from "./handlers.ts"
@@ -53,6 +54,8 @@ export interface ConnectionOptions {
   readonly operationTimeout: Duration.Duration
   readonly keepAliveInterval: Duration.Duration
   readonly clientVersion: string
+  /** Shared by all connections of a client. */
+  readonly closeRequests: CloseRequests
   /** Called once, when the connection is lost or closed. */
   readonly onLost: () => void
 }

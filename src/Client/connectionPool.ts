@@ -32,6 +32,7 @@ export interface Options {
   readonly keepAliveInterval: Duration.Duration
   readonly connectionMaxIdle: Duration.Duration
   readonly clientVersion: string
+  readonly closeRequests: Connection.ConnectionOptions["closeRequests"]
 }
 
 /** How to reach a broker: the address to connect to and, if that address is a proxy, the broker behind it. */

@@ -161,7 +161,7 @@ export class SessionState {
 
   /**
    * Ends the session at once, and fails callers that wait for it to open with `error`. The returned effect sends the
-   * close command, and waits for the broker's response if the session was open.
+   * close command, and waits briefly for the broker's response if the session was open.
    */
   close(error: PulsarError): Effect.Effect<void> {
     const { connection } = this
@@ -169,7 +169,10 @@ export class SessionState {
     resolve(this.ended, Effect.succeed(undefined))
     return connection === undefined || this.peer.close === undefined
       ? Effect.sync(() => this.sendClose(toClose))
-      : Effect.ignore(connection.request("close", undefined, this.peer.close))
+      : connection.options.closeRequests.close(
+        connection.request("close", undefined, this.peer.close),
+        () => this.sendClose(connection)
+      )
   }
 
   private end(error: PulsarError): Connection | undefined {

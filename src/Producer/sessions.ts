@@ -56,7 +56,9 @@ export const openSessions = Effect.fnUntraced(
     const closing = Effect.forEach(begun, (session) => session.close, { concurrency: "unbounded", discard: true })
     const warnIfSlow = Effect.sleep("1 second").pipe(
       Effect.andThen(Effect.suspend(() => {
-        const pending = [...begun].reduce((sum, { pipeline }) => sum + pipeline.pendingMessages, 0)
+        const sending = [...begun].filter(({ pipeline }) => pipeline.hasSends)
+        if (sending.length === 0) return Effect.void
+        const pending = sending.reduce((sum, { pipeline }) => sum + pipeline.pendingMessages, 0)
         return Effect.logWarning(`${settings.topic}: closing waits for the receipts of messages under way: ${pending}`)
       })),
       Effect.andThen(Effect.never),

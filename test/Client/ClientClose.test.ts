@@ -5,9 +5,11 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Cause, Effect, Exit, Fiber, Scope } from "effect"
 import { TestClock } from "effect/testing"
+import { Consumer, Producer, PulsarClient } from "../../src/index.ts"
 import type { PulsarError } from "../../src/PulsarError.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
-import { clientOf, consumer, producer, start } from "../support/memoryClient.ts"
+import { logs } from "../support/logs.ts"
+import { clientOf, consumer, producer, start, topic } from "../support/memoryClient.ts"
 
 /** Creates a client whose scope the test closes. */
 const closable = (broker: TestBroker.TestBroker) =>
@@ -38,6 +40,33 @@ describe("closing the client", () => {
       assert.strictEqual(tagOf(yield* Effect.exit(sender.send("too late"))), "AlreadyClosedError")
       assert.strictEqual(tagOf(yield* Fiber.join(receiving)), "AlreadyClosedError")
     }))
+
+  it.effect.each([false, true])(
+    "200 producers and consumers close within 10 seconds when the broker is silent; dedicated connections: %s",
+    (dedicatedConnection) =>
+      Effect.gen(function*() {
+        const broker = yield* TestBroker.make({ transport: "memory" })
+        const scope = yield* Scope.make()
+        const log = logs()
+        yield* Effect.gen(function*() {
+          const use = Effect.provideService(PulsarClient.PulsarClient, yield* clientOf([broker]))
+          for (let i = 0; i < 100; i++) {
+            yield* use(Producer.make({ topic, dedicatedConnection }))
+            yield* use(Consumer.make({ topic, subscription: `s${i}`, dedicatedConnection }))
+          }
+        }).pipe(Scope.provide(scope), log.within)
+        for (const command of ["CLOSE_PRODUCER", "CLOSE_CONSUMER", "PING"] as const) {
+          broker.on(command, "always", TestBroker.drop)
+        }
+        const closing = yield* fork(log.within(Scope.close(scope, Exit.void)))
+        for (let second = 0; second < 10; second++) {
+          yield* Effect.andThen(TestClock.adjust("1 second"), Effect.repeat(Effect.yieldNow, { times: 200 }))
+        }
+        assert.isDefined(closing.pollUnsafe(), "closed")
+        assert.lengthOf(broker.commands.filter(({ type }) => type.startsWith("CLOSE_")), 200)
+        assert.notMatch(log.lines.join("\n"), /closing waits for the receipts/)
+      })
+  )
 
   it.effect("closing the client twice concurrently is safe, and leaves no connection", () =>
     Effect.gen(function*() {
