@@ -71,8 +71,8 @@ export const format = (name: TopicName): string =>
  */
 export const partitionOf = (base: string, index: number): string => `${base}-partition-${index}`
 
-// As on the broker, a suffix with a leading zero, such as -partition-01, doesn't name a partition.
-const partitionSuffix = /-partition-(0|[1-9]\d{0,8})$/
+/** @internal As on the broker, a suffix with a leading zero, such as -partition-01, doesn't name a partition. */
+export const partitionSuffix = /-partition-(0|[1-9]\d{0,8})$/
 
 /** @internal The partition index in a topic name, or -1 if the name has no partition suffix. */
 export const partitionIn = (name: string): number => Number(partitionSuffix.exec(name)?.[1] ?? -1)

@@ -4,6 +4,7 @@
  * The script makes text nodes only, and the content security policy allows no other script.
  */
 import { createHash } from "node:crypto"
+import { partitionSuffix } from "../TopicName.ts"
 
 const style = `
 :root {
@@ -110,7 +111,7 @@ const partitions = { label: "Partitions", kind: "number", cell: (row) => count(r
 const fold = (views, keyOf, fields) => {
   const rows = new Map()
   for (const view of views) {
-    const topic = view.topic.replace(/-partition-\d+$/, "")
+    const topic = view.topic.replace(${partitionSuffix}, "")
     const key = JSON.stringify([topic, keyOf(view)])
     const row = rows.get(key)
     if (row === undefined) rows.set(key, { ...view, key, topic, parts: [view] })

@@ -436,7 +436,7 @@ export const settingsOf = Effect.fnUntraced(function*<A>(
     encryptionSettings: encryption && { ...encryption, renewMillis: Duration.toMillis(encryption.renewAfter) },
     encrypted: encryption?.onFailure === "fail",
     topic,
-    baseTopic: topic.replace(/-partition-\d+$/, ""),
+    baseTopic: TopicName.baseOf(topic),
     partition: name.success.partition,
     accessMode: accessModes[options.accessMode],
     properties: pairsOf(options.properties),

@@ -11,7 +11,7 @@ import * as PulsarClient from "../../src/PulsarClient.ts"
 import * as Reader from "../../src/Reader.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import * as Topic from "../../src/Topic.ts"
-import { start } from "../support/memoryClient.ts"
+import { producer as producerOf, start } from "../support/memoryClient.ts"
 
 const name = "persistent://public/default/t"
 const topic = Topic.make(name, { codec: Codec.string })
@@ -160,3 +160,14 @@ describe("partitions that are added", () => {
       assert.deepStrictEqual(broker.connections.flatMap(({ consumers }) => consumers), [])
     }))
 })
+
+it.effect("a producer on a plain topic whose name ends in -partition-01 survives a reconnect", () =>
+  Effect.gen(function*() {
+    const { broker, client } = yield* start()
+    broker.createPartitionedTopic("orders", 2)
+    const sender = yield* producerOf(client, { topic: Topic.make("orders-partition-01", { codec: Codec.string }) })
+    broker.dropConnections()
+    const sending = yield* Effect.forkChild(sender.send("a"))
+    yield* TestClock.adjust("1 second")
+    assert.strictEqual((yield* Fiber.join(sending))._tag, "MessageId")
+  }))
