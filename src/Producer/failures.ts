@@ -49,17 +49,21 @@ export const whyNoReceipt = (
 export const isOverTopicLimit = ({ reason }: PulsarError): boolean =>
   reason.message.endsWith("Exceed maximum message size")
 
+const overLimit = "is over the topic's own size limit (its policy max-message-size)"
+
+/** Recognizes the error of {@link overTopicLimit}. */
+export const wasOverTopicLimit = ({ reason }: PulsarError): boolean => reason.message.includes(overLimit)
+
 /**
  * The error for an entry above the topic's size limit. It isn't split and resent: later entries may already be stored,
  * and deduplication would then drop the pieces.
  */
 export const overTopicLimit = ({ count, frame }: Entry, { chunking }: Pick<Settings, "chunking">): NotAllowedError => {
   const size = `${entrySize(frame)} bytes with metadata`
-  const limit = "is over the topic's own size limit (its policy max-message-size)"
   const chunks = chunking ? advice.lowerChunkSize : advice.useChunks
   return new NotAllowedError({
     message: count > 1
-      ? `a batch of ${count} messages, ${size}, ${limit}; ${advice.lowerBatchSize}, or raise the limit`
-      : `a message of ${size} ${limit}; ${chunks}, or raise the limit`
+      ? `a batch of ${count} messages, ${size}, ${overLimit}; ${advice.lowerBatchSize}, or raise the limit`
+      : `a message of ${size} ${overLimit}; ${chunks}, or raise the limit`
   })
 }

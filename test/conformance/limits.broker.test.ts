@@ -5,7 +5,7 @@ import { assert, describe } from "@effect/vitest"
 import { Effect, Result, Stream } from "effect"
 import { randomUUID } from "node:crypto"
 import { inject } from "vitest"
-import { Codec, Producer, Reader, Topic } from "../../src/index.ts"
+import { Codec, Consumer, Producer, Reader, Topic } from "../../src/index.ts"
 import { admin } from "../pulsar/admin.ts"
 import { ofPulsar } from "./broker.ts"
 import { bytesTopic, needs, noise, testOn } from "./support.ts"
@@ -62,6 +62,30 @@ describe.skipIf("missing" in given)("policies that stop a producer", () => {
       const reader = yield* Reader.make({ topic, start: "earliest" })
       assert.strictEqual(yield* Stream.runCount(reader.messagesToEnd), early.length + 602 - refused.length)
     }))
+
+  const fitting: Record<string, readonly [Partial<Producer.Options<Uint8Array>>, Uint8Array]> = {
+    "compressed": [{ compression: "zlib" }, Buffer.alloc(200_000, "a")],
+    "in chunks": [{ sending: "chunk", maxMessageSize: 90_000 }, noise(200_000)],
+    "without a dead letter's properties": [{ batching: false }, noise(99_900)]
+  }
+  for (const [how, [options, value]] of Object.entries(fitting)) {
+    test(`a message that fits a topic's own size limit only ${how} gets its dead letter`, () =>
+      Effect.gen(function*() {
+        const [topic, dead] = [bytesTopic(), bytesTopic()]
+        for (const limited of [topic, dead]) {
+          const producer = yield* Producer.make({ topic: limited })
+          yield* Effect.promise(() => api.setMaxMessageSize(limited.name, 100_000))
+          yield* Effect.eventually(Effect.flip(producer.send(noise(100_001))))
+        }
+        const letters = yield* Consumer.make({ topic: dead, subscription: "s" })
+        const consumer = yield* Consumer.make({ topic, subscription: "s", deadLetter: { topic: dead.name } })
+        yield* (yield* Producer.make({ topic, ...options })).send(value)
+        yield* consumer.deadLetter(yield* consumer.receive)
+        const letter = yield* letters.receive
+        assert.isTrue(Buffer.from(value).equals(letter.value))
+        assert.strictEqual(letter.isChunked, how !== "compressed")
+      }))
+  }
 
   const overQuota = Effect.fnUntraced(function*(policy: string) {
     const topic = yield* topicWith("backlogQuota", { limitSize: 10_000, limitTime: -1, policy })

@@ -31,6 +31,7 @@ import type { RunFork } from "../../internal/runFork.ts"
 import type { Envelope, UndecodableMessage } from "../../Message.ts"
 import { type EntryId, lastOf, type MessageId } from "../../MessageId.ts"
 import * as Producer from "../../Producer.ts"
+import { wasOverTopicLimit } from "../../Producer/failures.ts"
 import { PulsarClient } from "../../PulsarClient.ts"
 import * as PulsarError from "../../PulsarError.ts"
 import type { Reason } from "../../PulsarError.ts"
@@ -43,6 +44,7 @@ import { type DeliveredEntry, raise, type Receipt, stateOf } from "../session/de
 import { Event, State, step } from "../session/messageState.ts"
 import type { ReceiveStats } from "../session/stats.ts"
 import * as Topics from "../topics.ts"
+import { type Packing, packingsOf } from "./packing.ts"
 import * as DeadLetter from "./policy.ts"
 import type { Letter } from "./policy.ts"
 import { type LetterSchema, produceWithSchema, schemaOfLetter } from "./schemas.ts"
@@ -65,7 +67,8 @@ export interface LetterTopicDeps {
   readonly scope: Scope.Scope
   readonly produce: (
     schema: SchemaInfo | undefined,
-    reference: string | undefined
+    reference: string | undefined,
+    packing: Packing
   ) => Effect.Effect<LetterProducer, PulsarError.PulsarError, Scope.Scope>
 }
 
@@ -85,14 +88,14 @@ const maxPauseMillis = 5_000
 const ofTheMessage: ReadonlySet<Reason["_tag"]> = new Set(["MessageTooLargeError", "InvalidConfigError", "EncodeError"])
 
 /**
- * A dead letter or retry topic, with one producer per schema. A producer is created on first use, and again after it
+ * A dead letter or retry topic, with one producer per schema and packing. A producer is created on first use, and again after it
  * has failed for good. During the backoff after such a failure, a send that needs a new producer fails at once with the
  * same error.
  */
 export class LetterTopic {
   readonly topic: string
   private readonly deps: LetterTopicDeps
-  /** The producers by schema key, least recently used first. */
+  /** The producers by schema and packing, least recently used first. */
   private readonly attempts = new Map<string, Attempt>()
   private failure: PulsarError.PulsarError | undefined
   private failures = 0
@@ -114,12 +117,24 @@ export class LetterTopic {
     letter: OutgoingLetter,
     schema: LetterSchema
   ): Effect.Effect<void, PulsarError.PulsarError> {
+    return packingsOf(payload?.length ?? 0)
+      .map((packing) => this.sendPacked(payload, letter, schema, packing))
+      .reduce((tried, next) => Effect.catchIf(tried, wasOverTopicLimit, () => next))
+  }
+
+  private sendPacked(
+    payload: Uint8Array | null,
+    letter: OutgoingLetter,
+    schema: LetterSchema,
+    packing: Packing
+  ): Effect.Effect<void, PulsarError.PulsarError> {
     return Effect.suspend(() => {
-      if (!this.attempts.has(schema.key) && this.failure !== undefined && this.pause > 0) {
+      const key = `${Object.values(packing)} ${schema.key}`
+      if (!this.attempts.has(key) && this.failure !== undefined && this.pause > 0) {
         return Effect.fail(this.failure)
       }
       return Effect.flatMap(
-        this.open(schema),
+        this.open(key, schema, packing),
         (attempt) =>
           Effect.flatMap(
             Deferred.await(attempt.producer),
@@ -130,7 +145,7 @@ export class LetterTopic {
                   return Effect.void
                 },
                 onFailure: (error) =>
-                  error.isRetryable || ofTheMessage.has(error.reason._tag)
+                  error.isRetryable || ofTheMessage.has(error.reason._tag) || wasOverTopicLimit(error)
                     ? Effect.fail(error)
                     : Effect.andThen(this.drop(attempt, Exit.fail(error)), Effect.fail(error))
               })
@@ -145,7 +160,7 @@ export class LetterTopic {
    */
   private readonly open = Effect.fnUntraced(
     { self: this },
-    function*(this: LetterTopic, { info, key, reference }: LetterSchema) {
+    function*(this: LetterTopic, key: string, { info, reference }: LetterSchema, packing: Packing) {
       const current = this.attempts.get(key)
       if (current !== undefined) {
         this.attempts.delete(key)
@@ -158,14 +173,15 @@ export class LetterTopic {
       for (const oldest of this.attempts.values()) {
         if (this.attempts.size > maxProducers) yield* this.drop(oldest, Exit.void)
       }
-      const make = Scope.provide(Effect.flatMap(info, (schema) => produce(schema, reference)), attempt.scope).pipe(
-        Effect.onExit((exit) =>
-          Effect.andThen(
-            Exit.isFailure(exit) ? this.drop(attempt, exit) : Effect.void,
-            Deferred.done(attempt.producer, exit)
+      const make = Scope.provide(Effect.flatMap(info, (schema) => produce(schema, reference, packing)), attempt.scope)
+        .pipe(
+          Effect.onExit((exit) =>
+            Effect.andThen(
+              Exit.isFailure(exit) ? this.drop(attempt, exit) : Effect.void,
+              Deferred.done(attempt.producer, exit)
+            )
           )
         )
-      )
       yield* Effect.forkIn(Effect.ignore(make), scope, { startImmediately: true })
       return attempt
     }
@@ -658,8 +674,14 @@ export const openLetterWriter = Effect.fnUntraced(function*(
   const owner = [hasSeveral ? "topics" : source, policy.subscription, options.consumerName ?? options.name].filter(
     Boolean
   ).join("-")
-  const produce = (name: string, initialSubscription: string | undefined, codec: Codec.Codec<Uint8Array | null>) =>
+  const produce = (
+    name: string,
+    initialSubscription: string | undefined,
+    codec: Codec.Codec<Uint8Array | null>,
+    packing: Packing
+  ) =>
     Producer.make({
+      ...packing,
       topic: Topic.make(name, { codec }),
       // The random part makes the producer name unique among processes, and among this consumer's producers for different
       // schemas.
@@ -687,8 +709,8 @@ export const openLetterWriter = Effect.fnUntraced(function*(
       )
       return Topics.commonSchema(sources.map(([, codec]) => codec))
     },
-    produce: (name, initialSubscription) => (schema, reference) =>
-      produceWithSchema((codec) => produce(name, initialSubscription, codec), schema, reference).pipe(
+    produce: (name, initialSubscription) => (schema, reference, packing) =>
+      produceWithSchema((codec) => produce(name, initialSubscription, codec, packing), schema, reference).pipe(
         Effect.provideService(PulsarClient, client)
       )
   })
