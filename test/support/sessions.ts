@@ -6,6 +6,7 @@ import { assert } from "@effect/vitest"
 import { Duration, Effect, Scope } from "effect"
 import { TestClock } from "effect/testing"
 import * as Auth from "../../src/Auth.ts"
+import { CloseRequests } from "../../src/Client/closeRequests.ts"
 import * as Connection from "../../src/Client/connection.ts"
 import * as ConnectionPool from "../../src/Client/connectionPool.ts"
 import * as ServiceUrl from "../../src/Client/serviceUrl.ts"
@@ -36,6 +37,7 @@ export const connectionOptions = (
   operationTimeout: Duration.seconds(30),
   keepAliveInterval: Duration.seconds(30),
   clientVersion: "test",
+  closeRequests: new CloseRequests(),
   onLost: () => {},
   ...options
 })
@@ -63,6 +65,7 @@ export const poolTo = (
       keepAliveInterval: Duration.seconds(30),
       connectionMaxIdle: Duration.seconds(60),
       clientVersion: "test",
+      closeRequests: new CloseRequests(),
       ...options
     }),
     Transport,
