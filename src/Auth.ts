@@ -9,6 +9,7 @@ import * as Redacted from "effect/Redacted"
 import { unavailable } from "./Auth/errors.ts"
 import { readKeyFile } from "./Auth/keyFile.ts"
 import { makeLazyIssuer } from "./Auth/lazyIssuer.ts"
+import { secretText } from "./Auth/secretText.ts"
 import { makeTokenCache } from "./Auth/tokenCache.ts"
 import { readCredentialFile } from "./internal/credentialFile.ts"
 import { cleanToken, decodeText } from "./internal/credentialText.ts"
@@ -42,7 +43,7 @@ export const none: Auth = { method: "none", data: Effect.succeed(undefined) }
 
 const encode = (text: string): Redacted.Redacted<Uint8Array> => Redacted.make(new TextEncoder().encode(text))
 
-const encodeToken = (token: Redacted.Redacted) => encode(cleanToken(Redacted.value(token)))
+const encodeToken = (token: unknown) => Effect.map(secretText("the token", token), (text) => encode(cleanToken(text)))
 
 /**
  * Authenticates with a bearer token, which for most brokers is a JWT. Pass the token, or an Effect that runs whenever a
@@ -63,12 +64,12 @@ const encodeToken = (token: Redacted.Redacted) => encode(cleanToken(Redacted.val
  */
 export const token = <E = never>(secret: Redacted.Redacted | Effect.Effect<Redacted.Redacted, E>): Auth => ({
   method: "token",
-  data: Redacted.isRedacted(secret)
-    ? Effect.succeed(encodeToken(secret))
-    : Effect.matchCauseEffect(secret, {
-      onSuccess: (token) => Effect.succeed(encodeToken(token)),
+  data: Effect.isEffect(secret)
+    ? Effect.matchCauseEffect(secret, {
+      onSuccess: encodeToken,
       onFailure: (cause) => Effect.fail(unavailable("the token supplier failed", cause))
     })
+    : encodeToken(secret)
 })
 
 /**
@@ -111,7 +112,7 @@ export const tokenFile = (path: string): Effect.Effect<Auth, never, FileSystem.F
  */
 export const basic = (user: string, password: Redacted.Redacted): Auth => ({
   method: "basic",
-  data: Effect.sync(() => encode(`${user}:${Redacted.value(password)}`))
+  data: Effect.suspend(() => Effect.map(secretText("the password", password), (text) => encode(`${user}:${text}`)))
 })
 
 /**

@@ -13,6 +13,7 @@ import { advice } from "../internal/advice.ts"
 import { unquote } from "../internal/credentialText.ts"
 import * as PulsarError from "../PulsarError.ts"
 import { temporarilyUnavailable, unavailable } from "./errors.ts"
+import { secretText } from "./secretText.ts"
 import { executeWithoutRedirects } from "./singleRequest.ts"
 
 export interface ClientCredentials {
@@ -206,12 +207,12 @@ export const makeIssuer = (
   })
 
   return Effect.fnUntraced(function*({ clientId, clientSecret, issuerUrl, scope }) {
+    // Strip only a byte order mark and trailing line breaks: a secret may begin or end with any other character.
+    const secret = (yield* secretText("clientSecret", clientSecret)).replace(/^\ufeff|[\r\n]+$/g, "")
     const endpoint = known?.issuerUrl === issuerUrl ? known.endpoint : yield* findEndpoint(issuerUrl)
     const { takesSecretInBody, url } = endpoint
     known = undefined
     const id = unquote(clientId)
-    // Strip only a byte order mark and trailing line breaks: a secret may begin or end with any other character.
-    const secret = Redacted.value(clientSecret).replace(/^\ufeff|[\r\n]+$/g, "")
     const basic = btoa(`${formEncoded(id)}:${formEncoded(secret)}`)
     const request = HttpClientRequest.bodyUrlParams(
       HttpClientRequest.post(url.href, { headers: takesSecretInBody ? {} : { authorization: `Basic ${basic}` } }),

@@ -48,6 +48,18 @@ const failureOf = (auth: Auth.Auth, tag = "AuthenticationError") =>
   })
 
 describe("tokens and keys", () => {
+  test("a secret that JavaScript passes as plain text works, and anything else is named", function*() {
+    assert.strictEqual(yield* tokenOf(Auth.token("abc" as never)), "abc")
+    assert.strictEqual(yield* tokenOf(Auth.token(Effect.succeed("abc") as never)), "abc")
+    assert.strictEqual(yield* tokenOf(Auth.basic("me", "abc" as never)), "me:abc")
+    const oauth2 = yield* Auth.oauth2({ issuerUrl: "https://127.0.0.1:1", clientId: "me", clientSecret: undefined! })
+    for (
+      const auth of [Auth.token(undefined!), Auth.token(Effect.void as never), Auth.basic("me", undefined!), oauth2]
+    ) {
+      assert.match(yield* failureOf(auth), /is undefined; it must be a Redacted/)
+    }
+  })
+
   test("a token is read from any file encoding, with quotes, prefixes or line breaks", function*(path) {
     const jwt = "eyJhbGciOiJIUzI1NiJ9.eyJzdWIiOiJtZSJ9.c2ln-_"
     const wrapped = `${jwt.slice(0, 9)}\n${jwt.slice(9)}`
