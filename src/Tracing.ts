@@ -15,6 +15,7 @@ import * as Option from "effect/Option"
 import * as Result from "effect/Result"
 import * as Tracer from "effect/Tracer"
 import * as ServiceUrl from "./Client/serviceUrl.ts"
+import { unwrapUnknown } from "./internal/unwrapUnknown.ts"
 import { isPulsarError, isTransactionError } from "./PulsarError.ts"
 
 /** @internal The property that names the span in which a message was sent. */
@@ -104,5 +105,5 @@ export const withErrorType = <A, E, R>(effect: Effect.Effect<A, E, R>, span: Tra
   Effect.tapCauseIf(
     effect,
     (cause) => !Cause.hasInterruptsOnly(cause),
-    (cause) => Effect.sync(() => span.attribute("error.type", typeOf(Cause.squash(cause))))
+    (cause) => Effect.sync(() => span.attribute("error.type", typeOf(unwrapUnknown(Cause.squash(cause)))))
   )

@@ -87,7 +87,7 @@ const receiving = {
 }
 const viewing = { ...receiving, subscriptionPrefix: text, readerName: text }
 const group = { maxMessages: positiveCount, maxBytes: positiveSize, maxWait: timeLeft }
-const loop = { concurrency: positiveCount, onFailure: callback, drainTimeout: time }
+const loop = { concurrency: positiveCount, onFailure: callback, drainTimeout: timeLeft }
 const backoff = { min: time, max: time, multiplier: [NaN, 0.5, Infinity, "twice"] }
 const sealing = {
   keyNames: [[], [""], ["a", "a"], "a"],
@@ -236,7 +236,7 @@ const tables = [
   }),
   table<NonNullable<Consumer.Options<string>["ackGrouping"]>>("consumer", (ackGrouping) => consumer({ ackGrouping }), {
     maxMessages: positiveCount,
-    maxDelay: time
+    maxDelay: timeLeft
   }, "ackGrouping."),
   ...["nackBackoff", "ackTimeoutBackoff"].map((key) =>
     table<Consumer.RedeliveryBackoff>(
@@ -596,7 +596,8 @@ describe("other spellings", () => {
         batching: true
       }],
       [producer, { routing: "RoundRobinPartition", hashingScheme: "JavaStringHash", maxMessageSize: "1 MiB" }],
-      [onConsumer((it, options) => it.receiveBatch(options)), { maxWait: -5 }]
+      [onConsumer((it, options) => it.receiveBatch(options)), { maxWait: -5 }],
+      [consumer, { ackGrouping: { maxDelay: -5 } }]
     ] as ReadonlyArray<readonly [Use, object]>
   )(
     "an alternative option spelling is accepted (%#)",

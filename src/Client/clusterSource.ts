@@ -16,6 +16,7 @@ import { checkCluster, type LinkSettings } from "./clusterLink.ts"
 import { defaultProbeTopic, makeProbe } from "./clusterProbe.ts"
 import { checkFailover, runFailover } from "./failover.ts"
 import * as ServerError from "./serverError.ts"
+import { unwrapUnknown } from "../internal/unwrapUnknown.ts"
 
 interface Source extends Cluster {
   /** The client's option `clusters`, which replaces `serviceUrl`. */
@@ -43,7 +44,7 @@ const followStream = Effect.fnUntraced(function*(clusters: Stream.Stream<Cluster
       onFailure: (cause) =>
         Deferred.isDoneUnsafe(first)
           ? Effect.logWarning("the option clusters gave no cluster, and its Stream has ended", cause)
-          : Effect.asVoid(failStart(String(Cause.squash(cause))))
+          : Effect.asVoid(failStart(String(unwrapUnknown(Cause.squash(cause)))))
     }),
     Effect.forkScoped({ startImmediately: true })
   )

@@ -81,7 +81,7 @@ export const consumerRules = O.struct<Options<unknown> | StreamOptions>()({
   ackGrouping: O.withDefault(
     O.struct<NonNullable<Options<unknown>["ackGrouping"]>>()({
       maxMessages: O.withDefault(O.integer(1), 1000),
-      maxDelay: O.withDefault(O.duration, 100)
+      maxDelay: O.withDefault(O.timeLeft, 100)
     }),
     {}
   ),
@@ -110,7 +110,7 @@ const groupRules = (maxMessages: number) => ({
 })
 
 const concurrency = O.withDefault(O.integer(1), 1)
-const drainTimeout = O.withDefault(O.duration, "10 seconds")
+const drainTimeout = O.withDefault(O.timeLeft, "10 seconds")
 const onFailure = O.callback<unknown>()
 
 export const receiveBatchRules = O.struct<ReceiveBatchOptions>()(groupRules(100))

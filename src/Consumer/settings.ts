@@ -247,7 +247,7 @@ export const settingsOf = <A>(
     nackDelayOf: nackDelayOf.success,
     ackTimeoutOf,
     batchIndexAck: options.batchIndexAck,
-    ackGroupMillis: Duration.toMillis(Duration.min(ackGrouping.maxDelay, longestGathering)),
+    ackGroupMillis: Math.max(0, Duration.toMillis(Duration.min(ackGrouping.maxDelay, longestGathering))),
     ackGroupSize: ackGrouping.maxMessages,
     writesIncomplete: options.chunks?.onIncomplete === "deadLetter" && !options.deliverIncomplete,
     spareBytes: (options.chunks?.maxPendingChunkBytes ?? ChunkAssembly.defaultConfig.maxPendingChunkBytes) || Infinity,

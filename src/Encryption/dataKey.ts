@@ -12,6 +12,7 @@ import * as Redacted from "effect/Redacted"
 import type { KeyObject } from "node:crypto"
 import type { EncryptedKey, PrivateKeys, PublicKey, PublicKeys } from "../Encryption.ts"
 import { runDetached } from "../internal/runDetached.ts"
+import { unwrapUnknown } from "../internal/unwrapUnknown.ts"
 import { encodeMetadata } from "../Protocol/frame.ts"
 import type { EncryptionKeysInput } from "../Protocol/PulsarApiGenerated.js"
 import { EncryptionError } from "../PulsarError.ts"
@@ -40,7 +41,8 @@ const ask = <A>(
     onSuccess: Effect.succeed,
     onFailure: (cause) => {
       const failure = Cause.squash(cause)
-      const told = failure instanceof Error ? failure.message : String(failure)
+      const thrown = unwrapUnknown(failure)
+      const told = thrown instanceof Error ? thrown.message : String(thrown)
       const message = `the ${kind} key ${shown(keyName)} is not available: ${told}`
       return Effect.fail(new EncryptionError({ message, kind: "source", keyName, cause: failure }))
     }

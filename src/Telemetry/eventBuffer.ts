@@ -13,6 +13,7 @@ import * as Metric from "effect/Metric"
 import * as Queue from "effect/Queue"
 import type * as Scope from "effect/Scope"
 import * as Stream from "effect/Stream"
+import { effectOf } from "../internal/handlerResult.ts"
 import { byConvention, updateMetric } from "../internal/metricNames.ts"
 
 export interface Limits {
@@ -27,9 +28,6 @@ const droppedEvents = Metric.counter("pulsar_telemetry_dropped_events", {
 
 const counterOf = (context: Context.Context<never>, reason: "buffer_full" | "closed") =>
   Metric.withAttributes(byConvention(droppedEvents, context), { reason })
-
-const effectOf = <R>(result: Effect.Effect<unknown, unknown, R>) =>
-  Effect.isEffect(result) ? result : Effect.die(new TypeError("the handler returned no Effect"))
 
 /**
  * Turns an event handler into a function that runs it for each event of a Stream in turn. A failure loses only that

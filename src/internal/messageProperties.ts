@@ -6,6 +6,7 @@ import * as Effect from "effect/Effect"
 import { EncodeError } from "../PulsarError.ts"
 import * as O from "./options.ts"
 import type { Properties } from "./properties.ts"
+import { unwrapUnknown } from "./unwrapUnknown.ts"
 
 /**
  * Properties for every message: a record, or a function that gets the topic's full name. The function runs once for each call
@@ -43,7 +44,8 @@ export const evaluate = (option: MessageProperties, topic: string): Effect.Effec
       const cause = Cause.squash(failure)
       // Put the cause's text into the error's message, because the outbox relay and the dead letter writer log only
       // that.
-      const why = cause instanceof Error ? cause.message || cause.name : typeof cause === "string" ? cause : ""
+      const thrown = unwrapUnknown(cause)
+      const why = thrown instanceof Error ? thrown.message || thrown.name : typeof thrown === "string" ? thrown : ""
       return Effect.fail(
         new EncodeError({ message: `the function messageProperties failed${why && `: ${why}`}`, cause })
       )

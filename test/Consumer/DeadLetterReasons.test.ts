@@ -62,6 +62,10 @@ describe("a dead letter", () => {
       /TypeError . bad …$/,
       ({ run }) => run(({ value }) => Effect.die(new TypeError(`bad ${value}`)))
     ],
+    "has the error that Effect.tryPromise has caught, without the payload": [
+      /^redelivered . RangeError . card expired: …$/,
+      ({ run }) => run(({ value }) => Effect.tryPromise(() => Promise.reject(new RangeError(`card expired: ${value}`))))
+    ],
     "names the ack timeout": [/^redelivered . AckTimeout/, ({ receive }) => Effect.forever(receive), {
       ackTimeout: "1 second"
     }],

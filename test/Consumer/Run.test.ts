@@ -153,6 +153,7 @@ describe("handlers that do what their type forbids", () => {
   const wild: Record<string, () => unknown> = {
     "undefined": () => undefined,
     "a promise": () => Promise.resolve(),
+    "a rejected promise": () => Promise.reject(new Error("rejected")),
     "no effect further in": () => Effect.flatMap(Effect.void, () => undefined as never),
     "an error that can't be printed": () => Effect.fail(unprintable()),
     "a defect that can't be printed": () => Effect.die(unprintable()),
@@ -182,14 +183,45 @@ describe("handlers that do what their type forbids", () => {
             id === "pulsar_consumer_handler_failures" && attributes?.["subscription"] === subscription
           )
           .map(({ state }) => (state as { readonly count: number }).count)
-        assert.strictEqual(failures.reduce((sum, count) => sum + count, 0), 6)
-        for (let i = 0; i < 8; i++) yield* TestClock.adjust("1 second")
-        assert.deepStrictEqual(redeliveriesOf(broker), [[0, 1, 2, 3, 4, 5]])
+        assert.strictEqual(failures.reduce((sum, count) => sum + count, 0), 7)
+        for (let i = 0; i < 9; i++) yield* TestClock.adjust("1 second")
+        assert.deepStrictEqual(redeliveriesOf(broker), [[0, 1, 2, 3, 4, 5, 6]])
         assert.strictEqual(most(), concurrency)
         assert.isUndefined(running.pollUnsafe())
         assertAllAcked(broker, subscription)
       }))
   }
+
+  it.effect.each(["run", "runBatches", "runTransactions"] as const)(
+    "%s refuses an async function before it calls it",
+    (loop) =>
+      Effect.gen(function*() {
+        const { consume, plain } = yield* stage()
+        const consumer = yield* consume()
+        plain("a")
+        const { message, reason } = yield* Effect.flip(consumer[loop as "run"]<never, never>((async () => assert.fail()) as never))
+        assert.strictEqual(reason._tag, "InvalidConfigError")
+        assert.include(message, "Effect.tryPromise")
+        assert.strictEqual((yield* consumer.receive).value, "a")
+      }),
+    5000
+  )
+
+  it.effect("run takes a drainTimeout that has passed for 0, and logs what Effect.try has caught", () =>
+    Effect.gen(function*() {
+      const { consume, plain } = yield* stage()
+      const consumer = yield* consume()
+      for (const value of ["{", "hangs"]) plain(value)
+      const log = logs()
+      const running = yield* Effect.forkChild(log.within(consumer.run(
+        ({ value }) => value === "hangs" ? Effect.never : Effect.try(() => JSON.parse(value)),
+        { drainTimeout: -1 }
+      )))
+      yield* settle
+      assert.isUndefined(running.pollUnsafe())
+      yield* Fiber.interrupt(running)
+      assert.match(log.lines.join("\n"), /the handler failed.*SyntaxError/)
+    }))
 
   it.effect("run dies when the codec crashes a worker's fiber", () =>
     Effect.gen(function*() {

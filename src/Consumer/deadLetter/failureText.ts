@@ -5,6 +5,7 @@
  * stored, without the parts that look like data or credentials.
  */
 import { Buffer } from "node:buffer"
+import { unwrapUnknown } from "../../internal/unwrapUnknown.ts"
 
 const maxTagLength = 100
 export const maxMessageLength = 500
@@ -24,8 +25,10 @@ const textOf = (error: unknown, field: string): string | undefined => {
   }
 }
 
-export const tagOf = (error: unknown): string =>
-  (textOf(error, "_tag") ?? textOf(error, "name") ?? "Error").slice(0, maxTagLength).toWellFormed()
+export const tagOf = (failure: unknown): string => {
+  const error = unwrapUnknown(failure)
+  return (textOf(error, "_tag") ?? textOf(error, "name") ?? "Error").slice(0, maxTagLength).toWellFormed()
+}
 
 const hidden: ReadonlyArray<readonly [RegExp, string]> = [
   [/-----BEGIN .*/s, gap],
@@ -60,7 +63,8 @@ export const bounded = (text: string): string => {
   return (line.length > maxMessageLength ? line.slice(0, maxMessageLength - 1) + gap : line).toWellFormed()
 }
 
-export const messageOf = (error: unknown, payload: Uint8Array | null): string => {
+export const messageOf = (failure: unknown, payload: Uint8Array | null): string => {
+  const error = unwrapUnknown(failure)
   const given = (typeof error === "string" ? error : textOf(error, "message") ?? "").slice(0, 4 * maxMessageLength)
   const cleaned = hidden.reduce(
     (text, [pattern, replacement]) => text.replace(pattern, (_, kept) => replacement.replace("$1", () => kept ?? gap)),

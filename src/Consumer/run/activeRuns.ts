@@ -7,6 +7,7 @@ import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Scheduler from "effect/Scheduler"
 import * as Semaphore from "effect/Semaphore"
+import { isAsyncFunction } from "../../internal/handlerResult.ts"
 import { monotonicMillis } from "../../internal/monotonicMillis.ts"
 import * as O from "../../internal/options.ts"
 import type { Internals } from "../../PulsarClient.ts"
@@ -72,19 +73,19 @@ export class Runs<A> {
 
   readonly run: Consumer<A>["run"] = (handler, given) =>
     Effect.flatMap(
-      this.check("run", runRules, given),
+      this.check("run", handler, runRules, given),
       (options) =>
         this.start("run", poolOf(options), (deps) => messageJobs(deps, handler, options.ordering, given?.onFailure))
     )
 
   readonly runBatches: Consumer<A>["runBatches"] = (handler, given) =>
-    Effect.flatMap(this.check("runBatches", runBatchesRules, given), (options) => {
+    Effect.flatMap(this.check("runBatches", handler, runBatchesRules, given), (options) => {
       const limits = this.limitsOf(options)
       return this.start("runBatches", poolOf(options), (deps) => batchJobs(deps, handler, limits, given?.onFailure))
     })
 
   readonly runTransactions = (settlement: Settlement): Consumer<A>["runTransactions"] => (handler, given) =>
-    Effect.flatMap(this.check("runTransactions", runTransactionsRules, given), (options) => {
+    Effect.flatMap(this.check("runTransactions", handler, runTransactionsRules, given), (options) => {
       const { deps: { internals }, options: { batchIndexAck, durable }, topic } = this
       if (!durable || topic.includes("non-persistent://")) {
         return this.invalid("runTransactions", "it needs a durable subscription on persistent topics")
@@ -106,7 +107,12 @@ export class Runs<A> {
       )
     })
 
-  private check<B>(operation: string, rules: O.Rule<B | undefined>, given: unknown) {
+  private check<B>(operation: string, handler: unknown, rules: O.Rule<B | undefined>, given: unknown) {
+    // Refuse before the first call. Each call would do its work, count as failed, and be repeated.
+    if (isAsyncFunction(handler)) {
+      const message = "the handler is an async function; it must return an Effect, so wrap its work in Effect.tryPromise"
+      return this.invalid(operation, message)
+    }
     return O.check(rules, given, { operation, topic: this.topic, warned: this.deps.internals.warned })
   }
 
@@ -114,7 +120,7 @@ export class Runs<A> {
     return limitsOf({ ...options, maxWait: Duration.min(options.maxWait, this.deps.internals.longestGathering) })
   }
 
-  private invalid(operation: string, message: string): Work<never> {
+  private invalid(operation: string, message: string): Effect.Effect<never, PulsarError.PulsarError> {
     return Effect.fail(PulsarError.invalidConfig(operation, message, this.topic))
   }
 
@@ -158,4 +164,4 @@ export class Runs<A> {
 
 const poolOf = (
   { concurrency, drainTimeout }: { readonly concurrency: number; readonly drainTimeout: Duration.Duration }
-): Shutdown => ({ concurrency, drainMillis: Duration.toMillis(drainTimeout), graceMillis })
+): Shutdown => ({ concurrency, drainMillis: Math.max(0, Duration.toMillis(drainTimeout)), graceMillis })

@@ -7,7 +7,8 @@ import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import * as Formatter from "effect/Formatter"
 import * as Result from "effect/Result"
-import { isEffect } from "../../internal/immediateExit.ts"
+import { effectOf, muteIfPromise } from "../../internal/handlerResult.ts"
+import { unwrapUnknown } from "../../internal/unwrapUnknown.ts"
 import type { Envelope, Message } from "../../Message.ts"
 import { tagOf } from "../deadLetter/failureText.ts"
 import { type LetterWriter, missingTopicFor } from "../deadLetter/writer.ts"
@@ -30,18 +31,6 @@ export interface LoopDeps<A> {
   readonly now: () => number
   readonly turn: Turn
 }
-
-/**
- * Turns a handler result that is no Effect into a defect. Running such a value would end the worker's fiber without its
- * finalizers.
- */
-export const effectOf = <A, E, R>(returned: Effect.Effect<A, E, R>): Effect.Effect<A, E, R> =>
-  isEffect(returned) ? returned : Effect.die(
-    new TypeError(
-      `the handler returned ${returned === null ? "null" : typeof returned}, not an Effect; wrap what it does in ` +
-        "Effect.sync or Effect.tryPromise"
-    )
-  )
 
 export class HandlerCalls<A, E> {
   private readonly deps: LoopDeps<A>
@@ -96,7 +85,10 @@ export class HandlerCalls<A, E> {
     const error = Cause.findErrorOption(cause)
     if (error._tag === "None") return Result.fail(cause)
     const { onFailure = () => "nack" } = this
-    return Result.mapError(Result.try(() => onFailure(error.value, message)), Cause.die)
+    const action = Result.try(() => onFailure(error.value, message))
+    return Result.isSuccess(action) && muteIfPromise(action.success)
+      ? Result.fail(Cause.die(new TypeError("onFailure returned a promise; it must return its action at once")))
+      : Result.mapError(action, Cause.die)
   }
 
   /** Whether an action ends a message's retries, by acknowledging or dead-lettering it. */
@@ -129,7 +121,7 @@ export class HandlerCalls<A, E> {
     const fate = describeOutcome(choices[0][0], Result.getOrElse(choices[0][1], () => "nack"), this.deps.letters)
     const line = Effect.suspend(() =>
       Effect.logWithLevel(level)(
-        [failedOn(messages), fate, wrong, Formatter.format(Cause.squash(cause)).split("\n", 1)[0]]
+        [failedOn(messages), fate, wrong, Formatter.format(unwrapUnknown(Cause.squash(cause))).split("\n", 1)[0]]
           .filter((part) => part !== undefined).join("; ")
       )
     )

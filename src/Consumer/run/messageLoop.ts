@@ -2,12 +2,13 @@
 import type * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import { Buffer } from "node:buffer"
+import { effectOf } from "../../internal/handlerResult.ts"
 import type { Envelope, Message } from "../../Message.ts"
 import type { RunOptions } from "../options.ts"
 import { raise } from "../session/deliveredEntry.ts"
 import { Event } from "../session/messageState.ts"
 import { traceHandler } from "../tracing.ts"
-import { effectOf, HandlerCalls, type LoopDeps } from "./handlerCalls.ts"
+import { HandlerCalls, type LoopDeps } from "./handlerCalls.ts"
 import type { Jobs } from "./workerPool.ts"
 
 export type Ordering = NonNullable<RunOptions<never, never>["ordering"]>
