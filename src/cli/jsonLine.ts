@@ -50,8 +50,6 @@ const maybe = <S extends Schema.Top>(schema: S) => Schema.optional(Schema.NullOr
 const content = { text: maybe(Schema.String), base64: maybe(Schema.String) }
 const properties = maybe(Schema.Record(Schema.String, Schema.String))
 
-const time = maybe(Schema.Union([Schema.String, Schema.Number]))
-
 const Line = Schema.Struct({
   ...content,
   key: maybe(Schema.String),
@@ -59,8 +57,8 @@ const Line = Schema.Struct({
   nullKey: maybe(Schema.Boolean),
   orderingKey: maybe(Schema.String),
   properties,
-  eventTime: time,
-  deliverAt: time,
+  eventTime: maybe(Schema.Union([Schema.String, Schema.Number])),
+  deliverAt: Schema.optional(Schema.Unknown),
   schema: maybe(Schema.Struct({ ...content, type: Schema.String, properties }))
 })
 const decodeLine = Schema.decodeUnknownResult(Line)
@@ -77,12 +75,14 @@ const objectOf = (text: string): object => {
   throw new Error("each line must be one JSON object, without a comma after it; jq -c '.[]' makes lines of an array")
 }
 
-const millisOf = (field: string, given: typeof time.Type): Date | number | undefined => {
-  if (typeof given !== "string") return given ?? undefined
-  const parsed = parseTime(given)
-  if (parsed === undefined) throw new Error(`${field} is not a time like 2026-01-31T09:00:00Z`)
-  return parsed
-}
+export const noTime = "is not a time like 2026-01-31T09:00:00Z"
+
+const timeIn = (given: unknown): Date | number | undefined =>
+  typeof given === "string"
+    ? parseTime(given)
+    : typeof given === "number" && given >= 0 && given <= Number.MAX_SAFE_INTEGER
+    ? given
+    : undefined
 
 /** Decodes Base64 strictly. Node alone would skip invalid characters. */
 const fromBase64 = (field: string, text: string): Buffer => {
@@ -101,9 +101,10 @@ const bytesOf = ({ base64, text }: Schema.Struct.Type<typeof content>): Buffer |
 /**
  * Returns a function that parses JSON lines into messages. Lines with equal schemas share one schema object, which a
  * producer recognises by reference. With `hasValues`, a line may have a decoded `value` in place of the payload's bytes.
+ * `onIgnored` gets each field that is not sent: an unknown one, or a `deliverAt` that is no time.
  */
 export const makeLineReader = (
-  onUnknownField?: (name: string) => void,
+  onIgnored?: (field: string) => void,
   hasValues = false
 ): (line: Uint8Array) => Result.Result<Copy, string> => {
   const schemas = new Map<string, Codec.SchemaInfo>()
@@ -117,7 +118,12 @@ export const makeLineReader = (
         `the line has neither text nor base64${hasValues ? " nor value" : ""}; to send each line as it is, use --lines`
       )
     }
-    for (const name of Object.keys(json)) if (!knownFields.has(name)) onUnknownField?.(name)
+    for (const name of Object.keys(json)) if (!knownFields.has(name)) onIgnored?.(name)
+    // An application's own lines may have a deliverAt of any kind, and an earlier version sent them.
+    const deliverAt = timeIn(line.deliverAt)
+    if (deliverAt === undefined && line.deliverAt != null) onIgnored?.("deliverAt")
+    const eventTime = timeIn(line.eventTime)
+    if (eventTime === undefined && line.eventTime != null) throw new Error(`eventTime ${noTime}`)
     const schemaKey = JSON.stringify(schema ?? null)
     if (schema != null && !schemas.has(schemaKey)) {
       const data = bytesOf(schema) ?? new Uint8Array()
@@ -136,8 +142,8 @@ export const makeLineReader = (
         nullKey: line.nullKey ?? undefined,
         orderingKey: orderingKey == null ? undefined : fromBase64("orderingKey", orderingKey),
         properties: line.properties ?? undefined,
-        eventTime: millisOf("eventTime", line.eventTime),
-        deliverAt: millisOf("deliverAt", line.deliverAt)
+        eventTime,
+        deliverAt
       }
     }
   }

@@ -18,7 +18,7 @@ import { type Copy, idOf, makeCopier } from "./copies.ts"
 import * as Errors from "./errors.ts"
 import * as Files from "./files.ts"
 import * as Flags from "./flags.ts"
-import { makeLineReader } from "./jsonLine.ts"
+import { makeLineReader, noTime } from "./jsonLine.ts"
 import { lines } from "./lines.ts"
 import * as Output from "./output.ts"
 import * as Progress from "./progress.ts"
@@ -235,16 +235,18 @@ const sendLines = <E, R>(
 const sendJsonLines = Effect.fnUntraced(function*(input: Input, quiet: boolean, onSent: OnSent) {
   const encoder = input.encode ? yield* encoderOf(input) : undefined
   const send = yield* makeSender(input, onSent)
-  const unknownFields = new Set<string>()
+  const ignored = new Set<string>()
   let warnedFields = 0
-  const warnOfFields = Effect.suspend(() => {
-    const names = [...unknownFields].slice(warnedFields)
-    warnedFields = unknownFields.size
-    return names.length === 0
-      ? Effect.void
-      : Effect.logWarning(`unknown fields of the lines are not sent: ${names.join(", ")}`)
+  const warnOfFields = Effect.gen(function*() {
+    const names = [...ignored].slice(warnedFields)
+    warnedFields = ignored.size
+    const unknown = names.filter((name) => name !== "deliverAt")
+    if (unknown.length > 0) yield* Effect.logWarning(`unknown fields of the lines are not sent: ${unknown.join(", ")}`)
+    if (unknown.length < names.length) {
+      yield* Effect.logWarning(`a deliverAt ${noTime}; such lines are delivered at once`)
+    }
   })
-  const readLine = makeLineReader((name) => unknownFields.add(name), input.encode)
+  const readLine = makeLineReader((name) => ignored.add(name), input.encode)
   const read = (line: Uint8Array) => {
     const copy = Effect.fromResult(readLine(line))
     return encoder === undefined ? copy : Effect.flatMap(copy, (one) => encoder.ofLine(line, one))

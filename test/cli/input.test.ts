@@ -18,7 +18,7 @@ import { parseDuration, parsePosition, parseSize } from "../../src/cli/values.ts
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { makeTlsFiles } from "../pulsar/tls.ts"
 import { isMissing, lacksOpenssl } from "../support/skipping.ts"
-import { assertFailure, begin, folder, run, runOk, start, until } from "./runCli.ts"
+import { assertFailure, begin, folder, jsonLines, run, runOk, start, until } from "./runCli.ts"
 
 describe("values", () => {
   it("sizes are parsed", () => {
@@ -169,6 +169,18 @@ describe("the command", () => {
       const { code, stderr, stdout } = yield* running.ended
       assert.match(stderr, /^effect-pulsar: warn: t did not exist and was created.*\n$/)
       assert.deepStrictEqual([code, `${stdout}`], [0, "x\n"])
+    }))
+
+  it.live("sends a line whose deliverAt is no time at once, with one warning", () =>
+    Effect.gen(function*() {
+      const broker = yield* TestBroker.make()
+      const url = ["--url", broker.serviceUrl]
+      const times = ["next week", "", -1, 1e300, true, { day: 1 }, [], null, "2062-12-25T00:00:00.000Z"]
+      const stdin = times.map((deliverAt) => JSON.stringify({ text: "a", deliverAt })).join("\n")
+      const { code, stderr } = yield* run(["produce", "t", "--json", ...url], { stdin })
+      assert.match(stderr, /^effect-pulsar: warn: a deliverAt is not a time like .*\n$/)
+      const sent = jsonLines(yield* runOk(["read", "t", "--json", ...url])).map(({ deliverAt }) => deliverAt)
+      assert.deepStrictEqual([code, sent], [0, [...Array(8).fill(undefined), times[8]]])
     }))
 
   it.live("skips blank lines, warns of unknown fields and carriage returns, and names a wrong line", () =>
