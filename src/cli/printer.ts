@@ -37,10 +37,11 @@ function asJson(this: Record<string, unknown>, key: string, value: unknown): unk
 
 export const formatValue = (value: unknown): string => JSON.stringify(value, asJson)
 
+const keyOf = ({ hasNullKey, sentKey }: Envelope) => hasNullKey ? null : sentKey
+
 /** Formats a message as a JSON line. One that its schema can't decode keeps its bytes, and gets the field `valueError`. */
 const jsonLine = Effect.fnUntraced(function*(message: Envelope) {
   const { payload } = message
-  const key = message.hasNullKey ? null : message.sentKey
   if ((payload?.length ?? 0) * 1.4 > constants.MAX_STRING_LENGTH) {
     return yield* Errors.failure(`message ${message.messageId} is too large for a line of JSON; use consume --output`)
   }
@@ -50,9 +51,19 @@ const jsonLine = Effect.fnUntraced(function*(message: Envelope) {
   const line = { ...fieldsOf(message, schema), ...contentOf(payload) }
   if (found._tag === "Failure") return JSON.stringify({ ...line, valueError: found.failure.message })
   if (schema === undefined || payload === null) return JSON.stringify(line)
-  return yield* Effect.match(Codec.auto.decode(payload, { schema, key }), {
+  return yield* Effect.match(Codec.auto.decode(payload, { schema, key: keyOf(message) }), {
     onSuccess: ({ value }) => formatValue({ ...line, value }),
     onFailure: ({ message }) => JSON.stringify({ ...line, valueError: message })
+  })
+})
+
+/** The value of a message with a binary schema as JSON, or else its bytes, both safe for a terminal. */
+const shownOf = Effect.fnUntraced(function*(message: Envelope, payload: Uint8Array) {
+  const schema = yield* Effect.orElseSucceed(message.schema, () => undefined)
+  if (schema === undefined || schema.type === "STRING" || schema.type === "JSON") return forTerminal(payload)
+  return yield* Effect.match(Codec.auto.decode(payload, { schema, key: keyOf(message) }), {
+    onSuccess: ({ value }) => Buffer.from(Output.escapeControls(formatValue(value))),
+    onFailure: () => forTerminal(payload)
   })
 })
 
@@ -72,7 +83,8 @@ export const makePrinter = Effect.fnUntraced(function*(json: boolean, details = 
         parts.push(Buffer.from(isTerminal ? Output.escapeControls(line) : line))
       } else {
         if (details) parts.push(Buffer.from(detailsOf(message)))
-        if (message.payload !== null) parts.push(isTerminal ? forTerminal(message.payload) : message.payload)
+        const { payload } = message
+        if (payload !== null) parts.push(isTerminal ? yield* shownOf(message, payload) : payload)
       }
       parts.push(lineFeed)
     }

@@ -52,11 +52,11 @@ export interface Options {
   /** Standard input. Default: none. */
   readonly stdin?: Uint8Array | string | undefined
   readonly env?: Readonly<Record<string, string>> | undefined
+  /** Standard output is a terminal. A child process runs in one of `script`, and all its output arrives there. */
+  readonly terminal?: boolean
 }
 
 interface ChildOptions extends Options {
-  /** Runs it in a terminal of `script`. All output arrives as standard output. */
-  readonly terminal?: boolean
   /** Leaves standard input to the test. */
   readonly open?: boolean
   /** A file to write to. */
@@ -116,30 +116,32 @@ const piped = (bytes: Buffer) =>
   )
 
 /** Starts it in this process, with none of the test's services. It is interrupted when the scope closes. */
-export const begin = Effect.fnUntraced(function*(args: ReadonlyArray<string>, { env = {}, stdin = "" }: Options = {}) {
-  const stdout: Array<Buffer> = []
-  let stderr = ""
-  const command = runCommand(args).pipe(
-    Effect.provideService(Streams, {
-      stdout: (bytes) => Effect.sync(() => void stdout.push(Buffer.from(bytes))),
-      stderr: (text) => void (stderr += text)
-    }),
-    Effect.provideService(Console.Console, {
-      ...console,
-      log: (text) => void stdout.push(Buffer.from(`${text}\n`)),
-      error: (text) => void (stderr += `${text}\n`)
-    }),
-    Effect.provideService(ConfigProvider.ConfigProvider, ConfigProvider.fromEnv({ env })),
-    Effect.provide(Stdio.layerTest({ stdin: piped(Buffer.from(stdin)) })),
-    Effect.provide(NodeServices.layer),
-    Effect.match({ onSuccess: () => 0, onFailure: Runtime.getErrorExitCode })
-  )
-  const fiber = yield* Effect.acquireRelease(Effect.sync(() => Effect.runFork(command)), Fiber.interrupt)
-  return {
-    written: () => Buffer.concat(stdout).toString(),
-    ended: Effect.map(Fiber.join(fiber), (code): Ended => ({ code, stdout: Buffer.concat(stdout), stderr }))
-  } satisfies Running
-})
+export const begin = Effect.fnUntraced(
+  function*(args: ReadonlyArray<string>, { env = {}, stdin = "", terminal = false }: Options = {}) {
+    const stdout: Array<Buffer> = []
+    let stderr = ""
+    const command = runCommand(args).pipe(
+      Effect.provideService(Streams, {
+        stdout: (bytes) => Effect.sync(() => void stdout.push(Buffer.from(bytes))),
+        stderr: (text) => void (stderr += text)
+      }),
+      Effect.provideService(Console.Console, {
+        ...console,
+        log: (text) => void stdout.push(Buffer.from(`${text}\n`)),
+        error: (text) => void (stderr += `${text}\n`)
+      }),
+      Effect.provideService(ConfigProvider.ConfigProvider, ConfigProvider.fromEnv({ env })),
+      Effect.provide(Stdio.layerTest({ stdin: piped(Buffer.from(stdin)), stdoutIsTerminal: Effect.succeed(terminal) })),
+      Effect.provide(NodeServices.layer),
+      Effect.match({ onSuccess: () => 0, onFailure: Runtime.getErrorExitCode })
+    )
+    const fiber = yield* Effect.acquireRelease(Effect.sync(() => Effect.runFork(command)), Fiber.interrupt)
+    return {
+      written: () => Buffer.concat(stdout).toString(),
+      ended: Effect.map(Fiber.join(fiber), (code): Ended => ({ code, stdout: Buffer.concat(stdout), stderr }))
+    } satisfies Running
+  }
+)
 
 /** Runs it to its end. */
 export const run = (args: ReadonlyArray<string>, options?: Options): Effect.Effect<Ended> =>

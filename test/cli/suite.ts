@@ -82,6 +82,30 @@ export const suite = (broker: Effect.Effect<Broker, never, Scope.Scope>): void =
       )
     }))
 
+  it.live("a terminal shows the value of a message with a binary schema, and a pipe its bytes", () =>
+    Effect.gen(function*() {
+      const { url } = yield* broker
+      const topic = newTopic()
+      const definition = {
+        type: "record",
+        name: "R",
+        fields: [{ name: "n", type: "int" }, { name: "s", type: "string" }]
+      }
+      const schema = { type: "AVRO", text: JSON.stringify(definition) }
+      const payloads = [Buffer.of(0, 4, 0xc2, 0x9b), Buffer.of(0x42, 2, 0x61), Buffer.of(0xff)]
+      const stdin = payloads.map((bytes) => JSON.stringify({ base64: bytes.toString("base64"), schema })).join("\n")
+      yield* runOk(["produce", topic, "--url", url, "--json"], { stdin })
+      for (const command of [["read"], ["consume", "-s", "s", "--position", "earliest", "-n3"]]) {
+        assert.deepStrictEqual(`${yield* runOk([...command, topic, "--url", url], { terminal: true })}`.split("\n"), [
+          `{"n":0,"s":"\\u009b"}`,
+          `{"n":33,"s":"a"}`,
+          "<1 B of binary data; use --json, or a pipe>",
+          ""
+        ])
+      }
+      assert.deepStrictEqual([...yield* runOk(["read", topic, "--url", url, "-n1"])], [...payloads[0], 0x0a])
+    }))
+
   for (const compression of ["none", "lz4", "zlib", "zstd", "snappy"]) {
     it.live(`a file is sent in chunks and arrives intact, compression ${compression}`, () =>
       Effect.gen(function*() {
