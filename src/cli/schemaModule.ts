@@ -1,10 +1,13 @@
 /**
  * The TypeScript module for a topic's schema: the Effect Schemas, the definitions, the codec and the topic. Pure.
  */
-import { parseDefinition, parseType } from "../Codec/avro/type.ts"
+import * as Result from "effect/Result"
+import { isDeepStrictEqual } from "node:util"
+import { checkDefault, encodeDefault } from "../Codec/avro/defaults.ts"
+import { type Field, parseDefinition, parseType, source, type Type } from "../Codec/avro/type.ts"
 import { saysSeparated, splitSchema } from "../Codec/keyValue.ts"
 import { mismatch } from "../Codec/mismatch.ts"
-import { utf8 } from "../Codec/plainData.ts"
+import { isObject, utf8 } from "../Codec/plainData.ts"
 import type { SchemaInfo } from "../Codec/schemaInfo.ts"
 import { commentOf, Identifiers, listOf, literalOf, quoted } from "./schemaNames.ts"
 import { Declarations, type Format, typesIn } from "./schemaTypes.ts"
@@ -17,6 +20,23 @@ export interface Origin {
    * definition.
    */
   readonly topic?: string | undefined
+}
+
+/** The fields whose default would keep the codec from loading. Brokers take any default, and only a codec that registers checks all. */
+const withRefusedDefaults = (root: Type, registers: boolean) =>
+  typesIn(root).flatMap((type) =>
+    type.kind !== "record" ? [] : type.fields
+      .filter((field) => Result.isFailure(Result.try(() => registers ? checkDefault(field) : encodeDefault(field))))
+      .map((field) => ({ field, path: `${type.name}.${field.name}` }))
+  )
+
+/** A definition's JSON without the defaults of these fields. */
+const withoutDefaults = (json: unknown, fields: ReadonlyArray<Field>): unknown => {
+  if (Array.isArray(json)) return json.map((item) => withoutDefaults(item, fields))
+  if (!isObject(json)) return json
+  const isRefused = fields.some((field) => isDeepStrictEqual(field[source], json))
+  const entries = Object.entries(json).filter(([key]) => !isRefused || key !== "default")
+  return Object.fromEntries(entries.map(([key, value]) => [key, withoutDefaults(value, fields)]))
 }
 
 class Module {
@@ -63,13 +83,17 @@ class Module {
     if (type.kind === "union") mismatch("brokers refuse a union at the top of a definition")
     const declarations = new Declarations(type, format, this.identifiers)
     const { schema } = declarations.codeOf(type)
-    const json = parseDefinition(data)
+    const refused = format === "AVRO" ? withRefusedDefaults(type, !this.isOfTopic) : []
+    const json = withoutDefaults(parseDefinition(data), refused.map(({ field }) => field))
+    const note = refused.length === 0 ? [] : commentOf(
+      `Left out, because they don't fit their types: the defaults of ${refused.map(({ path }) => path).join(", ")}.`
+    )
     const start = `export const ${name} = `
     this.usesSchema = true
     this.usesBigDecimal ||= declarations.usesBigDecimal
     this.blocks.push(
       ...declarations.blocks,
-      start + literalOf(typeof json === "string" ? { type: json } : json, start.length)
+      [...note, start + literalOf(typeof json === "string" ? { type: json } : json, start.length)].join("\n")
     )
     const units = typesIn(type).map((it) => "unit" in it ? it.unit?.name : undefined)
     const options = [

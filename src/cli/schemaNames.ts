@@ -49,6 +49,8 @@ export const literalOf = (json: unknown, used: number, depth = 0): string => {
   if (typeof json === "bigint") return `${json}n`
   const inner = 2 * depth + 3
   if (Array.isArray(json)) return listOf("[", json.map((item) => literalOf(item, inner, depth + 1)), "]", used)
+  // JSON has no infinite number, and Avro takes its name.
+  if (json === Infinity || json === -Infinity) return quoted(String(json))
   if (!isObject(json)) return String(json)
   const entries = Object.entries(json)
     .map(([key, value]) => `${keyOf(key)}: ${literalOf(value, inner + key.length + 2, depth + 1)}`)

@@ -15,6 +15,7 @@ import {
   unitOf
 } from "../Codec/avro/type.ts"
 import { jsonUnitOf } from "../Codec/json/javaForms.ts"
+import { mismatch } from "../Codec/mismatch.ts"
 import { commentOf, type Identifiers, indented, keyOf, listOf, quoted } from "./schemaNames.ts"
 
 export type Format = "AVRO" | "JSON"
@@ -138,7 +139,8 @@ export class Declarations {
 
   private unionOf({ branches }: UnionType): Code {
     const others = branches.filter(({ kind }) => kind !== "null")
-    if (others.length === 0) return branches.length === 0 ? code("Never", "never") : code("Null", "null")
+    if (branches.length === 0) mismatch("a union without branches has no values, so no codec takes it")
+    if (others.length === 0) return code("Null", "null")
     // Leave a JSON union untyped, because JSON doesn't say which branch a value has.
     if (others.length > 1 && this.format === "JSON") return code("Json", "Schema.Json")
     const kindOf = (type: Type) => type.kind === "enum" ? "string" : leafOf(type, this.format)?.type ?? type.kind

@@ -88,6 +88,8 @@ describe("effect-pulsar schema", () => {
       ]])
       writeFileSync(newer, "{}")
       assertFailure(yield* run(["schema", newer]), 1, /newer.avsc is no Avro definition/)
+      writeFileSync(newer, JSON.stringify(recordOf({ none: [] })))
+      assertFailure(yield* run(["schema", newer, "--typescript"]), 1, /a union without branches/)
     }))
 
   it.live("lists a topic's versions, checks a codec, and fails the check for a missing topic", () =>
@@ -130,6 +132,25 @@ describe("a generated module", () => {
     )!
     const { definition, topic } = await import(writeModules("manual-module", [shown[1]])[0])
     assert.strictEqual(moduleOf(writerOf(definition), { comment: shown[2], topic: topic.name }), shown[1])
+  })
+
+  it("loads whatever the defaults are", async () => {
+    const fields = [
+      `"string", "default": "\\ud800"`,
+      `{ "type": "map", "values": "int" }, "default": { "\\udc00": 1 }`,
+      `"string", "default": null`,
+      `"bytes", "default": "€"`,
+      `"double", "default": 1e999`,
+      `"int", "default": 7`
+    ].map((rest, i) => `{ "name": "f${i}", "type": ${rest} }`)
+    const data = Buffer.from(`{ "type": "record", "name": "R", "fields": [${fields}] }`)
+    const texts = (["AVRO", "JSON"] as const).flatMap((type) =>
+      ["t", undefined].map((topic) => moduleOf({ type, name: "", data, properties: {} }, { comment: "", topic }))
+    )
+    assert.match(texts[1], /Left out, because they don't fit their types: the defaults of .*R.f2, R.f3\./)
+    for (const file of writeModules("odd-defaults", texts)) {
+      assert.strictEqual((await import(file)).definition.fields.at(-1).default, 7)
+    }
   })
 
   const recorded = cases.filter(({ schema }) => schema.type !== "PROTOBUF")
