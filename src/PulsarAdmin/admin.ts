@@ -180,7 +180,10 @@ export interface Namespaces {
   readonly unload: (namespace: string) => Call
   /** The policies that are set on the namespace, without the broker's defaults. */
   readonly policies: (namespace: string) => Call<NamespacePolicies>
-  /** Changes the namespace's policies. It validates all changes first, and then applies them one by one in the given order. */
+  /**
+   * Changes the namespace's policies. It validates all changes first, and then applies them one by one in the given order.
+   * Retention and quotas go in the order that the broker accepts.
+   */
   readonly setPolicies: (namespace: string, changes: NamespaceChanges) => Call
   /** Replaces the permissions of a role. */
   readonly grant: (

@@ -8,8 +8,10 @@ import { fromPairs } from "../internal/properties.ts"
 import { MessageId } from "../MessageId.ts"
 import { readBatch } from "../Protocol/batchView.ts"
 import * as Uint64 from "../Protocol/uint64.ts"
+import * as PulsarError from "../PulsarError.ts"
 import type { PeekedMessage } from "./admin.ts"
 import type { Target } from "./names.ts"
+import { headersTooLarge, wordless } from "./refusals.ts"
 import type { Answer } from "./rest.ts"
 
 const parseProperties = Schema.decodeUnknownOption(Schema.fromJsonString(Schema.Record(Schema.String, Schema.String)))
@@ -23,6 +25,20 @@ const propertiesOf = (headers: Answer["headers"]): Readonly<Record<string, strin
         .filter(([name]) => name.startsWith(prefix))
         .map(([name, value = ""]) => [name.slice(prefix.length), value])
     ))
+}
+
+/** Adds the likely cause to a failure that comes from the entry itself, for which a broker gives no reason. */
+export const explainPeek = (reason: PulsarError.Reason): PulsarError.Reason => {
+  const withCause = (cause: string) => `${reason.message}; ${cause}; a Reader or the command read gets such a message`
+  const inHeaders = "a message's key and properties travel in headers"
+  if (reason._tag === "TimeoutError") {
+    const message = withCause("a broker may never answer for a chunk of a compressed message")
+    return new PulsarError.TimeoutError({ message, afterMillis: reason.afterMillis })
+  }
+  if (reason._tag === "ServerError" && reason.code === 500 && reason.message.startsWith(wordless)) {
+    return new PulsarError.ServerError({ message: withCause(`${inHeaders}, which a broker limits to 8 KB`), code: 500 })
+  }
+  return reason.message === headersTooLarge ? new PulsarError.ProtocolError({ message: withCause(inHeaders) }) : reason
 }
 
 export const messagesOf = (

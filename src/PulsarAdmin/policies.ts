@@ -9,6 +9,7 @@ import { withTimeLimit } from "../internal/withTimeLimit.ts"
 import type { Call, NamespaceChanges, NamespacePolicies, TopicChanges, TopicPolicies } from "./admin.ts"
 import { countOf, sizeOf, timeOf } from "./amounts.ts"
 import * as Answers from "./answers.ts"
+import { isConflict } from "./errors.ts"
 import { concurrency, decode, invalid, type Rest } from "./rest.ts"
 
 /**
@@ -142,6 +143,7 @@ export const policiesOf = (level: Level): ReadonlyMap<string, Policy<never>> =>
 
 /** A checked change. A change without a body removes the policy. */
 interface Change {
+  readonly name: string
   readonly policy: Policy<never>
   readonly body: unknown
 }
@@ -151,7 +153,10 @@ export const checkChanges = (level: Level, changes: NamespaceChanges | TopicChan
     const known = policiesOf(level)
     const policy = known.get(name)
     if (policy === undefined) return invalid(`a ${level} has no policy ${name}; it has ${[...known.keys()].join(", ")}`)
-    return Effect.map(input === null ? Effect.void : policy.encode(input as never, name), (body) => ({ policy, body }))
+    return Effect.map(
+      input === null ? Effect.void : policy.encode(input as never, name),
+      (body) => ({ name, policy, body })
+    )
   })
 
 const valueOf = (policy: Policy<never>, content: unknown): Call<unknown> =>
@@ -190,26 +195,54 @@ export const appliedRetention = (rest: Rest, topicPath: string): Call<Retention>
   )
 }
 
+/**
+ * A broker keeps the retention above both quotas after each single change, so the right order depends on the old values. The
+ * quotas are tried first, because a broker compares the retention with its own default where a quota is not set yet.
+ */
+const linked: ReadonlyArray<string> = ["backlogQuota", "backlogAgeQuota", "retention"] satisfies Array<keyof Inputs>
+
+/** Applies changes one by one, up to the first failure. They keep their order, except that linked ones go as the broker accepts them. */
+export const applyInOrder = Effect.fnUntraced(
+  function*<A extends { readonly name: string }>(changes: ReadonlyArray<A>, apply: (change: A) => Call) {
+    const pending = new Set(changes)
+    const applyAny = ([first, ...others]: ReadonlyArray<A>): Call<A> =>
+      Effect.catch(Effect.as(apply(first), first), (error) =>
+        isConflict(error) && others.length > 0
+          ? Effect.mapError(applyAny(others), (other) => isConflict(other) ? error : other)
+          : Effect.fail(error))
+    for (const change of changes) {
+      while (pending.has(change)) {
+        const candidates = linked.includes(change.name)
+          ? linked.flatMap((one) => [...pending].filter(({ name }) => name === one))
+          : [change]
+        pending.delete(yield* applyAny(candidates))
+      }
+    }
+  }
+)
+
 export const changeNamespace = (rest: Rest, path: string, changes: ReadonlyArray<Change>): Call =>
-  Effect.forEach(changes, ({ body, policy }) => {
+  applyInOrder(changes, ({ body, policy }) => {
     const to = `${path}/${policy.namespace![0]}`
     return policy === table.schemaCompatibility
       ? rest.send("PUT", to, body ?? "UNDEFINED")
       : rest.send(body === undefined ? "DELETE" : "POST", to, body)
-  }, { discard: true })
+  })
 
-export const changeTopic = Effect.fnUntraced(function*(rest: Rest, path: string, changes: ReadonlyArray<Change>) {
-  for (const { body, policy } of changes) {
-    const to = `${path}/${policy.topic![0]}`
-    if (body === undefined) yield* rest.send("DELETE", to)
-    else if (policy === table.ttl) yield* rest.send("POST", `${to}?messageTTL=${body}`)
-    else yield* rest.send(policy === table.schemaCompatibility ? "PUT" : "POST", to, body)
-    // Wait until the broker reports the new value. The broker rewrites all policies of a topic from its cache, so the next
-    // change would undo this one if the cache still lacked it.
-    const wanted = yield* valueOf(policy, policy.shownAs?.(body) ?? body)
-    const shown = Effect.gen(function*() {
-      while (!Equal.equals(yield* readOne(rest, path, policy), wanted)) yield* Effect.sleep("50 millis")
+export const changeTopic = (rest: Rest, path: string, changes: ReadonlyArray<Change>): Call =>
+  applyInOrder(
+    changes,
+    Effect.fnUntraced(function*({ body, policy }) {
+      const to = `${path}/${policy.topic![0]}`
+      if (body === undefined) yield* rest.send("DELETE", to)
+      else if (policy === table.ttl) yield* rest.send("POST", `${to}?messageTTL=${body}`)
+      else yield* rest.send(policy === table.schemaCompatibility ? "PUT" : "POST", to, body)
+      // Wait until the broker reports the new value. The broker rewrites all policies of a topic from its cache, so the next
+      // change would undo this one if the cache still lacked it.
+      const wanted = yield* valueOf(policy, policy.shownAs?.(body) ?? body)
+      const shown = Effect.gen(function*() {
+        while (!Equal.equals(yield* readOne(rest, path, policy), wanted)) yield* Effect.sleep("50 millis")
+      })
+      yield* withTimeLimit(shown, rest.timeout, "admin")
     })
-    yield* withTimeLimit(shown, rest.timeout, "admin")
-  }
-})
+  )

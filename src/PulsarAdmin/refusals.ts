@@ -26,9 +26,12 @@ const wordsOf = (body: string): string => {
 
 const noBroker = /no broker|failed to (find|get) (the )?owner|being unloaded|ServiceUnitNotReady|not served by this/i
 
+/** The start of the message for a refusal without a body. */
+export const wordless = "the request was refused"
+
 export const reasonOfStatus = (status: number, body: string): PulsarError.Reason => {
   const words = wordsOf(body)
-  const message = `${words || "the request was refused"} (HTTP ${status})`
+  const message = `${words || wordless} (HTTP ${status})`
   if (status === 403 || (status === 401 && /permission|super-?user|unauthorized to|not authorized/i.test(words))) {
     return new PulsarError.AuthorizationError({ message })
   }
@@ -52,6 +55,8 @@ export const reasonOfStatus = (status: number, body: string): PulsarError.Reason
     : new PulsarError.ServerError({ message, code: status })
 }
 
+export const headersTooLarge = "the answer's headers are too large for the HTTP client"
+
 const codeOf = (error: unknown): string => error instanceof Error && "code" in error ? String(error.code) : ""
 
 /** The reason for a network failure. It omits the HTTP client's own error, whose request holds the credentials. */
@@ -62,6 +67,9 @@ export const reasonOfFailure = (host: string, error: HttpClientError): PulsarErr
   if (cause instanceof AggregateError) cause = cause.errors[0]
   const code = codeOf(cause)
   const text = cause instanceof Error ? cause.message.split("\n")[0] : error.reason._tag
+  if (/^(HPE_HEADER|UND_ERR_HEADERS)_OVERFLOW$/.test(code)) {
+    return new PulsarError.ProtocolError({ message: headersTooLarge })
+  }
   return /CERT|UNABLE_TO_VERIFY|UNKNOWN_CA/.test(code)
     ? new PulsarError.CertificateError({ message: `TLS with ${host} failed: ${text}`, code, cause })
     : new PulsarError.ConnectionError({ message: `connection to ${host}: ${text}`, cause })

@@ -12,7 +12,7 @@ import * as Answers from "./answers.ts"
 import { isNotAllowed, isNotFound } from "./errors.ts"
 import { onNamespace, onTopic, partitionOf, type Target } from "./names.ts"
 import { checkDelete, checkNewTopic, checkStats } from "./optionRules.ts"
-import { messagesOf } from "./peek.ts"
+import { explainPeek, messagesOf } from "./peek.ts"
 import * as Policies from "./policies.ts"
 import { concurrency, decode, fail, type Rest } from "./rest.ts"
 
@@ -108,7 +108,7 @@ export const statsOf = Effect.fnUntraced(function*(
 })
 
 export const peekAt = (rest: Rest, part: Target, path: string): Call<ReadonlyArray<PeekedMessage>> =>
-  Effect.flatMap(rest.exchange("GET", path), (answer) => {
+  Effect.flatMap(Effect.catch(rest.exchange("GET", path), ({ reason }) => fail(explainPeek(reason))), (answer) => {
     const found = messagesOf(part, answer)
     return found._tag === "Success"
       ? Effect.succeed(found.success)

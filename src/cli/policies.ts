@@ -8,7 +8,7 @@ import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Option from "effect/Option"
 import * as PulsarAdmin from "../PulsarAdmin.ts"
-import { checkChanges } from "../PulsarAdmin/policies.ts"
+import { applyInOrder, checkChanges } from "../PulsarAdmin/policies.ts"
 import { changeFlags, planned } from "./change.ts"
 import * as Client from "./client.ts"
 import * as Errors from "./errors.ts"
@@ -73,27 +73,28 @@ const change = (input: Input) =>
     const expiring = ttl === 0 ? [] : level === "namespace"
       ? ["each subscription of the namespace loses its messages above the TTL"]
       : yield* lossesOf(input, name, yield* admin.topics.stats(name), new Date(Math.max(0, Date.now() - ttl)))
-    const steps = Object.entries(changes).map(([policy, value]) =>
-      `${policy}: from ${formatPolicy(before.get(policy))} to ${formatPolicy(value)}`
-    )
-    const changesAnything = Object.entries(changes).map(([policy, value]) => value !== null || before.has(policy))
-    const warnOfPart = (done: number) => {
-      const made = steps.filter((_, i) => i < done && changesAnything[i])
-      return made.length === 0 ? Effect.void : Effect.logWarning(`only these changes are made: ${made.join("; ")}`)
-    }
+    const steps = Object.entries(changes).map(([name, value]) => ({
+      name,
+      value,
+      text: `${name}: from ${formatPolicy(before.get(name))} to ${formatPolicy(value)}`
+    }))
+    const made: Array<string> = []
+    const apply = (step: typeof steps[number]) =>
+      Effect.map(calls.setPolicies(name, { [step.name]: step.value }), () => {
+        if (step.value !== null || before.has(step.name)) made.push(step.text)
+      })
+    const warnOfPart = () =>
+      made.length === 0 ? Effect.void : Effect.logWarning(`only these changes are made: ${made.join("; ")}`)
     return {
       summary: `change the policies of ${level} ${name}`,
-      details: [...steps, ...expiring, ...warningsOf(changes)],
+      details: [...steps.map(({ text }) => text), ...expiring, ...warningsOf(changes)],
       facts: { [level]: name, changes: withMillis(changes) },
-      act: Effect.forEach(Object.entries(changes), ([policy, value], done) =>
-        Effect.tapError(calls.setPolicies(name, { [policy]: value }), () => warnOfPart(done))),
+      act: Effect.tapError(applyInOrder(steps, apply), warnOfPart),
       check: Effect.map(calls.policies(name), (after) =>
         Object.entries(changes).filter(([policy, value]) =>
           (value !== null) !== (policy in after)
         )
-          .map(([policy]) =>
-            `the broker does not show the change of ${policy}`
-          ))
+          .map(([policy]) => `the broker does not show the change of ${policy}`))
     }
   })
 

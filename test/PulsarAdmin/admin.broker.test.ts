@@ -1,10 +1,11 @@
 /** The admin client on a real broker. */
 import { assert, describe } from "@effect/vitest"
-import { Effect, Schema, Stream } from "effect"
-import { randomUUID } from "node:crypto"
+import { Duration, Effect, Schema, Stream } from "effect"
+import { randomBytes, randomUUID } from "node:crypto"
 import { inject } from "vitest"
 import * as Codec from "../../src/Codec.ts"
 import * as Consumer from "../../src/Consumer.ts"
+import type { MessageId } from "../../src/MessageId.ts"
 import * as Producer from "../../src/Producer.ts"
 import * as PulsarAdmin from "../../src/PulsarAdmin.ts"
 import * as Reader from "../../src/Reader.ts"
@@ -75,6 +76,50 @@ describe.skipIf("missing" in broker)("PulsarAdmin on a real broker", () => {
     }))
     assert.include(error.message, `has made the namespace, but not all policies of ${namespace}`)
     assert.isTrue(PulsarAdmin.isConflict(error))
+  })
+
+  test("retention and quotas change in one call, in any order", function*({ namespaces, topics }) {
+    const namespace = `public/n-${randomUUID()}`
+    const topic = `${namespace}/t`
+    yield* namespaces.create(namespace)
+    yield* topics.create(topic)
+    const limits = (gibibytes: number, days: number) =>
+      [
+        ["backlogQuota", { size: gibibytes * 2 ** 30, policy: "producer_exception" }],
+        ["retention", { size: (gibibytes + 1) * 2 ** 30, time: Duration.days(days + 1) }],
+        ["backlogAgeQuota", { age: Duration.days(days), policy: "producer_exception" }]
+      ] as const
+    for (const [calls, name] of [[namespaces, namespace], [topics, topic]] as const) {
+      for (
+        const changes of [
+          limits(1, 1),
+          limits(20, 20),
+          limits(11, 1).toReversed(),
+          limits(20, 1),
+          limits(11, 20),
+          limits(20, 1)
+        ]
+      ) {
+        yield* calls.setPolicies(name, Object.fromEntries(changes))
+        assert.deepStrictEqual(yield* calls.policies(name), Object.fromEntries(changes))
+      }
+    }
+  })
+
+  test("a peek that the broker can't answer names the cause", function*({ adminUrl, subscriptions, topics }, name) {
+    yield* subscriptions.create(name, "s")
+    const options = { topic: texts(name), sending: "chunk", maxMessageSize: 12_000, compression: "zlib" } as const
+    const producer = yield* Producer.make(options)
+    const id = (yield* producer.send("a", { properties: { long: "x".repeat(9000) } })) as MessageId
+    for (const peek of [subscriptions.peek(name, "s"), topics.peek(name, id)]) {
+      assert.match((yield* Effect.flip(peek)).message, /HTTP 500.*properties.*8 KB.*Reader/)
+    }
+    const chunked = (yield* producer.send(randomBytes(15_000).toString("hex"))) as MessageId
+    const hasty = yield* Effect.provide(
+      PulsarAdmin.make({ adminUrl, operationTimeout: 300 }),
+      PulsarAdmin.layerHttpClient()
+    )
+    assert.match((yield* Effect.flip(hasty.topics.peek(name, chunked.firstChunk!))).message, /compressed.*Reader/)
   })
 
   test("a peeked chunk has its index and the chunk count", function*({ subscriptions }, name) {

@@ -29,6 +29,17 @@ describe("PulsarAdmin on TestBroker", () => {
       assert.match(refused.message, /TestBroker does not have/)
     }).pipe(Effect.provide(TestBroker.layer())))
 
+  it.live("a peek at more properties than the HTTP client takes fails at once, and says so", () =>
+    Effect.gen(function*() {
+      const broker = yield* TestBroker.make({ adminPort: 0 })
+      broker.createSubscription("t", "s", "earliest")
+      broker.publishRaw("t", { properties: [{ key: "long", value: "x".repeat(20_000) }] }, "a")
+      for (const http of [PulsarAdmin.layerHttpClient(), FetchHttpClient.layer]) {
+        const admin = yield* Effect.provide(PulsarAdmin.make({ adminUrl: broker.adminUrl!, maxRetries: 1 }), http)
+        assert.match((yield* Effect.flip(admin.subscriptions.peek("t", "s"))).message, /properties.*Reader/)
+      }
+    }))
+
   it.effect("warns of a time without a unit", () =>
     Effect.gen(function*() {
       const { namespaces } = yield* PulsarAdmin.PulsarAdmin

@@ -400,6 +400,15 @@ describe.skipIf("missing" in broker)("changes on a real broker", () => {
     assert.strictEqual(yield* subscriptions.backlog(name, "s"), 3)
   })
 
+  test("policies raises a quota together with the retention", function*({ topics }, name) {
+    yield* topics.create(name)
+    for (const size of [11, 20]) {
+      const sets = [`backlogQuota=${size}GiB,producer_exception`, `retention=${size + 1}GiB`]
+      yield* cli("policies", name, ...sets.flatMap((one) => ["--set", one]), "-y")
+    }
+    assert.strictEqual((yield* topics.policies(name)).backlogQuota?.size, 20 * 2 ** 30)
+  })
+
   test("when a policy change is refused, the error lists the earlier ones that were made", function*({ topics }, name) {
     yield* topics.create(name)
     const sets = ["--remove", "ttl", "--set", "backlogQuota=2GiB,producer_exception", "--set", "retention=1GiB"]
