@@ -1,8 +1,10 @@
 /**
- * Exactly once under fire, on a Pulsar of its own with default settings (test/Transaction/exactlyOnce.ts):
+ * Exactly once under fire, on a Pulsar of its own (test/Transaction/exactlyOnce.ts):
  *
- *     npm run test:transactions -- [--messages 100000] [--faults 40] [--kills 2] [--seed 1] [--chaos] [--log FILE]
+ *     npm run test:transactions -- [--messages 100000] [--faults 40] [--kills 2] [--seed 1] [--chaos]
+ *                                  [--type shared|failover] [--log FILE]
  *
+ * It runs on a Shared subscription, and then on Failover with `batchIndexAck`, for which the broker has that feature on.
  * This client and the Java client both count the output. Exit code 1 when a message is missing or repeated, a reader is
  * blocked, or the backlog stays. `--log` keeps the broker's log.
  */
@@ -21,6 +23,7 @@ const { values } = parseArgs({
     kills: { type: "string", default: "2" },
     seed: { type: "string", default: "1" },
     chaos: { type: "boolean", default: false },
+    type: { type: "string" },
     log: { type: "string" }
   }
 })
@@ -29,27 +32,37 @@ const [messages, faults, kills, seed] = [values.messages, values.faults, values.
   return Number(text)
 })
 
-const broker = await startBroker({
-  settings: { transactionCoordinatorEnabled: "true" },
-  logFile: values.log,
-  startTimeoutMs: 300_000
-})
+const types = (["shared", "failover"] as const).filter((type) => (values.type ?? type) === type)
+if (types.length === 0) throw new Error(`${values.type} is neither shared nor failover`)
+
 const started = Date.now()
-const log = (line: string) => console.log(`${((Date.now() - started) / 1000).toFixed(1)} s: ${line}`)
-try {
-  const ours = await Effect.runPromise(moveUnderFire({
-    ...ofPulsar(broker.serviceUrl, broker.adminUrl),
-    moveCoordinators: () => admin(broker.adminUrl).unloadNamespace("pulsar/system"),
-    kill: () => broker.kill().then(() => broker.restart())
-  }, { messages, faults, kills, seed, chaos: values.chaos, log }))
-  log(ours.outcomes.join(", "))
-  const java = tally((await javaTransactions(["read", broker.serviceUrl, ours.output, lastValue])).flat(), messages)
-  for (const [reader, { missing, repeated }] of Object.entries({ ours, java })) {
-    log(
-      `${reader}: ${missing.length} missing ${missing.slice(0, 5)}, ${repeated.length} repeated ${repeated.slice(0, 5)}`
-    )
-    if (missing.length + repeated.length > 0) process.exitCode = 1
+for (const type of types) {
+  const log = (line: string) => console.log(`${((Date.now() - started) / 1000).toFixed(1)} s, ${type}: ${line}`)
+  const broker = await startBroker({
+    settings: {
+      transactionCoordinatorEnabled: "true",
+      acknowledgmentAtBatchIndexLevelEnabled: String(type === "failover")
+    },
+    logFile: values.log,
+    startTimeoutMs: 300_000
+  })
+  try {
+    const ours = await Effect.runPromise(moveUnderFire({
+      ...ofPulsar(broker.serviceUrl, broker.adminUrl),
+      moveCoordinators: () => admin(broker.adminUrl).unloadNamespace("pulsar/system"),
+      kill: () => broker.kill().then(() => broker.restart())
+    }, { type, messages, faults, kills, seed, chaos: values.chaos, log }))
+    log(ours.outcomes.join(", "))
+    const java = tally((await javaTransactions(["read", broker.serviceUrl, ours.output, lastValue])).flat(), messages)
+    for (const [reader, { missing, repeated }] of Object.entries({ ours, java })) {
+      log(
+        `${reader}: ${missing.length} missing ${missing.slice(0, 5)}, ${repeated.length} repeated ${
+          repeated.slice(0, 5)
+        }`
+      )
+      if (missing.length + repeated.length > 0) process.exitCode = 1
+    }
+  } finally {
+    await broker.stop()
   }
-} finally {
-  await broker.stop()
 }

@@ -23,6 +23,11 @@ export interface Target {
 export interface Options {
   readonly seed: number
   readonly messages: number
+  /**
+   * `shared`: whole batches, and two transactions at once. `failover`: one at a time, which cuts batches with `batchIndexAck`,
+   * and a takeover whenever a worker is replaced.
+   */
+  readonly type: "shared" | "failover"
   /** The number of unloads, coordinator moves and cuts together. */
   readonly faults: number
   readonly kills: number
@@ -43,7 +48,8 @@ export const tally = (values: ReadonlyArray<string>, messages: number) => {
 }
 
 const run = Effect.fnUntraced(function*(target: Target, options: Options) {
-  const { faults, kills, log = () => {}, messages, seed } = options
+  const { faults, kills, log = () => {}, messages, seed, type } = options
+  const isShared = type === "shared"
   const random = Schedule.random(seed)
   const [input, output] = ["in", "out"].map((name) =>
     Topic.make(`persistent://public/default/once-${name}-${crypto.randomUUID()}`, { codec: Codec.string })
@@ -65,7 +71,13 @@ const run = Effect.fnUntraced(function*(target: Target, options: Options) {
   /** Workers slow down when they are ahead of the faults. */
   let allowed = 0
   const worker = Effect.gen(function*() {
-    const consumer = yield* Consumer.make({ topic: input, subscription: "s", type: "shared", nackDelay: 100 })
+    const consumer = yield* Consumer.make({
+      topic: input,
+      subscription: "s",
+      type,
+      batchIndexAck: !isShared,
+      nackDelay: 100
+    })
     const producer = yield* Producer.make({ topic: output })
     const loop = consumer.runTransactions(
       Effect.fnUntraced(function*(messages) {
@@ -74,7 +86,7 @@ const run = Effect.fnUntraced(function*(target: Target, options: Options) {
         if (random() < 0.05) return yield* random() < 0.5 ? Effect.fail("by chance") : Effect.die("by chance")
         yield* Transaction.afterCommit(Effect.sync(() => moved = reported.push(...messages.map(({ value }) => value))))
       }),
-      { maxMessages: 100, concurrency: 2, timeout: "10 seconds" }
+      { maxMessages: isShared ? 100 : 70, concurrency: isShared ? 2 : 1, timeout: "10 seconds" }
     )
     // The loop is interrupted three times, and then the whole worker is replaced.
     yield* Effect.replicateEffect(Effect.suspend(() => Effect.timeoutOption(loop, 500 + random() * 5000)), 3)

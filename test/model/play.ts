@@ -5,9 +5,10 @@
  * - Every other message comes again.
  * - A message whose handler has succeeded in time at each attempt never becomes a dead letter.
  * - In transactions each message has one output or one dead letter.
+ * - No handler starts on a Failover consumer that knows that it is passive.
  */
 import { assert } from "@effect/vitest"
-import { Clock, Effect, Exit, Fiber, Stream } from "effect"
+import { Clock, Effect, Exit, Fiber, Latch, Stream } from "effect"
 import { Codec, Consumer, type Message, Producer, Topic, Transaction } from "../../src/index.ts"
 import type { Broker } from "../conformance/broker.ts"
 import { textTopic } from "../conformance/support.ts"
@@ -37,10 +38,10 @@ export const play = Effect.fnUntraced(function*(
   const { batchIndexAck, concurrency, cuts, hasAckTimeout, hasDeadLetters, scripts, shape, type, way } = scenario
   const [input, output] = [textTopic(), textTopic()]
   const letters = Topic.make(`${input.name}-s-DLQ`, { codec: Codec.string })
+  const subscription = { topic: input, subscription: "s", type }
   const consumer = yield* Consumer.make({
-    topic: input,
-    subscription: "s",
-    type,
+    ...subscription,
+    priorityLevel: 1,
     nackDelay: 50,
     batchIndexAck,
     ackTimeout: hasAckTimeout ? limitMillis : undefined,
@@ -64,6 +65,24 @@ export const play = Effect.fnUntraced(function*(
     Transaction.afterCommit(Effect.sync(() => messages.forEach((message) => historyOf(message).isDone = true)))
   let attempts = 0
 
+  let isPassive = false
+  let startsWhilePassive = 0
+  const until = (isActive: boolean) => Stream.runHead(Stream.filter(consumer.active, (it) => it.isActive === isActive))
+  const scope = yield* Effect.scope
+  /** Lets a consumer that receives nothing be active for a while. Waits until this consumer has learnt of it. */
+  const takeOver = Effect.gen(function*() {
+    const hasNoticed = yield* Latch.make()
+    yield* Effect.gen(function*() {
+      yield* until(true)
+      const rival = yield* Consumer.make({ ...subscription, priorityLevel: 0, startPaused: true })
+      yield* Effect.andThen(Stream.runHead(Stream.filter(rival.active, (it) => it.isActive)), until(false))
+      isPassive = true
+      yield* Effect.andThen(hasNoticed.open, Effect.sleep(300))
+      isPassive = false
+    }).pipe(Effect.scoped, Transaction.outside, Effect.forkIn(scope))
+    yield* hasNoticed.await
+  })
+
   /** One attempt on a group, atomic like a bulk insert. Gives the messages that it has handled and not settled itself. */
   const attempt = Effect.fnUntraced(function*(messages: ReadonlyArray<Received>) {
     const since = yield* Clock.currentTimeMillis
@@ -77,7 +96,10 @@ export const play = Effect.fnUntraced(function*(
     })
     const those = (...behaviours: ReadonlyArray<Behaviour>) =>
       plan.filter(([, behaviour]) => behaviours.includes(behaviour)).map(([message]) => message)
-    if (cuts.includes(attempts++)) yield* cut(input.name)
+    if (isPassive) startsWhilePassive++
+    const number = attempts++
+    if (cuts.includes(number)) yield* cut(input.name)
+    if (number === scenario.takeover) yield* takeOver
     const millis = Math.max(...plan.map(([, behaviour]) => millisOf[behaviour] ?? 0))
     if (millis > 0) yield* Effect.sleep(millis)
     // The ack timeout of `receiveBatch` runs for all its messages. On a real broker the machine may be slow, too.
@@ -164,6 +186,9 @@ export const play = Effect.fnUntraced(function*(
   }
   yield* Fiber.interrupt(running)
 
+  // These programs hold messages that they have already received.
+  const takesAhead = way.endsWith("in a transaction") || (way === "stream" && concurrency > 1)
+  if (!takesAhead) assert.strictEqual(startsWhilePassive, 0, `a handler started on a passive consumer: ${describe()}`)
   const dead = hasDeadLetters ? (yield* contentOf(letters)).map(numberOf) : []
   const outputs = isTransactional ? (yield* contentOf(output)).map(numberOf) : []
   histories.forEach(({ isBlamed, isDone }, number) => {

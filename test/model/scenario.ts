@@ -41,6 +41,8 @@ export interface Scenario {
   readonly scripts: ReadonlyArray<ReadonlyArray<Behaviour>>
   /** The connection is lost during these attempts, counted over all messages. */
   readonly cuts: ReadonlyArray<number>
+  /** On Failover, another consumer becomes active for a while during this attempt. */
+  readonly takeover: number | undefined
 }
 
 export const scenarioOf = (seed: number): Scenario => {
@@ -73,6 +75,25 @@ export const scenarioOf = (seed: number): Scenario => {
     batchIndexAck: shape === "batched" && (way.endsWith("in a transaction") || next() < 0.3),
     concurrency: pick(1, 1, 3),
     scripts: [script(), script(), ...some(8, script)],
-    cuts: next() < 0.4 ? some(2, () => Math.floor(next() * 12)) : []
+    cuts: next() < 0.4 ? some(2, () => Math.floor(next() * 12)) : [],
+    takeover: type === "failover" && next() < 0.7 ? pick(0, 1, 2) : undefined
+  }
+}
+
+/** Scenarios that chance seldom makes: transactions that cut batches before an unload, and takeovers with a full queue. */
+export const rareScenarioOf = (seed: number): Scenario => {
+  const cutsBatches = seed % 2 === 0
+  const loops = ["run", "runBatches", "runTransactions", "stream"] as const
+  return {
+    ...scenarioOf(seed),
+    way: cutsBatches ? "runTransactions" : loops[(seed >> 1) % loops.length],
+    type: cutsBatches && seed % 4 === 0 ? "exclusive" : "failover",
+    shape: "batched",
+    hasDeadLetters: false,
+    batchIndexAck: true,
+    concurrency: 1,
+    scripts: Array.from({ length: 16 }, () => ["succeed"]),
+    cuts: cutsBatches ? [1 + (seed >> 2) % 2] : [],
+    takeover: cutsBatches ? undefined : 1
   }
 }

@@ -110,7 +110,8 @@ export class Runs<A> {
   private check<B>(operation: string, handler: unknown, rules: O.Rule<B | undefined>, given: unknown) {
     // Refuse before the first call. Each call would do its work, count as failed, and be repeated.
     if (isAsyncFunction(handler)) {
-      const message = "the handler is an async function; it must return an Effect, so wrap its work in Effect.tryPromise"
+      const message =
+        "the handler is an async function; it must return an Effect, so wrap its work in Effect.tryPromise"
       return this.invalid(operation, message)
     }
     return O.check(rules, given, { operation, topic: this.topic, warned: this.deps.internals.warned })

@@ -150,6 +150,7 @@ class TransactionLoop<A, R> {
       if (step === "begin" && isPulsarError(error) && isFinal(error)) return yield* error
       if (step === "handler" && isHandlersFault(setback)) return cause
       messages = yield* this.committable(tried)
+      if (error === noLongerHeld) continue
       // The commit was refused because some messages were acknowledged elsewhere, or the handler nacked a part of a batch.
       // Retry with the remaining messages, without counting a failure.
       if (step === "commit" && messages.length < tried.length && isRefusal(error)) {
@@ -194,17 +195,19 @@ class TransactionLoop<A, R> {
     finish: Effect.Effect<unknown, unknown>
   ): Effect.Effect<Setback | undefined, never, R> {
     const { calls, deps: { internals, letters, timeoutMillis }, handler } = this
+    const all = [...good, ...bad]
     let step: Setback["step"] = "begin"
     const work = Effect.gen(function*() {
-      step = "handler"
       yield* calls.pause
+      // Beginning takes a round trip, in which the consumer may have resubscribed or turned passive.
+      if (all.some((message) => stateOf(message) !== State.held)) return yield* Effect.fail(noLongerHeld)
+      step = "handler"
       if (good.length > 0) yield* Effect.catchCause(calls.call(handler, good), blameClusterFirst)
       step = "letters"
       for (const message of bad) yield* letters!.deadLetter(message, undefined, "redelivered")
       step = "commit"
       yield* finish
     })
-    const all = [...good, ...bad]
     return calls.traced(all, transact(work, internals, timeoutMillis)).pipe(
       // An abort restarts the messages' ack timeout. Suspend it again, because they wait for the next attempt.
       Effect.onError(() => Effect.sync(() => hold(this.deps, all))),
@@ -273,6 +276,7 @@ class TransactionLoop<A, R> {
 }
 
 const trialPassed = "the trial has passed"
+const noLongerHeld = "a message was settled or outdated before the handler began"
 
 /** A key that all deliveries of an entry share. */
 const entryKeyOf = ({ entries, topic }: DeliveredEntry): string => `${topic} ${keyOf(entries.at(-1)!)}`
