@@ -30,7 +30,7 @@ export interface Property {
   readonly literal: SchemaAST.LiteralValue | undefined
 }
 
-const memoize = <K extends object, V>(make: (key: K) => V): (key: K) => V => {
+export const memoize = <K extends object, V>(make: (key: K) => V): (key: K) => V => {
   const known = new WeakMap<K, V>()
   return (key) => known.get(key) ?? known.set(key, make(key)).get(key)!
 }

@@ -4,12 +4,12 @@
  * TypeScript accepts `{ ...order }` as an `Order`, but the class's own schema accepts only instances.
  */
 import * as Effect from "effect/Effect"
-import * as Schema from "effect/Schema"
+import type * as Schema from "effect/Schema"
 import * as SchemaAST from "effect/SchemaAST"
-import * as SchemaParser from "effect/SchemaParser"
 import { isClass } from "./members.ts"
+import { isAmbiguous, unionBy } from "./overlap.ts"
 import { copy, mapChildren, mapEncoding, oncePerNode } from "./schemaNodes.ts"
-import { makeParser, type Parse } from "./schemaParser.ts"
+import { effectParserOf, makeParser, type Parse } from "./schemaParser.ts"
 
 /** Accepts an instance as it is, with its getters and methods. Of any other value it checks the class's fields. */
 const parseClass = (
@@ -18,9 +18,7 @@ const parseClass = (
 ): ReturnType<typeof node.run> => {
   const parseInstance = node.run(typeParameters)
   // A class has one type parameter, the struct of its fields.
-  const parseFields = SchemaParser.decodeUnknownEffect(
-    Schema.make<Schema.Codec<unknown>>(SchemaAST.toType(typeParameters[0]))
-  )
+  const parseFields = effectParserOf(SchemaAST.toType(typeParameters[0]))
   return (input, ast, options) =>
     Effect.catchEager(parseInstance(input, ast, options), () => parseFields(input, options))
 }
@@ -33,11 +31,26 @@ const openDeclaration = (node: SchemaAST.Declaration): SchemaAST.AST => {
   return copy(node, { typeParameters, run })
 }
 
+/**
+ * Chooses a union's member. An open class would also take an instance of another member's class, so instances come first. And
+ * a member that has all fields of the value wins over one that would drop some.
+ */
+const parseUnion: SchemaAST.Declaration["run"] = (versions) => {
+  const [parseInstances, parseOpen] = versions.map(effectParserOf)
+  const parse = (input: unknown, options: SchemaAST.ParseOptions) =>
+    Effect.catchEager(parseInstances(input, options), () => parseOpen(input, options))
+  return (input, _, options) =>
+    options.onExcessProperty === "error"
+      ? parse(input, options)
+      : Effect.catchEager(parse(input, { ...options, onExcessProperty: "error" }), () => parse(input, options))
+}
+
 /** The same schema, whose classes check the fields of a value instead of its prototype. */
 const openClasses = oncePerNode((node): SchemaAST.AST => {
   const opened = node._tag === "Declaration" ? openDeclaration(node) : mapChildren(node, openClasses)
   const encoding = mapEncoding(node, openClasses)
-  return encoding === undefined ? opened : copy(opened, { encoding })
+  const encoded = encoding === undefined ? opened : copy(opened, { encoding })
+  return isAmbiguous(node) ? unionBy(parseUnion, [node, encoded]) : encoded
 })
 
 /** Makes the encoder. The slower plain-object path runs only for a value that the schema itself rejects. */
@@ -49,9 +62,7 @@ export const makeSchemaEncoder = <A, I>(schema: Schema.Codec<A, I>): Parse<I> =>
     if (result._tag === "Success") return result
     encodePlain ??= makeParser(SchemaAST.flip(openClasses(schema.ast)))
     try {
-      // In a union of classes, the class that has all fields of the value wins over one that would drop some.
-      const exact = encodePlain(value, { onExcessProperty: "error" })
-      return exact._tag === "Success" ? exact : encodePlain(value)
+      return encodePlain(value)
     } catch {
       // A check or a transformation threw, because it called a class method that a plain object lacks. Report the original
       // failure.

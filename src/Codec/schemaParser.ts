@@ -9,6 +9,7 @@ import * as Schema from "effect/Schema"
 import type * as SchemaAST from "effect/SchemaAST"
 import type { Issue } from "effect/SchemaIssue"
 import * as SchemaParser from "effect/SchemaParser"
+import { isStackOverflow } from "./mismatch.ts"
 import { copy, mapChildren, mapEncoding, oncePerNode } from "./schemaNodes.ts"
 
 /** A parser that fails with an issue. Creating a `SchemaError` is slow, and wasted when the codec has a fallback. */
@@ -33,6 +34,10 @@ const privateCopyOf = (root: SchemaAST.AST): SchemaAST.AST => {
 const parserOf = <A>(ast: SchemaAST.AST): Parse<A> =>
   SchemaParser.decodeUnknownResult(Schema.make<Schema.Codec<A>>(ast))
 
+/** The parser of a declaration's type parameter. */
+export const effectParserOf = (ast: SchemaAST.AST) =>
+  SchemaParser.decodeUnknownEffect(Schema.make<Schema.Codec<unknown>>(ast))
+
 export const compileParser = async <A>(ast: SchemaAST.AST): Promise<Parse<A>> => {
   const { enable } = await import("effect/schema/SchemaJITCompiler")
   const own = privateCopyOf(ast)
@@ -42,11 +47,18 @@ export const compileParser = async <A>(ast: SchemaAST.AST): Promise<Parse<A>> =>
 
 /** Makes the decoder of a schema. The encoder is the decoder of the flipped schema. */
 export const makeParser = <A>(ast: SchemaAST.AST): Parse<A> => {
-  let parse = parserOf<A>(ast)
+  const interpreted = parserOf<A>(ast)
+  let compiled: Parse<A> | undefined
   let calls = 0
-  const compile = () => compileParser<A>(ast).then((compiled) => parse = compiled, () => {})
+  const compile = () => compileParser<A>(ast).then((parse) => compiled = parse, () => {})
   return (input, options) => {
     if (calls < callsBeforeCompiling && ++calls === callsBeforeCompiling) void compile()
-    return parse(input, options)
+    try {
+      if (compiled !== undefined) return compiled(input, options)
+    } catch (thrown) {
+      // Compiled code needs more stack for each level of a value.
+      if (!isStackOverflow(thrown)) throw thrown
+    }
+    return interpreted(input, options)
   }
 }

@@ -9,14 +9,15 @@ import * as BigDecimal from "effect/BigDecimal"
 import * as DateTime from "effect/DateTime"
 import * as Effect from "effect/Effect"
 import * as Result from "effect/Result"
-import * as Schema from "effect/Schema"
 import * as SchemaAST from "effect/SchemaAST"
 import * as SchemaIssue from "effect/SchemaIssue"
-import * as SchemaParser from "effect/SchemaParser"
 import type { Doubts } from "./doubts.ts"
 import { areTagged, isClass, type Member, membersOf, propertiesOf, titleOf } from "./members.ts"
+import { asUnion, isAmbiguous, mayHaveAmbiguity, unionBy } from "./overlap.ts"
 import { hasFields, type PlainObject } from "./plainData.ts"
 import { copy, mapChildren, mapEncoding, oncePerNode } from "./schemaNodes.ts"
+import { effectParserOf } from "./schemaParser.ts"
+import { withMemo } from "./unionMemo.ts"
 
 /** Identifies the union member that a value belongs to: by the full name of its Avro branch, or by the member's schema. */
 export type Mark = string | SchemaAST.AST
@@ -132,56 +133,73 @@ const makeChoice = (union: SchemaAST.Union, format: "AVRO" | "JSON", doubts: Dou
   }
 
   const run: SchemaAST.Declaration["run"] = (types) => {
-    const parsers = types.map((type) => SchemaParser.decodeUnknownResult(Schema.make<Schema.Codec<unknown>>(type)))
-    return (input, _, options) => {
+    const parsers = types.map(effectParserOf)
+    return Effect.fnUntracedEager(function*(input, _, options) {
       const byName = named(input)
       const candidates = byName.length > 0 ? byName : all
       const whole = candidates.filter((i) => !drops(i, input))
       const issues: Array<SchemaIssue.Issue> = []
       for (const i of [...whole, ...candidates.filter((i) => !whole.includes(i))]) {
-        const result = parsers[i](input, options)
+        const result = yield* Effect.result(parsers[i](input, options))
         if (Result.isFailure(result)) {
           issues.push(result.failure)
           continue
         }
-        const rival = whole.includes(i)
-          ? whole.find((j) => j > i && differ(i, j) && Result.isSuccess(parsers[j](input, options)))
-          : undefined
-        if (rival !== undefined) {
+        for (const rival of whole.includes(i) ? whole.filter((j) => j > i && differ(i, j)) : []) {
+          if (Result.isFailure(yield* Effect.result(parsers[rival](input, options)))) continue
           const [first, second] = [i, rival].map((k) => titleOf(cases[k].members[0]))
           const message = `a value fits both ${first} and ${second}; give each member of the union a _tag`
-          if (doubts.isStrict) return Effect.fail(new SchemaIssue.InvalidValue({ message }))
+          if (doubts.isStrict) return yield* Effect.fail(new SchemaIssue.InvalidValue({ message }))
           doubts.raise("", message)
+          break
         }
-        return Effect.succeed(markLike(input, result.success, cases[i]))
+        return markLike(input, result.success, cases[i])
       }
-      return Effect.fail(new SchemaIssue.AnyOf(union, issues, input, options))
-    }
+      return yield* Effect.fail(new SchemaIssue.AnyOf(union, issues, input, options))
+    })
   }
   return run
 }
+
+/** Whether a union's member decodes to an object such as a `Date`, which Effect would also encode as a struct. */
+const isDeclared = ({ isClass, node }: Member): boolean => node._tag === "Declaration" && !isClass
+
+const needsChoice = (node: SchemaAST.AST): node is SchemaAST.Union => {
+  if (node._tag !== "Union" || node.options?.mode === "oneOf") return false
+  const members = node.types.flatMap(membersOf)
+  return node.types.filter((type) => membersOf(type).some((it) => isObjectLike(it) || isDeclared(it))).length > 1 &&
+    (needsMarks(members) || (members.some(isDeclared) && !areTagged(members.filter(isKeyed))))
+}
+
+/** Whether the members that a union tries in turn may themselves have unions that do so. */
+const needsMemo = (node: SchemaAST.AST): boolean => node._tag === "Union" && node.types.some(mayHaveAmbiguity)
+
+const parseByEffect = withMemo(([union]) => {
+  const parse = effectParserOf(union)
+  return (input, _, options) => parse(input, options)
+})
 
 export const withExactCases = (root: SchemaAST.AST, format: "AVRO" | "JSON", doubts: Doubts): SchemaAST.AST => {
   const change = oncePerNode((node): SchemaAST.AST => {
     const encoding = mapEncoding(node, change)
     if (node._tag === "Declaration") return copy(node, { typeParameters: node.typeParameters.map(change), encoding })
-    const isChoice = node._tag === "Union" && node.options?.mode !== "oneOf" &&
-      node.types.filter((type) => membersOf(type).some(isObjectLike)).length > 1 &&
-      needsMarks(node.types.flatMap(membersOf))
-    if (!isChoice) {
-      const changed = mapChildren(node, change)
-      return encoding === undefined ? changed : copy(changed, { encoding })
+    if (needsChoice(node)) {
+      const [decode, encode] = [true, false].map((isDecoding) => makeChoice(node, format, doubts, isDecoding))
+        .map((run) => needsMemo(node) ? withMemo(run) : run)
+      return new SchemaAST.Declaration(
+        node.types.map(change),
+        decode,
+        { ...node.annotations, ...asUnion },
+        node.checks,
+        encoding,
+        node.context,
+        node.encodingChecks,
+        encode
+      )
     }
-    return new SchemaAST.Declaration(
-      node.types.map(change),
-      makeChoice(node, format, doubts, true),
-      node.annotations,
-      node.checks,
-      encoding,
-      node.context,
-      node.encodingChecks,
-      makeChoice(node, format, doubts, false)
-    )
+    const changed = mapChildren(node, change)
+    const encoded = encoding === undefined ? changed : copy(changed, { encoding })
+    return isAmbiguous(node) && needsMemo(node) ? unionBy(parseByEffect, [encoded]) : encoded
   })
   return change(root)
 }

@@ -3,6 +3,7 @@
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Arbitrary, Effect, Exit, Result, Schema, SchemaAST, SchemaParser } from "effect"
+import { deepStrictEqual } from "node:assert"
 import { afterEach, vi } from "vitest"
 import * as Codec from "../../src/Codec.ts"
 import { jsonFormOf } from "../../src/Codec/json/effectForm.ts"
@@ -19,7 +20,8 @@ const assertSameParser = async (ast: SchemaAST.AST, inputs: ReadonlyArray<unknow
   const compiled = await compileParser(ast)
   for (const input of inputs) {
     for (const options of [undefined, { onExcessProperty: "error" } as const]) {
-      assert.deepStrictEqual(inWords(compiled(input, options)), inWords(plain(input, options)))
+      // Chai can't compare maps whose values have a key `toString`.
+      deepStrictEqual(inWords(compiled(input, options)), inWords(plain(input, options)))
     }
   }
 }

@@ -2,7 +2,7 @@
  * The code that a JSON or Avro codec generates gives the bytes, values, errors and warnings of Effect's parser.
  */
 import { assert, describe, it } from "@effect/vitest"
-import { Arbitrary, Effect, Logger, Schema } from "effect"
+import { Effect, Logger, Schema, SchemaAST } from "effect"
 import { inspect } from "node:util"
 import { vi } from "vitest"
 import * as Codec from "../../src/Codec.ts"
@@ -13,97 +13,9 @@ import { gaveUp } from "../../src/Codec/generated/source.ts"
 import { pooledFormOf } from "../../src/Codec/pooledEncoding.ts"
 import { callsBeforeCompiling } from "../../src/Codec/schemaParser.ts"
 import { damaged } from "./damaged.ts"
+import { type AnySchema, makeSampler, type Sampled } from "./everySchema.ts"
 import { recordOf } from "./golden.ts"
 import { pick, type Random, seeded, shuffled } from "./randomDefinitions.ts"
-
-type AnySchema = Schema.Codec<any, any>
-
-const plainLeaves: ReadonlyArray<AnySchema> = [
-  ...[Schema.String, Schema.NonEmptyString, Schema.String.check(Schema.isMaxLength(3)), Schema.Boolean],
-  ...[
-    Schema.Number,
-    Schema.Finite,
-    Schema.Int,
-    Schema.Number.check(Schema.isGreaterThan(0)),
-    Schema.Literals(["a", "b"])
-  ]
-]
-const otherLeaves: ReadonlyArray<AnySchema> = [
-  ...[Schema.BigInt, Schema.Date, Schema.Uint8Array, Schema.DateFromString, Schema.FiniteFromString, Schema.Trim],
-  ...[Schema.Literal(0), Schema.Literals([1, 12, true, "é\"", "NaN"]), Schema.Null, Schema.Json],
-  Schema.Union([Schema.Number, Schema.String]),
-  Schema.Union([Schema.String, Schema.Number, Schema.Boolean]),
-  Schema.Union([Schema.Int, Schema.Finite], { mode: "oneOf" })
-]
-
-const randomSchema = (random: Random): AnySchema => {
-  let names = 0
-  const tagName = pick(random, ["_tag", "kind"])
-  const field = (depth: number): AnySchema => {
-    const schema = any(depth)
-    switch (random(12)) {
-      case 0:
-        return Schema.optional(schema)
-      case 1:
-        return Schema.optionalKey(schema)
-      case 2:
-        return Schema.optional(Schema.NullOr(schema))
-      case 3:
-        return pick<AnySchema>(random, [
-          Schema.OptionFromOptionalKey(schema),
-          Schema.String.pipe(Schema.withDecodingDefault(Effect.succeed("default"))),
-          Schema.UndefinedOr(schema),
-          Schema.OptionFromOptionalNullOr(schema)
-        ])
-      default:
-        return schema
-    }
-  }
-  const fields = (depth: number) =>
-    Object.fromEntries(Array.from({ length: 1 + random(4) }, (_, i) => [
-      random(40) === 0 ? pick(random, ["toString", "7", "a\"b`${c}\\", "é"]) : "abcd"[i],
-      field(depth + 1)
-    ]))
-  const record = (depth: number, tag?: string): AnySchema => {
-    const all: Record<string, AnySchema> = {
-      ...tag === undefined ? {} : { [tagName]: Schema.Literal(tag) },
-      ...fields(depth)
-    }
-    const name = tag ?? `Class${names++}`
-    return random(2) === 0 ? Schema.Struct(all) : class extends (Schema.Class<any>(name)(all) as any) {} as never
-  }
-  const any = (depth: number): AnySchema => {
-    switch (depth > 2 ? random(9) : random(20)) {
-      case 8:
-        return pick(random, otherLeaves)
-      case 9:
-      case 10:
-        return Schema.Array(any(depth + 1))
-      case 11:
-      case 12:
-        return Schema.NullOr(any(depth + 1))
-      case 13:
-      case 14:
-        return record(depth)
-      case 15:
-        return Schema.Union([record(depth, `Case${names++}`), record(depth, `Case${names++}`)])
-      case 16:
-        return Schema.Union([any(depth + 1), any(depth + 1)])
-      case 17:
-        return pick<AnySchema>(random, [
-          Schema.Record(Schema.String, any(depth + 1)),
-          Schema.Array(any(depth + 1)).check(Schema.isMaxLength(1)),
-          Schema.Struct(fields(depth)).check(Schema.makeFilter((it) => Object.keys(it).length < 5)),
-          Schema.Option(any(depth + 1))
-        ])
-      case 18:
-        return pick(random, otherLeaves)
-      default:
-        return pick(random, plainLeaves)
-    }
-  }
-  return record(0)
-}
 
 const texts = [
   ...[
@@ -186,23 +98,37 @@ const warmedUp = (codec: Codec.Codec<any>, writer = codec.schemaInfo): Codec.Cod
 
 const makers = { json: (schema: AnySchema) => Codec.json(schema), avro: (schema: AnySchema) => Codec.avro(schema) }
 
-const samplesOf = (schema: AnySchema, seed: number) =>
-  Effect.runSync(Effect.orElseSucceed(Arbitrary.sampleEffect(Arbitrary.schema(schema), { count: 4, seed }), () => []))
+const seeds = Number(process.env.GENERATED_SCHEMAS ?? 150)
+
+/** A random schema that the format can use. Avro has no definition for many. */
+const sampleFor = (format: keyof typeof makers, random: Random): Sampled => {
+  const sampler = makeSampler(random)
+  const sample = format === "json" && random(4) === 0 ? sampler.kinds.Union(0) : sampler.record()
+  try {
+    makers[format](sample.schema)
+    return sample
+  } catch {
+    return sampleFor(format, random)
+  }
+}
+
+describe("the random schemas", () => {
+  it("have every kind of node that Effect has", () => {
+    const kinds = Object.entries(SchemaAST).filter(([, it]) => (it as any).prototype?.getParser).map(([name]) => name)
+    const sampler = makeSampler(seeded(1))
+    assert.sameMembers(Object.keys(sampler.kinds), kinds)
+    const made = new Set(Array.from({ length: 2000 }, () => sampler.any(2).schema.ast._tag))
+    assert.sameMembers([...made], kinds)
+  })
+})
 
 describe.each(["json", "avro"] as const)("the generated code of Codec.%s", (format) => {
   it("gives the plain codec's bytes, values, errors and warnings for random schemas and damaged input", () => {
-    const seeds = Number(process.env.GENERATED_SCHEMAS ?? 150)
     let compared = 0
     for (let seed = 1; seed <= seeds; seed++) {
       const random = seeded(seed)
-      const schema = randomSchema(random)
-      let plain: Codec.Codec<any>
-      try {
-        plain = makers[format](schema)
-      } catch {
-        // Avro has no definition for some schemas.
-        continue
-      }
+      const { schema, value: makeValue } = sampleFor(format, random)
+      const plain = makers[format](schema)
       // The plain codec stays below the number of calls that would make it generate code.
       outcomeOf(Effect.andThen(Effect.ignore(plain.encode(undefined)), decodeWith(plain, Uint8Array.of(0xff))))
       const generated = warmedUp(makers[format](schema))
@@ -210,20 +136,28 @@ describe.each(["json", "avro"] as const)("the generated code of Codec.%s", (form
         assert.strictEqual(outcomeOf(run(generated)), outcomeOf(run(plain)), `seed ${seed}: ${inspect(input)}`)
         compared++
       }
-      for (const value of samplesOf(schema, seed)) {
-        for (const it of [value, { ...value }, ...Array.from({ length: 6 }, () => damaged(value, random))]) {
+      for (const value of Array.from({ length: 8 }, makeValue)) {
+        for (const it of [value, { ...value as object }, ...Array.from({ length: 3 }, () => damaged(value, random))]) {
           compare((codec) => codec.encode(it), it)
         }
         const bytes = Effect.runSync(Effect.orElseSucceed(plain.encode(value), () => null))
-        for (let i = 0; bytes !== null && i < 20; i++) {
-          const change = format === "json" && i < 16 ? rewritten : withOneByteChanged
+        for (let i = 0; bytes !== null && i < 10; i++) {
+          const change = format === "json" && i < 8 ? rewritten : withOneByteChanged
           const changed = i === 0 ? bytes : change(bytes, random)
           compare((codec) => decodeWith(codec, changed), Buffer.from(changed).toString())
         }
       }
     }
-    assert.isAbove(compared, 40 * seeds)
+    assert.isAbove(compared, 80 * seeds)
   }, 600_000)
+
+  it("takes no member of a union for a value that a later member owns", () => {
+    class Rule extends Schema.Class<Rule>("Rule")({ days: Schema.optionalKey(Schema.Int) }) {}
+    const codec = warmedUp(makers[format](Schema.Struct({ due: Schema.Union([Rule, Schema.Date]) })))
+    for (const value of [{ due: new Date(5) }, { due: new Rule({ days: 1 }) }]) {
+      assert.deepStrictEqual(Effect.runSync(decodeWith(codec, Effect.runSync(codec.encode(value))!)), value)
+    }
+  })
 
   it("is used for an ordinary schema: a field is checked once, and JSON.parse gets no message", () => {
     const check = vi.fn(() => true)
@@ -301,11 +235,10 @@ describe("the generated Avro reader", () => {
     Effect.runSync(Effect.provide(Effect.orElseSucceed(effect, () => null), Logger.layer([])))
 
   it("gives the plain codec's values, errors and warnings for other versions of the definition", () => {
-    const seeds = Number(process.env.GENERATED_SCHEMAS ?? 150)
     let read = 0
     for (let seed = 1; seed <= seeds; seed++) {
       const random = seeded(seed)
-      const schema = randomSchema(random)
+      const { schema, value: makeValue } = sampleFor("avro", random)
       let plain: Codec.Codec<any>, generic: Codec.Codec<any>, writer: Codec.Codec<any>
       try {
         plain = Codec.avro(schema)
@@ -313,11 +246,11 @@ describe("the generated Avro reader", () => {
         generic = Codec.avro(definition)
         writer = Codec.avro(evolved(definition, random))
       } catch {
-        // Avro has no definition for some schemas, and a moved field may use a name before its definition.
+        // A moved field may use a name before its definition.
         continue
       }
       const generated = warmedUp(Codec.avro(schema), writer.schemaInfo)
-      for (const value of samplesOf(schema, seed)) {
+      for (const value of Array.from({ length: 4 }, makeValue)) {
         const bytes = attempt(
           plain.encode(value).pipe(
             Effect.flatMap((own) => decodeWith(generic, own!)),
@@ -418,6 +351,17 @@ describe("the generated Avro writer", () => {
       assert.strictEqual(outcome, outcomeOf(plain.encode(value)))
       assert.strictEqual(outcome.includes("loses digits"), value.count === 1)
     }
+  })
+})
+
+describe("a union of lists in JSON", () => {
+  class Cat extends Schema.Class<Cat>("Cat")({ name: Schema.String }) {}
+  class Dog extends Schema.Class<Dog>("Dog")({ name: Schema.String, breed: Schema.String }) {}
+
+  it("keeps the fields of the later member's class", () => {
+    const codec = warmedUp(Codec.json(Schema.Union([Schema.Array(Cat), Schema.Array(Dog)])))
+    const bytes = Effect.runSync(codec.encode([new Dog({ name: "Rex", breed: "pug" })]))!
+    assert.strictEqual(Buffer.from(bytes).toString(), `[{"name":"Rex","breed":"pug"}]`)
   })
 })
 

@@ -18,6 +18,16 @@ describe("the memory of a decoded message", () => {
     assert.isEmpty(lines.filter((line) => !(line.includes("usual") ? /: read$/ : /: (read|refused)$/).test(line)))
   })
 
+  it("a small message can't exhaust the heap by nesting, and the deepest readable one stays readable", () => {
+    // The optimizing compilers change the size of stack frames at unforeseeable times.
+    const flags = ["--max-old-space-size=256", "--no-opt", "--no-maglev"]
+    const run = spawnSync(process.execPath, [...flags, `${import.meta.dirname}/deepValues.ts`], { encoding: "utf8" })
+    assert.deepStrictEqual(run.stdout.trim().split("\n"), [
+      "after many values: read",
+      ...[20, 200, 2000].map((depth) => `wrong leaf at depth ${depth}: DecodeError`)
+    ], run.stderr.slice(0, 500))
+  }, 120_000)
+
   const Lists = Schema.Struct({ lists: Schema.Array(Schema.Struct({})) })
   const type = protobufjs.parse(`syntax = "proto3"; message M { repeated M lists = 1; }`).root.lookupType("M")
 

@@ -53,6 +53,21 @@ describe("a plain object", () => {
       }
     }))
 
+  it.effect("a union inside a plain object keeps the member of each value", () =>
+    Effect.gen(function*() {
+      class Rule extends Schema.Class<Rule>("Rule")({ days: Schema.optionalKey(Schema.Int) }) {}
+      class Noted extends Schema.Class<Noted>("Noted")({ count: Schema.Int, note: Schema.String }) {}
+      class Plan extends Schema.Class<Plan>("Plan")({
+        due: Schema.Union([Rule, Schema.Date]),
+        lines: Schema.Union([Schema.Array(Line), Schema.Array(Noted)])
+      }) {}
+      const noted = { count: 1, note: "fragile" }
+      for (const line of [noted, new Noted(noted)]) {
+        const plan = { due: new Date(0), lines: [line], secret: "not in the schema" }
+        assert.deepStrictEqual(yield* jsonOf(Plan, plan), { due: "1970-01-01T00:00:00.000Z", lines: [noted] })
+      }
+    }))
+
   it.effect("a plain object encodes as a recursive class", () =>
     Effect.gen(function*() {
       class Tree extends Schema.Class<Tree>("Tree")({

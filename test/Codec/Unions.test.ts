@@ -137,6 +137,18 @@ describe.each(["avro", "json"] as const)("unions in Codec.%s", (format) => {
     }
   })
 
+  it.each<[string, Schema.Codec<any>, unknown]>([
+    ["Date", Schema.Date, new Date(5)],
+    ["DateFromString", Schema.DateFromString, new Date(5)],
+    ["Uint8Array", Schema.Uint8Array, Uint8Array.of(1)],
+    ["ReadonlySet", Schema.ReadonlySet(Schema.Int), new Set([1])]
+  ])("a %s is not written as a struct of optional fields", (_, later, op) => {
+    const codec = codecOf(eventOf(Schema.Struct({ days: Schema.optionalKey(Schema.Int) }), later))
+    for (const value of [{ op }, { op: { days: 1 } }]) {
+      assert.deepStrictEqual(decode(codec, encode(codec, value)), value)
+    }
+  })
+
   it("a value that fits two structs of a union keeps all its fields", () => {
     const codec = codecOf(eventOf(Schema.Struct(Base.fields), Schema.Struct(Sub.fields)))
     assert.deepStrictEqual(decode(codec, encode(codec, { op: { id: "a", more: "b" } })), { op: { id: "a", more: "b" } })

@@ -19,6 +19,7 @@ import { doubtsOf, type FormatOptions } from "../options.ts"
 import { formatJson, type PlainObject } from "../plainData.ts"
 import { makeEncode } from "../pooledEncoding.ts"
 import { makeSchemaEncoder } from "../schemaEncoder.ts"
+import { schemaErrorOf } from "../schemaError.ts"
 import { type DecodeContext, javaProperties, perSchema, registerOf, type SchemaInfo } from "../schemaInfo.ts"
 import { makeParser, type Parse } from "../schemaParser.ts"
 import { encodeNeedsTopic, withRules } from "../topicRules.ts"
@@ -93,7 +94,7 @@ const withoutWriter = (context: DecodeContext | undefined) =>
 type AnySchema = Schema.Codec<unknown, unknown>
 
 const valueOf = (result: ReturnType<Parse<unknown>>): unknown => {
-  if (Result.isFailure(result)) throw new Schema.SchemaError(result.failure)
+  if (Result.isFailure(result)) throw schemaErrorOf(result.failure)
   return result.success
 }
 
@@ -137,7 +138,7 @@ export const makeAvro = (source: AnySchema | AvroDefinition, options: AvroOption
   const encodeBy = (type: Type, checksDefaults: boolean) => {
     const writeOf = makeWriteOf(doubts, checksDefaults)
     const write = makeWriter(type, writeOf)
-    const writeGenerated = onceUsedOften(doubts, () => ast && generateAvroWriter(shapeOf(ast), type, writeOf))
+    const writeGenerated = onceUsedOften(doubts, () => ast && generateAvroWriter(shapeOf(ast, "write"), type, writeOf))
     return makeEncode((value: unknown) => {
       try {
         const whole = envelope === undefined ? value : { [envelope]: value }
@@ -156,7 +157,7 @@ export const makeAvro = (source: AnySchema | AvroDefinition, options: AvroOption
   const readerOf = perSchema((writer) => {
     const [read, offset] = [makeRead(...typesFor(writer), doubts), headerSizeOf(writer)]
     const readEncoded = makeReader(read, offset)
-    const readGenerated = onceUsedOften(doubts, () => ast && generateAvroReader(shapeOf(ast), read, offset))
+    const readGenerated = onceUsedOften(doubts, () => ast && generateAvroReader(shapeOf(ast, "read"), read, offset))
     return (bytes: Uint8Array): unknown => {
       const isMeasured = Budget.measures(bytes, maxSize)
       const value = isMeasured ? gaveUp : readGenerated(bytes)

@@ -26,7 +26,7 @@ const alternativesOf = (shape: Shape): ReadonlyArray<Shape> => shape.kind === "u
 
 const isScalar = (shape: Shape): shape is Primitive | Constant => "filters" in shape || shape.kind === "constant"
 
-/** The struct with a record's tags. `withExactCases` has made each union of structs without tags a delegated shape. */
+/** The struct with a record's tags. A union's struct without tags is its only member for objects. */
 const structFor = ({ member }: RecordType, shape: Shape): Struct | undefined => {
   const literals = new Map(member && literalsOf(member).map(({ literal, name }) => [name, literal]))
   return alternativesOf(shape).filter((it) => it.kind === "struct")

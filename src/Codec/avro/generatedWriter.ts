@@ -17,7 +17,7 @@ export const generateAvroWriter = (
   writeOf: WriteOf
 ): Generated<unknown, Uint8Array> | undefined => {
   if (root.kind === "delegated") return undefined
-  const source = new Source()
+  const source = new Source(root)
 
   /** An expression that writes a value as it is, and gives true. */
   const writeAsIs = (type: Type, path: string, value: string) =>

@@ -6,9 +6,13 @@
  */
 import * as Schema from "effect/Schema"
 import * as SchemaAST from "effect/SchemaAST"
-import { isClass } from "../members.ts"
+import { isClass, memoize } from "../members.ts"
+import { mayOverlap } from "../overlap.ts"
 
 export type Shape = Primitive | Constant | List | Struct | Union | Delegated
+
+/** Union members that overlap in their encoded values may differ in their decoded values, and the reverse. */
+type Use = "read" | "write"
 
 interface Node {
   readonly ast: SchemaAST.AST
@@ -45,7 +49,7 @@ export interface Field {
 
 export interface Union extends Node {
   readonly kind: "union"
-  /** The first members of the union, in its order. No value can be mistaken for an earlier member's. */
+  /** The members whose values can belong to no other member of the union. */
   readonly members: ReadonlyArray<Primitive | Constant | List | Struct>
   /** The whole union, for a value of none of `members`. */
   readonly rest: Delegated
@@ -101,17 +105,6 @@ export const tagsOf = ({ fields }: Struct): ReadonlyArray<readonly [name: string
       : []
   )
 
-/** Whether a value could belong to both of two union members, and come out differently. */
-const overlap = (earlier: Shape, later: Shape): boolean => {
-  if (earlier.kind === "struct" && later.kind === "struct") {
-    const tags = new Map(tagsOf(earlier))
-    return !tagsOf(later).some(([name, value]) => tags.has(name) && tags.get(name) !== value)
-  }
-  // The JSON form of a number also reads the text "NaN".
-  if (isJsonNumber(earlier.ast)) return later.kind === "string" || typeof (later as Constant).value === "string"
-  return earlier.kind === "list" && later.kind === "list"
-}
-
 const isPlainUnion = (ast: SchemaAST.AST): ast is SchemaAST.Union =>
   ast._tag === "Union" && ast.options?.mode !== "oneOf" && ast.encoding === undefined && !hasChecks(ast)
 
@@ -121,16 +114,21 @@ const flatten = (ast: SchemaAST.AST): ReadonlyArray<SchemaAST.AST> =>
 /** Generated code tries a union's members in turn. Effect's parser finds the later ones faster, in a table. */
 const maxMembers = 32
 
-const unionOf = (ast: SchemaAST.Union): Union => {
-  const members: Array<Union["members"][number]> = []
-  for (const member of flatten(ast).slice(0, maxMembers).map(shapeOf)) {
-    if (member.kind === "delegated" || member.kind === "union" || members.some((it) => overlap(it, member))) break
-    members.push(member)
-  }
+const unionOf = (ast: SchemaAST.Union, use: Use): Union => {
+  const nodes = flatten(ast)
+  const inputs = use === "read" ? nodes : nodes.map(SchemaAST.flip)
+  const members = nodes.slice(0, maxMembers).flatMap((node, i) => {
+    const member = shapeOf(node, use)
+    if (member.kind === "delegated" || member.kind === "union") return []
+    // The first member is tried first, and a constant can't fail. An optional JSON field begins with such an `undefined`.
+    const isCertain = (i === 0 && member.kind === "constant") ||
+      inputs.every((other, j) => j === i || !mayOverlap(inputs[i], other))
+    return isCertain ? [member] : []
+  })
   return { kind: "union", ast, members, rest: delegated(ast) }
 }
 
-const structOf = (ast: SchemaAST.AST, struct: SchemaAST.AST, construct?: Struct["construct"]): Shape => {
+const structOf = (ast: SchemaAST.AST, struct: SchemaAST.AST, use: Use, construct?: Struct["construct"]): Shape => {
   if (
     struct._tag !== "Objects" || struct.encoding !== undefined || hasChecks(struct) ||
     struct.indexSignatures.length > 0 || struct.propertySignatures.length === 0 ||
@@ -138,7 +136,7 @@ const structOf = (ast: SchemaAST.AST, struct: SchemaAST.AST, construct?: Struct[
   ) return delegated(ast)
   const fields = struct.propertySignatures.map(({ name, type }) => ({
     name: name as string,
-    shape: shapeOf(type),
+    shape: shapeOf(type, use),
     isOptional: staysAbsent(type)
   }))
   return { kind: "struct", ast, fields, construct }
@@ -146,7 +144,7 @@ const structOf = (ast: SchemaAST.AST, struct: SchemaAST.AST, construct?: Struct[
 
 const primitiveKinds = { String: "string", Number: "number", Boolean: "boolean" } as const
 
-const make = (ast: SchemaAST.AST): Shape => {
+const make = (ast: SchemaAST.AST, use: Use): Shape => {
   if (ast._tag === "String" || ast._tag === "Number" || ast._tag === "Boolean") {
     if (ast.encoding !== undefined && !isJsonNumber(ast)) return delegated(ast)
     // The JSON form turns NaN and the infinities into text, which is left to Effect's parser.
@@ -155,7 +153,7 @@ const make = (ast: SchemaAST.AST): Shape => {
   }
   if (hasChecks(ast)) return delegated(ast)
   const construct = constructorOf(ast)
-  if (construct !== undefined) return structOf(ast, ast.encoding![0].to, construct)
+  if (construct !== undefined) return structOf(ast, ast.encoding![0].to, use, construct)
   if (ast.encoding !== undefined) return delegated(ast)
   switch (ast._tag) {
     case "Null":
@@ -166,19 +164,18 @@ const make = (ast: SchemaAST.AST): Shape => {
       return typeof ast.literal === "bigint" ? delegated(ast) : { kind: "constant", ast, value: ast.literal }
     case "Arrays":
       return ast.elements.length === 0 && ast.rest.length === 1
-        ? { kind: "list", ast, item: shapeOf(ast.rest[0]) }
+        ? { kind: "list", ast, item: shapeOf(ast.rest[0], use) }
         : delegated(ast)
     case "Objects":
-      return structOf(ast, ast)
+      return structOf(ast, ast, use)
     default:
-      return isPlainUnion(ast) ? unionOf(ast) : delegated(ast)
+      return isPlainUnion(ast) ? unionOf(ast, use) : delegated(ast)
   }
 }
 
-const known = new WeakMap<SchemaAST.AST, Shape>()
-
-export const shapeOf = (ast: SchemaAST.AST): Shape => {
-  let shape = known.get(ast)
-  if (shape === undefined) known.set(ast, shape = make(ast))
-  return shape
+const shapes = {
+  read: memoize((ast: SchemaAST.AST) => make(ast, "read")),
+  write: memoize((ast: SchemaAST.AST) => make(ast, "write"))
 }
+
+export const shapeOf = (ast: SchemaAST.AST, use: Use): Shape => shapes[use](ast)

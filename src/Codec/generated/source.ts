@@ -4,7 +4,9 @@
  * Generated code handles only valid values in their usual form, and describes no error. For any other value it gives up, and
  * the codec starts again with Effect's parser. Of a schema, only field names become source text, as JSON strings.
  */
+import * as Schema from "effect/Schema"
 import * as SchemaAST from "effect/SchemaAST"
+import { mayHaveAmbiguity } from "../overlap.ts"
 import { makeParser, type Parse } from "../schemaParser.ts"
 import { type Shape, type Struct, tagsOf, type Union } from "./shape.ts"
 
@@ -19,6 +21,16 @@ export class Source {
   private readonly constants: Array<unknown> = []
   private readonly functions: Array<string> = []
   private readonly names = new Map<object, Map<object | undefined, string>>()
+  /**
+   * Whether a plain object can't stand for a class. One such object sends the whole value through `schemaEncoder.ts`'s second
+   * pass, where an ambiguous union may choose another member.
+   */
+  private readonly needsInstances: boolean
+
+  /** A writer passes the shape of its whole value. */
+  constructor(written?: Shape) {
+    this.needsInstances = written !== undefined && mayHaveAmbiguity(written.ast)
+  }
 
   /** The name by which the generated code refers to a value. */
   constant(value: unknown): string {
@@ -47,7 +59,10 @@ export class Source {
       case "struct":
         return [
           `typeof ${value} === "object" && ${value} !== null && !Array.isArray(${value})`,
-          ...tagsOf(shape).map(([name, tag]) => `${value}[${quoted(name)}] === ${this.constant(tag)}`)
+          ...tagsOf(shape).map(([name, tag]) => `${value}[${quoted(name)}] === ${this.constant(tag)}`),
+          ...this.needsInstances && shape.construct !== undefined
+            ? [`${this.constant(Schema.is(Schema.make<Schema.Top>(shape.ast)))}(${value})`]
+            : []
         ].join(" && ")
       default:
         return [

@@ -29,6 +29,7 @@ import { doubtsOf, type FormatOptions } from "../options.ts"
 import { formatJson, utf8 } from "../plainData.ts"
 import { makeEncode } from "../pooledEncoding.ts"
 import { makeSchemaEncoder } from "../schemaEncoder.ts"
+import { schemaErrorOf } from "../schemaError.ts"
 import { type DecodeContext, perSchema, registerOf, type SchemaInfo } from "../schemaInfo.ts"
 import { makeParser } from "../schemaParser.ts"
 import { encodeNeedsTopic, type Finding, withRules } from "../topicRules.ts"
@@ -164,10 +165,13 @@ export const makeJson = <A, I>(schema: Schema.Codec<A, I>, options: JsonOptions)
     return text === undefined ? steps().toText(value) : Result.succeed(text)
   }
 
-  const writeGenerated = onceUsedOften(doubts, () => javaForms ? undefined : generateJsonWriter(shapeOf(steps().ast)))
+  const writeGenerated = onceUsedOften(
+    doubts,
+    () => javaForms ? undefined : generateJsonWriter(shapeOf(steps().ast, "write"))
+  )
   const readGenerated = onceUsedOften(
     doubts,
-    () => isAlwaysExact ? undefined : generateJsonReader(shapeOf(steps().ast))
+    () => isAlwaysExact ? undefined : generateJsonReader(shapeOf(steps().ast, "read"))
   )
 
   const encodeBy = (type: Type | undefined) =>
@@ -179,7 +183,7 @@ export const makeJson = <A, I>(schema: Schema.Codec<A, I>, options: JsonOptions)
           ? Result.map(steps().toJson(value), (json) => JSON.stringify(toJavaForms(json, schema.ast, type)))
           : toText(value)
         if (Result.isSuccess(result)) return doubts.logBefore(Effect.succeed(result.success))
-        const cause = new Schema.SchemaError(result.failure)
+        const cause = schemaErrorOf(result.failure)
         return Effect.fail(new EncodeError({ message: `the value doesn't fit its schema: ${cause}`, cause }))
       } catch (thrown) {
         if (!(thrown instanceof Mismatch) && !isStackOverflow(thrown)) throw thrown
@@ -234,7 +238,7 @@ export const makeJson = <A, I>(schema: Schema.Codec<A, I>, options: JsonOptions)
     try {
       const result = read(bytes, text, context?.schema)
       if (Result.isSuccess(result)) return doubts.logBefore(Effect.succeed(result.success))
-      const cause = new Schema.SchemaError(result.failure)
+      const cause = schemaErrorOf(result.failure)
       return Effect.fail(new DecodeError({ message: `the message doesn't fit its schema: ${cause}`, cause }))
     } catch (thrown) {
       if (!(thrown instanceof Mismatch) && !isStackOverflow(thrown)) throw thrown

@@ -80,7 +80,7 @@ const takesUndefined = (shape: Shape): boolean =>
 
 export const generateJsonWriter = (root: Shape): Generated<unknown, Uint8Array> | undefined => {
   if (root.kind === "delegated") return undefined
-  const source = new Source()
+  const source = new Source(root)
   const text = (json: string) => `out.bytes(${source.constant(new TextEncoder().encode(json))})`
 
   /** An expression that checks and writes the variable `it`. */

@@ -1,0 +1,78 @@
+/**
+ * Bounds the work of ambiguous unions that are nested in each other.
+ *
+ * Each member that such a union tries parses the nested values again, so the work would double with each level. Here a union
+ * parses an object once, and remembers the result until the outermost union is done.
+ */
+import * as Effect from "effect/Effect"
+import * as Exit from "effect/Exit"
+import type * as SchemaAST from "effect/SchemaAST"
+import * as SchemaIssue from "effect/SchemaIssue"
+
+type Run = SchemaAST.Declaration["run"]
+type Outcome = Exit.Exit<unknown, SchemaIssue.Issue>
+
+/** Every so many levels the fiber takes over and empties the stack, so the memo's own calls make no value too deep. */
+const levelsPerStack = 16
+
+/** Ends a value that contains itself. The stack of Effect's own parser holds far fewer levels. */
+const maxLevels = 10_000
+
+/**
+ * A function that returns a new schema for each level gives the memo nothing to recognize. Its sign is a great number of unions,
+ * which parse the same objects again and again.
+ */
+const manyUnions = 2048
+const manyParsesPerObject = 32
+
+class Memo {
+  depth = 0
+  /** The result of every union, once a limit is reached. */
+  refusal: Outcome | undefined
+  private readonly outcomes = new Map<object, Map<object, Outcome>>()
+  private readonly objects = new Set<object>()
+  private parses = 0
+
+  outcomesOf(union: object): Map<object, Outcome> {
+    return this.outcomes.get(union) ?? this.outcomes.set(union, new Map()).get(union)!
+  }
+
+  enter(input: object): void {
+    if (++this.depth > maxLevels) this.refuse("the nesting is too deep, or has no end")
+    if (++this.parses > manyParsesPerObject * this.objects.add(input).size && this.outcomes.size > manyUnions) {
+      this.refuse("too many members of nested unions had to be tried; give each member of the union a _tag")
+    }
+  }
+
+  private refuse(message: string): void {
+    this.refusal ??= Exit.fail(new SchemaIssue.InvalidValue({ message }))
+  }
+}
+
+/** Effect passes the parse options on to every nested schema, so they carry the memo. */
+const memoKey = Symbol("memo")
+type Options = SchemaAST.ParseOptions & { readonly [memoKey]?: Memo }
+
+/** Adds the memo to the parser of a declaration that stands for a union. */
+export const withMemo = (run: Run): Run => (types) => {
+  const parse = run(types)
+  // The same object has another outcome where unknown keys are errors.
+  const [exact, lenient] = [{}, {}]
+  return (input, ast, given: Options) => {
+    if (typeof input !== "object" || input === null) return parse(input, ast, given)
+    const memo = given[memoKey] ?? new Memo()
+    const options: Options = given[memoKey] === undefined ? { ...given, [memoKey]: memo } : given
+    const outcomes = memo.outcomesOf(options.onExcessProperty === "error" ? exact : lenient)
+    const known = memo.refusal ?? outcomes.get(input)
+    if (known !== undefined) return known
+    memo.enter(input)
+    const parsed = memo.depth % levelsPerStack === 0
+      ? Effect.suspend(() => parse(input, ast, options))
+      : parse(input, ast, options)
+    return Effect.flatMapEager(Effect.exit(parsed), (outcome) => {
+      memo.depth--
+      outcomes.set(input, outcome)
+      return memo.refusal ?? outcome
+    })
+  }
+}
