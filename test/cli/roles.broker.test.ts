@@ -146,7 +146,7 @@ describe.skipIf("missing" in inject("broker"))("a broker with roles", () => {
           ["produce", "produce T -m e", `produce T --encode -m "f"`],
           ["either", "schema T", "stats T --interval 0", "subscriptions T", "top T -n1 --interval 100ms"],
           ["either", `topics ${namespace}`],
-          ["consume", "read T", "read T -s s", "consume T -s s -n1", "letters T -s s"],
+          ["consume", "read T", "read T -s s", "consume T -s s -n1", "letters T -s s --quiet"],
           ["consume", `claim show T --store ${store}`, `claim orphans T --store ${store}`],
           ["consume", `skip T -s s --id ${ids[1]} -y`],
           ["both", `skip T -s s --id ${ids[2]} --dead-letter -y`, "letters resend T-s-DLQ -y"],
