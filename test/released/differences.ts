@@ -1,0 +1,165 @@
+/**
+ * The accepted differences between a release's tests and today's code.
+ *
+ * A failed test has broken a program of that release, unless it is of one of the kinds below. An entry names the test and
+ * its error, so the same test still fails the run when it fails in another way. A test ends at its first failure, so today's
+ * version of it has to check the rest.
+ */
+import type { Release } from "./history.ts"
+
+/** The test file below `test/` without `.test.ts`, a part of the title, and a pattern for each of the test's errors. */
+export type AcceptedFailure = readonly [file: string, title: string, error: RegExp]
+
+export interface Difference {
+  readonly kind:
+    /** The release gave a wrong result. */
+    | "correction"
+    /** The project has decided on this change. */
+    | "decision"
+    /** One of the three exceptions at the top of the changelog. */
+    | "exception"
+  readonly reason: string
+  readonly failures: Partial<Record<Release, ReadonlyArray<AcceptedFailure>>>
+}
+
+/** The error of `Effect.flip` on an effect that succeeds without a value. */
+const succeeds = /^undefined$/
+
+export const differences: ReadonlyArray<Difference> = [
+  {
+    kind: "decision",
+    reason: "The texts of logs and errors may change.",
+    failures: {
+      "0fbd6d1": [
+        ["ClaimCheck/Sending", "has another length", /match \/500 bytes that were said.*declared length of 500/],
+        ["Consumer/Run", "what failed is counted by its kind", /actual: \[ "Warn: [^"]*it will be redelivered/],
+        ["Consumer/Run", "the application has judged", /retry topic; Error: later", "it will be redelivered; Error: n/],
+        ["Encryption/Consuming", "options that can't be right", /to include .*encryption\.keys is missing/],
+        ["Encryption/Producing", "options that can't be right", /to include .*encryption\.keyNames is \[\]/],
+        ["Encryption/Producing", "without one of its public keys", /to include .*"missing" is not available/],
+        ["Producer/Codecs", "the send timeout counts", /actual: no receipt within 8000 ms: the producer is connected/],
+        ["Producer/Streams", "too short or too long", /to include .*ended after 449 bytes/]
+      ]
+    }
+  },
+  {
+    kind: "decision",
+    reason:
+      "The client's commands may change. A consumer asks for the last message after each subscribe, and a quiet " +
+      "one probes its backlog. A partition that is still opening doesn't wait for its close. A Stream pulls less ahead.",
+    failures: {
+      "0fbd6d1": [
+        ["Client/ConnectionPool", "made at once", /"PRODUCER", "SUBSCRIBE", "GET_LAST_MESSAGE_ID", "FLOW", \]/],
+        ["Client/Reconnect", "a consumer comes back under its id", /"SUBSCRIBE", "GET_LAST_MESSAGE_ID", "FLOW", \]/],
+        ["Client/Reconnect", "hands over > and the consumer", /"SUBSCRIBE", "GET_LAST_MESSAGE_ID", "FLOW", \]/],
+        ["Consumer/Silence", "a busy consumer asks nothing", /expected 1 to equal \+0/],
+        ["Consumer/Silence", "a backlog that is delayed", /expected 3 to equal 2/],
+        ["Client/AllOrNothing", "leaves nothing of SUBSCRIBE", /expected \[ \[\], \[ \+0, 1, 3 \] \]/],
+        ["Consumer/HandOver", "nor what comes again by itself", /expected 2 to equal 1/]
+      ]
+    }
+  },
+  {
+    kind: "decision",
+    reason:
+      "An Avro producer sends a GET_SCHEMA too. These tests count it, or it takes the answer meant for a consumer.",
+    failures: {
+      "0fbd6d1": [
+        ["Codec/WriterSchemas", "is asked for once a version", /expected 8 to equal \+0/],
+        ["Codec/WriterSchemas", "is waited for through", /expected \[ 24, \[\] \] to deeply equal \[ 4, \[\] \]/],
+        ["Codec/WriterSchemas", "is waited for across a seek", /Test timed out/],
+        ["Codec/WriterSchemas", "undecodable for 30 seconds", /arguments \(object and string\) is invalid/],
+        ["Codec/WriterSchemas", "is doubted once", /expected 3 to equal 2/]
+      ]
+    }
+  },
+  {
+    kind: "correction",
+    reason: "Counters of failures and dead letters begin at zero, because an alert on their increase missed the first.",
+    failures: {
+      "0fbd6d1": [
+        ["Producer/Metrics", "gauges follow what is in hand", /to deeply equal \[\]; actual: \[ \{ "count": 0,/],
+        // Its assertion fails while receipts are withheld, so the producer never closes.
+        ["Producer/Metrics", "a full queue is counted", /(Test|Hook) timed out/],
+        ["Inspector", "metrics follow the convention", /to match \/handler_duration_seconds_bucket.*_count\S* 0/]
+      ]
+    }
+  },
+  {
+    kind: "correction",
+    reason: "After a nack of a part of a batch, the batch's queued messages still count as unacknowledged.",
+    failures: {
+      "0fbd6d1": [["Inspector", "unacknowledged messages are counted", /expected \[ 1 \] to deeply equal \[ \+0 \]/]]
+    }
+  },
+  {
+    kind: "correction",
+    reason: "A message is not delivered again while its dead letter is in flight. The test waits for that copy.",
+    failures: {
+      "0fbd6d1": [["Consumer/Letters", "while its letter is under way gets no second", /(Test|Hook) timed out/]]
+    }
+  },
+  {
+    kind: "correction",
+    reason: "A reader that starts between the chunks of a message delivers that message, which it used to lose.",
+    failures: {
+      "0fbd6d1": [
+        ["conformance/TestBroker", "a chunk in the middle", /equal \[ 'good' \]; actual: \[ "x{35}", \]/],
+        ["conformance/pulsar.broker", "a chunk in the middle", /equal \[ 'good' \]; actual: \[ "x{35}", \]/]
+      ]
+    }
+  },
+  {
+    kind: "correction",
+    reason: "`letters resend` keeps a dead letter whose copy nothing would keep.",
+    failures: {
+      "0fbd6d1": [["cli/input", "whose copy has no receipt", /stays: t has no subscription and no retention/]]
+    }
+  },
+  {
+    kind: "decision",
+    reason: "`produce` sends empty input without a key, with a warning, as it did before that release.",
+    failures: { "0fbd6d1": [["cli/input", "sends nothing for empty input", /expected \+0 to equal 1/]] }
+  },
+  {
+    kind: "decision",
+    reason: "A claim check gives a message without a frame to its inner codec, so it can be added to a topic in use.",
+    failures: {
+      "0fbd6d1": [
+        ["ClaimCheck/ClaimCheck", "wrong framing is no parser error", /^\{"id":"1"\}$/],
+        ["ClaimCheck/ClaimCheck", "a stream's claim is that of its bytes", succeeds],
+        ["ClaimCheck/ClaimCheck", "the payload may be a stream as well", succeeds],
+        ["cli/cli", "claim show: stored, missing", /\[ "inline", "10", "-", \], \[ "foreign", "8", "-", \], \]/],
+        ["cli/cli.broker", "claim show: stored, missing", /\[ "inline", "10", "-", \], \[ "foreign", "8", "-", \], \]/],
+        ["ClaimCheck/claims.broker", "leads out of the store", /"ClaimFramingError", ("Message", ){3}\]/]
+      ]
+    }
+  },
+  {
+    kind: "decision",
+    reason:
+      "Input that was refused now works: `Schema.Option` and a default of a later branch in Avro, and compaction " +
+      "on TestBroker.",
+    failures: {
+      "0fbd6d1": [
+        ["Codec/Avro", "can't be made: OptionFromNullOr", /to throw PulsarError; actual: undefined/],
+        ["Codec/Avro", "can't be made: a: the default 1", /to throw PulsarError; actual: undefined/],
+        ["PulsarAdmin/admin", "says what TestBroker lacks", succeeds]
+      ]
+    }
+  },
+  {
+    kind: "decision",
+    reason:
+      "Spans have the server's address, and an `AuthenticationError` says whether its source is down for a while.",
+    failures: {
+      "0fbd6d1": [
+        ["Tracing", "a handler is a child of the send", /expected \{ 'server.address': '127.0.0.1', …\(6\) \}/],
+        ["errors", "describes AuthenticationError", /\[ 'outdated' \] to have .* as \[ 'outdated', 'temporary' \]/]
+      ]
+    }
+  }
+]
+
+export const acceptedIn = (release: Release): ReadonlyArray<AcceptedFailure> =>
+  differences.flatMap(({ failures }) => failures[release] ?? [])

@@ -1,0 +1,39 @@
+/**
+ * The released commits, and their files from git's history.
+ */
+import { execFileSync, spawnSync } from "node:child_process"
+import { mkdirSync, rmSync } from "node:fs"
+import { join } from "node:path"
+
+export const releases = ["0fbd6d1", "ae51ba5"] as const
+
+export type Release = typeof releases[number]
+
+export const parseRelease = (text: string): Release => {
+  const release = releases.find((commit) => commit === text)
+  if (release === undefined) throw new Error(`--release ${text}: not one of ${releases.join(", ")}`)
+  return release
+}
+
+/** Says why this folder can't give the release's files, if it can't. */
+export const whyUnavailable = (root: string, release: Release): string | undefined => {
+  const git = (...args: ReadonlyArray<string>) => spawnSync("git", args, { cwd: root, encoding: "utf8" })
+  const { error, status, stdout } = git("rev-parse", "--show-prefix")
+  if (error !== undefined) return "git is not installed"
+  // An unpacked package may lie inside another project's clone.
+  if (status !== 0 || stdout.trim() !== "") return "this folder is not a git clone"
+  if (git("cat-file", "-e", `${release}^{commit}`).status === 0) return undefined
+  return git("rev-parse", "--is-shallow-repository").stdout.trim() === "true"
+    ? `this clone is shallow and lacks commit ${release}. Run \`git fetch --unshallow\``
+    : `this clone lacks commit ${release}`
+}
+
+/** Replaces the folder with the release's files. */
+export const unpack = (root: string, release: Release, folder: string): void => {
+  rmSync(folder, { recursive: true, force: true })
+  mkdirSync(folder, { recursive: true })
+  const archive = join(folder, "release.tar")
+  execFileSync("git", ["archive", "--output", archive, release], { cwd: root })
+  execFileSync("tar", ["-xf", "release.tar"], { cwd: folder })
+  rmSync(archive)
+}

@@ -1,0 +1,54 @@
+/**
+ * Unpacks a release, and points its tests at today's package.
+ */
+import { globSync, readFileSync, symlinkSync, writeFileSync } from "node:fs"
+import { join } from "node:path"
+import { load, type PublicModule } from "./api.ts"
+import { specifier, usageFile, writeBridge } from "./bridge.ts"
+import { importsOf, isCandidate } from "./selection.ts"
+
+/** Replacements in a release's files. They keep the lines' numbers. */
+const edits: ReadonlyArray<readonly [RegExp, string]> = [
+  [/(?<=\.\/)src\//g, "bridge/"],
+  // Two helpers use internals where the public API does as well: the command line can be a process, and the tests' broker
+  // has a known version.
+  [/^export const begin = (?=Effect.fnUntraced\(function\*\(args)/m, "export const begin = start; const inProcess = "],
+  [/^export const isBefore = /m, `$&(version: string) => Effect.succeed("4.0.8" < version); const askBroker = `],
+  // The internal members of public objects that tests read.
+  [/\.(internals)\b|(?<=\bmessage)\.(received)(?=\.|\)\))/g, `[usesInternal("$1$2")]`]
+]
+
+/** Returns the test files to run, and the others. */
+export const prepare = async ({ folder, modules, root, today }: {
+  readonly root: string
+  readonly folder: string
+  readonly modules: ReadonlyArray<PublicModule>
+  readonly today: string
+}): Promise<{ readonly candidates: ReadonlyArray<string>; readonly others: ReadonlyArray<string> }> => {
+  const texts = new Map(
+    globSync(["{test,examples,scripts}/**/*.ts", "tsconfig.json"], { cwd: folder })
+      .map((file) => [file.replaceAll("\\", "/"), readFileSync(join(folder, file), "utf8")])
+  )
+  for (const [file, text] of texts) {
+    const edited = edits.reduce((text, [pattern, replacement]) => text.replace(pattern, replacement), text)
+    const path = join(folder, file)
+    const tail = edited.includes("usesInternal(") ? `import { usesInternal } from ${specifier(path, usageFile)}\n` : ""
+    writeFileSync(path, edited + tail)
+  }
+  symlinkSync(join(root, "node_modules"), join(folder, "node_modules"), "junction")
+
+  const imported = new Set(
+    [...texts].flatMap(([file, text]) => importsOf(file, text)).filter((name) => name.startsWith("src/"))
+  )
+  await writeBridge({ folder, imported, modules, today })
+
+  // A public module may export an internal file as a namespace.
+  const sources = new Set(modules.map(({ source }) => source))
+  for (const source of imported) {
+    const values = await load(join(folder, source))
+    if (modules.some(({ members }) => members.some(([, value]) => value === values))) sources.add(source)
+  }
+  const tests = [...texts.keys()].filter((file) => file.endsWith(".test.ts"))
+  const candidates = tests.filter((file) => isCandidate(file, texts, sources))
+  return { candidates, others: tests.filter((file) => !candidates.includes(file)) }
+}
