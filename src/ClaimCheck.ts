@@ -375,10 +375,14 @@ class Wrapped<A> implements ClaimCheck<A> {
   private fetch(key: string): Effect.Effect<Uint8Array, ClaimCheckError> {
     return Effect.gen({ self: this }, function*() {
       const store = yield* findStore(this.options, key, "the value is the object")
-      const object = yield* this.call("get", key, () => store.get(key))
-      if (object === undefined) return yield* notFound(key)
-      const wrong = mismatch(key, yield* contentOf(object))
-      return wrong === undefined ? asPlain(object) : yield* wrong
+      // The bytes may have been damaged only on their way, so wrong ones are fetched once more.
+      for (let isLast = false;; isLast = true) {
+        const object = yield* this.call("get", key, () => store.get(key))
+        if (object === undefined) return yield* notFound(key)
+        const wrong = mismatch(key, yield* contentOf(object))
+        if (wrong === undefined) return asPlain(object)
+        if (isLast) return yield* wrong
+      }
     })
   }
 

@@ -5,17 +5,21 @@
  *
  * @since 0.1.0
  */
+import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import type { HttpClient } from "effect/http/HttpClient"
 import * as Layer from "effect/Layer"
+import type * as Redacted from "effect/Redacted"
 import { ClaimCheckStore, type Store } from "./ClaimCheckStore.ts"
 import * as O from "./internal/options.ts"
 import type { PulsarError } from "./PulsarError.ts"
-import { type Credentials, credentialsRule, makeBucket } from "./S3ClaimStore/bucket.ts"
+import { makeBucket } from "./S3ClaimStore/bucket.ts"
+import { headersRule } from "./S3ClaimStore/request.ts"
+import { type Credentials, credentialsRule } from "./S3ClaimStore/signing.ts"
 import { makeStore } from "./S3ClaimStore/store.ts"
 import { s3Limits } from "./S3ClaimStore/upload.ts"
 
-export type { Credentials } from "./S3ClaimStore/bucket.ts"
+export type { Credentials } from "./S3ClaimStore/signing.ts"
 
 /**
  * The options of a store in a bucket.
@@ -38,6 +42,17 @@ export interface Options {
    * nowhere else.
    */
   readonly credentials: Credentials | Effect.Effect<Credentials, unknown>
+  /**
+   * More headers to sign and send, such as `{ "x-amz-server-side-encryption": "aws:kms" }`. Each goes only on the requests
+   * that take it. No value appears in an error, a log or a span. Default: none.
+   */
+  readonly headers?: Readonly<Record<string, Redacted.Redacted | string | undefined>> | undefined
+  /**
+   * How long the bucket may be silent before a request is repeated. An upload gets as long again for each 3 MiB that the
+   * store is sending, and a copy for each 64 MiB. The limit doubles with each repeat. Raise it on a slow link, together
+   * with the claim check's `timeout`. Default 10 seconds.
+   */
+  readonly requestTimeout?: Duration.Input | undefined
 }
 
 const rules = O.struct<Options>()({
@@ -66,7 +81,9 @@ const rules = O.struct<Options>()({
     credentialsRule,
     "an Effect of one",
     (value) => Effect.isEffect(value) ? value as Effect.Effect<Credentials, unknown> : undefined
-  ))
+  )),
+  headers: O.withDefault(headersRule, {}),
+  requestTimeout: O.withDefault(O.positiveDuration, "10 seconds")
 })
 
 /**

@@ -25,6 +25,7 @@ import {
   Transaction,
   type Transport
 } from "../src/index.ts"
+import * as S3ClaimStore from "../src/S3ClaimStore.ts"
 import * as TestBroker from "../src/testing/TestBroker.ts"
 import { logs } from "./support/logs.ts"
 
@@ -313,6 +314,22 @@ const tables = [
     keys: choice,
     onSendFailed: choice
   }),
+  table<S3ClaimStore.Options>(
+    "S3 store",
+    (options) =>
+      S3ClaimStore.make({ bucketUrl: adminUrl, credentials: { accessKeyId: "a", secretAccessKey: "b" }, ...options })
+        .pipe(
+          Effect.provide(FetchHttpClient.layer)
+        ),
+    {
+      bucketUrl: ["s3://a", "http://a/b?c"],
+      region: ["", "eu central"],
+      prefix: [5, "a/../"],
+      credentials: object,
+      headers: properties,
+      requestTimeout: positiveTime
+    }
+  ),
   table<ClaimCheck.StreamOptions>(
     "ClaimCheck.getStream",
     (options) => Effect.sync(() => ClaimCheck.getStream(Uint8Array.of(0xac, 1, 1, 97), options)),

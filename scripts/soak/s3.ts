@@ -1,28 +1,107 @@
 /**
- * Streams of 200 MB and 1 GB through a real SeaweedFS and back. The client's memory must grow by less than 200 MiB.
+ * The S3 store on a real SeaweedFS, and on a real MinIO if that is installed:
  *
- *     npm run test:s3
+ *     npm run test:s3 -- [memory] [release] [faults]
  *
- * It uses the broker of PULSAR_URL, or starts one.
+ * - `memory` sends streams of 200 MB and 1 GB there and back. The client's memory must grow by less than 200 MiB.
+ * - `release` reads the objects of the first released store with today's, and the reverse. It needs git's history.
+ * - `faults` runs the store's tests, with every fault at every step of a transfer.
+ *
+ * It uses the broker of PULSAR_URL and PULSAR_ADMIN_URL, or starts one.
  */
+import * as NodeHttpClient from "@effect/platform-node/NodeHttpClient"
+import { Effect, Stream } from "effect"
 import assert from "node:assert/strict"
+import { execFileSync } from "node:child_process"
+import { randomBytes, randomUUID } from "node:crypto"
 import { join } from "node:path"
+import * as ClaimCheck from "../../src/ClaimCheck.ts"
+import { ClaimCheckStore } from "../../src/ClaimCheckStore.ts"
+import * as Codec from "../../src/Codec.ts"
+import * as S3ClaimStore from "../../src/S3ClaimStore.ts"
 import { startBroker } from "../../test/pulsar/broker.ts"
-import { run } from "../../test/pulsar/cache.ts"
+import { unpack, whyUnavailable } from "../../test/released/history.ts"
+import { minioProgram, noMinio, startMinio } from "../../test/servers/minio.ts"
+import type { S3Server } from "../../test/servers/s3.ts"
 import { startSeaweed } from "../../test/servers/seaweed.ts"
 
-const program = join(import.meta.dirname, "../../test/ClaimCheck/bigStream.ts")
-const broker = process.env["PULSAR_URL"] ? undefined : await startBroker()
-const serviceUrl = broker?.serviceUrl ?? process.env["PULSAR_URL"]!
-const seaweed = await startSeaweed()
-try {
+const root = join(import.meta.dirname, "../..")
+type Run = (server: S3Server, env: NodeJS.ProcessEnv) => void | Promise<void>
+
+const memory: Run = (server, env) => {
   for (const [bytes, http] of [["200e6", "node"], ["1e9", "node"], ["1e9", "fetch"]]) {
-    const { stdout } = await run(process.execPath, [program, seaweed.bucketUrl, serviceUrl, bytes, http])
-    console.log(stdout.trim())
-    const { growthMiB, isEqual } = JSON.parse(stdout)
+    const args = [join(root, "test/ClaimCheck/bigStream.ts"), JSON.stringify(server), env["PULSAR_URL"]!, bytes, http]
+    const result = execFileSync(process.execPath, args, { env, encoding: "utf8" })
+    console.log(result.trim())
+    const { growthMiB, isEqual } = JSON.parse(result)
     assert.ok(isEqual && growthMiB < 200)
   }
+}
+
+const release: Run = async ({ accounts, endpoint }) => {
+  const [commit, folder] = ["ae51ba5", join(root, ".cache/released/s3")] as const
+  assert.equal(whyUnavailable(root, commit), undefined)
+  unpack(root, commit, folder)
+  const today = { ClaimCheck, Codec, S3ClaimStore }
+  const released: typeof today = {
+    ClaimCheck: await import(join(folder, "src/ClaimCheck.ts")),
+    Codec: await import(join(folder, "src/Codec.ts")),
+    S3ClaimStore: await import(join(folder, "src/S3ClaimStore.ts"))
+  }
+  const exchange = Effect.fnUntraced(function*(writer: typeof today, reader: typeof today, bucket: string) {
+    const options = { bucketUrl: `${endpoint}/${bucket}`, prefix: `${randomUUID()}/`, credentials: accounts.service }
+    const [out, store] = [yield* writer.S3ClaimStore.make(options), yield* reader.S3ClaimStore.make(options)]
+    const keys = []
+    for (const length of [0, 100_000, 9_000_000]) {
+      const [whole, streamed] = [randomBytes(length), randomBytes(length + 1)]
+      const payloads = [
+        yield* writer.ClaimCheck.wrap(writer.Codec.bytes, { store: out, threshold: 0 }).encode(whole),
+        yield* Effect.provideService(writer.ClaimCheck.putStream(Stream.make(streamed)), ClaimCheckStore, out)
+      ]
+      for (const [i, value] of [whole, streamed].entries()) {
+        assert.ok(value.equals(yield* reader.ClaimCheck.wrap(reader.Codec.bytes, { store }).decode(payloads[i])))
+        const pieces = Stream.runCollect(reader.ClaimCheck.getStream(payloads[i]!))
+        assert.ok(value.equals(Buffer.concat(yield* Effect.provideService(pieces, ClaimCheckStore, store))))
+        keys.push(ClaimCheck.keyOf(payloads[i])!)
+      }
+    }
+    assert.deepEqual((yield* Stream.runCollect(store.list)).map(({ key }) => key).toSorted(), keys.toSorted())
+  }, Effect.provide(NodeHttpClient.layerNodeHttp))
+  for (const bucket of ["claims", "versioned"]) {
+    await Effect.runPromise(Effect.andThen(exchange(released, today, bucket), exchange(today, released, bucket)))
+  }
+  console.log(`${commit} and today's store read each other's objects`)
+}
+
+const faults: Run = (server, env) =>
+  void execFileSync("npm", ["run", "-s", "test:broker", "--", "ClaimCheck/s3.broker"], {
+    cwd: root,
+    env: { ...env, S3_SERVER: JSON.stringify(server), S3_FAULTS: "all" },
+    stdio: "inherit"
+  })
+
+const runs: Readonly<Record<string, Run>> = { memory, release, faults }
+const chosen = process.argv.length > 2 ? process.argv.slice(2) : Object.keys(runs)
+for (const name of chosen) assert.ok(Object.hasOwn(runs, name), `${name} is not one of ${Object.keys(runs).join(", ")}`)
+
+const broker = process.env["PULSAR_URL"] ? undefined : await startBroker()
+const addresses = broker && { PULSAR_URL: broker.serviceUrl, PULSAR_ADMIN_URL: broker.adminUrl }
+try {
+  for (const start of minioProgram === undefined ? [startSeaweed] : [startSeaweed, startMinio]) {
+    const server = await start()
+    console.log(`On ${server.name}:`)
+    const env = {
+      ...process.env,
+      ...addresses,
+      ...("caFile" in server && { NODE_EXTRA_CA_CERTS: String(server.caFile) })
+    }
+    try {
+      for (const name of chosen) await runs[name](server, env)
+    } finally {
+      await server.stop()
+    }
+  }
+  if (minioProgram === undefined) console.log(`Skipped: ${noMinio}`)
 } finally {
-  await seaweed.stop()
   await broker?.stop()
 }

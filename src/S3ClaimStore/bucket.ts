@@ -1,97 +1,39 @@
 /**
- * Signed requests to one bucket, their retries, and the meaning of their answers.
- *
- * A failure keeps only S3's code and message. The request and the rest of S3's answer contain the signature and the session token.
+ * Requests to one bucket, within their time limits. A status of 200 proves nothing, so each caller says what it expects.
  */
-import { AwsV4Signer } from "aws4fetch"
-import * as Cause from "effect/Cause"
-import * as Data from "effect/Data"
+import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as FetchHttpClient from "effect/http/FetchHttpClient"
 import * as HttpClient from "effect/http/HttpClient"
-import type { HttpClientError } from "effect/http/HttpClientError"
-import * as HttpClientRequest from "effect/http/HttpClientRequest"
 import * as Option from "effect/Option"
-import * as Redacted from "effect/Redacted"
 import * as Schedule from "effect/Schedule"
-import { createHash } from "node:crypto"
-import * as O from "../internal/options.ts"
-import { textOf } from "./xml.ts"
+import * as Stream from "effect/Stream"
+import { Buffer } from "node:buffer"
+import { extension, lostConnection, refusal, repeats, S3Failure, unexpected } from "./failure.ts"
+import type { Headers, Request } from "./request.ts"
+import { type Credentials, keysOf, sign } from "./signing.ts"
 
-/**
- * The keys that sign requests.
- *
- * @category models
- * @since 0.1.0
- */
-export interface Credentials {
-  /** The access key id, as in `AWS_ACCESS_KEY_ID`. */
-  readonly accessKeyId: string
-  /** The secret access key, as in `AWS_SECRET_ACCESS_KEY`. */
-  readonly secretAccessKey: Redacted.Redacted | string
-  /** The token of temporary credentials, as in `AWS_SESSION_TOKEN`. */
-  readonly sessionToken?: Redacted.Redacted | string | undefined
+export interface Answer {
+  readonly status: number
+  readonly headers: Readonly<Record<string, string | undefined>>
+  readonly xml: string
 }
 
-/** Validates a secret. Its error doesn't show the value. */
-const secretRule = O.rule("text without blanks or line breaks", (value) => {
-  const text = Redacted.isRedacted(value) ? Redacted.value(value) : value
-  return typeof text === "string" && /^[!-~]+$/.test(text) ? text : undefined
-}, () => "not usable")
+/** Takes a value from an answer, or gives undefined if it is not the expected answer. */
+export type Reader<A> = (answer: Answer) => A | undefined
 
-export const credentialsRule = O.required(
-  O.struct<Credentials>()({
-    accessKeyId: O.required(secretRule),
-    secretAccessKey: O.required(secretRule),
-    sessionToken: secretRule
-  })
-)
+/** An HttpClient doesn't report an upload's progress. So a body gets one more `requestTimeout` for each so many bytes. */
+const bytesPerTimeout = 3 * 1024 * 1024
 
-export class S3Failure extends Data.TaggedError("S3Failure")<{
-  readonly message: string
-  /** The HTTP status of S3's response. Undefined if S3 has not answered. */
-  readonly status?: number | undefined
-  /** S3's code, such as `NoSuchKey`. */
-  readonly code?: string | undefined
-  readonly isTransient?: boolean | undefined
-}> {}
+/** S3 sends blanks while it completes or copies an object. These limits end an answer that would go on for ever. */
+const maxAnswer = { timeouts: 60, bytes: 16 * 1024 * 1024 }
 
-export interface Request {
-  readonly method: "GET" | "HEAD" | "PUT" | "POST" | "DELETE"
-  /** The object's name. Empty for the bucket itself. */
-  readonly name: string
-  readonly query?: Readonly<Record<string, string>> | undefined
-  readonly headers?: Readonly<Record<string, string>> | undefined
-  readonly body?: Uint8Array | undefined
-}
+/** Whether these headers describe a stored object. A web page may have an ETag too, and a gateway may remove one. */
+export const isObject = (headers: Answer["headers"]): boolean =>
+  "x-amz-request-id" in headers || ("etag" in headers && !headers["content-type"]?.startsWith("text/html"))
 
-export const maxRetries = 3
-const backoff = Schedule.jittered(Schedule.exponential("100 millis"))
-const transientCodes = ["InternalError", "SlowDown", "ServiceUnavailable", "RequestTimeout"]
-
-export const withRetries = <A, R>(attempt: Effect.Effect<A, S3Failure, R>) =>
-  Effect.retry(attempt, { while: ({ isTransient }) => isTransient === true, times: maxRetries, schedule: backoff })
-
-const encode = (text: string) =>
-  encodeURIComponent(text).replace(/[!'()*]/g, (char) => `%${char.charCodeAt(0).toString(16).toUpperCase()}`)
-
-export const encodeName = (name: string): string => name.split("/").map(encode).join("/")
-
-export const lostConnection = ({ reason }: HttpClientError): S3Failure => {
-  // fetch says only "fetch failed", and has the reason in its cause.
-  let cause = "cause" in reason ? reason.cause : undefined
-  while (cause instanceof Error && cause.cause !== undefined) cause = cause.cause
-  const why = cause instanceof Error ? cause.message || String(Reflect.get(cause, "code")) : reason._tag
-  return new S3Failure({ message: `the connection failed: ${why}`, isTransient: true })
-}
-
-const refusal = (status: number, xml: string): S3Failure => {
-  const code = textOf(xml, "Code")
-  const hint = status >= 300 && status < 400 ? " (the store follows no redirect; check bucketUrl and region)" : ""
-  const words = code === undefined ? "" : ` ${code}: ${textOf(xml, "Message")?.slice(0, 300) ?? ""}`
-  const isTransient = status === 429 || status >= 500 || transientCodes.includes(code ?? "")
-  return new S3Failure({ message: `status ${status}${words}${hint}`, status, code, isTransient })
-}
+export const confirmsDeletion: Reader<Answer> = (answer) =>
+  answer.status === 204 || ("x-amz-request-id" in answer.headers && answer.xml.trim() === "") ? answer : undefined
 
 export type Bucket = Effect.Success<ReturnType<typeof makeBucket>>
 
@@ -100,64 +42,96 @@ export const makeBucket = Effect.fnUntraced(function*(settings: {
   readonly bucketUrl: string
   readonly region: string
   readonly credentials: Effect.Effect<Credentials, unknown>
+  readonly headers: Headers
+  readonly requestTimeout: Duration.Duration
 }) {
-  const { bucketUrl, region } = settings
   const http = HttpClient.withScope(yield* HttpClient.HttpClient)
   const fetchOptions = Option.getOrUndefined(yield* Effect.serviceOption(FetchHttpClient.RequestInit))
+  /** The bytes of all bodies that are being sent. They share one link. */
+  let sendingBytes = 0
 
-  const credentials = Effect.matchCauseEffect(settings.credentials, {
-    onFailure: (cause) =>
-      Effect.fail(new S3Failure({ message: `the option credentials failed: ${Cause.squash(cause)}` })),
-    onSuccess: (given) =>
-      Effect.mapError(
-        Effect.fromResult(O.read(credentialsRule, given, "credentials")),
-        (message) => new S3Failure({ message })
-      )
-  })
-
-  const sign = Effect.fnUntraced(function*({ body, headers, method, name, query = {} }: Request) {
-    const { sessionToken, ...keys } = yield* credentials
-    const search = Object.entries(query).map((pair) => pair.map(encode).join("=")).join("&")
-    const url = `${bucketUrl}/${encodeName(name)}${search && `?${search}`}`
-    const signer = new AwsV4Signer({
-      ...keys,
-      ...(sessionToken === undefined ? undefined : { sessionToken }),
-      method,
-      url,
-      // Send the body's SHA-256, so that S3 refuses a body that was changed on the way.
-      headers: { ...headers, "x-amz-content-sha256": createHash("sha256").update(body ?? "").digest("hex") },
-      service: "s3",
-      region
-    })
-    const signed = yield* Effect.promise(() => signer.sign())
-    const request = HttpClientRequest.make(method)(url, {
-      // Ask for no content encoding, so that sizes and ranges are those of the stored bytes.
-      headers: { ...Object.fromEntries(signed.headers), "accept-encoding": "identity" }
-    })
-    return body === undefined ? request : HttpClientRequest.bodyUint8Array(request, body)
-  })
-
-  /** Sends a request once, without retries. The response stays open until the scope closes. */
-  const open = Effect.fnUntraced(function*(request: Request) {
-    const response = yield* http.execute(yield* sign(request)).pipe(
-      Effect.provideService(FetchHttpClient.RequestInit, { ...fetchOptions, redirect: "manual" }),
-      Effect.provideService(HttpClient.TracerHeaderFilter, () => false),
-      Effect.mapError(lostConnection)
+  /** Waits for `millis`, asks for `moreMillis` and waits for those too, and then fails. */
+  const stall = Effect.fnUntraced(function*(what: string, millis: number, moreMillis = () => 0) {
+    yield* Effect.sleep(millis)
+    const more = moreMillis()
+    if (more > 0) yield* Effect.sleep(more)
+    const message = `${what} within ${Duration.format(Duration.millis(Math.round(millis + more)))}`
+    yield* Effect.logWarning(
+      `a request to the bucket stalled: ${settings.bucketUrl}: ${message}. If it is only slow, raise requestTimeout`
     )
-    if (response.status < 300) return response
-    return yield* refusal(response.status, yield* Effect.mapError(response.text, lostConnection))
+    return yield* new S3Failure({ message, transient: "stall", isInDoubt: true })
   })
 
-  /**
-   * Sends a request whose response is empty or XML. It looks for an error in the XML too, because S3 can fail a copy or
-   * the completion of an upload after it has sent the status 200.
-   */
-  const send = (request: Request) =>
-    withRetries(Effect.scoped(Effect.gen(function*() {
-      const response = yield* open(request)
-      const xml = yield* Effect.mapError(response.text, lostConnection)
-      return /<Error[ >]/.test(xml) ? yield* refusal(response.status, xml) : { headers: response.headers, xml }
-    })))
+  const limitOf = ({ timeouts = 1 }: Request) =>
+    Effect.map(
+      Schedule.CurrentMetadata,
+      (attempt) => Duration.toMillis(settings.requestTimeout) * timeouts * extension(attempt)
+    )
 
-  return { open, send }
+  const readText = (body: Stream.Stream<Uint8Array, S3Failure>, limit: number) =>
+    Effect.suspend(() => {
+      let bytes = 0
+      return Stream.runCollect(Stream.takeWhile(body, (piece) => (bytes += piece.length) <= maxAnswer.bytes)).pipe(
+        Effect.map((pieces) => Buffer.concat(pieces).toString()),
+        Effect.raceFirst(stall("the answer did not end", limit * maxAnswer.timeouts))
+      )
+    })
+
+  /** Sends a request once. The response stays open until the scope closes. */
+  const open = Effect.fnUntraced(function*(request: Request) {
+    const limit = yield* limitOf(request)
+    const keys = yield* Effect.raceFirst(
+      keysOf(settings.credentials),
+      Effect.mapError(
+        stall("the option credentials gave no result", limit),
+        ({ message, transient }) => new S3Failure({ message, transient })
+      )
+    )
+    const signed = yield* sign(request, keys, settings)
+    const bytes = request.body?.length ?? 0
+    const response = yield* Effect.acquireUseRelease(
+      Effect.sync(() => sendingBytes += bytes),
+      () =>
+        http.execute(signed).pipe(
+          Effect.provideService(FetchHttpClient.RequestInit, { ...fetchOptions, redirect: "manual" }),
+          Effect.provideService(HttpClient.TracerHeaderFilter, () => false),
+          Effect.mapError(lostConnection),
+          Effect.raceFirst(
+            stall(`no answer to ${request.operation}`, limit, () => bytes && limit * sendingBytes / bytesPerTimeout)
+          )
+        ),
+      () => Effect.sync(() => sendingBytes -= bytes)
+    )
+    const silence = stall(`no more of the answer to ${request.operation}`, limit)
+    const body = response.stream.pipe(
+      Stream.catch((error) =>
+        error.reason._tag === "EmptyBodyError" ? Stream.empty : Stream.fail(lostConnection(error))
+      ),
+      // Only a pull is timed, so a slow reader is no stall.
+      (pieces) => Stream.transformPull(pieces, (pull) => Effect.succeed(Effect.raceFirst(pull, silence)))
+    )
+    const { headers, status } = response
+    const secrets = [...Object.values(settings.headers), keys.secretAccessKey, keys.sessionToken || []].flat()
+    // S3 can fail a copy or the completion of an upload after it has sent the status 200.
+    const xml = Effect.filterOrFail(
+      readText(body, limit),
+      (xml) => status < 300 && !/<Error[ >]/.test(xml),
+      (xml) => refusal(status, xml, secrets)
+    )
+    if (status >= 300) yield* xml
+    return { status, headers: headers as Answer["headers"], body, xml }
+  })
+
+  /** Sends a request once, and reads its whole answer. */
+  const ask = <A>(request: Request, read: Reader<A>): Effect.Effect<A, S3Failure> =>
+    Effect.scoped(Effect.gen(function*() {
+      const { headers, status, xml } = yield* open(request)
+      return read({ status, headers, xml: yield* xml }) ?? (yield* unexpected(`result of ${request.operation}`))
+    }))
+
+  /** Sends a request, and repeats it if that may help. */
+  const send = <A>(request: Request, read: Reader<A>, isUnderWay = false): Effect.Effect<A, S3Failure> =>
+    Effect.retry(ask(request, read), repeats(() => isUnderWay))
+
+  return { open, ask, send, settings }
 })

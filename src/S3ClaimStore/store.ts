@@ -6,9 +6,11 @@ import * as Effect from "effect/Effect"
 import * as Option from "effect/Option"
 import * as Stream from "effect/Stream"
 import { Buffer } from "node:buffer"
-import { ClaimKeyError, ClaimNotFoundError, ClaimStoreError } from "../ClaimCheck.ts"
+import { ClaimKeyError, ClaimNotFoundError, ClaimStoreError, lengthOf } from "../ClaimCheck.ts"
 import * as ClaimCheckStore from "../ClaimCheckStore.ts"
-import { type Bucket, lostConnection, maxRetries, S3Failure, withRetries } from "./bucket.ts"
+import { type Bucket, confirmsDeletion, isObject, type Reader } from "./bucket.ts"
+import { download, lengthIn } from "./download.ts"
+import { repeats, S3Failure, unexpected } from "./failure.ts"
 import { type Limits, makeUploads } from "./upload.ts"
 import { elementsOf, textOf } from "./xml.ts"
 
@@ -17,6 +19,13 @@ const safeKey = /^[a-z0-9][a-z0-9._-]{0,199}$/
 
 const shown = (key: string) => JSON.stringify(key.slice(0, 200))
 const isAbsent = (failure: S3Failure) => failure.code === "NoSuchKey"
+
+/** A page that is cut off, or that lacks the token of the next one, would make the list look complete. */
+const readPage: Reader<{ readonly contents: ReadonlyArray<string>; readonly next: string | undefined }> = ({ xml }) => {
+  const next = textOf(xml, "NextContinuationToken") || undefined
+  const isWhole = xml.includes("</ListBucketResult>") && (next !== undefined || textOf(xml, "IsTruncated") !== "true")
+  return isWhole ? { contents: elementsOf(xml, "Contents"), next } : undefined
+}
 
 export const makeStore = (
   bucket: Bucket,
@@ -44,50 +53,29 @@ export const makeStore = (
     call: (name: string) => Effect.Effect<A, S3Failure>
   ) => Effect.flatMap(nameOf(key), (name) => Effect.mapError(call(name), failed(operation, key)))
 
-  /** Streams an object. After a lost connection it requests the rest of the same object. */
-  const read = (name: string, offset = 0, etag?: string, retries = 0): Stream.Stream<Uint8Array, S3Failure> =>
-    Stream.unwrap(Effect.gen(function*() {
-      const headers = offset === 0 ? {} : { range: `bytes=${offset}-`, ...(etag && { "if-match": etag }) }
-      const response = yield* withRetries(bucket.open({ method: "GET", name, headers }))
-      if (offset > 0 && response.status !== 206) {
-        return yield* new S3Failure({
-          message: "the connection failed, and the server can't send the rest of an object"
-        })
-      }
-      let end = offset
-      return response.stream.pipe(
-        Stream.map((piece) => (end += piece.length, piece)),
-        Stream.catch((error) =>
-          error.reason._tag === "EmptyBodyError"
-            ? Stream.empty
-            : retries < maxRetries
-            ? read(name, end, response.headers["etag"], retries + 1)
-            : Stream.fail(lostConnection(error))
-        )
-      )
-    }))
-
   /**
    * Returns an object's size. The response to a HEAD has no body with S3's error code, so a refused HEAD is repeated as a
    * GET.
    */
   const size: ClaimCheckStore.Store["size"] = (key) =>
     onObject("has", key, (name) => {
-      const ask = (method: "HEAD" | "GET") => withRetries(Effect.scoped(bucket.open({ method, name })))
-      return ask("HEAD").pipe(
-        Effect.catchIf(({ isTransient, status }) => status !== undefined && !isTransient, () => ask("GET")),
-        Effect.map(({ headers }) => Number(headers["content-length"])),
-        Effect.catchIf(isAbsent, () => Effect.undefined)
+      const ask = (operation: "HeadObject" | "GetObject") =>
+        Effect.scoped(bucket.open({ operation, name })).pipe(
+          Effect.map(({ headers }) => isObject(headers) ? lengthIn(headers) : undefined),
+          Effect.filterOrFail((size) => size !== undefined, () => unexpected(`result of ${operation}`)),
+          Effect.retry(repeats(() => false))
+        )
+      return ask("HeadObject").pipe(
+        Effect.catchIf(({ status, transient }) => status !== undefined && transient === undefined, () =>
+          ask("GetObject")),
+        Effect.catchIf(isAbsent, () =>
+          Effect.undefined)
       )
     })
 
   const listPage = Effect.fnUntraced(function*(token: string | undefined) {
     const query = { "list-type": "2", prefix, ...(token && { "continuation-token": token }) }
-    const { xml } = yield* bucket.send({ method: "GET", name: "", query })
-    if (!xml.includes("</ListBucketResult>")) {
-      return yield* new S3Failure({ message: "the answer is no list of objects; check that bucketUrl names a bucket" })
-    }
-    const contents = elementsOf(xml, "Contents")
+    const { contents, next } = yield* bucket.send({ operation: "ListObjectsV2", name: "", query }, readPage)
     if (!contents.every((object) => textOf(object, "Key")?.startsWith(prefix))) {
       return yield* new S3Failure({
         message: `the server lists names outside the prefix ${shown(prefix)}; some drop a leading "/"`
@@ -98,8 +86,7 @@ export const makeStore = (
       size: Number(textOf(object, "Size")),
       putAt: Date.parse(textOf(object, "LastModified") ?? "") || undefined
     }))
-    const next = Option.fromUndefinedOr(textOf(xml, "NextContinuationToken") || undefined)
-    return [objects.filter(({ key }) => safeKey.test(key)), next] as const
+    return [objects.filter(({ key }) => safeKey.test(key)), Option.fromUndefinedOr(next)] as const
   })
 
   // Leave out `removeUnused`, whose default removes nothing. It can't be safe here, because S3 has no DELETE that spares an
@@ -118,23 +105,30 @@ export const makeStore = (
       }),
     get: (key) =>
       onObject("get", key, (name) =>
-        Stream.runCollect(read(name)).pipe(
+        Stream.runCollect(download(bucket, name, lengthOf(key))).pipe(
           Effect.map((pieces): Uint8Array => Buffer.concat(pieces)),
           Effect.catchIf(isAbsent, () => Effect.undefined)
         )),
     getStream: (key) =>
-      Stream.unwrap(Effect.map(nameOf(key), (name) =>
-        Stream.mapError(read(name), (failure) =>
-          isAbsent(failure)
-            ? new ClaimNotFoundError({ key, message: `${bucketUrl} has no object ${shown(name)}` })
-            : failed("get", key)(failure)))),
+      Stream.unwrap(
+        Effect.map(nameOf(key), (name) =>
+          Stream.mapError(download(bucket, name, lengthOf(key)), (failure) =>
+            isAbsent(failure)
+              ? new ClaimNotFoundError({ key, message: `${bucketUrl} has no object ${shown(name)}` })
+              : failed("get", key)(failure)))
+      ),
     size,
     has: (key) => Effect.map(size(key), (bytes) => bytes !== undefined),
     remove: (key) =>
       onObject(
         "remove",
         key,
-        (name) => Effect.asVoid(Effect.catchIf(bucket.send({ method: "DELETE", name }), isAbsent, () => Effect.void))
+        (name) =>
+          bucket.send({ operation: "DeleteObject", name }, confirmsDeletion).pipe(
+            Effect.catchIf(isAbsent, () => Effect.void),
+            Effect.ensuring(uploads.forget(name)),
+            Effect.asVoid
+          )
       ),
     list: Stream.mapError(Stream.paginate(undefined as string | undefined, listPage), failed("list", ""))
   })

@@ -24,7 +24,18 @@ export const storeFlags = {
     Flag.withMetavar("TEXT"),
     Flag.withDescription("The prefix of the objects' names in a bucket"),
     Flag.optional
+  ),
+  storeHeaders: Flag.String("store-headers").pipe(
+    Flag.withMetavar("FILE"),
+    Flag.withDescription("A file of headers for a bucket, such as a customer's key: one NAME: VALUE a line"),
+    Flag.optional
   )
+}
+
+interface StoreInput {
+  readonly store: string
+  readonly storePrefix: Option.Option<string>
+  readonly storeHeaders: Option.Option<string>
 }
 
 export const isBucket = (store: string): boolean => /^(https?|s3):\/\//i.test(store)
@@ -32,17 +43,35 @@ export const isBucket = (store: string): boolean => /^(https?|s3):\/\//i.test(st
 const variable = (name: string) =>
   Config.map(Config.withDefault(Config.String(name), ""), (value) => value || undefined)
 
-const openBucket = Effect.fnUntraced(function*(bucketUrl: string, prefix: string | undefined) {
+/** Headers come from a file, because other users can see a command's arguments. An error shows no line of it. */
+const readHeaders = Effect.fnUntraced(function*(file: string) {
+  const text = yield* Effect.mapError(
+    (yield* FileSystem.FileSystem).readFileString(file),
+    (error) => Errors.failure(`can't read ${file}: ${Errors.whyNot(error)}; check --store-headers`, error)
+  )
+  const headers = new Map<string, string>()
+  for (const [index, line] of text.split("\n").entries()) {
+    if (line.trim() === "") continue
+    const [, name, value] = /^([\w.-]+):(.*)$/.exec(line.trim()) ?? []
+    if (name === undefined) return yield* Errors.usage(`--store-headers: line ${index + 1} must be NAME: VALUE`)
+    headers.set(name, value)
+  }
+  return Object.fromEntries(headers)
+})
+
+const openBucket = Effect.fnUntraced(function*({ store: bucketUrl, storeHeaders, storePrefix }: StoreInput) {
   const accessKeyId = yield* variable("AWS_ACCESS_KEY_ID")
   const secretAccessKey = yield* variable("AWS_SECRET_ACCESS_KEY")
   if (accessKeyId === undefined || secretAccessKey === undefined) {
     return yield* Errors.usage("--store names a bucket; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
   }
   const credentials = { accessKeyId, secretAccessKey, sessionToken: yield* variable("AWS_SESSION_TOKEN") }
+  const headers = Option.isSome(storeHeaders) ? yield* readHeaders(storeHeaders.value) : undefined
+  const [prefix, region] = [Option.getOrUndefined(storePrefix), yield* variable("AWS_REGION")]
   const [S3ClaimStore, FetchHttpClient] = yield* Effect.promise(() =>
     Promise.all([import("../S3ClaimStore.ts"), import("effect/http/FetchHttpClient")])
   )
-  return yield* S3ClaimStore.make({ bucketUrl, prefix, credentials, region: yield* variable("AWS_REGION") }).pipe(
+  return yield* S3ClaimStore.make({ bucketUrl, prefix, credentials, region, headers }).pipe(
     Effect.provide(FetchHttpClient.layer),
     Effect.mapError(({ reason }) => Errors.usage(`--store: ${reason.message}`))
   )
@@ -62,15 +91,15 @@ const openFolder = Effect.fnUntraced(function*(folder: string) {
   return ClaimCheckStore.make(yield* FileSystemStore.make({ folder }))
 })
 
-export const openStore = Effect.fnUntraced(
-  function*(input: { readonly store: string; readonly storePrefix: Option.Option<string> }) {
-    if (isBucket(input.store)) return yield* openBucket(input.store, Option.getOrUndefined(input.storePrefix))
-    if (Option.isSome(input.storePrefix)) {
-      return yield* Errors.usage("--store-prefix is for a bucket, and --store names a folder")
-    }
-    return yield* openFolder(input.store)
+export const openStore = Effect.fnUntraced(function*(input: StoreInput) {
+  if (isBucket(input.store)) return yield* openBucket(input)
+  for (
+    const [flag, value] of [["--store-prefix", input.storePrefix], ["--store-headers", input.storeHeaders]] as const
+  ) {
+    if (Option.isSome(value)) return yield* Errors.usage(`${flag} is for a bucket, and --store names a folder`)
   }
-)
+  return yield* openFolder(input.store)
+})
 
 /** Treats a missing topic as empty: a dead letter topic exists only after its first dead letter. */
 export const unlessMissing = <A, R>(topic: string, open: Effect.Effect<A, PulsarError, R>) =>

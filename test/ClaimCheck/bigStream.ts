@@ -1,7 +1,7 @@
 /**
  * Sends a stream through a broker and a bucket, reads it back, and prints the growth of this process's peak memory:
  *
- *     node bigStream.ts BUCKET_URL SERVICE_URL BYTES [node|fetch]
+ *     node bigStream.ts SERVER_AS_JSON SERVICE_URL BYTES [node|fetch]
  */
 import * as NodeHttpClient from "@effect/platform-node/NodeHttpClient"
 import { Effect, Layer, Stream } from "effect"
@@ -9,9 +9,10 @@ import { FetchHttpClient } from "effect/http"
 import { createHash, randomBytes, randomUUID } from "node:crypto"
 import { ClaimCheck, Codec, Consumer, NodeTransport, Producer, PulsarClient, Topic } from "../../src/index.ts"
 import * as S3ClaimStore from "../../src/S3ClaimStore.ts"
-import { credentials } from "../servers/seaweed.ts"
+import type { S3Server } from "../servers/s3.ts"
 
-const [bucketUrl, serviceUrl, bytes, http = "node"] = process.argv.slice(2)
+const [server, serviceUrl, bytes, http = "node"] = process.argv.slice(2)
+const { accounts, endpoint }: S3Server = JSON.parse(server)
 const length = Number(bytes)
 const pieceBytes = 50_000
 
@@ -38,7 +39,7 @@ await Effect.gen(function*() {
   Effect.provide(Layer.merge(
     Layer.provide(PulsarClient.layer({ serviceUrl }), NodeTransport.layer),
     Layer.provide(
-      S3ClaimStore.layer({ bucketUrl, prefix: "env=prod/", credentials }),
+      S3ClaimStore.layer({ bucketUrl: `${endpoint}/claims`, prefix: "env=prod/", credentials: accounts.service }),
       http === "fetch" ? FetchHttpClient.layer : NodeHttpClient.layerNodeHttp
     )
   )),

@@ -1,94 +1,57 @@
 /**
  * The S3 store on a real SeaweedFS, which checks signatures. A proxy in front of it adds the faults that it doesn't have.
+ * `npm run test:s3` runs this file on MinIO too.
  */
-import * as NodeHttpClient from "@effect/platform-node/NodeHttpClient"
 import { assert, describe, it } from "@effect/vitest"
-import { Deferred, Duration, Effect, Fiber, Redacted, Schedule, type Scope, Stream } from "effect"
-import { FetchHttpClient, type HttpClient } from "effect/http"
+import { Deferred, Effect, Fiber, Layer, Redacted, Schedule, Stream } from "effect"
 import { randomBytes, randomUUID } from "node:crypto"
-import { createServer, type IncomingMessage, request, type ServerResponse } from "node:http"
-import type { AddressInfo } from "node:net"
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
+import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { inspect } from "node:util"
-import { afterAll, beforeAll, inject } from "vitest"
+import { beforeAll, inject, onTestFinished } from "vitest"
 import { ClaimCheck, Codec, Consumer, NodeTransport, Producer, PulsarClient, Topic } from "../../src/index.ts"
-import * as S3ClaimStore from "../../src/S3ClaimStore.ts"
-import { makeBucket } from "../../src/S3ClaimStore/bucket.ts"
-import { makeStore } from "../../src/S3ClaimStore/store.ts"
-import { type Limits, s3Limits } from "../../src/S3ClaimStore/upload.ts"
 import { exec, run } from "../pulsar/cache.ts"
-import { credentials, noSeaweed, type Seaweed, startSeaweed, weedProgram } from "../servers/seaweed.ts"
+import { adminRequest } from "../servers/s3.ts"
+import { noSeaweed, startSeaweed, weedProgram } from "../servers/seaweed.ts"
 import { logs } from "../support/logs.ts"
 import { isMissing } from "../support/skipping.ts"
 import { contract, keyFor } from "./contract.ts"
+import { buckets, customerKeyHeaders } from "./s3Buckets.ts"
+import { faults } from "./s3Faults.ts"
+import { proxy, skippingClock, webPage } from "./s3Proxy.ts"
+import { clients, givenServer, keyOf, limitedStore, MiB, names, storeOf, suite, test, urlOf } from "./s3Suite.ts"
 
 const broker = inject("broker")
-const MiB = 2 ** 20
-const keyOf = ({ length, sha256 }: { length: number; sha256: string }) => `sha256-${sha256}-${length}`
 const until = <A, E, R>(ask: Effect.Effect<A, E, R>, holds: (value: A) => boolean) =>
   Effect.repeat(ask, { until: (value) => holds(value), schedule: Schedule.spaced(25) })
 
-describe.skipIf("missing" in broker || isMissing(weedProgram, noSeaweed))("the S3 store", () => {
+describe.skipIf("missing" in broker || isMissing(givenServer?.name ?? weedProgram, noSeaweed))("the S3 store", () => {
   if ("missing" in broker) return
-  let seaweed: Seaweed
-  beforeAll(async () => void (seaweed = await startSeaweed()))
-  afterAll(() => seaweed?.stop())
+  beforeAll(async () => {
+    if (givenServer !== undefined) return undefined
+    const { stop, ...server } = await startSeaweed()
+    suite.server = server
+    return stop
+  })
 
-  const clients = { node: NodeHttpClient.layerNodeHttp, fetch: FetchHttpClient.layer }
-  type Services = HttpClient.HttpClient | PulsarClient.PulsarClient | Scope.Scope
-  const test = (
-    title: string,
-    body: (prefix: string) => Generator<Effect.Effect<unknown, unknown, Services>, void, never>,
-    http = clients.node
-  ) =>
-    it.live(title, () =>
-      Effect.scoped(Effect.gen(() => body(`${randomUUID()}/`))).pipe(
-        Effect.provide(PulsarClient.layer({ serviceUrl: broker.serviceUrl })),
-        Effect.provide([NodeTransport.layer, http])
-      ))
-  const storeOf = (options: Partial<S3ClaimStore.Options>) =>
-    S3ClaimStore.make({ bucketUrl: seaweed.bucketUrl, credentials, ...options })
-  const limitedStore = (prefix: string, limits: Partial<Limits>, bucketUrl = seaweed.bucketUrl) =>
-    Effect.map(
-      makeBucket({ bucketUrl, region: "us-east-1", credentials: Effect.succeed(credentials) }),
-      (bucket) => makeStore(bucket, { bucketUrl, prefix }, { ...s3Limits, ...limits })
-    )
-  /** The names of objects, or of open uploads. */
-  const names = (prefix: string, query: "list-type=2" | "uploads" = "list-type=2") =>
-    Effect.promise(async () => {
-      const found: Array<string> = []
-      // One test fills more than a page of the bucket's list.
-      for (let page: string | undefined = ""; page !== undefined;) {
-        const xml: string = await seaweed.request("GET", `?${query}${page}`)
-        found.push(...Array.from(xml.matchAll(/<Key>(.*?)<\/Key>/g), ([, name]) => name))
-        const token = /<NextContinuationToken>(.+?)</.exec(xml)?.[1]
-        page = token && `&continuation-token=${encodeURIComponent(token)}`
-      }
-      return found.filter((name) => name.includes(prefix))
+  const client = Layer.build(Layer.provide(PulsarClient.layer({ serviceUrl: broker.serviceUrl }), NodeTransport.layer))
+  /** A consumer and a producer of a new topic. */
+  const endsOf = Effect.fnUntraced(function*<A>(codec: Codec.Codec<A>) {
+    const topic = Topic.make(`s3-${randomUUID()}`, { codec })
+    const ends = Effect.all({
+      consumer: Consumer.make({ topic, subscription: "s" }),
+      producer: Producer.make({ topic })
     })
+    return { topic, ...yield* Effect.provide(ends, yield* client) }
+  })
+  const put = (name: string, text = "") =>
+    Effect.promise(() =>
+      adminRequest("PUT", `${urlOf("claims")}/${name.split("/").map(encodeURIComponent).join("/")}`, text)
+    )
 
-  /** `intercept` answers a request itself and gives true, or lets it pass. */
-  const proxy = (intercept: (incoming: IncomingMessage, outgoing: ServerResponse, pass: Pass) => unknown) =>
-    Effect.acquireRelease(
-      Effect.callback<ReturnType<typeof createServer>>((resume) => {
-        const server = createServer((incoming, outgoing) => {
-          const pass: Pass = (write) =>
-            incoming.pipe(
-              request(
-                seaweed.endpoint + incoming.url,
-                { method: incoming.method!, headers: incoming.headers },
-                (answer) => {
-                  outgoing.writeHead(answer.statusCode!, answer.headers).on("close", () => answer.destroy())
-                  write(answer)
-                }
-              ).on("error", () => outgoing.destroy())
-            )
-          if (!intercept(incoming, outgoing, pass)) pass((answer) => answer.pipe(outgoing))
-        }).listen(0, "127.0.0.1", () => resume(Effect.succeed(server)))
-      }),
-      (server) => Effect.sync(() => server.close().closeAllConnections())
-    ).pipe(Effect.map((server) => `http://127.0.0.1:${(server.address() as AddressInfo).port}/claims`))
-  type Pass = (write: (answer: IncomingMessage) => void) => unknown
+  faults()
+  buckets()
 
   for (const [name, http] of Object.entries(clients)) {
     contract(
@@ -101,41 +64,32 @@ describe.skipIf("missing" in broker || isMissing(weedProgram, noSeaweed))("the S
         )
     )
 
-    test(`the S3 store retries a request three times, and resumes a download (${name})`, function*(prefix) {
-      let faults: Array<string> = []
-      const bucketUrl = yield* proxy((incoming, outgoing, pass) => {
+    test(`the S3 store repeats a first request three times, and follows no redirect (${name})`, function*(prefix) {
+      let statuses: Array<number> = []
+      const bucketUrl = yield* proxy(urlOf("claims"), ({ forward, headers, operation }) => {
         // Amazon S3 refuses a request without a length, and SeaweedFS doesn't.
-        if (/PUT|POST/.test(incoming.method!) && !("content-length" in incoming.headers)) {
-          return outgoing.writeHead(411).end()
+        if (/^(Put|Copy|Create|Upload|Complete)/.test(operation) && !("content-length" in headers)) {
+          return { status: 411 }
         }
-        const isCopy = incoming.headers["x-amz-copy-source"] !== undefined
-        const fault = faults[0] === "error in 200" && !isCopy ? undefined : faults.shift()
-        if (fault === "reset") return outgoing.destroy()
-        if (fault === "cut") {
-          return pass((answer) => answer.once("data", (some) => outgoing.write(some, () => outgoing.destroy())))
-        }
-        if (fault === "error in 200") return outgoing.end("<Error><Code>InternalError</Code></Error>")
-        return fault && outgoing.writeHead(Number(fault), { location: "/claims/elsewhere" }).end()
+        return statuses.length > 0
+          ? { status: statuses.shift()!, headers: { location: "/claims/elsewhere" } }
+          : forward()
       })
       const store = yield* storeOf({ bucketUrl, prefix })
-      const bytes = randomBytes(9 * MiB)
-      faults = ["reset", "429", "503", "error in 200"]
-      const key = yield* store.putStream(Stream.make(bytes), keyOf)
-      assert.deepStrictEqual(faults, [])
-      faults = ["cut", "500", "cut"]
-      assert.isTrue(bytes.equals((yield* store.get(key))!))
-      faults = ["500", "500", "500", "502", "left"]
-      assert.include((yield* Effect.flip(store.get(key))).message, "status 502")
-      faults = ["307", "left"]
-      assert.include((yield* Effect.flip(store.get(key))).message, "follows no redirect")
-      assert.deepStrictEqual(faults, ["left"])
+      const key = yield* store.putStream(Stream.make(randomBytes(9 * MiB)), keyOf)
+      const failure = skippingClock().within(Effect.map(Effect.flip(store.get(key)), String))
+      statuses = [500, 500, 500, 502, 307, 400]
+      assert.include(yield* failure, "status 502")
+      assert.include(yield* failure, "follows no redirect")
+      assert.deepStrictEqual(statuses, [400])
     }, http)
 
     test(`the S3 store closes the response of a partly read stream (${name})`, function*(prefix) {
       const closed = yield* Deferred.make<void>()
-      const bucketUrl = yield* proxy((_, outgoing) => {
-        outgoing.on("close", () => Deferred.doneUnsafe(closed, Effect.void)).write("the beginning")
-        return true
+      const bucketUrl = yield* proxy(urlOf("claims"), ({ outgoing }) => {
+        outgoing.on("close", () => Deferred.doneUnsafe(closed, Effect.void)).writeHead(200, { etag: `"a"` }).write(
+          "the beginning"
+        )
       })
       yield* Stream.runHead((yield* storeOf({ bucketUrl, prefix })).getStream("a"))
       yield* Deferred.await(closed)
@@ -146,9 +100,7 @@ describe.skipIf("missing" in broker || isMissing(weedProgram, noSeaweed))("the S
     for (const odd of ["env=prod/", "r&d/", "a (b)/", `it's "--" <+%41?#>ü-`]) {
       const prefix = own + odd
       const store = yield* storeOf({ prefix })
-      yield* Effect.promise(() =>
-        seaweed.request("PUT", `/${prefix.split("/").map(encodeURIComponent).join("/")}older`, "old")
-      )
+      yield* put(`${prefix}older`, "old")
       assert.strictEqual(String(yield* store.get("older")), "old")
       const key = yield* store.putStream(Stream.make(Buffer.alloc(8 * MiB + 1)), keyOf)
       const listed = yield* Stream.runCollect(store.list)
@@ -158,21 +110,23 @@ describe.skipIf("missing" in broker || isMissing(weedProgram, noSeaweed))("the S
   })
 
   test("the S3 store copies a stream of several parts when bucketUrl ends in a folder", function*(folder) {
-    const store = yield* storeOf({ bucketUrl: `${seaweed.bucketUrl}/${folder}` })
+    const store = yield* storeOf({ bucketUrl: `${urlOf("claims")}/${folder}` })
     const key = yield* store.putStream(Stream.make(Buffer.alloc(8 * MiB + 1)), keyOf)
     assert.deepStrictEqual(yield* names(folder), [folder + key])
   })
 
-  test("the S3 store lists no wrong keys when the server changes the prefix", function*(prefix) {
-    const store = yield* storeOf({ prefix: `/${prefix}` })
-    yield* store.put("key", Buffer.from("a"))
-    assert.include((yield* Effect.flip(Stream.runCollect(store.list))).message, "outside the prefix")
-  })
+  // MinIO refuses such a prefix.
+  if (givenServer?.name !== "MinIO") {
+    test("the S3 store lists no wrong keys when the server changes the prefix", function*(prefix) {
+      const store = yield* storeOf({ prefix: `/${prefix}` })
+      yield* store.put("key", Buffer.from("a"))
+      assert.include((yield* Effect.flip(Stream.runCollect(store.list))).message, "outside the prefix")
+    })
+  }
 
   test("the S3 store lists page by page, and skips names that are not keys", function*(prefix) {
     const keys = Array.from({ length: 1003 }, (_, i) => `k${String(i).padStart(4, "0")}`)
-    const put = (key: string) => Effect.promise(() => seaweed.request("PUT", `/${prefix}${key}`))
-    yield* Effect.forEach([...keys, ".incoming/x", "other/y"], put, { concurrency: 8 })
+    yield* Effect.forEach([...keys, ".incoming/x", "other/y"], (key) => put(prefix + key), { concurrency: 8 })
     const store = yield* storeOf({ prefix })
     assert.deepStrictEqual((yield* Stream.runCollect(store.list)).map(({ key }) => key), keys)
     assert.isFalse(yield* store.removeUnused(keys[0], Infinity))
@@ -180,7 +134,7 @@ describe.skipIf("missing" in broker || isMissing(weedProgram, noSeaweed))("the S
   })
 
   test("the S3 store handles sizes around the part size, and copies large objects in parts", function*(prefix) {
-    const store = yield* limitedStore(prefix, { partBytes: 5 * MiB, copyBytes: 6 * MiB, maxParts: 3 })
+    const store = yield* limitedStore({ partBytes: 5 * MiB, copyBytes: 6 * MiB, maxParts: 3 }, { prefix })
     const keys = []
     for (const size of [0, 5 * MiB, 5 * MiB + 1, 15 * MiB]) {
       const bytes = randomBytes(size)
@@ -199,11 +153,7 @@ describe.skipIf("missing" in broker || isMissing(weedProgram, noSeaweed))("the S
 
   for (const end of ["fails", "is interrupted"]) {
     test(`leaves no message, object or upload if the source ${end} in part 3`, function*(prefix) {
-      const topic = Topic.make(`s3-${randomUUID()}`, {
-        codec: ClaimCheck.wrap(Codec.bytes, { store: yield* storeOf({ prefix }) })
-      })
-      const consumer = yield* Consumer.make({ topic, subscription: "s" })
-      const producer = yield* Producer.make({ topic })
+      const { consumer, producer } = yield* endsOf(ClaimCheck.wrap(Codec.bytes, { store: yield* storeOf({ prefix }) }))
       const [inPart3, fail] = [yield* Deferred.make<void>(), yield* Deferred.make<never, string>()]
       const source = Stream.concat(
         Stream.fromIterable(Array.from({ length: 20 }, () => Buffer.alloc(MiB))),
@@ -223,21 +173,34 @@ describe.skipIf("missing" in broker || isMissing(weedProgram, noSeaweed))("the S
     })
   }
 
+  test("no key is published when bucketUrl names a web server", function*(prefix) {
+    let isMistyped = true
+    const bucketUrl = yield* proxy(urlOf("claims"), ({ forward }) => isMistyped ? webPage : forward())
+    const store = yield* storeOf({ bucketUrl, prefix })
+    const { consumer, producer } = yield* endsOf(ClaimCheck.wrap(Codec.string, { store, threshold: 0 }))
+    assert.match((yield* Effect.flip(producer.send("lost"))).message, /not stored.*check that bucketUrl names a bucket/)
+    isMistyped = false
+    yield* producer.send("next")
+    assert.strictEqual((yield* consumer.receive).value, "next")
+  })
+
   test(
     "the S3 store deletes its temporary object after a refused copy, and abandons a hung clean-up",
     function*(prefix) {
+      const [clock, log] = [skippingClock(), logs()]
       let hangs = false
-      const bucketUrl = yield* proxy(({ headers, method }, outgoing) =>
-        headers["x-amz-copy-source"] === undefined ? hangs && method === "DELETE" : outgoing.writeHead(403).end()
-      )
-      const store = yield* limitedStore(prefix, { cleanupTimeout: Duration.seconds(2) }, bucketUrl)
-      const put = Effect.flip(store.putStream(Stream.make(Buffer.alloc(9 * MiB)), keyOf))
+      const bucketUrl = yield* proxy(urlOf("claims"), ({ forward, operation }) => {
+        const { length } = log.lines
+        if (hangs && operation === "DeleteObject") return clock.expireUntil(() => log.lines.length > length)
+        return operation === "CopyObject" ? { status: 403 } : forward()
+      })
+      const store = yield* storeOf({ bucketUrl, prefix })
+      const put = Effect.flip(store.putStream(Stream.make(Buffer.alloc(9 * MiB)), keyOf)).pipe(log.within, clock.within)
       assert.include((yield* put).message, "status 403")
       assert.deepStrictEqual(yield* names(prefix), [])
       hangs = true
-      const log = logs()
-      yield* log.within(put)
-      assert.match(log.lines.join(), /stays in the bucket, as .*\.incoming.*no answer within/)
+      yield* put
+      assert.include(log.lines.at(-1), `stays in the bucket, as ${(yield* names(prefix))[0]}: no answer within 1h`)
     }
   )
 
@@ -250,14 +213,14 @@ describe.skipIf("missing" in broker || isMissing(weedProgram, noSeaweed))("the S
         Stream.runDrain(getStream("a")),
         Stream.runDrain(list)
       ], Effect.flip<unknown, Error, never>)
-    for (const { message } of yield* calls(yield* storeOf({ bucketUrl: `${seaweed.endpoint}/mistyped` }))) {
+    for (const { message } of yield* calls(yield* storeOf({ bucketUrl: urlOf("mistyped") }))) {
       assert.match(message, /mistyped: status (404 NoSuchBucket|403 AccessDenied)/)
     }
     assert.include(
-      (yield* Effect.flip((yield* storeOf({ bucketUrl: `${seaweed.endpoint}/mistyped` })).get("a"))).message,
+      (yield* Effect.flip((yield* storeOf({ bucketUrl: urlOf("mistyped") })).get("a"))).message,
       "NoSuchBucket"
     )
-    const wrong = { ...credentials, secretAccessKey: Redacted.make("hidden-secret") }
+    const wrong = { ...suite.server.accounts.service, secretAccessKey: Redacted.make("hidden-secret") }
     for (const { message } of yield* calls(yield* storeOf({ credentials: wrong }))) {
       assert.include(message, "SignatureDoesNotMatch")
     }
@@ -268,12 +231,13 @@ describe.skipIf("missing" in broker || isMissing(weedProgram, noSeaweed))("the S
     }
 
     let [asked, tokens] = [0, [] as Array<unknown>]
-    const bucketUrl = yield* proxy(({ headers }, outgoing) =>
-      tokens.push(headers["x-amz-security-token"]) && outgoing.destroy()
-    )
+    const bucketUrl = yield* proxy(urlOf("claims"), ({ headers, outgoing }) => {
+      tokens.push(headers["x-amz-security-token"])
+      outgoing.destroy()
+    })
     const renewed = Effect.sync(() => ({ ...wrong, sessionToken: `hidden-token-${++asked}` }))
     const errors = [
-      yield* Effect.flip((yield* storeOf({ bucketUrl, credentials: renewed })).get("a")),
+      yield* skippingClock().within(Effect.flip((yield* storeOf({ bucketUrl, credentials: renewed })).get("a"))),
       yield* Effect.flip(storeOf({ credentials: { ...wrong, sessionToken: "hidden\n" } })),
       yield* Effect.flip(storeOf({ bucketUrl: "http://a:hidden@127.0.0.1/claims" })),
       yield* Effect.flip(storeOf({ prefix: "a/../" }))
@@ -284,19 +248,29 @@ describe.skipIf("missing" in broker || isMissing(weedProgram, noSeaweed))("the S
 
   it("the S3 store doesn't buffer a whole stream in memory", async () => {
     const program = join(import.meta.dirname, "bigStream.ts")
-    const { stdout } = await run(process.execPath, [program, seaweed.bucketUrl, broker.serviceUrl, "200e6"])
+    const { stdout } = await run(process.execPath, [program, JSON.stringify(suite.server), broker.serviceUrl, "200e6"])
     const { growthMiB, isEqual } = JSON.parse(stdout)
     assert.isTrue(isEqual)
     assert.isBelow(growthMiB, 170)
   })
 
   test("the command line's --store accepts an S3 store", function*(prefix) {
-    const store = yield* storeOf({ prefix })
-    const topic = Topic.make(`s3-${randomUUID()}`, { codec: ClaimCheck.wrap(Codec.string, { store, threshold: 0 }) })
-    yield* Consumer.make({ topic, subscription: "keeps" })
-    yield* (yield* Producer.make({ topic })).send("needed")
+    const headers = customerKeyHeaders()
+    const store = yield* storeOf({ prefix, headers })
+    const { producer, topic } = yield* endsOf(ClaimCheck.wrap(Codec.string, { store, threshold: 0 }))
+    yield* producer.send("needed")
     yield* store.put("orphan", randomBytes(1))
-    const env = { AWS_ACCESS_KEY_ID: credentials.accessKeyId, AWS_SECRET_ACCESS_KEY: credentials.secretAccessKey }
+    const { accessKeyId, secretAccessKey, sessionToken = "" } = suite.server.accounts.service
+    const { NODE_COMPILE_CACHE, NODE_EXTRA_CA_CERTS } = process.env
+    const env = {
+      AWS_ACCESS_KEY_ID: accessKeyId,
+      AWS_SECRET_ACCESS_KEY: secretAccessKey,
+      AWS_SESSION_TOKEN: sessionToken
+    }
+    const folder = mkdtempSync(join(tmpdir(), "claim-"))
+    onTestFinished(() => rmSync(folder, { recursive: true }))
+    const file = join(folder, "headers")
+    writeFileSync(file, Object.entries(headers).map((pair) => `${pair.join(": ")}\r\n`).join(""))
     const claim = (command: string, ...args: ReadonlyArray<string>) =>
       Effect.promise(() =>
         exec(process.execPath, [
@@ -308,10 +282,14 @@ describe.skipIf("missing" in broker || isMissing(weedProgram, noSeaweed))("the S
             "--url",
             broker.serviceUrl
           ],
-          ...["--store", seaweed.bucketUrl, "--store-prefix", prefix, "--json", ...args]
-        ], { env: { ...env, NODE_COMPILE_CACHE: process.env["NODE_COMPILE_CACHE"] } })
+          ...["--store", urlOf("claims"), "--store-prefix", prefix, "--json", ...args]
+        ], { env: { ...env, NODE_COMPILE_CACHE, NODE_EXTRA_CA_CERTS } })
       )
-    assert.include(JSON.parse((yield* claim("show")).stdout), { stored: true, size: 6 })
+    assert.include(JSON.parse((yield* claim("show", "--store-headers", file)).stdout), { stored: true, size: 6 })
+    writeFileSync(file, "a: b\nhidden-key")
+    const invalid = yield* claim("show", "--store-headers", file)
+    assert.strictEqual(invalid.code, 2)
+    assert.match(invalid.stderr, /^(?!.*hidden).*--store-headers: line 2/s)
     assert.include(JSON.parse((yield* claim("orphans")).stdout), { key: "orphan", deleted: false })
     const refused = yield* claim("orphans", "--older-than", "1h", "--delete")
     assert.deepStrictEqual([refused.code, /lifecycle rule/.test(refused.stderr)], [2, true])

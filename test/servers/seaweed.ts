@@ -1,29 +1,39 @@
 /**
- * A real SeaweedFS with its S3 API, which checks signatures. It has the bucket `claims`.
+ * A real SeaweedFS with its S3 API, which checks signatures. It has the buckets `claims`, `versioned` and `locked`.
  */
-import { AwsClient } from "aws4fetch"
 import { globSync, mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { cacheDir } from "../pulsar/cache.ts"
 import { freePort, isFree } from "../pulsar/ports.ts"
 import { findProgram, startServer } from "./process.ts"
+import { addBuckets, administrator, adminRequest, denials, type Keys, type S3Server } from "./s3.ts"
 
 const installed = join(cacheDir(), "seaweedfs")
 export const weedProgram = findProgram("weed", [join(installed, "bin")])
 export const noSeaweed = `the S3 store needs SeaweedFS (micromamba create -y -p ${installed} -c conda-forge seaweedfs)`
 
-/** This account is no administrator, whose put would create a missing bucket. */
-export const credentials = { accessKeyId: "service", secretAccessKey: "secret-of-the-service" }
-const administrator = { accessKeyId: "admin", secretAccessKey: "secret-of-the-admin" }
+const keysOf = (accessKeyId: string) => ({ accessKeyId, secretAccessKey: `secret-of-the-${accessKeyId}` })
+const accounts = { service: keysOf("service"), fiveRights: keysOf("fiveRights"), mustEncrypt: keysOf("mustEncrypt") }
 
-export interface Seaweed {
-  readonly endpoint: string
-  readonly bucketUrl: string
-  /** The administrator's request for a path in the bucket. Gives the answer's text. */
-  readonly request: (method: string, path: string, body?: string) => Promise<string>
-  readonly stop: () => Promise<void>
-}
+const identity = ({ accessKeyId, secretAccessKey }: Keys, ...actions: ReadonlyArray<string>) => ({
+  name: accessKeyId,
+  credentials: [{ accessKey: accessKeyId, secretKey: secretAccessKey }],
+  actions: ["Read", "Write", "List", ...actions]
+})
+
+const identities = [identity(administrator, "Admin"), ...Object.values(accounts).map((keys) => identity(keys))]
+
+/** The rights of an identity are coarse, so the bucket's policy takes some away. */
+const policyOf = (bucket: string) =>
+  JSON.stringify({
+    Version: "2012-10-17",
+    Statement: Object.entries(denials).map(([account, denial]) => ({
+      ...denial,
+      Principal: `arn:aws:iam::*:user/${account}`,
+      Resource: [`arn:aws:s3:::${bucket}`, `arn:aws:s3:::${bucket}/*`]
+    }))
+  })
 
 /** Each service also takes its port + 10000. */
 const freePorts = async (count: number): Promise<ReadonlyArray<number>> => {
@@ -38,25 +48,14 @@ const freePorts = async (count: number): Promise<ReadonlyArray<number>> => {
   return ports
 }
 
-export const startSeaweed = async (): Promise<Seaweed> => {
+export const startSeaweed = async (): Promise<S3Server & { readonly stop: () => Promise<void> }> => {
   if (weedProgram === undefined) throw new Error(noSeaweed)
   const folder = mkdtempSync(join(tmpdir(), "seaweed-"))
-  const identity = ({ accessKeyId, secretAccessKey }: typeof credentials, ...actions: ReadonlyArray<string>) => ({
-    name: accessKeyId,
-    credentials: [{ accessKey: accessKeyId, secretKey: secretAccessKey }],
-    actions: ["Read", "Write", "List", ...actions]
-  })
   const config = join(folder, "s3.json")
-  writeFileSync(config, JSON.stringify({ identities: [identity(administrator, "Admin"), identity(credentials)] }))
+  writeFileSync(config, JSON.stringify({ identities }))
   const [master, volume, filer, s3] = await freePorts(4)
   const endpoint = `http://127.0.0.1:${s3}`
-  const bucketUrl = `${endpoint}/claims`
-  const client = new AwsClient({ ...administrator, service: "s3", region: "us-east-1", retries: 0 })
-  const request: Seaweed["request"] = async (method, path, body) => {
-    const response = await client.fetch(bucketUrl + path, { method, body: body ?? null })
-    if (!response.ok) throw new Error(`${method} ${path}: ${await response.text()}`)
-    return response.text()
-  }
+  const put = () => adminRequest("PUT", `${endpoint}/claims/ready`, "yes")
   const stop = await startServer(
     weedProgram,
     [
@@ -66,14 +65,18 @@ export const startSeaweed = async (): Promise<Seaweed> => {
     ],
     { cwd: folder, stopSignal: "SIGKILL" },
     // An administrator's put creates the bucket.
-    () => request("PUT", "/ready", "yes").then(() => true, () => false)
+    () => put().then(() => true, () => false)
   )
   // A new server holds its second put for about 15 seconds.
-  await request("PUT", "/ready", "yes")
+  await put()
+  await addBuckets(endpoint)
+  for (const bucket of ["claims", "versioned"]) {
+    await adminRequest("PUT", `${endpoint}/${bucket}?policy`, policyOf(bucket))
+  }
   return {
+    name: "SeaweedFS",
     endpoint,
-    bucketUrl,
-    request,
+    accounts,
     stop: async () => {
       await stop()
       const ports = [master, volume, filer, s3].flatMap((port) => [port, port + 10_000])

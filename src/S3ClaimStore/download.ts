@@ -1,0 +1,67 @@
+/**
+ * Reading an object. After a fault the download goes on where it stopped, for as long as it makes progress.
+ */
+import * as Effect from "effect/Effect"
+import * as Stream from "effect/Stream"
+import { type Answer, type Bucket, isObject } from "./bucket.ts"
+import { repeats, S3Failure, unexpected } from "./failure.ts"
+
+export const lengthIn = (headers: Answer["headers"]): number | undefined =>
+  /^\d+$/.test(headers["content-length"] ?? "") ? Number(headers["content-length"]) : undefined
+
+/** Where an answer's bytes begin in the object, and the object's size. A server may ignore the range and send everything. */
+const extentOf = ({ headers, status }: Omit<Answer, "xml">) => {
+  if (!isObject(headers)) return undefined
+  if (status === 200) return { start: 0, size: lengthIn(headers) }
+  const range = status === 206 ? /^bytes (\d+)-\d+\/(\d+)$/.exec(headers["content-range"] ?? "") : null
+  return range === null ? undefined : { start: Number(range[1]), size: Number(range[2]) }
+}
+
+const replaced = () => new S3Failure({ message: "the object was replaced while it was read" })
+
+/** `keySize` is the size that a key made from the content states. */
+export const download = (
+  bucket: Bucket,
+  name: string,
+  keySize: number | undefined
+): Stream.Stream<Uint8Array, S3Failure> =>
+  Stream.suspend(() => {
+    let [offset, doubtsSize] = [0, keySize !== undefined]
+    let object: { readonly size: number | undefined; readonly etag: string | undefined } | undefined
+
+    const rest = Stream.unwrap(Effect.gen(function*() {
+      if (offset > 0 && offset === object?.size) return Stream.empty
+      // Equal bytes get another ETag when they are encrypted or uploaded in another way, so a content key needs no match.
+      const etag = keySize === undefined ? object?.etag : undefined
+      const headers = offset === 0 ? {} : { range: `bytes=${offset}-`, ...(etag && { "if-match": etag }) }
+      const answer = yield* bucket.open({ operation: "GetObject", name, headers })
+      const extent = extentOf(answer)
+      if (extent === undefined || extent.start > offset) return yield* unexpected("result of GetObject")
+      const size = extent.size ?? object?.size ?? keySize
+      // Ask once more before a wrong size counts as a damaged object, which the claim check then reports.
+      if (doubtsSize && size !== keySize) {
+        doubtsSize = false
+        return yield* unexpected("object of the key's size")
+      }
+      if (offset === 0) object = { size, etag: answer.headers["etag"] }
+      else if (size !== (object?.size ?? size)) return yield* replaced()
+      let position = extent.start
+      return answer.body.pipe(
+        Stream.map((piece) => {
+          const fresh = piece.subarray(Math.max(0, offset - position))
+          position += piece.length
+          offset += fresh.length
+          return fresh
+        }),
+        Stream.filter((piece) => piece.length > 0),
+        Stream.onEnd(Effect.suspend(() =>
+          offset < (size ?? 0)
+            ? new S3Failure({ message: `the answer ended after ${offset} of ${size} bytes`, transient: "fault" })
+            : Effect.void
+        ))
+      )
+    }))
+
+    // Each piece starts the schedule anew.
+    return Stream.retry(rest, repeats(() => offset > 0))
+  })
