@@ -17,8 +17,10 @@ interface Claim {
   readonly tags?: ReadonlyMap<PropertyKey, unknown>
 }
 
+const unionKey = "effect-pulsar/union"
+
 /** The annotation of a declaration that stands for a union. It accepts the values of its type parameters. */
-export const asUnion = { "effect-pulsar/union": true } as const
+export const asUnion = { [unionKey]: true } as const
 
 /** Replaces a union by a declaration that runs the given versions of it. It takes over the last version's encoding. */
 export const unionBy = (run: SchemaAST.Declaration["run"], versions: ReadonlyArray<SchemaAST.AST>): SchemaAST.AST => {
@@ -27,7 +29,7 @@ export const unionBy = (run: SchemaAST.Declaration["run"], versions: ReadonlyArr
   return new SchemaAST.Declaration(bare, run, asUnion, undefined, encoding, context)
 }
 
-const standsForUnion = (ast: SchemaAST.AST): boolean => ast.annotations?.["effect-pulsar/union"] === true
+const standsForUnion = (ast: SchemaAST.AST): boolean => ast.annotations?.[unionKey] === true
 
 /** The classes of Effect's own declarations that accept nothing but objects. */
 const objectClasses = new Set<unknown>(
@@ -108,6 +110,10 @@ const anyOverlap = (a: ReadonlyArray<Claim>, b: ReadonlyArray<Claim>): boolean =
 /** Whether the decoders of two schemas may accept the same value. For encoders, pass the flipped schemas. */
 export const mayOverlap = (a: SchemaAST.AST, b: SchemaAST.AST): boolean => anyOverlap(claimsOf(a), claimsOf(b))
 
+/** Whether a schema's decoder may accept an object whose fields have these values. */
+export const mayAcceptTags = (ast: SchemaAST.AST, tags: Iterable<readonly [string, unknown]>): boolean =>
+  anyOverlap([{ type: "object", tags: new Map(tags) }], claimsOf(ast))
+
 const shareObjects = (members: ReadonlyArray<SchemaAST.AST>): boolean => {
   const claims = members.map((it) => claimsOf(it).filter(({ type }) => ["object", "array", "any"].includes(type)))
     .filter((it) => it.length > 0)
@@ -134,8 +140,11 @@ const childrenOf = (ast: SchemaAST.AST): ReadonlyArray<SchemaAST.AST> => {
   }
 }
 
-/** Whether a schema may have an ambiguous union. A suspended schema counts, because it can unfold without end. */
+/**
+ * Whether a schema may have an ambiguous union. A suspended schema counts, because it can unfold without end. So does `Void`,
+ * which turns any other member's value into `undefined`.
+ */
 export const mayHaveAmbiguity: (ast: SchemaAST.AST) => boolean = memoize((ast) =>
-  ast._tag === "Suspend" || isAmbiguous(ast) || childrenOf(ast).some(mayHaveAmbiguity) ||
+  ast._tag === "Suspend" || ast._tag === "Void" || isAmbiguous(ast) || childrenOf(ast).some(mayHaveAmbiguity) ||
   (ast.encoding ?? []).some(({ to }) => mayHaveAmbiguity(to))
 )

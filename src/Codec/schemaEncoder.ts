@@ -8,10 +8,11 @@ import type * as Schema from "effect/Schema"
 import * as SchemaAST from "effect/SchemaAST"
 import { isClass } from "./members.ts"
 import { isAmbiguous, unionBy } from "./overlap.ts"
+import { isObject } from "./plainData.ts"
 import { copy, mapChildren, mapEncoding, oncePerNode } from "./schemaNodes.ts"
 import { effectParserOf, makeParser, type Parse } from "./schemaParser.ts"
 
-/** Accepts an instance as it is, with its getters and methods. Of any other value it checks the class's fields. */
+/** Accepts an instance as it is, with its getters and methods. Of any other object it checks the class's fields. */
 const parseClass = (
   node: SchemaAST.Declaration,
   typeParameters: ReadonlyArray<SchemaAST.AST>
@@ -19,8 +20,11 @@ const parseClass = (
   const parseInstance = node.run(typeParameters)
   // A class has one type parameter, the struct of its fields.
   const parseFields = effectParserOf(SchemaAST.toType(typeParameters[0]))
-  return (input, ast, options) =>
-    Effect.catchEager(parseInstance(input, ast, options), () => parseFields(input, options))
+  return (input, ast, options) => {
+    const instance = parseInstance(input, ast, options)
+    // The struct of a class without fields would take even a number.
+    return isObject(input) ? Effect.catchEager(instance, () => parseFields(input, options)) : instance
+  }
 }
 
 const openDeclaration = (node: SchemaAST.Declaration): SchemaAST.AST => {

@@ -85,6 +85,9 @@ const outcomeOf = (effect: Effect.Effect<unknown, { readonly message: string }>)
   return inspect([result, lines], { depth: null, maxArrayLength: null, maxStringLength: null })
 }
 
+const attempt = <A>(effect: Effect.Effect<A, unknown>) =>
+  Effect.runSync(Effect.provide(Effect.orElseSucceed(effect, () => null), Logger.layer([])))
+
 const decodeWith = (codec: Codec.Codec<any>, bytes: Uint8Array, schema = codec.schemaInfo) =>
   codec.decode(bytes, { schema })
 
@@ -140,7 +143,8 @@ describe.each(["json", "avro"] as const)("the generated code of Codec.%s", (form
         for (const it of [value, { ...value as object }, ...Array.from({ length: 3 }, () => damaged(value, random))]) {
           compare((codec) => codec.encode(it), it)
         }
-        const bytes = Effect.runSync(Effect.orElseSucceed(plain.encode(value), () => null))
+        // Both codecs make the call, because it logs the warnings that failed calls have left.
+        const [bytes] = [plain, generated].map((codec) => attempt(codec.encode(value)))
         for (let i = 0; bytes !== null && i < 10; i++) {
           const change = format === "json" && i < 8 ? rewritten : withOneByteChanged
           const changed = i === 0 ? bytes : change(bytes, random)
@@ -231,9 +235,6 @@ const evolved = (type: any, random: Random): any => {
 }
 
 describe("the generated Avro reader", () => {
-  const attempt = <A>(effect: Effect.Effect<A, unknown>) =>
-    Effect.runSync(Effect.provide(Effect.orElseSucceed(effect, () => null), Logger.layer([])))
-
   it("gives the plain codec's values, errors and warnings for other versions of the definition", () => {
     let read = 0
     for (let seed = 1; seed <= seeds; seed++) {
@@ -366,11 +367,13 @@ describe("a union of lists in JSON", () => {
 })
 
 describe("a tagged union in JSON", () => {
-  it.each(["first", "last"])("is checked only as the member that its tag names, with the tag %s", (place) => {
+  it.each(["first", "last", "transformed"])("is checked only as the member that its tag names: tag %s", (place) => {
     const check = vi.fn(() => true)
     const [version, data] = [Schema.Literal(1), Schema.String.check(Schema.makeFilter(check))]
-    const members = ["a", "b", "c"].map((it) => Schema.Literal(it)).map((type) =>
-      Schema.Struct(place === "first" ? { type, version, data } : { version, data, type })
+    const members = ["a", "b", "c"].map((it) => Schema.Literal(it)).map((type): AnySchema =>
+      place === "transformed"
+        ? Schema.Struct({ data, type: type.transform(type.literal), version: Schema.Int })
+        : Schema.Struct(place === "first" ? { type, version, data } : { version, data, type })
     )
     const codec = warmedUp(Codec.json(Schema.Struct({ event: Schema.Union(members) }), { definition: false }))
     const value = { event: { version: 1, data: "x", type: "c" } }

@@ -68,6 +68,13 @@ describe("a plain object", () => {
       }
     }))
 
+  it.effect("a class without fields takes no number", () =>
+    Effect.gen(function*() {
+      class Free extends Schema.Class<Free>("Free")({}) {}
+      class Offer extends Schema.Class<Offer>("Offer")({ price: Schema.Union([Free, Schema.FiniteFromString]) }) {}
+      assert.deepStrictEqual(yield* jsonOf(Offer, { price: 5 }), { price: "5" })
+    }))
+
   it.effect("a plain object encodes as a recursive class", () =>
     Effect.gen(function*() {
       class Tree extends Schema.Class<Tree>("Tree")({

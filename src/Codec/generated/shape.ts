@@ -7,7 +7,7 @@
 import * as Schema from "effect/Schema"
 import * as SchemaAST from "effect/SchemaAST"
 import { isClass, memoize } from "../members.ts"
-import { mayOverlap } from "../overlap.ts"
+import { mayAcceptTags, mayOverlap } from "../overlap.ts"
 
 export type Shape = Primitive | Constant | List | Struct | Union | Delegated
 
@@ -49,6 +49,8 @@ export interface Field {
 
 export interface Union extends Node {
   readonly kind: "union"
+  /** All members, also those of nested unions. */
+  readonly nodes: ReadonlyArray<SchemaAST.AST>
   /** The members whose values can belong to no other member of the union. */
   readonly members: ReadonlyArray<Primitive | Constant | List | Struct>
   /** The whole union, for a value of none of `members`. */
@@ -120,12 +122,14 @@ const unionOf = (ast: SchemaAST.Union, use: Use): Union => {
   const members = nodes.slice(0, maxMembers).flatMap((node, i) => {
     const member = shapeOf(node, use)
     if (member.kind === "delegated" || member.kind === "union") return []
+    // Generated code knows a struct only by its constant tags, and not by a tag with a transformation.
+    const overlaps = (other: SchemaAST.AST) =>
+      member.kind === "struct" ? mayAcceptTags(other, tagsOf(member)) : mayOverlap(inputs[i], other)
     // The first member is tried first, and a constant can't fail. An optional JSON field begins with such an `undefined`.
-    const isCertain = (i === 0 && member.kind === "constant") ||
-      inputs.every((other, j) => j === i || !mayOverlap(inputs[i], other))
+    const isCertain = (i === 0 && member.kind === "constant") || !inputs.toSpliced(i, 1).some(overlaps)
     return isCertain ? [member] : []
   })
-  return { kind: "union", ast, members, rest: delegated(ast) }
+  return { kind: "union", ast, nodes, members, rest: delegated(ast) }
 }
 
 const structOf = (ast: SchemaAST.AST, struct: SchemaAST.AST, use: Use, construct?: Struct["construct"]): Shape => {

@@ -7,6 +7,7 @@ import { maxShortLength, readShortText } from "../../internal/shortText.ts"
 import type { Generated } from "../generated/onceUsedOften.ts"
 import { type Shape, type Struct, tagsOf, type Union } from "../generated/shape.ts"
 import { gaveUp, quoted, Source } from "../generated/source.ts"
+import { mayAcceptTags } from "../overlap.ts"
 import { utf8 } from "../plainData.ts"
 import {
   backslash,
@@ -140,10 +141,6 @@ class JsonInput {
   }
 }
 
-/** The texts with which a struct's JSON begins if one of its tags comes first. */
-const beginningsOf = (shape: Shape): ReadonlyArray<string> =>
-  shape.kind === "struct" ? tagsOf(shape).map(([name, value]) => `{${quoted(name)}:${JSON.stringify(value)}`) : []
-
 export const generateJsonReader = (root: Shape): Generated<Uint8Array, unknown> | undefined => {
   if (root.kind === "delegated") return undefined
   const source = new Source()
@@ -172,15 +169,16 @@ export const generateJsonReader = (root: Shape): Generated<Uint8Array, unknown> 
   }
 
   /**
-   * An expression: whether to try a union's member. A tagged struct is tried only if the object begins with a tag that no other
-   * member has. Otherwise each wrong member would read the fields before the tag, and run the application's checks on them.
+   * An expression: whether to try a union's member. Beside other objects, a struct is tried only if the object begins with a tag
+   * that no other member takes. Otherwise a wrong member would read the fields before the tag, and run their checks.
    */
-  const mayBegin = (member: Shape, { members }: Union): string => {
-    const beginnings = beginningsOf(member)
-    if (beginnings.length === 0) return "true"
-    const shared = members.flatMap((other) => other === member ? [] : beginningsOf(other))
-    const own = beginnings.filter((text) => !shared.includes(text))
-    return `(${own.map((text) => `input.isAt(${source.constant(bytesOf(text))}) || `).join("")}false)`
+  const mayBegin = (member: Shape, { nodes }: Union): string => {
+    const isShared = (...tags: ReturnType<typeof tagsOf>) =>
+      nodes.some((other) => other !== member.ast && mayAcceptTags(other, tags))
+    if (member.kind !== "struct" || !isShared()) return "true"
+    const own = tagsOf(member).filter((tag) => !isShared(tag))
+      .map(([name, value]) => bytesOf(`{${quoted(name)}:${JSON.stringify(value)}`))
+    return `(${own.map((beginning) => `input.isAt(${source.constant(beginning)}) || `).join("")}false)`
   }
 
   const bodyOf = (shape: Shape): string => {
