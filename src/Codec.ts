@@ -14,6 +14,7 @@
 import * as Effect from "effect/Effect"
 import * as Result from "effect/Result"
 import type * as Schema from "effect/Schema"
+import { checkCodec, isCodec, isEffectSchema, isStandardSchema, refuse } from "./Codec/arguments.ts"
 import { type Auto, autoDecoder } from "./Codec/auto.ts"
 import { type AvroDefinition, type AvroOptions, makeAvro } from "./Codec/avro/codec.ts"
 import { type JsonOptions, makeJson } from "./Codec/json/codec.ts"
@@ -75,9 +76,14 @@ const essence = (contentType: string): string => contentType.split(";", 1)[0].tr
  * @category constructors
  */
 export const make = <A>(options: MakeOptions<A>): Codec<A> => {
-  const own = essence(options.contentType)
+  if (!isCodec(options)) {
+    refuse("Codec.make", "the options argument", options, "an object with the functions encode and decode")
+  }
+  const contentType = options.contentType ?? "application/octet-stream"
+  if (typeof contentType !== "string") refuse("Codec.make", "the option contentType", contentType, "text")
+  const own = essence(contentType)
   return {
-    contentType: options.contentType,
+    contentType,
     schemaInfo: options.schemaInfo,
     encode: options.encode,
     decode: options.decode,
@@ -293,11 +299,13 @@ export const localDateTime: Codec<string> = primitive("LOCAL_DATE_TIME", Primiti
  *
  * @category constructors
  */
-export const json = <A, I>(schema: Schema.Codec<A, I>, options: Lenient<JsonOptions> = {}): Codec<A> =>
-  make<A>({
+export const json = <A, I>(schema: Schema.Codec<A, I>, options: Lenient<JsonOptions> = {}): Codec<A> => {
+  if (!isEffectSchema(schema)) refuse("Codec.json", "the schema", schema, "an Effect Schema, such as Schema.Struct")
+  return make<A>({
     ...construct("Codec.json", () => makeJson(schema, Rules.checkJson(options))),
     canDecode: (contentType) => /^application\/(.*\+)?json$/.test(essence(contentType))
   })
+}
 
 /**
  * Creates an Avro codec, like the Java client's `Schema.AVRO`. Each message is decoded with its writer's schema and
@@ -325,8 +333,12 @@ export const avro: {
     definition: AvroDefinition,
     options?: Lenient<Pick<AvroOptions, "assumeOwnSchema" | "jsr310" | keyof FormatOptions>>
   ): Codec<A>
-} = (source: Schema.Codec<unknown, unknown> | AvroDefinition, options: Lenient<AvroOptions> = {}): Codec<any> =>
-  construct("Codec.avro", () => make(makeAvro(source, Rules.checkAvro(options))))
+} = (source: Schema.Codec<unknown, unknown> | AvroDefinition, options: Lenient<AvroOptions> = {}): Codec<any> => {
+  if (source == null || (isStandardSchema(source) && !isEffectSchema(source))) {
+    refuse("Codec.avro", "the schema", source, "an Effect Schema or an Avro definition")
+  }
+  return construct("Codec.avro", () => make(makeAvro(source, Rules.checkAvro(options))))
+}
 
 /**
  * Creates a Protobuf codec that registers the type's descriptors as its schema, like the Java client's
@@ -359,8 +371,15 @@ export const protobuf = <T extends ProtobufType, A = ProtobufValue<T>>(
  *
  * @category combinators
  */
-export const keyValue = <K, V>(key: Codec<K>, value: Codec<V>, options: KeyValueOptions = {}): Codec<KeyValue<K, V>> =>
-  construct("Codec.keyValue", () => make<KeyValue<K, V>>(makeKeyValue(key, value, Rules.checkKeyValue(options))))
+export const keyValue = <K, V>(
+  key: Codec<K>,
+  value: Codec<V>,
+  options: KeyValueOptions = {}
+): Codec<KeyValue<K, V>> => {
+  checkCodec("Codec.keyValue", "the key codec", key)
+  checkCodec("Codec.keyValue", "the value codec", value)
+  return construct("Codec.keyValue", () => make<KeyValue<K, V>>(makeKeyValue(key, value, Rules.checkKeyValue(options))))
+}
 
 /**
  * For a plain object that an Avro codec decoded from a union, returns the full name of its union branch. Returns
@@ -481,7 +500,8 @@ export const encodedAs: {
  *
  * @category combinators
  */
-export const nullable = <A>(codec: Codec<A>): Codec<A | null> => wrapWithRules(codec, withTombstones)
+export const nullable = <A>(codec: Codec<A>): Codec<A | null> =>
+  wrapWithRules(checkCodec("Codec.nullable", "the codec", codec), withTombstones)
 
 const withTombstones = <A>(codec: Codec<A>): Codec<A | null> => ({
   ...codec,
@@ -504,7 +524,10 @@ const withTombstones = <A>(codec: Codec<A>): Codec<A | null> => ({
  *
  * @category combinators
  */
-export const withoutSchema = <A>(codec: Codec<A>): Codec<A> => ({ ...codec, schemaInfo: undefined })
+export const withoutSchema = <A>(codec: Codec<A>): Codec<A> => ({
+  ...checkCodec("Codec.withoutSchema", "the codec", codec),
+  schemaInfo: undefined
+})
 
 /**
  * Returns a codec for bytes that `codec` has already encoded, and registers that codec's schema. Use it to forward
@@ -512,9 +535,7 @@ export const withoutSchema = <A>(codec: Codec<A>): Codec<A> => ({ ...codec, sche
  *
  * @category combinators
  */
-export const encoded = <A>(codec: Codec<A>): Codec<Uint8Array | null> => ({
-  ...nullable(bytes),
-  contentType: codec.contentType,
-  schemaInfo: codec.schemaInfo,
-  canDecode: codec.canDecode
-})
+export const encoded = <A>(codec: Codec<A>): Codec<Uint8Array | null> => {
+  const { canDecode, contentType, schemaInfo } = checkCodec("Codec.encoded", "the codec", codec)
+  return { ...nullable(bytes), contentType, schemaInfo, canDecode }
+}

@@ -1,7 +1,9 @@
 /**
  * Typed topics: a topic name with its codec, shared by producers and consumers.
  */
+import * as Effect from "effect/Effect"
 import type * as Codec from "./Codec.ts"
+import { aCodec, checkCodec, problemWith } from "./Codec/arguments.ts"
 
 /**
  * A topic whose messages have values of type `A`. {@link make} creates it.
@@ -40,8 +42,17 @@ export interface Pattern<out A> {
   readonly codec: Readable<A>["codec"]
 }
 
+const codecOf = <C>(operation: string, options: { readonly codec: C }): C => {
+  if (options == null || options.codec != null) return checkCodec(operation, "the option codec", options?.codec)
+  // Such a topic is still of use for its name.
+  Effect.runSync(Effect.logWarning(`${operation}: ${problemWith("the option codec", options.codec, aCodec)}`))
+  return options.codec
+}
+
 /**
  * Defines a topic by its name and codec. The name is validated when a producer or consumer is created.
+ *
+ * Throws a `PulsarError` with an `InvalidConfigError` for something that is no codec, such as a schema.
  *
  * @example A topic of JSON orders
  * ```ts
@@ -56,7 +67,7 @@ export interface Pattern<out A> {
  */
 export const make = <A>(name: string, options: { readonly codec: Codec.Codec<A> }): Topic<A> => ({
   name,
-  codec: options.codec
+  codec: codecOf("Topic.make", options)
 })
 
 /**
@@ -76,5 +87,5 @@ export const make = <A>(name: string, options: { readonly codec: Codec.Codec<A> 
  */
 export const matching = <A>(pattern: string, options: { readonly codec: Codec.Codec<A> }): Pattern<A> => ({
   pattern,
-  codec: options.codec
+  codec: codecOf("Topic.matching", options)
 })

@@ -6,6 +6,7 @@ import * as Effect from "effect/Effect"
 import type { DecodeError } from "../PulsarError.ts"
 import { avroReaderOf } from "./avro/codec.ts"
 import { Budget } from "./budget.ts"
+import { Doubts } from "./doubts.ts"
 import { jsonReaderOf } from "./json/generic.ts"
 import { type KeyValue, pairDecoder, saysSeparated } from "./keyValue.ts"
 import { failDecoding, tombstone } from "./mismatch.ts"
@@ -42,12 +43,12 @@ export type Auto =
 
 type Decode<A> = (bytes: Uint8Array | null, context?: DecodeContext) => Effect.Effect<A, DecodeError>
 
-const readerOf = perSchema((schema): (bytes: Uint8Array, budget: Budget) => unknown => {
+const makeRead = (schema: SchemaInfo, doubts: Doubts): (bytes: Uint8Array, budget: Budget) => unknown => {
   switch (schema.type) {
     case "AVRO":
-      return avroReaderOf(schema)
+      return avroReaderOf(schema, doubts)
     case "JSON":
-      return jsonReaderOf(schema.data)
+      return jsonReaderOf(schema.data, doubts)
     case "PROTOBUF_NATIVE": {
       const shape = rootShapeOf(schema.data)
       return (bytes, budget) => {
@@ -68,6 +69,12 @@ const readerOf = perSchema((schema): (bytes: Uint8Array, budget: Budget) => unkn
       // Return the raw bytes: a PROTOBUF schema has no field numbers to decode them by.
       return (bytes) => bytes
   }
+}
+
+const readerOf = perSchema((schema) => {
+  const doubts = new Doubts("Codec.auto", true)
+  const read = makeRead(schema, doubts)
+  return (bytes: Uint8Array, budget: Budget) => doubts.logBefore(Effect.succeed(read(bytes, budget)))
 })
 
 /** Makes the decoder of `Codec.auto`. `primitives` are the codecs of the types that have a fixed size. */
@@ -86,7 +93,7 @@ export const autoDecoder = (
     if (bytes === null) return Effect.fail(tombstone)
     if (schema === undefined) return Effect.succeed(bytes)
     try {
-      return byType.get(schema.type)?.(bytes) ?? Effect.succeed(readerOf(schema)(bytes, new Budget(bytes, maxSize)))
+      return byType.get(schema.type)?.(bytes) ?? readerOf(schema)(bytes, new Budget(bytes, maxSize))
     } catch (thrown) {
       return failDecoding(`the message can't be read as ${schema.type}`, thrown)
     }

@@ -13,7 +13,9 @@ import * as Stream from "effect/Stream"
 import type { ByteSource, Codec, DecodeContext } from "../Codec.ts"
 import { immediateExit, isEffect } from "../internal/immediateExit.ts"
 import { sentBefore } from "../internal/sentBefore.ts"
+import { unwrapUnknown } from "../internal/unwrapUnknown.ts"
 import * as PulsarError from "../PulsarError.ts"
+import { unwrapped } from "./mismatch.ts"
 import { pooledFormOf } from "./pooledEncoding.ts"
 
 type Services = Context.Context<never>
@@ -21,13 +23,21 @@ type Services = Context.Context<never>
 const around = <A, E, R>(effect: Effect.Effect<A, E, R>, made: Services): Effect.Effect<A, E, R> =>
   Effect.updateContext(effect, (own: Context.Context<R>) => Context.merge(made, own))
 
-const typed = <E>(cause: Cause.Cause<E>, died: (cause: unknown) => E): E => {
-  const error = Cause.findErrorOption(cause)
-  return error._tag === "Some" ? error.value : died(Cause.squash(cause))
+const maxCauseLength = 500
+
+const detailsOf = (subject: string, thrown: unknown) => {
+  const cause = unwrapUnknown(unwrapped(thrown))
+  // Any other object may be the user's data.
+  const text = cause instanceof Error ? `${cause.name}: ${cause.message}` : typeof cause === "string" ? cause : ""
+  return { message: text === "" ? subject : `${subject}: ${text.slice(0, maxCauseLength)}`, cause }
 }
 
-const encodingDied = (cause: unknown) => new PulsarError.EncodeError({ message: "the codec died", cause })
-const decodingDied = (cause: unknown) => new PulsarError.DecodeError({ message: "the codec died", cause })
+/** The codec's own error. For a defect, or what it threw in `Effect.try`, a new error of the given class. */
+const typed = <E>(cause: Cause.Cause<E>, Typed: new(details: ReturnType<typeof detailsOf>) => E): E => {
+  const error = Cause.findErrorOption(cause)
+  if (error._tag === "None") return new Typed(detailsOf("the codec died", Cause.squash(cause)))
+  return Cause.isUnknownError(error.value) ? new Typed(detailsOf("the codec failed", error.value)) : error.value
+}
 
 /**
  * Wraps a codec function so that it fails only with typed errors. The result is an `Exit` if the codec was synchronous.
@@ -65,7 +75,7 @@ export const encoder = <A>(
   const encode = settled(
     pooled ?? ((value: A) => codec.encode(value)),
     made,
-    (cause) => fail(typed(cause, encodingDied))
+    (cause) => fail(typed(cause, PulsarError.EncodeError))
   )
   const encodeAndKeep = (value: A, kept: Array<Uint8Array | null>) =>
     Effect.mapEager(encode(value), (bytes) => {
@@ -85,15 +95,15 @@ export const encoder = <A>(
  */
 export const keyEncoder = <A>({ encodeKey }: Codec<A>, made: Services) => {
   if (encodeKey === undefined) return undefined
-  const encode = settled((value: A) => encodeKey(value), made, (cause) => typed(cause, encodingDied))
+  const encode = settled((value: A) => encodeKey(value), made, (cause) => typed(cause, PulsarError.EncodeError))
   return (value: A): Uint8Array | null | undefined | PulsarError.EncodeError => {
     const encoded = encode(value)
     const exit = immediateExit(encoded) ?? Effect.runSyncExit(encoded)
-    return Exit.isSuccess(exit) ? exit.value : typed(
-      exit.cause,
-      (cause) =>
-        new PulsarError.EncodeError({ message: "the codec of a message's key must answer without waiting", cause })
-    )
+    if (Exit.isSuccess(exit)) return exit.value
+    const cause = Cause.squash(exit.cause)
+    return Cause.hasFails(exit.cause)
+      ? cause as PulsarError.EncodeError
+      : new PulsarError.EncodeError({ message: "the codec of a message's key must answer without waiting", cause })
   }
 }
 
@@ -123,7 +133,7 @@ export const decoder = <A>(codec: Pick<Codec<A>, "decode">, made: Services) =>
   settled(
     (bytes: Uint8Array | null, context: DecodeContext) => codec.decode(bytes, context),
     made,
-    (cause) => typed(cause, decodingDied)
+    (cause) => typed(cause, PulsarError.DecodeError)
   )
 
 /**

@@ -41,11 +41,16 @@ export const inField = (name: string, thrown: unknown): unknown => {
 export const pathTo = (path: string, name: string): string =>
   path === "" ? name : path.length < maxPathLength ? `${path}.${name}` : path
 
-/** Detects a stack overflow, also when one of Effect's recursive parsers has wrapped it. */
-export const isStackOverflow = (thrown: unknown): boolean =>
-  thrown instanceof RangeError
-    ? /call stack/i.test(thrown.message)
-    : thrown instanceof Error && Cause.isCause(thrown.cause) && isStackOverflow(Cause.squash(thrown.cause))
+/** What a check or a transformation threw. Effect's parsers wrap it in errors that don't describe it. */
+export const unwrapped = (thrown: unknown): unknown =>
+  thrown instanceof Error && thrown.name === "Error" && Cause.isCause(thrown.cause)
+    ? unwrapped(Cause.squash(thrown.cause))
+    : thrown
+
+export const isStackOverflow = (thrown: unknown): boolean => {
+  const error = unwrapped(thrown)
+  return error instanceof RangeError && /call stack/i.test(error.message)
+}
 
 /** Describes a failure as text, prefixed with its path. */
 export const problemOf = (thrown: unknown): string =>
@@ -56,7 +61,7 @@ export const problemOf = (thrown: unknown): string =>
     : String(thrown instanceof Error ? thrown.message : thrown)
 
 const detailsOf = (subject: string, thrown: unknown) => ({
-  message: `${subject}: ${problemOf(thrown)}`,
+  message: `${subject}: ${problemOf(unwrapped(thrown))}`,
   ...(thrown instanceof Mismatch ? undefined : { cause: thrown })
 })
 

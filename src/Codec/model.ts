@@ -101,8 +101,8 @@ export interface Unsent {
  * @category models
  */
 export interface MakeOptions<A> {
-  /** The media type of the encoded bytes, such as `text/csv`. */
-  readonly contentType: string
+  /** The media type of the encoded bytes, such as `text/csv`. Default `application/octet-stream`. */
+  readonly contentType?: string | undefined
   /** The schema to register with the broker. Default: none. */
   readonly schemaInfo?: SchemaInfo | undefined
   /** Encodes a value to a payload, or to `null` for a tombstone. */

@@ -119,6 +119,28 @@ describe("a schema whose times are milliseconds", () => {
 describe("a decimal", () => {
   const decimal = (precision: number, scale: number) => ({ type: "bytes", logicalType: "decimal", precision, scale })
 
+  it.each<[object, unknown, string]>([
+    [{ ...decimal(10, 2), precision: "10" }, Uint8Array.of(1), "decimal is ignored"],
+    [{ ...decimal(10, 2), scale: "2" }, Uint8Array.of(1), "decimal is ignored"],
+    [{ type: "int", logicalType: "timestamp-millis" }, 1, "timestamp-millis is ignored"]
+  ])("a malformed logical type gives plain values, and one warning: %j", (type, x, problem) => {
+    const definition = recordOf({ x: ["null", type] })
+    const [schema, hex] = [writerOf(definition), encode(Codec.avro(definition), { x })]
+    const Plain = Schema.Struct({ x: Schema.NullOr(x === 1 ? Schema.Int : Schema.Uint8Array) })
+    const [own, strict] = [Codec.avro(definition), Codec.avro(Plain, { register: false })]
+    const json = Codec.json<any, any>(Plain, { definition })
+    const calls = [
+      () => own.encode({ x }),
+      () => strict.decode(fromHex(hex), { schema }),
+      () => Codec.auto.decode(fromHex(hex), { schema }),
+      () => json.encode({ x })
+    ]
+    for (const call of calls) {
+      assert.deepStrictEqual(warningsOf(call, call).map((it) => it.includes(`x: the logical type ${problem}`)), [true])
+    }
+    assert.deepStrictEqual(decode(own, hex), { x })
+  })
+
   it.each([decimal(4, -2), "bytes"])("a decimal without a valid scale is not decoded as text: %j", (type) => {
     assert.match(
       whyNotDecoded(Codec.avro(x(Schema.BigDecimalFromString)), "0231", writing(type)),

@@ -10,7 +10,7 @@ import * as Schema from "effect/Schema"
 import { DecodeError } from "../../PulsarError.ts"
 import { definitionOf } from "../avroDefinition.ts"
 import { Budget, spendOnDecoding } from "../budget.ts"
-import { Doubts } from "../doubts.ts"
+import type { Doubts } from "../doubts.ts"
 import { onceUsedOften } from "../generated/onceUsedOften.ts"
 import { shapeOf } from "../generated/shape.ts"
 import { gaveUp } from "../generated/source.ts"
@@ -27,6 +27,7 @@ import { withExactCases } from "../unionCases.ts"
 import { type BindOptions, bindType } from "./binding.ts"
 import { generateAvroReader } from "./generatedReader.ts"
 import { generateAvroWriter } from "./generatedWriter.ts"
+import { warnOfIgnoredTypes } from "./ignoredTypes.ts"
 import { findingsOf, makeRead, makeReader, type MessageReader } from "./reader.ts"
 import { canRead } from "./resolution.ts"
 import { parseDefinition, parseType, type Type } from "./type.ts"
@@ -78,9 +79,10 @@ const typeOf = (schema: SchemaInfo): Type =>
   schema.type === "AVRO" ? parseType(schema.data) : mismatch(`its writer's schema is ${schema.type}`)
 
 /** Reads the messages of a writer's schema as plain values. */
-export const avroReaderOf = (schema: SchemaInfo): MessageReader => {
+export const avroReaderOf = (schema: SchemaInfo, doubts: Doubts): MessageReader => {
   const type = typeOf(schema)
-  return makeReader(makeRead(type, type, new Doubts("Codec.auto", true)), headerSizeOf(schema))
+  warnOfIgnoredTypes(type, doubts)
+  return makeReader(makeRead(type, type, doubts), headerSizeOf(schema))
 }
 
 const withoutWriter = (context: DecodeContext | undefined) =>
@@ -128,8 +130,10 @@ export const makeAvro = (source: AnySchema | AvroDefinition, options: AvroOption
   const doubts = doubtsOf("Codec.avro", options)
   const maxSize = options.maxDecodedSize
   const hasUnit = options.jsr310 !== undefined
-  const bind = (type: Type, origin: BindOptions["origin"], keepsCounts = false): Type =>
-    schema === undefined ? type : bindType(type, schema.ast, { origin, doubts, hasUnit, keepsCounts })
+  const bind = (type: Type, origin: BindOptions["origin"], keepsCounts = false): Type => {
+    warnOfIgnoredTypes(type, doubts)
+    return schema === undefined ? type : bindType(type, schema.ast, { origin, doubts, hasUnit, keepsCounts })
+  }
   const own = ownDefinition(given, schema, options)
   const origin = given === undefined ? "derived" : "given"
   const type = own && bind(own.parsed, origin, !doubts.isStrict && options.register !== false)
@@ -155,7 +159,9 @@ export const makeAvro = (source: AnySchema | AvroDefinition, options: AvroOption
     return [written, type ?? bind(written, "read")]
   }
   const readerOf = perSchema((writer) => {
-    const [read, offset] = [makeRead(...typesFor(writer), doubts), headerSizeOf(writer)]
+    const [written, wanted] = typesFor(writer)
+    warnOfIgnoredTypes(written, doubts)
+    const [read, offset] = [makeRead(written, wanted, doubts), headerSizeOf(writer)]
     const readEncoded = makeReader(read, offset)
     const readGenerated = onceUsedOften(doubts, () => ast && generateAvroReader(shapeOf(ast, "read"), read, offset))
     return (bytes: Uint8Array): unknown => {

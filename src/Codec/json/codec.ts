@@ -8,6 +8,7 @@ import * as Result from "effect/Result"
 import * as Schema from "effect/Schema"
 import type { Issue } from "effect/SchemaIssue"
 import { DecodeError, EncodeError } from "../../PulsarError.ts"
+import { warnOfIgnoredTypes } from "../avro/ignoredTypes.ts"
 import type { Type } from "../avro/type.ts"
 import { definitionOf } from "../avroDefinition.ts"
 import { Budget, spendOnDecoding } from "../budget.ts"
@@ -134,6 +135,7 @@ export const makeJson = <A, I>(schema: Schema.Codec<A, I>, options: JsonOptions)
   const { javaForms = options.register === false } = options
   const schemaInfo = schemaInfoOf(schema, options, doubts)
   const own = schemaInfo && typeOf(schemaInfo)
+  if (own !== undefined) warnOfIgnoredTypes(own, doubts)
   const takesDefinition = options.register === false && options.definition === undefined
   const needsSchema = options.register === false && options.definition !== false
   // Always use the slower, exact JSON reader for Kafka Connect's messages: their base64 decimals can look like plain digits,

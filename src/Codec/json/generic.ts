@@ -4,8 +4,10 @@
  * Neither brokers nor producers check JSON against its definition. A value that doesn't fit its type therefore is left
  * unconverted.
  */
+import { warnOfIgnoredTypes } from "../avro/ignoredTypes.ts"
 import { branchesOf, isDecimal, parseType, type Type } from "../avro/type.ts"
 import { type Budget, sizes } from "../budget.ts"
+import type { Doubts } from "../doubts.ts"
 import { inField } from "../mismatch.ts"
 import { exactNumber, isObject, isWholeNumber, setOwn } from "../plainData.ts"
 import { bytesOfBase64, dateOf, decimalOfText, onlyBranchOf, readTime, typeAt } from "./javaForms.ts"
@@ -66,8 +68,12 @@ export const jsonTypeOf = (definition: Uint8Array): Type | undefined => {
   }
 }
 
-export const jsonReaderOf = (definition: Uint8Array): (bytes: Uint8Array, budget: Budget) => unknown => {
+export const jsonReaderOf = (
+  definition: Uint8Array,
+  doubts: Doubts
+): (bytes: Uint8Array, budget: Budget) => unknown => {
   const type = jsonTypeOf(definition)
+  if (type !== undefined) warnOfIgnoredTypes(type, doubts)
   return (bytes, budget) => {
     spendOnJson(budget, bytes)
     return convert(parseExactly(jsonText.decode(bytes), budget), type, budget)
