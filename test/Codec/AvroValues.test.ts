@@ -247,3 +247,15 @@ describe("Codec.avro", () => {
     }
   })
 })
+
+it.effect("a default with a lone surrogate, which brokers store, doesn't keep a definition from being used", () =>
+  Effect.gen(function*() {
+    const fields = [
+      { name: "id", type: "int" },
+      { name: "text", type: "string", default: "\ud800" },
+      { name: "counts", type: { type: "map", values: "int" }, default: { "\udc00": 1 } }
+    ]
+    const codec = Codec.avro(JSON.stringify({ type: "record", name: "R", fields }))
+    const decoded = yield* codec.decode(yield* codec.encode({ id: 1 }))
+    assert.deepStrictEqual(decoded, { id: 1, text: "\ufffd", counts: { "\ufffd": 1 } })
+  }))

@@ -29,7 +29,7 @@ const writeJson = (output: Output, type: Type, json: unknown, depth: number): bo
       output.writeFloat(Number(json), type.kind === "float" ? 4 : 8)
       return typeof json === "number" || typeof json === "bigint" || /^(NaN|-?Infinity)$/.test(String(json))
     case "string":
-      output.writeString(String(json))
+      output.writeString(String(json).toWellFormed())
       return typeof json === "string"
     case "bytes":
     case "fixed":
@@ -56,7 +56,7 @@ const writeJson = (output: Output, type: Type, json: unknown, depth: number): bo
       const entries = Object.entries(json as object)
       if (entries.length > 0) output.writeLong(entries.length)
       for (const [key, value] of entries) {
-        if (type.kind === "map") output.writeString(key)
+        if (type.kind === "map") output.writeString(key.toWellFormed())
         if (!writeJson(output, type.kind === "map" ? type.values : type.items, value, depth + 1)) return false
       }
       output.writeLong(0)
