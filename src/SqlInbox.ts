@@ -8,24 +8,22 @@
  */
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
+import * as Metric from "effect/Metric"
 import * as Schedule from "effect/Schedule"
 import type * as Scope from "effect/Scope"
 import type { SqlClient } from "effect/sql/SqlClient"
 import type { SqlError } from "effect/sql/SqlError"
-import { createHash } from "node:crypto"
 import { declinedMessages } from "./internal/declinedMessages.ts"
+import { metered } from "./internal/meter.ts"
 import * as O from "./internal/options.ts"
 import type { Message } from "./Message.ts"
 import * as PulsarError from "./PulsarError.ts"
-import {
-  createTable,
-  idProperty,
-  type Layout,
-  openTable,
-  outsideTransaction,
-  reasonOf,
-  tableRule
-} from "./Sql/table.ts"
+import { defaultLimit, outsideTransaction, within } from "./Sql/ownWork.ts"
+import { createTable, idProperty, openTable, reasonOf, tableRule } from "./Sql/table.ts"
+import { poolerAdvice, warnOfWaits } from "./Sql/warnings.ts"
+import { layout, makeIds, storedForm } from "./SqlInbox/ids.ts"
+import { Payloads } from "./SqlInbox/payloads.ts"
+import { CurrentTransaction } from "./Transaction/openTransaction.ts"
 
 /**
  * The options of an inbox.
@@ -70,31 +68,15 @@ export interface SqlInbox<A = unknown> {
   ) => (messages: ReadonlyArray<Message<B>>) => Effect.Effect<void, E | SqlError | PulsarError.PulsarError, R>
 }
 
-const layout: Layout = {
-  module: "SqlInbox",
-  columns: {
-    name: "text NOT NULL",
-    id: "text NOT NULL",
-    format: "smallint NOT NULL DEFAULT 1",
-    handled_at: "timestamptz NOT NULL DEFAULT clock_timestamp()"
-  },
-  // The UNIQUE constraint exists only for its index, which makes deleting old ids fast.
-  keys: ["PRIMARY KEY (name, id)", "UNIQUE (name, handled_at, id)"]
-}
-
-const maxStoredLength = 200
-const idsPerDelete = 1000
 const deleteInterval = Duration.minutes(1)
 
-/**
- * The form in which an inbox name or a message's id is stored (`format` 1). PostgreSQL refuses U+0000 and long index
- * entries, so the text is escaped as in JSON, and a long one is replaced by `\sha256:` and its digest. No JSON escape
- * begins with `\s`, so a digest can't collide with an escaped text.
- */
-const storedForm = (text: string): string => {
-  const escaped = JSON.stringify(text).slice(1, -1)
-  return escaped.length <= maxStoredLength ? escaped : `\\sha256:${createHash("sha256").update(escaped).digest("hex")}`
-}
+const heldId = "another worker's transaction may hold it. If that worker has vanished, " +
+  "idle_in_transaction_session_timeout lets the database end its transaction"
+
+const duplicatesCounter = Metric.counter("pulsar_inbox_duplicates", {
+  description: "Messages that an inbox skipped, because their id had been handled",
+  incremental: true
+})
 
 const table = O.withDefault(tableRule, "pulsar_inbox")
 const tableRules = O.struct<Pick<Options, "table">>()({ table })
@@ -114,22 +96,6 @@ const rules = O.struct<Options>()({
  */
 export const createTableSql = (options?: Pick<Options, "table">): string =>
   createTable(layout, O.checkSync(tableRules, options, "SqlInbox").table)
-
-const deleteOldIds = (sql: SqlClient, table: string, name: string, keep: Duration.Duration) => {
-  const from = sql.literal(table)
-  const isOld = sql`name = ${storedForm(name)} AND handled_at < now() - ${
-    Duration.toSeconds(keep)
-  }::float8 * interval '1 second'`
-  return sql`
-    DELETE FROM ${from} WHERE ${isOld} AND ctid = ANY (ARRAY(SELECT ctid FROM ${from} WHERE ${isOld} LIMIT ${idsPerDelete}::int))
-    RETURNING 1`.pipe(
-    Effect.repeat({ while: (deleted) => deleted.length === idsPerDelete }),
-    Effect.catchCause((cause) => Effect.logWarning(`the inbox ${name} can't delete its old ids: ${reasonOf(cause)}`)),
-    Effect.repeat(Schedule.spaced(Duration.min(keep, deleteInterval))),
-    Effect.withTracerEnabled(false),
-    outsideTransaction(sql)
-  )
-}
 
 /**
  * Makes an inbox, and creates its table if that is missing. It deletes old ids until the scope closes.
@@ -158,7 +124,23 @@ export const make = Effect.fnUntraced(function*<A = unknown>(
 ): Effect.fn.Return<SqlInbox<A>, PulsarError.PulsarError | SqlError, SqlClient | Scope.Scope> {
   const { id: ownIdOf, keep, name, table } = yield* O.check(rules, options, { operation: "SqlInbox" })
   const sql = yield* openTable(layout, table)
-  if (Duration.isFinite(keep)) yield* Effect.forkScoped(deleteOldIds(sql, table, name, keep))
+  const { deleteOld, forget, record } = makeIds(sql, table, name)
+  const subject = `the inbox ${name}`
+  const withAdvice = poolerAdvice(subject)
+  const payloads = new Payloads()
+  let duplicates = 0
+  yield* metered({ inbox: name }, (meter) => meter.counter(duplicatesCounter, () => duplicates))
+
+  if (Duration.isFinite(keep)) {
+    yield* within(defaultLimit)(deleteOld(keep)).pipe(
+      Effect.repeat({ while: (hasMore) => hasMore }),
+      Effect.catchCause((cause) => Effect.logWarning(`${subject} can't delete its old ids: ${reasonOf(cause)}`)),
+      Effect.repeat(Schedule.spaced(Duration.min(keep, deleteInterval))),
+      Effect.withTracerEnabled(false),
+      outsideTransaction(sql),
+      Effect.forkScoped
+    )
+  }
 
   const idOf = (message: Message<A>): Effect.Effect<string, PulsarError.PulsarError> => {
     const id: unknown = ownIdOf?.(message) ?? message.properties[idProperty]
@@ -169,38 +151,51 @@ export const make = Effect.fnUntraced(function*<A = unknown>(
     return Effect.fail(PulsarError.invalidConfig("SqlInbox", problem, message.topic))
   }
 
-  /**
-   * Inserts the ids, and returns those that were not in the table yet. They are sorted, so that two transactions can't
-   * deadlock.
-   */
-  const record = (ids: ReadonlyArray<string>) =>
-    Effect.map(
-      sql<{ id: string }>`
-        INSERT INTO ${sql.literal(table)} (name, id)
-        SELECT ${storedForm(name)}::text, id
-        FROM json_array_elements_text(${JSON.stringify([...new Set(ids)].sort())}::text::json) AS id
-        ON CONFLICT (name, id) DO NOTHING RETURNING id`,
-      (rows) => new Set(rows.map(({ id }) => id))
+  let hasWarnedOfTransaction = false
+  const warnOfPulsarTransaction = Effect.flatMap(CurrentTransaction, (transaction) => {
+    if (transaction === undefined || hasWarnedOfTransaction) return Effect.void
+    hasWarnedOfTransaction = true
+    return Effect.logWarning(
+      `${subject} runs inside a Pulsar transaction, and commits first. After an abort it skips the redelivery, and the ` +
+        "handler's sends are lost. Use run or runBatches, and send through an outbox"
+    )
+  })
+
+  const warnOfReusedId = (id: string, message: Message<A>) =>
+    Effect.logWarning(
+      `${message.topic}: ${subject} skipped message ${message.messageId}, whose id ${id} came before with another payload. ` +
+        `Give each message its own id; Consumer.sentWith copies the input's ${idProperty}`
     )
 
-  /**
-   * Deletes the ids of messages that will be redelivered although their handler has succeeded, so that they are not
-   * skipped then.
-   */
-  const forget = (ids: ReadonlyArray<string>) =>
-    ids.length === 0 ? Effect.void : Effect.asVoid(sql`
-      DELETE FROM ${sql.literal(table)}
-      WHERE name = ${storedForm(name)} AND id IN (SELECT json_array_elements_text(${JSON.stringify(ids)}::text::json))`)
-
-  const onceAll: SqlInbox<A>["onceAll"] = (handler) => (messages) =>
-    Effect.flatMap(Effect.forEach(messages, idOf), (ids) =>
-      sql.withTransaction(Effect.flatMap(record(ids), (fresh) => {
-        const firstCopies = messages.filter((_, index) => fresh.delete(ids[index]))
-        if (firstCopies.length === 0) return Effect.void
-        const handled = new Set(firstCopies)
-        return Effect.andThen(handler(firstCopies), () =>
-          forget(ids.filter((_, index) => handled.has(messages[index]) && declinedMessages.has(messages[index]))))
-      })))
+  const onceAll: SqlInbox<A>["onceAll"] = (handler) =>
+    Effect.fnUntraced(function*(messages) {
+      const ids = yield* Effect.forEach(messages, idOf)
+      const all = messages.map((message, index) => ({ id: ids[index], message }))
+      yield* warnOfPulsarTransaction
+      const skipped = yield* withAdvice(warnOfWaits(subject, (waitsFor) => {
+        const inTransaction = Effect.gen(function*() {
+          yield* waitsFor(`the id ${ids[0]}${ids.length > 1 ? " and others" : ""}; ${heldId}`)
+          const fresh = yield* record(ids)
+          yield* waitsFor(undefined)
+          const { first = [], later = [] } = Object.groupBy(all, ({ id }) => fresh.delete(id) ? "first" : "later")
+          for (const { id, message } of first) payloads.remember(id, message.payload)
+          if (first.length > 0) yield* handler(first.map(({ message }) => message))
+          yield* waitsFor("its commit; a synchronous standby may be down")
+          // These will be redelivered although their handler has succeeded, and must not be skipped then.
+          const declined = first.filter(({ message }) => declinedMessages.has(message))
+          if (declined.length > 0) yield* forget(declined.map(({ id }) => id))
+          return later
+        })
+        return Effect.andThen(
+          waitsFor("a connection; the pool may be too small, or the database mute"),
+          sql.withTransaction(inTransaction)
+        )
+      }))
+      duplicates += skipped.length
+      for (const { id, message } of skipped) {
+        if (payloads.differs(id, message.payload)) yield* warnOfReusedId(id, message)
+      }
+    })
 
   const once: SqlInbox<A>["once"] = (handler) => (message) => onceAll(() => handler(message))([message])
 

@@ -6,6 +6,7 @@
  *
  * @since 0.1.0
  */
+import * as Arr from "effect/Array"
 import type * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Layer from "effect/Layer"
@@ -18,13 +19,20 @@ import * as Producer from "./Producer.ts"
 import type { PulsarClient } from "./PulsarClient.ts"
 import * as PulsarError from "./PulsarError.ts"
 import { createTable, idProperty, openTable, tableRule } from "./Sql/table.ts"
-import { relay, type RelayOptions, wakeRelays } from "./SqlOutbox/relay.ts"
-import { layout, rowOf } from "./SqlOutbox/row.ts"
+import { poolerAdvice, warnOfWaits } from "./Sql/warnings.ts"
+import { type Backlog, backlog, monitor, type MonitorOptions } from "./SqlOutbox/backlog.ts"
+import { relay, type RelayOptions } from "./SqlOutbox/relay.ts"
+import { layout, metadataProblem, rowOf } from "./SqlOutbox/row.ts"
 import { makeRows } from "./SqlOutbox/rows.ts"
+import { wakeRelays } from "./SqlOutbox/running.ts"
+import { remove, type RemovedRow, waiting, type WaitingOptions, type WaitingRow } from "./SqlOutbox/waitingRows.ts"
 import type { Topic } from "./Topic.ts"
 
 export { idProperty } from "./Sql/table.ts"
-export type { ProducerOptions, RelayOptions } from "./SqlOutbox/relay.ts"
+export type { Backlog, MonitorOptions } from "./SqlOutbox/backlog.ts"
+export type { RelayOptions } from "./SqlOutbox/relay.ts"
+export type { ProducerOptions } from "./SqlOutbox/sender.ts"
+export type { RemovedRow, WaitingOptions, WaitingRow } from "./SqlOutbox/waitingRows.ts"
 
 /**
  * The options of an outbox.
@@ -80,7 +88,28 @@ export interface SqlOutbox<A> {
    * producer. A row that can't be sent holds up its topic, and the log names the row.
    */
   readonly relay: (options?: RelayOptions) => Effect.Effect<never, PulsarError.PulsarError, PulsarClient>
+  /** Counts the waiting rows, and gives the age of the oldest. It needs no relay and no broker. */
+  readonly backlog: Effect.Effect<Backlog, SqlError>
+  /**
+   * Exports the backlog as gauges until it is interrupted, as a relay does. Run it in another process than the relay, so that
+   * a dead relay raises an alert too.
+   */
+  readonly monitor: (options?: MonitorOptions) => Effect.Effect<never, PulsarError.PulsarError>
+  /** Lists the waiting rows, in the order in which a relay sends them. */
+  readonly waiting: (
+    options?: WaitingOptions
+  ) => Effect.Effect<ReadonlyArray<WaitingRow>, PulsarError.PulsarError | SqlError>
+  /**
+   * Deletes the row with this `id` and returns it, or none if the topic has no such row. It waits for a relay's round, so no
+   * relay is sending the row meanwhile. An earlier round that failed may have published it.
+   *
+   * Inside an SQL transaction it takes part, and the relays wait until that transaction ends.
+   */
+  readonly remove: (id: string) => Effect.Effect<Option.Option<RemovedRow>, PulsarError.PulsarError | SqlError>
 }
+
+/** The most rows in one INSERT. A statement may have 32,767 parameters, and each row needs 5. */
+const rowsPerInsert = 1000
 
 const table = O.withDefault(tableRule, "pulsar_outbox")
 const rules = O.struct<Options<unknown>>()({ topic: O.topic, table, messageProperties: O.parsedElsewhere<unknown>() })
@@ -136,6 +165,8 @@ export const make = Effect.fnUntraced(function*<A>(
   }
   const sql = yield* openTable(layout, table)
   const rows = makeRows(sql, table, topic)
+  const subject = `${topic}: the outbox`
+  const withAdvice = poolerAdvice(subject)
 
   const sendAll: SqlOutbox<A>["sendAll"] = Effect.fnUntraced(function*(values, sendOptions) {
     if (Option.isNone(yield* Effect.serviceOption(sql.transactionService))) {
@@ -151,11 +182,20 @@ export const make = Effect.fnUntraced(function*<A>(
     // then.
     yield* sql.afterCommit(wakeRelays(rows))
     const ids = messages.map(() => randomUUID())
-    yield* rows.insert(
-      messages.map(({ options, ...message }, index) =>
-        rowOf({ ...message, options: { ...options, properties: { ...options.properties, [idProperty]: ids[index] } } })
-      )
+    const stored = messages.map(({ options, ...message }, index) =>
+      rowOf({ ...message, options: { ...options, properties: { ...options.properties, [idProperty]: ids[index] } } })
     )
+    for (const [index, row] of stored.entries()) {
+      const problem = metadataProblem(row)
+      if (problem === undefined) continue
+      yield* Effect.logWarning(`${topic}: the message ${ids[index]} may hold up the outbox, because ${problem}`)
+    }
+    yield* withAdvice(warnOfWaits(subject, (waitsFor) =>
+      Effect.forEach(
+        Arr.chunksOf(stored, rowsPerInsert),
+        (some) => Effect.andThen(waitsFor(`an insert into ${table}, which may be locked`), rows.insert(some)),
+        { discard: true }
+      )))
     return ids
   })
 
@@ -163,7 +203,11 @@ export const make = Effect.fnUntraced(function*<A>(
     topic,
     send: (value, sendOptions) => Effect.map(sendAll([value], sendOptions), ([id]) => id),
     sendAll,
-    relay: (relayOptions) => relay(rows, options.topic.codec, relayOptions)
+    relay: (relayOptions) => relay(rows, options.topic.codec, relayOptions),
+    backlog: backlog(rows),
+    monitor: (monitorOptions) => monitor(rows, monitorOptions),
+    waiting: (waitingOptions) => waiting(rows, waitingOptions),
+    remove: (id) => remove(rows, id)
   }
 })
 

@@ -1,11 +1,10 @@
 /**
- * What the outbox and the inbox share: a table's name in SQL, and its creation.
+ * What the outbox and the inbox share: a table's name in SQL, its creation, and its errors.
  */
 import * as Cause from "effect/Cause"
-import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as SqlClient from "effect/sql/SqlClient"
-import { isSqlError } from "effect/sql/SqlError"
+import { AuthorizationError, isSqlError, SqlError } from "effect/sql/SqlError"
 import { Buffer } from "node:buffer"
 import * as O from "../internal/options.ts"
 import * as PulsarError from "../PulsarError.ts"
@@ -58,13 +57,14 @@ export const openTable = Effect.fnUntraced(function*(layout: Layout, table: stri
   }
   // Read the columns from the catalog, which every role may read. A role that only inserts then needs no further privilege.
   const readColumns = Effect.map(
-    sql<{ name: string }>`SELECT attname::text AS name FROM pg_attribute WHERE attrelid = to_regclass(${table})`,
+    sql<{ name: string }>`SELECT attname::text AS name FROM pg_attribute WHERE attrelid = to_regclass(${table})`
+      .unprepared,
     (rows) => rows.map(({ name }) => name)
   )
   if ((yield* readColumns).length === 0) {
     yield* sql.withTransaction(Effect.andThen(
-      sql`SELECT 1 FROM pg_advisory_xact_lock(${creationLock}::bigint)`,
-      sql.unsafe(createTable(layout, table))
+      sql`SELECT 1 FROM pg_advisory_xact_lock(${creationLock}::bigint)`.unprepared,
+      sql.unsafe(createTable(layout, table)).unprepared
     ))
   }
   const columns = yield* readColumns
@@ -80,11 +80,13 @@ export const openTable = Effect.fnUntraced(function*(layout: Layout, table: stri
   return sql
 })
 
-/** Keeps background work out of an SQL transaction in which it was started. */
-export const outsideTransaction = (sql: SqlClient.SqlClient) => <A, E, R>(effect: Effect.Effect<A, E, R>) =>
-  Effect.updateContext(
-    effect,
-    (context: Context.Context<R>) => Context.omit(sql.transactionService)(context) as Context.Context<R>
+/** Fails for something that the database doesn't allow, and doesn't report as an error. */
+export const refusal = (message: string): Effect.Effect<never, SqlError> =>
+  Effect.fail(new SqlError({ reason: new AuthorizationError({ message, cause: undefined }) }))
+
+export const notDeleted = (deleted: number, wanted: number) =>
+  refusal(
+    `the database deleted ${deleted} of ${wanted} rows; look for row security without a DELETE policy, or a trigger`
   )
 
 /** The text of a database failure for the log. The driver's own message is generic, and PostgreSQL's is in its cause. */

@@ -33,6 +33,17 @@ export type Row = {
   readonly payload: Uint8Array | null
 }
 
+/**
+ * Says why a broker will refuse a row, if its options are too large. Only a payload can be chunked. The size of the JSON stands
+ * in for that of the metadata.
+ */
+export const metadataProblem = ({ options }: Pick<Row, "options">): string | undefined => {
+  const bytes = Buffer.byteLength(options)
+  return bytes <= 5 * 1024 * 1024
+    ? undefined
+    : `its keys and properties have about ${bytes} bytes, and by default a broker refuses metadata above 5 MiB`
+}
+
 const toBase64 = (bytes: Uint8Array) => Buffer.from(bytes).toString("base64")
 const fromBase64 = (text: string | undefined) => text === undefined ? undefined : Buffer.from(text, "base64")
 

@@ -4,92 +4,197 @@
  * There is no cursor. Ids are not in commit order, so a round reads the lowest ids that it can see, and deletes exactly those.
  */
 import * as Arr from "effect/Array"
+import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
-import * as SqlClient from "effect/sql/SqlClient"
+import type { SqlClient } from "effect/sql/SqlClient"
 import { Buffer } from "node:buffer"
 import { createHash } from "node:crypto"
+import { inIndexOrder, ownTransaction } from "../Sql/ownWork.ts"
+import { notDeleted, refusal } from "../Sql/table.ts"
 import type { Row } from "./row.ts"
 
 export interface StoredRow extends Row {
   readonly id: string
 }
 
-/** The most rows in one INSERT. A statement may have 32,767 parameters, and each row needs 5. */
-const rowsPerInsert = 1000
+/** A row without its schema and payload. */
+export interface RowSummary extends Pick<StoredRow, "id" | "format" | "options"> {
+  readonly ageMillis: number
+  readonly payloadBytes: number
+}
+
+/** A row as a statement gives it. If its `size` is above that statement's limit, its large columns are null. */
+type Sized<A> = A & { readonly size: number }
+
 const bytesPerRound = 16 * 1024 * 1024
-/** The driver refuses a result row above 16 MiB, so a larger payload is read in pieces. */
+/** The driver refuses a result row above 16 MiB, so a larger row is read in pieces of each column. */
 const pieceBytes = 4 * 1024 * 1024
+/** A list reads larger options one row at a time, so that it never holds many of them. */
+const listedBytes = 16 * 1024
 
 export type Rows = ReturnType<typeof makeRows>
 
-export const makeRows = (sql: SqlClient.SqlClient, table: string, topic: string) => {
+export const makeRows = (sql: SqlClient, table: string, topic: string) => {
   const from = sql.literal(table)
-  const topicKey = createHash("sha256").update(topic).digest().readInt32BE()
+  const oid = sql`${table}::text::regclass::oid`
+  const lockKey = sql`${oid}::int, ${createHash("sha256").update(topic).digest().readInt32BE()}::int`
+  const ageMillisOf = (time: string) => sql.literal(`(1000 * extract(epoch FROM clock_timestamp() - ${time}))::float8`)
 
-  const withWholePayload = ({ size, ...row }: StoredRow & { readonly size: number }) =>
-    size <= pieceBytes ? Effect.succeed(row) : Effect.map(
+  /** The ids must be sorted. Their bounds keep the scan short, whichever plan PostgreSQL chooses. */
+  const isAmong = (ids: ReadonlyArray<string>) =>
+    sql`id BETWEEN ${ids[0]}::bigint AND ${ids.at(-1)}::bigint AND id = ANY (${`{${ids}}`}::bigint[])`
+
+  /** Reads a column of any size. Null if the column is, or if the row has gone. */
+  const readColumn = (id: string, column: "options" | "schema" | "payload") => {
+    const bytes = sql.literal(column === "payload" ? column : `convert_to(${column}, 'UTF8')`)
+    return Effect.map(
       sql<{ piece: Uint8Array }>`
-        SELECT substring(payload FROM start FOR ${pieceBytes}::int) AS piece
-        FROM ${from}, generate_series(1, ${size}::int, ${pieceBytes}::int) AS start
-        WHERE topic = ${topic} AND id = ${row.id}::bigint ORDER BY start`,
-      (pieces): StoredRow => ({ ...row, payload: Buffer.concat(pieces.map(({ piece }) => piece)) })
+        SELECT substring(${bytes} FROM start FOR ${pieceBytes}::int) AS piece
+        FROM ${from}, generate_series(1, octet_length(${bytes}) + 1, ${pieceBytes}::int) AS start
+        WHERE topic = ${topic} AND id = ${id}::bigint ORDER BY start`.unprepared,
+      (pieces) => pieces.length === 0 ? null : Buffer.concat(pieces.map(({ piece }) => piece))
     )
+  }
+  const readText = (id: string, column: "options" | "schema") =>
+    Effect.map(readColumn(id, column), (bytes) => bytes?.toString() ?? null)
+
+  const whole = Effect.fnUntraced(function*({ format, id }: Pick<StoredRow, "format" | "id">) {
+    const [options, schema] = [yield* readText(id, "options"), yield* readText(id, "schema")]
+    const row: StoredRow = { id, format, options: options ?? "", schema, payload: yield* readColumn(id, "payload") }
+    return row
+  })
+
+  /** The server ends the transaction, and frees its lock, if the client sends nothing or reads nothing for this long. */
+  const endsAfter = (limit: Duration.Duration) => {
+    const millis = String(Math.ceil(Duration.toMillis(limit)))
+    return sql`set_config('idle_in_transaction_session_timeout', ${millis}, true),
+      set_config('tcp_user_timeout', ${millis}, true)`
+  }
 
   return {
     sql,
     table,
     topic,
+    endsAfter,
 
-    insert: (rows: ReadonlyArray<Row>) =>
-      Effect.forEach(
-        Arr.chunksOf(rows, rowsPerInsert),
-        (some) => sql`INSERT INTO ${from} ${sql.insert(Arr.map(some, (row) => ({ topic, ...row })))}`,
-        { discard: true }
-      ),
+    insert: (rows: Arr.NonEmptyReadonlyArray<Row>) =>
+      sql`INSERT INTO ${from} ${sql.insert(Arr.map(rows, (row) => ({ topic, ...row })))}`,
 
     /**
-     * Runs `round` in a transaction that holds the lock of table and topic. Gives undefined if another relay holds it. The
-     * server ends the transaction of a relay that sends nothing, or reads nothing, for `timeoutMillis`.
+     * Begins a relay's round: takes the lock of table and topic for the current transaction, unless another relay holds it.
+     * Fails where a relay can't work, even if it sees no rows.
      */
-    whileLocked: <A, E, R>(timeoutMillis: number, round: Effect.Effect<A, E, R>) =>
-      sql<{ locked: boolean }>`
-        SELECT pg_try_advisory_xact_lock(${table}::text::regclass::oid::int, ${topicKey}::int) AS locked,
-          set_config('idle_in_transaction_session_timeout', ${String(timeoutMillis)}, true),
-          set_config('tcp_user_timeout', ${String(timeoutMillis)}, true)`.pipe(
-        Effect.flatMap(([{ locked }]) => locked ? round : Effect.undefined),
-        sql.withTransaction,
-        // Use READ COMMITTED. At a stricter isolation level this relay would still see the rows that the lock's previous
-        // holder has sent and deleted.
-        Effect.provideService(SqlClient.BeginTransaction, "BEGIN ISOLATION LEVEL READ COMMITTED")
+    tryLock: (limit: Duration.Duration) =>
+      Effect.flatMap(
+        sql<{ locked: boolean; readonly: boolean; hidden: boolean }>`
+          SELECT pg_try_advisory_xact_lock(${lockKey}) AS locked, ${endsAfter(limit)}, ${sql.literal(inIndexOrder)},
+            current_setting('transaction_read_only')::boolean AS readonly,
+            row_security_active(${oid}) AND NOT EXISTS (
+              SELECT FROM pg_policy, unnest(polroles) AS role
+              WHERE polrelid = ${oid} AND polpermissive AND polcmd IN ('r', '*')
+                AND CASE WHEN role = 0 THEN true ELSE pg_has_role(role, 'USAGE') END
+            ) AS hidden`.unprepared,
+        ([{ hidden, locked, readonly }]) =>
+          readonly
+            ? refusal("the database is read-only, so no row can be deleted; connect the relay to the primary")
+            : hidden
+            ? refusal("row security hides all rows; give the relay's role policies for SELECT and DELETE")
+            : Effect.succeed(locked)
       ),
+
+    /** Waits for the relays' lock, and keeps it for the current transaction. */
+    lock: sql`SELECT 1 FROM pg_advisory_xact_lock(${lockKey})`.unprepared,
 
     /** The rows with the lowest ids: at most `limit` rows and 16 MiB, but at least one row. */
-    oldest: (limit: number) =>
+    oldest: (limit: number, among?: ReadonlyArray<string>) =>
       Effect.flatMap(
-        sql<StoredRow & { size: number }>`
-          SELECT id::text, format, options, schema, size, CASE WHEN size <= ${pieceBytes}::int THEN payload END AS payload
+        sql<Sized<StoredRow>>`
+          SELECT id::text, format, size, CASE WHEN size <= ${pieceBytes}::int THEN options END AS options,
+            CASE WHEN size <= ${pieceBytes}::int THEN schema END AS schema,
+            CASE WHEN size <= ${pieceBytes}::int THEN payload END AS payload
           FROM (
-            SELECT *, sum(size + octet_length(options)) OVER (ORDER BY id ROWS UNBOUNDED PRECEDING) AS total
+            SELECT *, sum(size) OVER (ORDER BY id ROWS UNBOUNDED PRECEDING) AS total
             FROM (
-              SELECT id, format, options, schema, payload, coalesce(octet_length(payload), 0) AS size
-              FROM ${from} WHERE topic = ${topic} ORDER BY id LIMIT ${limit}::int
+              SELECT id, format, options, schema, payload,
+                octet_length(options) + coalesce(octet_length(schema), 0) + coalesce(octet_length(payload), 0) AS size
+              FROM ${from} WHERE topic = ${topic} AND ${among ? isAmong(among) : sql`true`}
+              ORDER BY id LIMIT ${limit}::int
             ) AS lowest
           ) AS counted
-          WHERE total <= ${bytesPerRound}::int OR total = size + octet_length(options) ORDER BY counted.id`,
-        (rows) =>
-          rows.every(({ size }) => size <= pieceBytes)
-            ? Effect.succeed<ReadonlyArray<StoredRow>>(rows)
-            : Effect.forEach(rows, withWholePayload)
+          WHERE total <= ${bytesPerRound}::int OR total = size ORDER BY counted.id`.unprepared,
+        (rows) => Effect.forEach(rows, (row) => row.size <= pieceBytes ? Effect.succeed<StoredRow>(row) : whole(row))
       ),
 
-    remove: (rows: ReadonlyArray<StoredRow>) =>
-      sql`DELETE FROM ${from} WHERE topic = ${topic} AND id = ANY (${`{${rows.map(({ id }) => id)}}`}::text::bigint[])`,
+    lowestIds: (limit: number) =>
+      Effect.map(
+        sql<{ id: string }>`
+          SELECT id::text FROM ${from} AS waiting WHERE topic = ${topic} ORDER BY waiting.id LIMIT ${limit}::int`
+          .unprepared,
+        (rows) => rows.map(({ id }) => id)
+      ),
 
-    backlog: Effect.map(
-      sql<{ count: number; seconds: number }>`
-        SELECT count(*)::float8 AS count, coalesce(extract(epoch FROM clock_timestamp() - min(created_at)), 0)::float8 AS seconds
-        FROM ${from} WHERE topic = ${topic}`,
-      ([backlog]) => backlog
-    )
+    find: (id: string) =>
+      Effect.flatMap(
+        sql<{ format: number }>`SELECT format FROM ${from} WHERE topic = ${topic} AND id = ${id}::bigint`.unprepared,
+        ([row]) => row === undefined ? Effect.undefined : whole({ id, format: row.format })
+      ),
+
+    /** Gives each row after an id to `describe`, in the order of the ids. */
+    list: <A>(after: string | undefined, limit: number, describe: (row: RowSummary) => A) =>
+      Effect.flatMap(
+        sql<Sized<RowSummary>>`
+          SELECT id::text, format, ${ageMillisOf("created_at")} AS "ageMillis",
+            coalesce(octet_length(payload), 0) AS "payloadBytes", octet_length(options) AS size,
+            CASE WHEN octet_length(options) <= ${listedBytes}::int THEN options END AS options
+          FROM ${from} AS waiting WHERE topic = ${topic} AND ${
+          after === undefined ? sql`true` : sql`id > ${after}::bigint`
+        }
+          ORDER BY waiting.id LIMIT ${limit}::int`.unprepared,
+        (rows) =>
+          Effect.map(
+            Effect.forEach(rows, (row) =>
+              Effect.map(
+                row.size <= listedBytes ? Effect.succeed(row.options) : readText(row.id, "options"),
+                (options) => options === null ? [] : [describe({ ...row, options })]
+              )),
+            Arr.flatten
+          )
+      ),
+
+    /** Deletes rows that are sorted by id, and fails unless all are gone. */
+    remove: (rows: ReadonlyArray<StoredRow>) =>
+      Effect.flatMap(
+        sql`DELETE FROM ${from} WHERE topic = ${topic} AND ${isAmong(rows.map(({ id }) => id))} RETURNING 1`
+          .valuesUnprepared,
+        ({ length }) => length === rows.length ? Effect.void : notDeleted(length, rows.length)
+      ),
+
+    /** Runs the checks that would otherwise refuse a deletion only at the commit. */
+    checkNow: sql`SET CONSTRAINTS ALL IMMEDIATE`.unprepared,
+
+    /** `dead` is PostgreSQL's estimate of the deleted rows, of all topics, that no vacuum has removed yet. */
+    count: Effect.map(
+      sql<{ rows: number; ageMillis: number; dead: number }>`
+        SELECT count(*)::float8 AS rows, coalesce(${ageMillisOf("min(created_at)")}, 0) AS "ageMillis",
+          pg_stat_get_dead_tuples(${oid})::float8 AS dead
+        FROM ${from} WHERE topic = ${topic}`.unprepared,
+      ([count]) => count
+    ),
+
+    /**
+     * Measures how many invisible rows a round must read before its first row, and finds the process with the oldest
+     * snapshot. A scan marks a deleted row that no snapshot needs, and later scans don't fetch it.
+     */
+    passedOver: ownTransaction(sql)(Effect.gen(function*() {
+      const [{ pid }] = yield* sql<{ pid: number | null }>`
+        SELECT ${sql.literal(inIndexOrder)}, (
+          SELECT pid FROM pg_stat_activity WHERE pid <> pg_backend_pid() AND coalesce(backend_xmin, backend_xid) IS NOT NULL
+          ORDER BY greatest(age(backend_xmin), age(backend_xid)) DESC LIMIT 1
+        )`.unprepared
+      const first = sql`SELECT id FROM ${from} WHERE topic = ${topic} ORDER BY id LIMIT 1`
+      yield* first.unprepared
+      const plan = yield* sql`EXPLAIN (ANALYZE, TIMING OFF) ${first}`.valuesUnprepared
+      return { rows: Number(/Heap Fetches: (\d+)/.exec(plan.join())?.[1] ?? 0), pid }
+    }))
   }
 }

@@ -1,11 +1,12 @@
 /**
  * A relay or a worker in a process of its own, which can die or freeze at the worst moment:
  *
- *     node process.ts relay|worker DATABASE_URL SERVICE_URL TOPIC [die|freeze|freezeExclusive] [AT_CALL]
+ *     node process.ts relay|worker|pooledWorker DATABASE_URL SERVICE_URL TOPIC [die|freeze|freezeExclusive] [AT_CALL]
  */
 import { Effect, Layer } from "effect"
-import { SqlClient, Statement } from "effect/sql"
+import { SqlClient } from "effect/sql"
 import { writeSync } from "node:fs"
+import { connect } from "node:net"
 import { Consumer } from "../../src/index.ts"
 import * as SqlInbox from "../../src/SqlInbox.ts"
 import * as SqlOutbox from "../../src/SqlOutbox.ts"
@@ -36,11 +37,23 @@ const relay = Effect.gen(function*() {
         messageProperties: () => Effect.as(strike, {})
       }
     })
-  }).pipe(Effect.provideService(
-    Statement.CurrentTransformer,
-    (statement) => Effect.as(!freezes && statement.compile()[0].startsWith("DELETE") ? strike : Effect.void, statement)
-  ))
+  })
 })
+
+/** A connection that strikes when the relay has sent its rows, just before it commits their deletion. */
+const strikingAtCommit = () => {
+  const { hostname, port } = new URL(databaseUrl)
+  const socket = connect({ host: hostname, port: Number(port), noDelay: true })
+  const write = socket.write.bind(socket)
+  let hasDeleted = false
+  socket.write = (bytes: Uint8Array) => {
+    const text = Buffer.from(bytes).toString("latin1")
+    if (hasDeleted && text.includes("COMMIT\0")) Effect.runSync(strike)
+    hasDeleted = text.includes("DELETE") || (hasDeleted && !text.includes("BEGIN"))
+    return write(bytes)
+  }
+  return socket
+}
 
 const worker = Effect.gen(function*() {
   const sql = yield* SqlClient.SqlClient
@@ -54,8 +67,13 @@ const worker = Effect.gen(function*() {
 // A parent that is killed closes the pipe.
 process.stdin.on("end", () => process.exit(1)).resume()
 
+const options = {
+  prepare: role !== "pooledWorker",
+  stream: role === "relay" && fault === "die" ? strikingAtCommit : undefined
+}
+
 await Effect.scoped(role === "relay" ? relay : worker).pipe(
-  Effect.provide(Layer.merge(database(databaseUrl), pulsar(serviceUrl))),
+  Effect.provide(Layer.merge(database(databaseUrl, options), pulsar(serviceUrl))),
   Effect.catchTag("PulsarError", ({ reason }) => Effect.sync(() => writeSync(1, `${reason._tag}\n`))),
   Effect.runPromise
 )

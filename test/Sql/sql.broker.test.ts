@@ -1,65 +1,24 @@
 /**
  * The outbox and the inbox on a real PostgreSQL and a real Pulsar. Each test has a database of its own.
  */
-import { assert, describe, it } from "@effect/vitest"
+import { assert, describe } from "@effect/vitest"
 import { Context, Deferred, Effect, Exit, Fiber, Layer, Metric, Schema, Scope, Stream } from "effect"
 import { SqlClient } from "effect/sql"
 import { randomBytes, randomUUID } from "node:crypto"
 import { join } from "node:path"
-import { afterAll, beforeAll, inject } from "vitest"
-import { Codec, Consumer, type Message, Producer, PulsarClient, type PulsarError, Topic } from "../../src/index.ts"
+import { Codec, Consumer, type Message, Producer, PulsarClient, Topic } from "../../src/index.ts"
 import * as SqlInbox from "../../src/SqlInbox.ts"
 import * as SqlOutbox from "../../src/SqlOutbox.ts"
 import { bytesTopic, receiveN, textTopic, topicName } from "../conformance/support.ts"
-import { admin } from "../pulsar/admin.ts"
 import { run } from "../pulsar/cache.ts"
-import { noPostgres, type Postgres, postgresProgram, startPostgres } from "../servers/postgres.ts"
 import { logs } from "../support/logs.ts"
 import { start } from "../support/memoryClient.ts"
-import { isMissing } from "../support/skipping.ts"
 import { contentOf, pipeline } from "../Transaction/support.ts"
 import { startProcess, storm } from "./storm.ts"
-import { count, database, newDatabase, ordersTopic, pulsar, until } from "./support.ts"
+import { assertRefused, besidePostgres, drained, limitedTopic, logged, subscribe, valuesOf, withId } from "./suite.ts"
+import { count, database, ordersTopic, pulsar, until } from "./support.ts"
 
-const broker = inject("broker")
-
-describe.skipIf("missing" in broker || isMissing(postgresProgram, noPostgres))("beside PostgreSQL", () => {
-  if ("missing" in broker) return
-  const api = admin(broker.adminUrl)
-  let postgres: Postgres
-  beforeAll(async () => void (postgres = await startPostgres()))
-  afterAll(() => postgres?.stop())
-
-  type Services = SqlClient.SqlClient | PulsarClient.PulsarClient | Scope.Scope
-  const test = (
-    title: string,
-    body: (sql: SqlClient.SqlClient, url: string) => Generator<Effect.Effect<unknown, unknown, Services>, void, never>
-  ) =>
-    it.live(
-      title,
-      () =>
-        Effect.flatMap(newDatabase(postgres.url), (url) =>
-          Effect.flatMap(SqlClient.SqlClient, (sql) =>
-            Effect.scoped(Effect.gen(() => body(sql, url)))).pipe(
-              Effect.provide(Layer.merge(database(url), pulsar(broker.serviceUrl)))
-            ))
-    )
-
-  const subscribe = <A>(topic: Topic.Topic<A>) => Consumer.make({ topic, subscription: "s" })
-  const valuesOf = <A>(consumer: Consumer.Consumer<A>, n: number) =>
-    Effect.map(receiveN(consumer, n), (messages) => messages.map(({ value }) => value))
-  const drained = (table = "pulsar_outbox") => until(count(table), (rows) => rows === 0)
-  const logged = ({ lines }: ReturnType<typeof logs>, words: RegExp) =>
-    until(Effect.sync(() => lines.some((line) => words.test(line))), Boolean)
-  const assertRefused = <A, E, R>(effect: Effect.Effect<A, E, R>, tag: PulsarError.Reason["_tag"], words: string) =>
-    Effect.map(Effect.flip(effect), (error) => {
-      assert.strictEqual((error as PulsarError.PulsarError).reason._tag, tag)
-      assert.include((error as Error).message, words)
-    })
-  /** Enough of a message for an inbox. */
-  const withId = (id: string | undefined) =>
-    ({ value: id, properties: id === undefined ? {} : { OUTBOX_ID: id } }) as unknown as Message.Message<string>
-
+besidePostgres("beside PostgreSQL", ({ api, broker, postgres, test }) => {
   describe("an outbox", () => {
     for (const deduplication of [false, true]) {
       test(
@@ -117,6 +76,14 @@ describe.skipIf("missing" in broker || isMissing(postgresProgram, noPostgres))("
       yield* assertRefused(relay({ producer: { name: "relay" } }), "InvalidConfigError", "without topic, name")
       yield* assertRefused(relay({ producer: { sendTimeout: "1 minute" } }), "InvalidConfigError", "below lockTimeout")
       yield* assertRefused(relay({ producer: { compression: "rar" } }), "InvalidConfigError", "compression")
+      yield* assertRefused(relay({ wakeOn: Effect.void }), "InvalidConfigError", "it must be a Stream")
+      yield* assertRefused(relay({ strictOrder: "yes" }), "InvalidConfigError", "strictOrder")
+      yield* assertRefused(outbox.monitor({ interval: 0 }), "InvalidConfigError", "interval is 0")
+      yield* assertRefused(outbox.waiting({ limit: 0 }), "InvalidConfigError", "limit is 0")
+      yield* assertRefused(outbox.waiting({ after: "first" }), "InvalidConfigError", "the id of a row")
+      for (const id of [randomUUID(), "", "9".repeat(19), undefined as never]) {
+        yield* assertRefused(outbox.remove(id), "InvalidConfigError", "the id of a row")
+      }
     })
 
     test("keeps every option, odd names and the trace, under a client that renames columns", function*(_, url) {
@@ -280,26 +247,13 @@ describe.skipIf("missing" in broker || isMissing(postgresProgram, noPostgres))("
       assert.strictEqual(log.lines.findIndex((line) => line.includes("works again")), log.lines.length - 1)
     })
 
-    for (const isLimited of [false, true]) {
-      test(
-        `a row above the topic's size limit ${
-          isLimited ? "keeps its order with" : "is overtaken without"
-        } the producer's limits`,
-        function*(sql) {
-          const [topic, large] = [textTopic(), "x".repeat(200_000)]
-          const probe = yield* Producer.make({ topic })
-          yield* Effect.promise(() => api.setMaxMessageSize(topic.name, 100_000))
-          // The policy takes a moment to reach the topic.
-          yield* Effect.eventually(Effect.flip(probe.send(large)))
-          const [consumer, outbox] = [yield* subscribe(topic), yield* SqlOutbox.make({ topic })]
-          yield* sql.withTransaction(outbox.sendAll(["1", large, "3"], () => ({ key: "k" })))
-          const producer = isLimited ? { maxMessageSize: 50_000, batching: { maxBytes: 50_000 } } : {}
-          yield* Effect.forkScoped(outbox.relay({ producer }))
-          const expected = isLimited ? ["1", large, "3"] : ["1", "3"]
-          assert.deepStrictEqual(yield* valuesOf(consumer, expected.length), expected)
-        }
-      )
-    }
+    test("chunks a row above the topic's size limit, if the producer has lower limits", function*(sql) {
+      const [topic, large] = [yield* limitedTopic(api, 100_000), "x".repeat(200_000)]
+      const [consumer, outbox] = [yield* subscribe(topic), yield* SqlOutbox.make({ topic })]
+      yield* sql.withTransaction(outbox.sendAll(["1", large, "3"], () => ({ key: "k" })))
+      yield* Effect.forkScoped(outbox.relay({ producer: { maxMessageSize: 50_000, batching: { maxBytes: 50_000 } } }))
+      assert.deepStrictEqual(yield* valuesOf(consumer, 3), ["1", large, "3"])
+    })
 
     test("leaves the database's connections to the service while the broker is down", function*(_, url) {
       const { broker, client } = yield* start()
@@ -353,10 +307,11 @@ describe.skipIf("missing" in broker || isMissing(postgresProgram, noPostgres))("
           const consumer = yield* subscribe(topic)
           const outbox = yield* SqlOutbox.make({ topic })
           const order = (id: number) => sql.withTransaction(outbox.send({ id, key: "k", place: id }, { key: "k" }))
-          yield* order(1)
+          yield* order(0)
           const fault = isExclusive ? "freezeExclusive" : "freeze"
-          const frozen = yield* startProcess("relay", url, broker.serviceUrl, topic.name, fault)
-          yield* frozen.says(fault)
+          const frozen = yield* startProcess("relay", url, broker.serviceUrl, topic.name, fault, "2")
+          // The first send waits for its schema's registration. A relay that wakes up there gives up its round unsent.
+          yield* Effect.all([consumer.receive, drained(), order(1), frozen.says(fault)])
           yield* order(2)
           const accessMode = isExclusive ? "exclusiveWithFencing" : "shared"
           // A broker closes the whole connection of a producer that it fences.
@@ -435,7 +390,7 @@ describe.skipIf("missing" in broker || isMissing(postgresProgram, noPostgres))("
       }
     )
 
-    test("in runTransactions an abort loses the handler's sends, but not its outbox rows", function*() {
+    test("in runTransactions it warns, because an abort loses the handler's sends, though not its outbox rows", function*() {
       const { broker, client } = yield* start()
       const { consumer, feed, input, output, producer } = yield* Effect.provideService(
         pipeline(),
@@ -450,10 +405,12 @@ describe.skipIf("missing" in broker || isMissing(postgresProgram, noPostgres))("
           () => broker.abortTransactions()
         )
       )
-      yield* Effect.andThen(feed("a"), Effect.forkScoped(consumer.runTransactions(handler)))
+      const log = logs()
+      yield* Effect.andThen(feed("a"), Effect.forkScoped(log.within(consumer.runTransactions(handler))))
       yield* until(Effect.sync(() => broker.backlog(input.name, "s")), (entries) => entries === 0)
       assert.isEmpty(yield* Effect.provideService(contentOf(output), PulsarClient.PulsarClient, client))
       assert.strictEqual(yield* count("pulsar_outbox"), 1)
+      assert.lengthOf(log.lines.filter((line) => line.includes("the inbox n runs inside a Pulsar transaction")), 1)
     })
 
     test("gives a batch handler the new messages, and one bad message becomes one dead letter", function*(sql) {
@@ -574,7 +531,7 @@ describe.skipIf("missing" in broker || isMissing(postgresProgram, noPostgres))("
     "each commit takes effect exactly once, while processes are killed and both servers fail",
     function*(_, databaseUrl) {
       const plan = { ...broker, databaseUrl, transactions: 600, processes: 2 }
-      const { effects } = yield* storm({ ...plan, crashDatabase: postgres.crash, disturbBroker: api.unload })
+      const { effects } = yield* storm({ ...plan, crashDatabase: postgres().crash, disturbBroker: api.unload })
       assert.strictEqual(effects, 540)
     }
   )

@@ -32,8 +32,11 @@ export interface Storm {
   /** The number of relays, and of workers. All but one of each are killed. */
   readonly processes: number
   readonly databaseUrl: string
+  /** Whether `databaseUrl` leads to a pooler, for which the workers need `prepare: false`. */
+  readonly isPooled?: boolean
   readonly serviceUrl: string
   readonly adminUrl: string
+  /** It runs while the other transactions go on. */
   readonly crashDatabase: () => Promise<void>
   readonly disturbBroker: (topic: string) => Promise<void>
 }
@@ -61,7 +64,10 @@ export const storm = Effect.fnUntraced(function*(plan: Storm) {
       (_, index) =>
         startProcess(role, databaseUrl, serviceUrl, topic.name, ...index === 0 ? [] : ["die", String(index * atCall)])
     )
-  const groups = [yield* start("relay", 2), yield* start("worker", Math.ceil(transactions / 50))]
+  const groups = [
+    yield* start("relay", 2),
+    yield* start(plan.isPooled ? "pooledWorker" : "worker", Math.ceil(transactions / 50))
+  ]
   yield* Effect.forEach(groups.flat(), ({ says }) => says("ready"))
   const outbox = yield* SqlOutbox.make({ topic })
 
@@ -101,6 +107,7 @@ export const storm = Effect.fnUntraced(function*(plan: Storm) {
 
   const witness = yield* Consumer.make({ topic, subscription: "witness" })
   const places = new Map<string, number>()
+  const copies = new Map<number, number>()
   let [firstCopies, duplicates] = [0, 0]
   yield* Stream.runForEachWhile(witness.messages, ({ value: { id, key, place } }) =>
     Effect.sync(() => {
@@ -108,11 +115,14 @@ export const storm = Effect.fnUntraced(function*(plan: Storm) {
       assert.ok(!isRolledBack(id), `order ${id} was rolled back`)
       assert.ok(place <= last + 1, `key ${key}: ${place} came after ${last}`)
       places.set(key, Math.max(place, last))
+      copies.set(id, (copies.get(id) ?? 0) + 1)
       if (place > last) firstCopies++
       else duplicates++
       return firstCopies < committed.length
     }))
   const [killedRelays, killedWorkers] = groups.map((group) => group.filter(({ hasSaid }) => hasSaid("die")).length)
   assert.ok(killedRelays > 0 && killedWorkers > 0 && duplicates > 0, "the storm has killed nobody")
-  return { transactions, effects: effects.length, duplicates, killedRelays, killedWorkers }
+  const mostCopies = Math.max(...new Set(copies.values()))
+  assert.ok(mostCopies <= 1 + killedRelays + 2 * faults.size, `a relay has sent one order ${mostCopies} times`)
+  return { transactions, effects: effects.length, duplicates, mostCopies, killedRelays, killedWorkers }
 })

@@ -35,3 +35,7 @@ export const until = <A, E, R>(ask: Effect.Effect<A, E, R>, holds: (value: A) =>
 /** `place` counts the committed orders of a key. */
 export const Order = Schema.Struct({ id: Schema.Int, key: Schema.String, place: Schema.Int })
 export const ordersTopic = (name: string) => Topic.make(name, { codec: Codec.json(Order) })
+
+/** Runs a server until the scope closes. */
+export const running = <A extends { readonly stop: () => Promise<void> }>(start: () => Promise<A>) =>
+  Effect.acquireRelease(Effect.promise(start), (server) => Effect.promise(() => server.stop()))

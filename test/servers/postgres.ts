@@ -1,10 +1,11 @@
 /**
- * A real PostgreSQL in a temporary folder, on a free port.
+ * A real PostgreSQL in a temporary folder, on a free port, and its standby.
  */
-import { execFileSync } from "node:child_process"
+import { execFile } from "node:child_process"
 import { chownSync, globSync, mkdtempSync, realpathSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { dirname, join } from "node:path"
+import { promisify } from "node:util"
 import { freePort } from "../pulsar/ports.ts"
 import { findProgram, startServer } from "./process.ts"
 
@@ -15,34 +16,45 @@ export const noPostgres = "the outbox and the inbox need PostgreSQL (Debian: apt
 export interface Postgres {
   /** Without a database's name. The user `postgres` needs no password. */
   readonly url: string
+  readonly port: number
   /** Ends the server as a crash would, and starts it again. */
   readonly crash: () => Promise<void>
+  /** Ends the server as a crash would, and deletes its data. */
   readonly stop: () => Promise<void>
 }
 
-export const startPostgres = async ({ fsync = false } = {}): Promise<Postgres> => {
-  if (postgresProgram === undefined) throw new Error(noPostgres)
-  const folder = mkdtempSync(join(tmpdir(), "postgres-"))
-  // PostgreSQL refuses to run as root.
+/** A temporary folder, and the options to run a server in it. PostgreSQL and PgBouncer refuse to run as root. */
+export const serverHome = (name: string) => {
+  const folder = mkdtempSync(join(tmpdir(), `${name}-`))
   const nobody = process.getuid?.() === 0 ? { uid: 65534, gid: 65534 } : undefined
   if (nobody !== undefined) chownSync(folder, nobody.uid, nobody.gid)
-  const options = { ...nobody, cwd: folder, env: { ...process.env, LC_ALL: "C" } }
-  const initdb = join(dirname(realpathSync(postgresProgram)), "initdb")
-  execFileSync(initdb, ["-A", "trust", "-U", "postgres", "-E", "UTF8", "--no-sync", "-D", folder], options)
+  return { folder, options: { ...nobody, cwd: folder, env: { ...process.env, LC_ALL: "C" } } }
+}
+
+/** `tool` is the program that fills the data folder. */
+const start = async (tool: string, args: ReadonlyArray<string>, settings: ReadonlyArray<string>): Promise<Postgres> => {
+  if (postgresProgram === undefined) throw new Error(noPostgres)
+  const { folder, options } = serverHome("postgres")
+  await promisify(execFile)(
+    join(dirname(realpathSync(postgresProgram)), tool),
+    [...args, "-U", "postgres", "--no-sync", "-D", folder],
+    options
+  )
   const port = await freePort()
-  const start = () =>
+  const run = () =>
     startServer(
       postgresProgram,
-      ["-D", folder, "-p", String(port), "-h", "127.0.0.1", "-k", "", "-c", `fsync=${fsync}`],
+      ["-D", folder, "-p", String(port), "-h", "127.0.0.1", "-k", "", ...settings.flatMap((it) => ["-c", it])],
       { ...options, stopSignal: "SIGQUIT" },
-      (output) => output.includes("ready to accept connections")
+      (output) => /ready to accept (read-only )?connections/.test(output)
     )
-  let stop = await start()
+  let stop = await run()
   return {
     url: `postgres://postgres@127.0.0.1:${port}`,
+    port,
     crash: async () => {
       await stop()
-      stop = await start()
+      stop = await run()
     },
     stop: async () => {
       await stop()
@@ -50,3 +62,14 @@ export const startPostgres = async ({ fsync = false } = {}): Promise<Postgres> =
     }
   }
 }
+
+/** With `synchronous`, each commit waits for a standby. */
+export const startPostgres = ({ fsync = false, synchronous = false } = {}): Promise<Postgres> =>
+  start("initdb", ["-A", "trust", "-E", "UTF8"], [
+    `fsync=${fsync}`,
+    `synchronous_standby_names=${synchronous ? "*" : ""}`
+  ])
+
+/** A standby that follows the primary, until `SELECT pg_promote()`. */
+export const startStandby = (primary: Postgres): Promise<Postgres> =>
+  start("pg_basebackup", ["-h", "127.0.0.1", "-p", String(primary.port), "-R", "--checkpoint=fast"], ["fsync=false"])

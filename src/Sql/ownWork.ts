@@ -1,0 +1,67 @@
+/**
+ * The work that the outbox and the inbox do outside the application's transactions: it has a time limit on the client's side,
+ * and depends on no state of its connection.
+ *
+ * Its statements are never prepared. A pooler may give each transaction another connection, and PostgreSQL would keep a plan
+ * that it made while the table was empty.
+ */
+import * as Context from "effect/Context"
+import * as Duration from "effect/Duration"
+import * as Effect from "effect/Effect"
+import * as Fiber from "effect/Fiber"
+import type { SqlClient } from "effect/sql/SqlClient"
+import { SqlError, StatementTimeoutError } from "effect/sql/SqlError"
+
+/** The time limit of work that has no option for it. */
+export const defaultLimit = Duration.minutes(1)
+const rollbackLimit = Duration.seconds(5)
+
+/** Keeps background work out of an SQL transaction in which it was started. */
+export const outsideTransaction = (sql: SqlClient) => <A, E, R>(effect: Effect.Effect<A, E, R>) =>
+  Effect.updateContext(
+    effect,
+    (context: Context.Context<R>) => Context.omit(sql.transactionService)(context) as Context.Context<R>
+  )
+
+/**
+ * Fails at the limit, and interrupts the work in the background. `Effect.timeout` would wait for that, and the driver takes
+ * seconds to give up a mute connection.
+ */
+export const within =
+  (limit: Duration.Duration, problem = () => "the database has not answered within the time limit") =>
+  <A, E, R>(work: Effect.Effect<A, E, R>): Effect.Effect<A, E | SqlError, R> =>
+    Effect.flatMap(Effect.forkChild(work, { startImmediately: true }), (fiber) =>
+      Fiber.join(fiber).pipe(
+        Effect.timeoutOrElse({
+          duration: limit,
+          orElse: () => {
+            const message = `${problem()} of ${Duration.format(limit)}`
+            fiber.interruptUnsafe()
+            return Effect.fail(new SqlError({ reason: new StatementTimeoutError({ message, cause: undefined }) }))
+          }
+        }),
+        Effect.onInterrupt(() => Fiber.interrupt(fiber))
+      ))
+
+/**
+ * Like `withTransaction`, whose BEGIN, COMMIT and ROLLBACK can't be interrupted, and so would keep a mute connection for ever.
+ *
+ * It is READ COMMITTED, so that each statement sees what a lock's previous holder has done. It doesn't ask for READ WRITE,
+ * which would overrule an operator's `default_transaction_read_only`.
+ */
+export const ownTransaction = (sql: SqlClient) => <A, E, R>(work: Effect.Effect<A, E, R>) =>
+  Effect.scoped(Effect.flatMap(sql.reserve, (connection) => {
+    const run = (statement: string) => connection.executeUnprepared(statement, [], undefined)
+    return run("BEGIN ISOLATION LEVEL READ COMMITTED").pipe(
+      Effect.andThen(Effect.provideService(work, sql.transactionService, [connection, 0])),
+      Effect.tap(run("COMMIT")),
+      Effect.onError(() => Effect.ignore(Effect.timeout(Effect.interruptible(run("ROLLBACK")), rollbackLimit)))
+    )
+  }))
+
+/**
+ * A select list that makes the rest of its transaction read in the order of an index. After a vacuum of the empty table the
+ * planner expects no rows, and would sort all of them in each step. The penalty for a sort that remains would start the JIT.
+ */
+export const inIndexOrder = ["enable_seqscan", "enable_bitmapscan", "enable_sort", "jit"]
+  .map((name) => `set_config('${name}', 'off', true)`).join(", ")

@@ -1,0 +1,48 @@
+/**
+ * Warnings about statements in the application's own transaction, which the outbox and the inbox must not end.
+ */
+import * as Cause from "effect/Cause"
+import type * as Context from "effect/Context"
+import * as Effect from "effect/Effect"
+import * as Predicate from "effect/Predicate"
+import { isSqlError } from "effect/sql/SqlError"
+
+const patienceSeconds = 5
+
+/** Names what the work waits for from now on, and the likely cause of a long wait. Undefined while it doesn't wait. */
+type WaitsFor = (awaited: string | undefined) => Effect.Effect<void>
+
+/** Warns once of each long wait of the work. It uses plain timers, because a fiber for each wait slows an inbox by a third. */
+export const warnOfWaits = <A, E, R>(subject: string, work: (waitsFor: WaitsFor) => Effect.Effect<A, E, R>) =>
+  Effect.contextWith((context: Context.Context<never>) => {
+    let timer: ReturnType<typeof setTimeout> | undefined
+    const warn = (awaited: string) =>
+      Effect.runForkWith(context)(
+        Effect.logWarning(`${subject} has waited ${patienceSeconds} seconds, and keeps waiting, for ${awaited}`)
+      )
+    const waitsFor: WaitsFor = (awaited) =>
+      Effect.sync(() => {
+        clearTimeout(timer)
+        if (awaited !== undefined) timer = setTimeout(warn, 1000 * patienceSeconds, awaited)
+      })
+    return Effect.ensuring(work(waitsFor), waitsFor(undefined))
+  })
+
+/** Whether the server lacks a statement that the driver has prepared, as behind a pooler in transaction mode. */
+const lacksStatement = (cause: Cause.Cause<unknown>): boolean => {
+  const error = Cause.squash(cause)
+  return isSqlError(error) && Predicate.hasProperty(error.reason.cause, "code") && error.reason.cause.code === "26000"
+}
+
+/** Makes a wrapper that names the remedy at the first such failure. */
+export const poolerAdvice = (subject: string) => {
+  let hasWarned = false
+  return <A, E, R>(work: Effect.Effect<A, E, R>) =>
+    Effect.tapCause(work, (cause) => {
+      if (hasWarned || !lacksStatement(cause)) return Effect.void
+      hasWarned = true
+      return Effect.logWarning(
+        `${subject} has lost a prepared statement; behind a pooler such as PgBouncer, give the PgClient prepare: false`
+      )
+    })
+}

@@ -1,0 +1,81 @@
+/**
+ * The table of an inbox, and the SQL statements on the ids of one name.
+ */
+import * as Duration from "effect/Duration"
+import * as Effect from "effect/Effect"
+import type { SqlClient } from "effect/sql/SqlClient"
+import { createHash } from "node:crypto"
+import { inIndexOrder, ownTransaction } from "../Sql/ownWork.ts"
+import { type Layout, notDeleted } from "../Sql/table.ts"
+
+export const layout: Layout = {
+  module: "SqlInbox",
+  columns: {
+    name: "text NOT NULL",
+    id: "text NOT NULL",
+    format: "smallint NOT NULL DEFAULT 1",
+    handled_at: "timestamptz NOT NULL DEFAULT clock_timestamp()"
+  },
+  // The UNIQUE constraint exists only for its index, which makes deleting old ids fast.
+  keys: ["PRIMARY KEY (name, id)", "UNIQUE (name, handled_at, id)"]
+}
+
+const maxStoredLength = 200
+const idsPerDelete = 1000
+
+/**
+ * The form in which an inbox name or a message's id is stored (`format` 1). PostgreSQL refuses U+0000 and long index
+ * entries, so the text is escaped as in JSON, and a long one is replaced by `\sha256:` and its digest. No JSON escape
+ * begins with `\s`, so a digest can't collide with an escaped text.
+ */
+export const storedForm = (text: string): string => {
+  const escaped = JSON.stringify(text).slice(1, -1)
+  return escaped.length <= maxStoredLength ? escaped : `\\sha256:${createHash("sha256").update(escaped).digest("hex")}`
+}
+
+/** All ids here are in their stored form. */
+export const makeIds = (sql: SqlClient, table: string, inbox: string) => {
+  const [from, name] = [sql.literal(table), storedForm(inbox)]
+
+  return {
+    /**
+     * Inserts the ids, and returns those that were not in the table yet. They are sorted, so that two transactions can't
+     * deadlock.
+     */
+    record: (ids: ReadonlyArray<string>) =>
+      Effect.map(
+        sql<{ id: string }>`
+          INSERT INTO ${from} (name, id)
+          SELECT ${name}::text, id FROM json_array_elements_text(${
+          JSON.stringify([...new Set(ids)].sort())
+        }::text::json) AS id
+          ON CONFLICT (name, id) DO NOTHING RETURNING id`,
+        (rows) => new Set(rows.map(({ id }) => id))
+      ),
+
+    /** Deletes ids that this transaction has recorded, and fails unless all are gone. */
+    forget: (ids: ReadonlyArray<string>) =>
+      Effect.flatMap(
+        sql`DELETE FROM ${from} WHERE name = ${name} AND id = ANY (${ids}::text[]) RETURNING 1`.unprepared,
+        ({ length }) => length === ids.length ? Effect.void : notDeleted(length, ids.length)
+      ),
+
+    /** Deletes the oldest of the ids that are older than `keep`. Gives whether there may be more. */
+    deleteOld: (keep: Duration.Duration) =>
+      ownTransaction(sql)(Effect.gen(function*() {
+        yield* sql`SELECT ${sql.literal(inIndexOrder)}`.unprepared
+        const isOld = sql`name = ${name} AND handled_at < now() - ${
+          Duration.toSeconds(keep)
+        }::float8 * interval '1 second'`
+        const found = yield* sql`
+          SELECT ctid::text FROM ${from} WHERE ${isOld} ORDER BY handled_at LIMIT ${idsPerDelete}::int`.valuesUnprepared
+        if (found.length === 0) return false
+        // Partitions share their ctids, so `isOld` is checked again. `IS TRUE` keeps the planner from scanning an index for it.
+        const isFound = sql`ctid = ANY (${found.flat()}::text[]::tid[]) AND (${isOld}) IS TRUE`
+        const { length } = yield* sql`DELETE FROM ${from} WHERE ${isFound} RETURNING 1`.valuesUnprepared
+        // Another process may have deleted them first.
+        const isStuck = length === 0 && (yield* sql`SELECT 1 FROM ${from} WHERE ${isFound}`.valuesUnprepared).length > 0
+        return isStuck ? yield* notDeleted(length, found.length) : length >= idsPerDelete
+      }))
+  }
+}

@@ -1,0 +1,26 @@
+/**
+ * Remembers a digest of the payload for the latest ids, to tell a duplicate from another message with the same id.
+ */
+import { createHash } from "node:crypto"
+
+const maxIds = 10_000
+
+const digestOf = (payload: Uint8Array | null): string =>
+  payload ? createHash("sha256").update(payload).digest("base64") : ""
+
+export class Payloads {
+  /** Two generations, because dropping the oldest key of one Map is slow. Each holds up to `maxIds`. */
+  private newer = new Map<string, string>()
+  private older = new Map<string, string>()
+
+  remember(id: string, payload: Uint8Array | null): void {
+    if (this.newer.size === maxIds) [this.older, this.newer] = [this.newer, new Map()]
+    this.newer.set(id, digestOf(payload))
+  }
+
+  /** Whether the id is remembered with another payload. */
+  differs(id: string, payload: Uint8Array | null): boolean {
+    const first = this.newer.get(id) ?? this.older.get(id)
+    return first !== undefined && first !== digestOf(payload)
+  }
+}

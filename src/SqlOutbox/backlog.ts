@@ -1,0 +1,101 @@
+/**
+ * The health of an outbox: its backlog, for a caller and as gauges.
+ */
+import * as Duration from "effect/Duration"
+import * as Effect from "effect/Effect"
+import * as Metric from "effect/Metric"
+import { metered } from "../internal/meter.ts"
+import * as O from "../internal/options.ts"
+import { defaultLimit, outsideTransaction, within } from "../Sql/ownWork.ts"
+import { reasonOf } from "../Sql/table.ts"
+import type { Rows } from "./rows.ts"
+
+/**
+ * The committed rows of a topic that no relay has sent yet.
+ *
+ * @category models
+ * @since 0.1.0
+ */
+export interface Backlog {
+  /** The number of waiting rows. */
+  readonly rows: number
+  /** The time since the `send` of the oldest row, by the database's clock. Zero if no row waits. */
+  readonly oldestAge: Duration.Duration
+}
+
+/**
+ * The options of `monitor`.
+ *
+ * @category models
+ * @since 0.1.0
+ */
+export interface MonitorOptions {
+  /** How often the rows are counted. Each counted row adds a millisecond, up to a minute. Default 5 seconds. */
+  readonly interval?: Duration.Input | undefined
+}
+
+const rules = O.struct<MonitorOptions>()({ interval: O.withDefault(O.positiveDuration, "5 seconds") })
+
+const rowsGauge = Metric.gauge("pulsar_outbox_waiting_rows", {
+  description: "Rows of the outbox that wait for a relay"
+})
+const ageGauge = Metric.gauge("pulsar_outbox_oldest_row_age_seconds", {
+  description: "The age of the oldest row that waits for a relay"
+})
+
+/** From this many deleted rows on, reading them costs a round more than sending its own rows. */
+const manyDeadRows = 50_000
+
+export const backlog = (rows: Rows) =>
+  Effect.map(
+    within(defaultLimit)(rows.count),
+    ({ ageMillis, rows }): Backlog => ({ rows, oldestAge: Duration.millis(Math.max(0, ageMillis)) })
+  )
+
+const warnOfDeadRows = Effect.fnUntraced(function*(rows: Rows) {
+  const { pid, rows: count } = yield* rows.passedOver
+  if (count < manyDeadRows) return false
+  yield* Effect.logWarning(
+    `${rows.topic}: each round of the relay reads ${count} deleted rows of ${rows.table}, which an old snapshot keeps; ` +
+      `end the long transaction${pid === null ? "" : ` (the oldest is in process ${pid})`}, or check the standbys`
+  )
+  return true
+})
+
+/** Exports the gauges until it is interrupted. After a failed count they keep their values. */
+export const showBacklog = Effect.fnUntraced(
+  function*(
+    rows: Rows,
+    interval: Duration.Duration,
+    limit: Duration.Duration,
+    onFailure: (reason: string) => Effect.Effect<void>
+  ) {
+    let last = { rows: 0, ageMillis: 0, dead: 0 }
+    let hasWarned = false
+    yield* metered({ topic: rows.topic }, (meter) => {
+      meter.gauge(rowsGauge, () => last.rows, Math.max)
+      meter.gauge(ageGauge, () => last.ageMillis / 1000, Math.max)
+    })
+    const count = Effect.gen(function*() {
+      last = yield* rows.count
+      hasWarned = last.dead >= manyDeadRows && (hasWarned || (yield* warnOfDeadRows(rows)))
+    })
+    return yield* Effect.forever(Effect.andThen(
+      Effect.catchCause(within(limit)(count), (cause) => onFailure(reasonOf(cause))),
+      // A count reads every waiting row. At a fixed interval, the counts of a burst would take quadratic time.
+      () => Effect.sleep(Duration.toMillis(interval) + Math.min(last.rows, 60_000))
+    ))
+  },
+  Effect.scoped,
+  Effect.withTracerEnabled(false)
+)
+
+export const monitor = (rows: Rows, given: MonitorOptions | undefined) =>
+  Effect.flatMap(
+    O.check(rules, given, { operation: "monitor", topic: rows.topic }),
+    ({ interval }) =>
+      showBacklog(rows, interval, defaultLimit, (reason) =>
+        Effect.logWarning(
+          `${rows.topic}: the rows of ${rows.table} can't be counted, so its gauges are stale: ${reason}`
+        ))
+  ).pipe(outsideTransaction(rows.sql))
