@@ -256,6 +256,6 @@ it.effect("a default with a lone surrogate, which brokers store, doesn't keep a 
       { name: "counts", type: { type: "map", values: "int" }, default: { "\udc00": 1 } }
     ]
     const codec = Codec.avro(JSON.stringify({ type: "record", name: "R", fields }))
-    const decoded = yield* codec.decode(yield* codec.encode({ id: 1 }))
+    const decoded = yield* codec.decode(yield* codec.encode({ id: 1 }), { schema: codec.schemaInfo })
     assert.deepStrictEqual(decoded, { id: 1, text: "\ufffd", counts: { "\ufffd": 1 } })
   }))
