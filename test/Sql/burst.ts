@@ -1,12 +1,14 @@
 /**
  * What a burst costs the database, when it comes into a table that was vacuumed while empty, and is never analyzed.
  */
-import { Effect, Layer, Metric } from "effect"
+import { Context, Effect, Layer, Metric } from "effect"
 import { SqlClient } from "effect/sql"
 import { randomUUID } from "node:crypto"
 import { Codec, Topic } from "../../src/index.ts"
 import * as SqlOutbox from "../../src/SqlOutbox.ts"
 import { database, newDatabase, until } from "./support.ts"
+
+const earlierRows = 10
 
 /** Gives the pages and rows that the relay's statements have read. */
 export const burst = Effect.fnUntraced(function*(serverUrl: string, size: number) {
@@ -31,6 +33,13 @@ export const burst = Effect.fnUntraced(function*(serverUrl: string, size: number
     yield* onOwnClient((sql) =>
       Effect.andThen(sql`ALTER TABLE pulsar_outbox SET (autovacuum_enabled = false)`, sql`VACUUM pulsar_outbox`)
     )
+    // PostgreSQL settles on a plan for a prepared statement after five runs. Let those see the nearly empty table.
+    const sql = Context.get(client, SqlClient.SqlClient)
+    const sendOne = Effect.andThen(
+      sql.withTransaction(outbox.send("")),
+      until(sql`SELECT 1 FROM pulsar_outbox`, ({ length }) => length === 0)
+    )
+    yield* Effect.raceFirst(outbox.relay(), Effect.replicateEffect(sendOne, earlierRows))
     yield* onOwnClient((sql) =>
       Effect.flatMap(SqlOutbox.make({ topic }), (writer) => {
         const values = Array.from({ length: size }, (_, i) => String(i).padEnd(200, "x"))
@@ -39,7 +48,10 @@ export const burst = Effect.fnUntraced(function*(serverUrl: string, size: number
     )
     yield* onOwnClient((sql) => Effect.andThen(closed(sql, 1), sql`SELECT 1 FROM pg_stat_reset()`))
     const lastRow = onOwnClient((sql) =>
-      until(sql`SELECT 1 FROM pulsar_outbox WHERE topic = ${topic.name} AND id = ${size}`, ({ length }) => length === 0)
+      until(
+        sql`SELECT 1 FROM pulsar_outbox WHERE topic = ${topic.name} AND id = ${earlierRows + size}`,
+        ({ length }) => length === 0
+      )
     )
     yield* Effect.raceFirst(outbox.relay(), Effect.andThen(until(receipts, (it) => it?.count === size), lastRow))
   }))

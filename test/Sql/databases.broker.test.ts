@@ -147,6 +147,20 @@ besidePostgres("on databases in production", ({ postgres, test }) => {
     assert.isAtMost(large.pages, 12 * small.pages)
   })
 
+  test("an inbox reads each old id only twice to delete it, also without statistics", function*(sql, url) {
+    yield* sql.unsafe(SqlInbox.createTableSql())
+    yield* Effect.andThen(sql`ALTER TABLE pulsar_inbox SET (autovacuum_enabled = false)`, sql`VACUUM pulsar_inbox`)
+    yield* sql`INSERT INTO pulsar_inbox (name, id, handled_at) SELECT 'n', n, now() - interval '8 days'
+      FROM generate_series(1, 10000) AS n`
+    // An idle connection is late with its statistics, so this client closes it.
+    yield* (yield* connect(url, { idleTimeout: 200 })).on(SqlInbox.make({ name: "n" }))
+    const statistics = sql<{ deleted: number; read: number }>`
+      SELECT n_tup_del::int AS deleted, (seq_tup_read + (SELECT sum(idx_tup_read) FROM pg_stat_user_indexes))::int AS read
+      FROM pg_stat_user_tables`
+    const [{ read }] = yield* until(statistics, ([{ deleted }]) => deleted === 10_000)
+    assert.isAtMost(read, 25_000)
+  })
+
   test("a row that commits during a burst is sent, although its id is lower", function*(sql) {
     const topic = textTopic()
     const [consumer, outbox] = [yield* subscribe(topic), yield* SqlOutbox.make({ topic })]

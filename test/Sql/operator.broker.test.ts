@@ -3,10 +3,10 @@
  */
 import type { PgClient } from "@effect/sql-pg"
 import { assert, describe } from "@effect/vitest"
-import { Deferred, Duration, Effect, Fiber, Option, Stream } from "effect"
+import { Deferred, Duration, Effect, Fiber, Layer, Option, Stream } from "effect"
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
-import { Consumer, type Message, Producer } from "../../src/index.ts"
+import { Consumer, Producer } from "../../src/index.ts"
 import * as SqlInbox from "../../src/SqlInbox.ts"
 import * as SqlOutbox from "../../src/SqlOutbox.ts"
 import { receiveN, textTopic, topicName } from "../conformance/support.ts"
@@ -200,25 +200,29 @@ besidePostgres("operating an outbox and an inbox", ({ api, test }) => {
       )
     })
 
-    test(
-      "warns while another worker's transaction holds an id, and so does a send while its table is locked",
-      function*(sql) {
-        const [inbox, outbox] = [yield* SqlInbox.make({ name: "n" }), yield* SqlOutbox.make({ topic: textTopic() })]
-        const [log, hasBegun] = [logs(), yield* Deferred.make<void>()]
-        const hang = Effect.all([sql`LOCK pulsar_outbox`, Deferred.succeed(hasBegun, undefined), Effect.never])
-        const vanished = yield* Effect.forkScoped(log.within(inbox.once(() => hang)(withId("17"))))
-        yield* Deferred.await(hasBegun)
-        const handled: Array<string> = []
-        const handle = inbox.once(({ value }: Message.Message<string>) => Effect.sync(() => handled.push(value)))
-        const waiting = yield* Effect.forkScoped(log.within(
-          Effect.all([handle(withId("17")), sql.withTransaction(outbox.send("a"))], { concurrency: 2 })
-        ))
-        yield* logged(log, /the inbox n has waited 5 seconds, .* the id 17; another worker/)
-        yield* logged(log, /the outbox has waited 5 seconds, .* an insert/)
-        yield* Effect.andThen(Fiber.interrupt(vanished), Fiber.join(waiting))
-        assert.deepStrictEqual([handled, yield* count("pulsar_outbox"), log.lines.length], [["17"], 1, 2])
+    test("warns of a long wait for an id, a commit or a connection, and so does a send", function*(sql, url) {
+      const [inbox, outbox] = [yield* SqlInbox.make({ name: "n" }), yield* SqlOutbox.make({ topic: textTopic() })]
+      const [log, hasBegun] = [logs(), yield* Deferred.make<void>()]
+      // The second insert of a value waits for the first at its commit.
+      yield* sql`CREATE TABLE seats (n int UNIQUE DEFERRABLE INITIALLY DEFERRED)`
+      const book = sql`INSERT INTO seats VALUES (1)`
+      const hang = Effect.all([sql`LOCK pulsar_outbox`, book, Deferred.succeed(hasBegun, undefined), Effect.never])
+      const oneConnection = yield* Layer.build(database(url, { maxConnections: 1 }))
+      const narrow = yield* Effect.provide(SqlInbox.make({ name: "n", keep: Duration.infinity }), oneConnection)
+      const vanished = yield* Effect.forkScoped(log.within(narrow.once(() => sql.withTransaction(hang))(withId("17"))))
+      yield* Deferred.await(hasBegun)
+      const waiting = yield* Effect.forkScoped(log.within(Effect.all([
+        inbox.once(() => Effect.void)(withId("17")),
+        inbox.once(() => book)(withId("18")),
+        narrow.once(() => Effect.void)(withId("19")),
+        sql.withTransaction(outbox.send("a"))
+      ], { concurrency: "unbounded" })))
+      for (const awaited of ["the id 17; another worker", "its commit", "a connection", "an insert"]) {
+        yield* logged(log, new RegExp(`has waited 5 seconds, and keeps waiting, for ${awaited}`))
       }
-    )
+      yield* Effect.andThen(Fiber.interrupt(vanished), Fiber.join(waiting))
+      assert.deepStrictEqual([yield* count("pulsar_inbox"), yield* count("pulsar_outbox"), log.lines.length], [3, 1, 4])
+    })
   })
 
   test("rows are stored as release ae51ba5 stores them, and its rows are relayed", function*(sql) {
