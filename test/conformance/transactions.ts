@@ -14,6 +14,7 @@ import {
   Transaction
 } from "../../src/index.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
+import { logs } from "../support/logs.ts"
 import { aborted, committed, contentOf, numbered, outcomeOf, pipeline, valuesOf } from "../Transaction/support.ts"
 import { type Tap, tap } from "../Transaction/tap.ts"
 import type { Broker } from "./broker.ts"
@@ -273,35 +274,62 @@ export const transactions = (name: string, getBroker: () => Broker) =>
       assert.strictEqual((yield* consumer.receive).value, "3")
     })
 
-    for (const [type, isInNewLedger] of [["exclusive", false], ["exclusive", true], ["failover", false]] as const) {
-      const where = isInNewLedger ? ", at the end of a ledger" : ""
-      test(`${type}: a successor waits for the messages of a crashed transaction${where}`, function*(broker) {
-        const [input, output] = [textTopic(), textTopic()]
-        const options = { topic: input, subscription: "s", type }
-        yield* Effect.scoped(Consumer.make({ ...options, topic: [input, output] }))
-        const source = yield* Producer.make({ topic: input, batching: false })
-        yield* source.sendAll(["0", "1"])
-        if (isInNewLedger) yield* Effect.promise(() => broker.unload(input.name))
-        yield* source.sendAll(["2", "3"])
+    /** Leaves the messages 0 and 1 of four in a transaction whose process has crashed, which expires after 11 seconds. */
+    const crash = Effect.fnUntraced(function*(broker: Broker, isInNewLedger = false) {
+      const [input, output] = [textTopic(), textTopic()]
+      yield* Effect.scoped(Consumer.make({ topic: [input, output], subscription: "s" }))
+      const source = yield* Producer.make({ topic: input, batching: false })
+      yield* source.sendAll(["0", "1"])
+      if (isInNewLedger) yield* Effect.promise(() => broker.unload(input.name))
+      yield* source.sendAll(["2", "3"])
+      const doomed = yield* tap(broker.serviceUrl, { operationTimeout: "3 seconds" })
+      yield* Effect.gen(function*() {
+        const consumer = yield* Consumer.make({ topic: input, subscription: "s" })
+        const producer = yield* Producer.make({ topic: output })
+        const messages = yield* receiveN(consumer, 2)
+        const held = doomed.hold("END_TXN")
+        const work = Effect.andThen(producer.sendAll(valuesOf(messages)), consumer.ackAll(messages))
+        yield* Effect.forkDetach(Effect.ignore(Transaction.withTransaction(work, { timeout: "3 seconds" })))
+        yield* held
+        doomed.stop()
+      }).pipe(Effect.provideService(PulsarClient.PulsarClient, doomed.client))
+      yield* eventually("consumers", () => broker.clients(input.name), ({ consumers }) => consumers === 0)
+      return { input, output }
+    })
 
-        const doomed = yield* tap(broker.serviceUrl, { operationTimeout: "3 seconds" })
-        yield* Effect.gen(function*() {
-          const [consumer, producer] = [yield* Consumer.make(options), yield* Producer.make({ topic: output })]
-          const messages = yield* receiveN(consumer, 2)
-          const held = doomed.hold("END_TXN")
-          const work = Effect.andThen(producer.sendAll(valuesOf(messages)), consumer.ackAll(messages))
-          yield* Effect.forkDetach(Effect.ignore(Transaction.withTransaction(work, { timeout: "3 seconds" })))
-          yield* held
-          doomed.stop()
-        }).pipe(Effect.provideService(PulsarClient.PulsarClient, doomed.client))
-        yield* eventually("consumers", () => broker.clients(input.name), ({ consumers }) => consumers === 0)
-
-        const [consumer, producer] = [yield* Consumer.make(options), yield* Producer.make({ topic: output })]
+    test("a successor waits for the messages of a crashed transaction", function*(broker) {
+      const cases = [
+        [{ type: "exclusive" }, false],
+        [{ type: "exclusive" }, true],
+        [{ type: "failover" }, false],
+        [{ type: "exclusive", readCompacted: true }, false]
+      ] as const
+      const outputOf = Effect.fnUntraced(function*([options, isInNewLedger]: typeof cases[number]) {
+        const { input, output } = yield* crash(broker, isInNewLedger)
+        const consumer = yield* Consumer.make({ topic: input, subscription: "s", ...options })
+        const producer = yield* Producer.make({ topic: output })
         yield* Effect.forkScoped(consumer.runTransactions((messages) => producer.sendAll(valuesOf(messages))))
         yield* eventually("backlog", () => broker.backlog(input.name, "s"), (n) => n === 0, 50)
-        assert.deepStrictEqual(yield* contentOf(output), numbered(4, ""))
+        return (yield* contentOf(output)).join()
       })
-    }
+      assert.deepStrictEqual(yield* Effect.forEach(cases, outputOf, { concurrency: 4 }), cases.map(() => "0,1,2,3"))
+    })
+
+    test("a topic that waits for a crashed transaction holds up no other, also when it is deleted", function*(broker) {
+      const [{ input }, other] = [yield* crash(broker), textTopic()]
+      const source = yield* Producer.make({ topic: other })
+      const consumer = yield* Consumer.make({ topic: [input, other], subscription: "s", createTopic: false })
+      const handled: Array<string> = []
+      const log = logs()
+      yield* Effect.forkScoped(log.within(consumer.runTransactions((messages) => Effect.sync(() => handled.push(...valuesOf(messages))))))
+      yield* eventually("the warning", async () => log.lines.join(), (text) => text.includes("holds earlier messages"))
+      yield* Effect.promise(() => broker.deleteTopic(input.name))
+      for (const value of ["a", "b"]) {
+        yield* source.send(value)
+        yield* eventually("handled", async () => handled, (values) => values.includes(value))
+      }
+      assert.deepStrictEqual(handled, ["a", "b"])
+    })
 
     test("runTransactions doesn't wait for markers, aborted messages or the end of a ledger", function*(broker, wire) {
       const { consumer, consumerOptions, feed, input, move, output, producer, source } = yield* pipeline({

@@ -9,7 +9,6 @@ import { before, comparePositions, type EntryId } from "../../MessageId.ts"
 import type { Internals } from "../../PulsarClient.ts"
 import { timeToLiveOf } from "../../Transaction/commands.ts"
 import * as TopicPosition from "../position.ts"
-import { last } from "../seek.ts"
 import { isBefore } from "../session/continuity.ts"
 import type { Session } from "../session/deliveredEntry.ts"
 import { probe } from "../session/probe.ts"
@@ -19,6 +18,7 @@ import type { ConsumerSession } from "../session/session.ts"
 const shortestPauseMillis = 250
 const longestPauseMillis = 5000
 const warnAfterMillis = 1000
+const askLimit = "5 seconds"
 /** How late a broker may abort an expired transaction. */
 const expiryMarginMillis = 5000
 
@@ -49,29 +49,23 @@ export class InputOrder {
   }
 
   /**
-   * Call it before handling messages of these sessions. Where the broker withholds earlier messages, it pauses and requests
-   * the redelivery of everything, so that the given messages are outdated and must not be handled.
+   * Call it before handling messages of these sessions. Where the broker withholds earlier messages, or can't be asked for lack
+   * of a connection, the session's messages become outdated and come again later. The other sessions go on meanwhile.
    */
-  readonly keep = Effect.fnUntraced({ self: this }, function*(this: InputOrder, sessions: ReadonlySet<Session>) {
-    const blocked: Array<ConsumerSession> = []
-    let pause = longestPauseMillis
-    for (const session of sessions as ReadonlySet<ConsumerSession>) {
-      const { epoch, reader: { firstArrived } } = session
-      if (firstArrived === undefined || this.cleared.get(session) === epoch) continue
-      const waited = yield* this.waitedFor(session, firstArrived)
-      if (waited === undefined) this.cleared.set(session, epoch)
-      else {
-        blocked.push(session)
-        pause = Math.min(pause, Math.max(shortestPauseMillis, waited / 4))
-      }
-    }
-    if (blocked.length === 0) return
-    yield* Effect.sleep(pause)
-    for (const session of blocked) {
-      // Without a connection the request would do nothing, and the messages would be handled.
-      yield* session.subscription.sessionState.ready
-      session.redeliverUnacknowledged()
-    }
+  keep(sessions: ReadonlySet<Session>): Effect.Effect<void> {
+    const unchecked = [...sessions].filter((session) => this.cleared.get(session) !== session.epoch)
+    return Effect.forEach(unchecked as Array<ConsumerSession>, this.check, { concurrency: "unbounded", discard: true })
+  }
+
+  private readonly check = Effect.fnUntraced({ self: this }, function*(this: InputOrder, session: ConsumerSession) {
+    const { epoch, reader: { firstArrived }, settings, subscription } = session
+    if (firstArrived === undefined || !settings.singleActive) return
+    const waited = yield* this.waitedFor(session, firstArrived)
+    if (session.epoch !== epoch) return
+    if (waited !== undefined) {
+      session.redeliverAfter(Math.min(longestPauseMillis, Math.max(shortestPauseMillis, waited / 4)))
+    } else if (subscription.connection === undefined) session.redeliverAfter(0)
+    else this.cleared.set(session, epoch)
   })
 
   /** For how many milliseconds the session has waited for withheld messages. Undefined if it may go on. */
@@ -81,7 +75,7 @@ export class InputOrder {
     first: EntryId
   ) {
     const mark = yield* markBeforeWithheld(session, first, this.deps.internals)
-    if (mark === undefined) return void this.waits.delete(session)
+    if (mark === undefined) return undefined
     const known = this.waits.get(session)
     const wait: Wait = known !== undefined && comparePositions(known.mark, mark) === 0
       ? known
@@ -108,22 +102,25 @@ export class InputOrder {
  * The mark-delete position, if the broker has left out the entry after it and begun with `first`. The entry left out is
  * unacknowledged, or the position would have moved past it. Undefined if nothing is left out, or the broker can't tell.
  */
-const markBeforeWithheld = Effect.fnUntraced(function*(session: ConsumerSession, first: EntryId, internals: Internals) {
-  const { settings, subscription } = session
-  // Compaction leaves out unacknowledged entries too.
-  if (!settings.singleActive || subscription.readsCompacted) return undefined
-  const adjoins = (mark: EntryId) => !isBefore(mark, before(first))
-  if (subscription.markAtStart !== undefined && adjoins(subscription.markAtStart)) return undefined
-  // Ask again, because the broker acknowledges markers and aborted messages when it passes them.
-  const { mark } = yield* last(session, internals.operationTimeout)
-  if (mark === undefined || adjoins(mark)) return undefined
-  if (first.entryId > 0n) return mark
-  // The first entry begins a ledger. Only a read shows whether the position is at the end of the ledger before.
-  const heard = yield* probe(yield* subscription.sessionState.ready, settings, {
-    consumerId: internals.nextConsumerId(),
-    purpose: "probe",
-    from: TopicPosition.next(mark),
-    listenFor: "5 seconds"
-  })
-  return typeof heard === "object" && isBefore(heard, first) ? mark : undefined
-}, Effect.orElseSucceed(() => undefined))
+const markBeforeWithheld = Effect.fnUntraced(
+  function*({ settings, subscription }: ConsumerSession, first: EntryId, internals: Internals) {
+    const { connection, markAtStart, readsCompacted } = subscription
+    const adjoins = (mark: EntryId) => !isBefore(mark, before(first))
+    if (connection === undefined || (markAtStart !== undefined && adjoins(markAtStart))) return undefined
+    // Ask again, because the broker acknowledges markers and aborted messages when it passes them.
+    const { mark } = yield* subscription.last(connection)
+    if (mark === undefined || adjoins(mark)) return undefined
+    if (first.entryId > 0n && !readsCompacted) return mark
+    // Only a read shows whether the position is at the end of an earlier ledger, or compaction has removed the entries between.
+    const heard = yield* probe(connection, settings, {
+      consumerId: internals.nextConsumerId(),
+      purpose: "probe",
+      from: TopicPosition.next(mark),
+      listenFor: askLimit,
+      readCompacted: readsCompacted
+    })
+    return typeof heard === "object" && isBefore(mark, heard) && isBefore(heard, first) ? mark : undefined
+  },
+  Effect.timeout(askLimit),
+  Effect.orElseSucceed(() => undefined)
+)

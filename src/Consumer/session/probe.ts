@@ -24,10 +24,12 @@ interface Options {
   /** The entry at which the temporary subscription starts. By default the topic's end. */
   readonly from?: EntryId
   readonly listenFor: Duration.Input
+  readonly readCompacted?: boolean
 }
 
 export const probe = Effect.fnUntraced(
-  function*(connection: Connection, { subscribe, topic }: Settings, { consumerId, from, listenFor, purpose }: Options) {
+  function*(connection: Connection, { subscribe, topic }: Settings, options: Options) {
+    const { consumerId, from, listenFor, purpose, readCompacted } = options
     const answer = Deferred.makeUnsafe<Heard>()
     const hear = (heard: Heard) => () => resolve(answer, Effect.succeed(heard))
     const listener: ConsumerHandler = {
@@ -59,6 +61,7 @@ export const probe = Effect.fnUntraced(
         subType: pulsar.proto.CommandSubscribe.SubType.Exclusive,
         durable: false,
         forceTopicCreation: false,
+        readCompacted,
         consumerId,
         requestId,
         ...(from && { startMessageId: TopicPosition.toStart(from) })

@@ -124,6 +124,10 @@ export class ConsumerSession implements Receiver, ReadingSession {
   private earlierMarks: (Marks & { readonly beforeEpoch: number }) | undefined
   /** Whether a redelivery of all messages was requested while a SEEK was in flight. */
   private isRedeliveryDeferred = false
+  /** The time before which a new subscribe gets no permits. */
+  private pausedUntil = -Infinity
+  /** The connection of a subscribe whose first permits wait for that time. */
+  private awaitsPermitsOn: Connection | undefined
 
   constructor(settings: Settings, deps: Deps) {
     this.settings = settings
@@ -197,6 +201,8 @@ export class ConsumerSession implements Receiver, ReadingSession {
         return this.buffer.releaseDue(now)
       case "silence":
         return this.silence.check()
+      case "firstPermits":
+        return this.grantFirstPermits()
     }
   }
 
@@ -453,6 +459,16 @@ export class ConsumerSession implements Receiver, ReadingSession {
     if (wantedBeforeStart.length > 0) this.redelivery.scheduleRedelivery(wantedBeforeStart, 0)
   }
 
+  /**
+   * Drops the undelivered messages of a durable Exclusive or Failover subscription now, also without a connection, and gets
+   * them again after a pause.
+   */
+  redeliverAfter(millis: number): void {
+    this.pausedUntil = this.timers.now + millis
+    if (this.connection === undefined) this.startOver()
+    else this.redeliverByResubscribing(undefined)
+  }
+
   /** Redelivers everything on a non-durable subscription, by resubscribing at the mark-delete position. */
   private goBack(connection: Connection): void {
     this.flushAcks()
@@ -599,18 +615,26 @@ export class ConsumerSession implements Receiver, ReadingSession {
   }
 
   onSubscribed(connection: Connection): void {
-    const { maxMessageSize } = connection
     this.wasSubscribed = true
     this.acks.duplicates.halfDoneAtClose.clear()
     if (this.resumeAt !== undefined) return this.resume(connection, this.resumeAt)
     if (this.cursor.settled.length > 0) this.acks.addEntries(this.cursor.settled)
     this.flushAcks()
     this.schemas.forgetVersions()
-    // The first permits normally assume messages of the maximum size, and so are few. Not on a non-persistent topic, where the
-    // broker drops the messages for which it has no permit.
-    this.buffer.open(this.settings.isPersistent ? maxMessageSize : 1)
+    this.awaitsPermitsOn = connection
+    this.grantFirstPermits()
     this.silence.onSubscribed()
     this.afterSubscribe?.()
+  }
+
+  private grantFirstPermits(): void {
+    const { connection } = this
+    if (connection === undefined || connection !== this.awaitsPermitsOn) return
+    if (this.timers.now < this.pausedUntil) return this.timers.setAt("firstPermits", this.pausedUntil)
+    this.awaitsPermitsOn = undefined
+    // The first permits normally assume messages of the maximum size, and so are few. Not on a non-persistent topic, where the
+    // broker drops the messages for which it has no permit.
+    this.buffer.open(this.settings.isPersistent ? connection.maxMessageSize : 1)
   }
 
   /**

@@ -26,6 +26,8 @@ export type Timer =
   | "delay"
   /** Checks for a broker that has a backlog and sends nothing: after a second, and then at growing intervals. */
   | "silence"
+  /** Grants the first permits after a subscribe, when the pause of `redeliverAfter` is over. */
+  | "firstPermits"
 
 interface Listener {
   onTimer(timer: Timer, now: number): void
