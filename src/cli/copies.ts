@@ -1,10 +1,12 @@
 /**
  * Copies of messages: the same bytes, key, properties, event time and schema on a topic.
  */
+import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as RcMap from "effect/RcMap"
 import * as Codec from "../Codec.ts"
 import * as Consumer from "../Consumer.ts"
+import { type Packing, sendFitting } from "../Consumer/deadLetter/packing.ts"
 import type { Envelope } from "../Message.ts"
 import * as Producer from "../Producer.ts"
 import * as Topic from "../Topic.ts"
@@ -33,5 +35,23 @@ export const makeCopier = Effect.fnUntraced(function*(
   return Effect.fnUntraced(function*(topic: string, copies: ReadonlyArray<Copy>) {
     const producer = yield* RcMap.get(producers, topic)
     return (yield* producer.sendAll(copies, (_, index) => copies[index].fields)).map(idOf)
+  }, Effect.scoped)
+})
+
+/**
+ * Like {@link makeCopier}, for dead letters and their originals. Each is an entry of its own, so that one that fails again
+ * doesn't redeliver others. One above the topic's own size limit is sent again, compressed or in chunks.
+ */
+export const makeLetterCopier = Effect.fnUntraced(function*(sendTimeout: Duration.Input | undefined) {
+  const copiers = yield* RcMap.make({
+    lookup: (packing: Packing) => makeCopier({ ...packing, sending: "chunk", sendTimeout }),
+    idleTimeToLive: Infinity
+  })
+  const sendOne = (topic: string, copy: Copy) =>
+    sendFitting(copy.payload, (packing) => Effect.flatMap(RcMap.get(copiers, packing), (send) => send(topic, [copy])))
+  return Effect.fnUntraced(function*(topic: string, copies: ReadonlyArray<Copy>) {
+    // Open the producer first, so that the sends enter its queue in order.
+    yield* (yield* RcMap.get(copiers, {}))(topic, [])
+    return (yield* Effect.forEach(copies, (copy) => sendOne(topic, copy), { concurrency: "unbounded" })).flat()
   }, Effect.scoped)
 })

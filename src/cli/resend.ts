@@ -13,7 +13,7 @@ import type { MessageId } from "../MessageId.ts"
 import * as TopicName from "../TopicName.ts"
 import { carryOut, changeFlags } from "./change.ts"
 import * as Client from "./client.ts"
-import { copyOf, makeCopier } from "./copies.ts"
+import { copyOf, makeLetterCopier } from "./copies.ts"
 import * as Errors from "./errors.ts"
 import * as Flags from "./flags.ts"
 import { choice, chooseLetters, defaultKeeper, findKeeper, isStranger, warnOfDoubts } from "./letterList.ts"
@@ -61,8 +61,7 @@ const retryCopyOf = (letter: Envelope) =>
  * removed once it is acknowledged. Ends early if no dead letter arrives within `--timeout`.
  */
 const sendBack = Effect.fnUntraced(function*(input: ResendInput, subscription: string, targets: Map<string, string>) {
-  // Copies are not batched, so that a copy that fails again doesn't redeliver the others with it.
-  const sendCopies = yield* makeCopier({ sending: "chunk", sendTimeout: Client.sendTimeoutOf(input) })
+  const sendCopies = yield* makeLetterCopier(Client.sendTimeoutOf(input))
   const consumer = yield* Consumer.make({
     ...patientOptions(input.timeout),
     topic: rawTopic(input.topic),

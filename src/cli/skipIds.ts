@@ -14,7 +14,7 @@ import * as TopicName from "../TopicName.ts"
 import { type Backlog, findBacklog, isWaiting, openBehindMarks, protectSystem } from "./backlog.ts"
 import { carryOut, type Choices } from "./change.ts"
 import * as Client from "./client.ts"
-import { type Copy, copyOf, makeCopier } from "./copies.ts"
+import { type Copy, copyOf, makeLetterCopier } from "./copies.ts"
 import { countOf, entryOf, planDrop } from "./drop.ts"
 import * as Errors from "./errors.ts"
 import type { AdminConnection } from "./flags.ts"
@@ -144,7 +144,7 @@ const planLetters = Effect.fnUntraced(function*(input: Input, found: ReadonlyArr
     send: Effect.gen(function*() {
       if (letters.length === 0) return
       if (!isKept) yield* Client.runAdmin("skip", { ...input, topic }, keep)
-      yield* (yield* makeCopier({ sending: "chunk", sendTimeout: Client.sendTimeoutOf(input) }))(topic, letters)
+      yield* (yield* makeLetterCopier(Client.sendTimeoutOf(input)))(topic, letters)
     })
   }
 })

@@ -44,6 +44,31 @@ describe.skipIf("missing" in broker)("operating a real broker", () => {
   const cli = (...args: ReadonlyArray<string>) => runOk([...args, "--quiet"], { env })
   const json = (...args: ReadonlyArray<string>) => Effect.map(cli(...args, "--json"), jsonLines)
 
+  test(
+    "skip and letters resend fit a letter into the topics' own size limit, and keep the others' order",
+    function*(admin, name) {
+      const dead = `${name}-s-DLQ`
+      const large = Buffer.alloc(200_000, "a")
+      for (const topic of [name, dead]) {
+        const producer = yield* Producer.make({ topic: raw(topic) })
+        yield* admin.topics.setPolicies(topic, { maxMessageSize: 100_000 })
+        yield* Effect.eventually(Effect.flip(producer.send(large)))
+        yield* admin.subscriptions.create(topic, "s", { at: "latest" })
+      }
+      const values = [large, ...Array.from({ length: 40 }, (_, i) => Buffer.from(String(i)))]
+      const ids = yield* (yield* Producer.make({ topic: raw(name), compression: "zlib", batching: false })).sendAll(
+        values
+      )
+      yield* cli("skip", name, "-s", "s", ...ids.flatMap((id) => ["--id", String(id)]), "--dead-letter", "--yes")
+      yield* cli("letters", "resend", dead, "-s", "s", "--yes")
+      const consumer = yield* Consumer.make({ topic: raw(name), subscription: "s" })
+      const copies = (yield* Effect.replicateEffect(consumer.receive, 41)).map(({ value }) =>
+        String(Buffer.from(value!))
+      )
+      assert.deepStrictEqual(copies.filter((value) => value !== String(large)), values.slice(1).map(String))
+    }
+  )
+
   test("a topic goes to a file and back: bytes, keys, properties, order by key", function*(admin, name) {
     const length = isFull ? 100_000 : 1000
     const copy = `${name}-copy`

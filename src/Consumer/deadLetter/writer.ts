@@ -44,7 +44,7 @@ import { type DeliveredEntry, raise, type Receipt, stateOf } from "../session/de
 import { Event, State, step } from "../session/messageState.ts"
 import type { ReceiveStats } from "../session/stats.ts"
 import * as Topics from "../topics.ts"
-import { type Packing, packingsOf } from "./packing.ts"
+import { type Packing, sendFitting } from "./packing.ts"
 import * as DeadLetter from "./policy.ts"
 import type { Letter } from "./policy.ts"
 import { type LetterSchema, produceWithSchema, schemaOfLetter } from "./schemas.ts"
@@ -117,9 +117,7 @@ export class LetterTopic {
     letter: OutgoingLetter,
     schema: LetterSchema
   ): Effect.Effect<void, PulsarError.PulsarError> {
-    return packingsOf(payload?.length ?? 0)
-      .map((packing) => this.sendPacked(payload, letter, schema, packing))
-      .reduce((tried, next) => Effect.catchIf(tried, wasOverTopicLimit, () => next))
+    return sendFitting(payload, (packing) => this.sendPacked(payload, letter, schema, packing))
   }
 
   private sendPacked(
