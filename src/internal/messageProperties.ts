@@ -4,6 +4,7 @@
 import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import { EncodeError } from "../PulsarError.ts"
+import { muteIfPromise } from "./handlerResult.ts"
 import * as O from "./options.ts"
 import type { Properties } from "./properties.ts"
 import { unwrapUnknown } from "./unwrapUnknown.ts"
@@ -37,7 +38,9 @@ export const evaluate = (option: MessageProperties, topic: string): Effect.Effec
   if (typeof option !== "function") return Effect.succeed(option)
   const called = Effect.suspend(() => {
     const effect = option(topic)
-    return Effect.isEffect(effect) ? effect : Effect.die(new TypeError("the function returned no Effect"))
+    if (Effect.isEffect(effect)) return effect
+    const cure = muteIfPromise(effect) ? "; wrap its promise in Effect.tryPromise" : ""
+    return Effect.die(new TypeError(`the function returned no Effect${cure}`))
   })
   return Effect.matchCauseEffect(called, {
     onFailure: (failure) => {

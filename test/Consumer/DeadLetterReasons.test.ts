@@ -79,6 +79,9 @@ describe("a dead letter", () => {
     "has the text of a custom errorMessage": [/Declined . mine$/, ({ run }) => run(decline), {
       deadLetter: { errorMessage: () => "mine" }
     }],
+    "is written when errorMessage is async and rejects": [/Declined$/, ({ run }) => run(decline), {
+      deadLetter: { errorMessage: (async () => broken()) as never }
+    }],
     "is written when errorMessage throws": [/Declined$/, ({ run }) => run(decline), {
       deadLetter: { errorMessage: broken }
     }]

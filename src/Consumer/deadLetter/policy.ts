@@ -9,6 +9,7 @@
  */
 import * as Result from "effect/Result"
 import type * as Encryption from "../../Encryption.ts"
+import { muteIfPromise } from "../../internal/handlerResult.ts"
 import type { Envelope } from "../../Message.ts"
 import * as Compression from "../../Protocol/compression.ts"
 import type { LetterReason } from "../../Telemetry.ts"
@@ -179,7 +180,8 @@ const errorMessageOf = ({ encryption, errorMessage }: Policy, message: Envelope,
   if (errorMessage === false) return ""
   // Ignore an `errorMessage` function that throws: it must not prevent the dead letter.
   if (errorMessage !== undefined) {
-    return Result.getOrElse(Result.try(() => FailureText.bounded(errorMessage(error))), () => "")
+    const text = Result.getOrElse(Result.try(() => errorMessage(error)), () => "")
+    return muteIfPromise(text) || typeof text !== "string" ? "" : FailureText.bounded(text)
   }
   return encryption === undefined ? FailureText.messageOf(error, message.payload) : ""
 }
