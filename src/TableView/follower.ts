@@ -150,7 +150,7 @@ export class Follower<A> {
         ? `${topic}: the table view has lost ${missing.length} of its keys, because it had to read the topic anew ` +
           "and the broker no longer has them; if nobody has deleted them, compact the topic or raise its retention"
         : `${topic}: the table view keeps ${missing.length} of its keys that the broker no longer has, and that a new view ` +
-          "would lack; compact the topic or raise its retention, or restart if the topic was deleted and created again"
+          "would lack; if they or the topic were deleted, make the view anew, and otherwise compact the topic or raise its retention"
     )
   }
 
