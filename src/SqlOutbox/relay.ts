@@ -161,7 +161,6 @@ export const relay = <A>(rows: Rows, codec: Codec.Codec<A>, given: RelayOptions 
       if (taken.length === 0) return true
       const messages = yield* Effect.fromResult(messagesOf(taken))
       yield* rows.remove(taken)
-      yield* rows.checkNow
       round.ahead = foreseen.length > 0 ? round.ahead.slice(round.ahead.indexOf(taken.at(-1)!.id) + 1) : []
       if (round.ahead.length === 0 && taken.length === maxRows) round.ahead = yield* rows.lowestIds(idsAhead)
       round.awaited = "the broker has not confirmed the rows"

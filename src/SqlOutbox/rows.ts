@@ -1,7 +1,8 @@
 /**
  * The SQL statements on the rows of one topic.
  *
- * There is no cursor. Ids are not in commit order, so a round reads the lowest ids that it can see, and deletes exactly those.
+ * There is no cursor. Ids are not in commit order, so each search begins at the lowest id, and a round deletes exactly the rows
+ * that it has read.
  */
 import * as Arr from "effect/Array"
 import * as Duration from "effect/Duration"
@@ -71,6 +72,11 @@ export const makeRows = (sql: SqlClient, table: string, topic: string) => {
       set_config('tcp_user_timeout', ${millis}, true)`
   }
 
+  const selectPolicies = sql`
+    SELECT 1 FROM pg_policy, unnest(polroles) AS role
+    WHERE polrelid = ${oid} AND polpermissive AND polcmd IN ('r', '*')
+      AND CASE WHEN role = 0 THEN true ELSE pg_has_role(role, 'USAGE') END`.unprepared
+
   return {
     sql,
     table,
@@ -84,28 +90,27 @@ export const makeRows = (sql: SqlClient, table: string, topic: string) => {
      * Begins a relay's round: takes the lock of table and topic for the current transaction, unless another relay holds it.
      * Fails where a relay can't work, even if it sees no rows.
      */
-    tryLock: (limit: Duration.Duration) =>
-      Effect.flatMap(
-        sql<{ locked: boolean; readonly: boolean; hidden: boolean }>`
-          SELECT pg_try_advisory_xact_lock(${lockKey}) AS locked, ${endsAfter(limit)}, ${sql.literal(inIndexOrder)},
-            current_setting('transaction_read_only')::boolean AS readonly,
-            row_security_active(${oid}) AND NOT EXISTS (
-              SELECT FROM pg_policy, unnest(polroles) AS role
-              WHERE polrelid = ${oid} AND polpermissive AND polcmd IN ('r', '*')
-                AND CASE WHEN role = 0 THEN true ELSE pg_has_role(role, 'USAGE') END
-            ) AS hidden`.unprepared,
-        ([{ hidden, locked, readonly }]) =>
-          readonly
-            ? refusal("the database is read-only, so no row can be deleted; connect the relay to the primary")
-            : hidden
-            ? refusal("row security hides all rows; give the relay's role policies for SELECT and DELETE")
-            : Effect.succeed(locked)
-      ),
+    tryLock: Effect.fnUntraced(function*(limit: Duration.Duration) {
+      const [{ locked, readonly, secured, triggers }] = yield* sql<Record<string, boolean>>`
+        SELECT pg_try_advisory_xact_lock(${lockKey}) AS locked, ${endsAfter(limit)}, ${sql.literal(inIndexOrder)},
+          current_setting('transaction_read_only')::boolean AS readonly, row_security_active(oid) AS secured,
+          relhastriggers OR relhasrules OR relhassubclass AS triggers
+        FROM pg_class WHERE oid = ${oid}`.unprepared
+      if (readonly) {
+        return yield* refusal("the database is read-only, so no row can be deleted; connect the relay to the primary")
+      }
+      if (secured && (yield* selectPolicies).length === 0) {
+        return yield* refusal("row security hides all rows; give the relay's role policies for SELECT and DELETE")
+      }
+      // A deferred check would refuse the deletion only at the commit, when the rows are sent.
+      if (locked && triggers) yield* sql`SET CONSTRAINTS ALL IMMEDIATE`.unprepared
+      return locked
+    }),
 
     /** Waits for the relays' lock, and keeps it for the current transaction. */
     lock: sql`SELECT 1 FROM pg_advisory_xact_lock(${lockKey})`.unprepared,
 
-    /** The rows with the lowest ids: at most `limit` rows and 16 MiB, but at least one row. */
+    /** The rows with the lowest ids, perhaps `among` some: at most `limit` rows and 16 MiB, but at least one row. */
     oldest: (limit: number, among?: ReadonlyArray<string>) =>
       Effect.flatMap(
         sql<Sized<StoredRow>>`
@@ -122,15 +127,18 @@ export const makeRows = (sql: SqlClient, table: string, topic: string) => {
             ) AS lowest
           ) AS counted
           WHERE total <= ${bytesPerRound}::int OR total = size ORDER BY counted.id`.unprepared,
-        (rows) => Effect.forEach(rows, (row) => row.size <= pieceBytes ? Effect.succeed<StoredRow>(row) : whole(row))
+        (rows) =>
+          rows.every(({ size }) => size <= pieceBytes)
+            ? Effect.succeed<ReadonlyArray<StoredRow>>(rows)
+            : Effect.forEach(rows, (row) => row.size <= pieceBytes ? Effect.succeed<StoredRow>(row) : whole(row))
       ),
 
     lowestIds: (limit: number) =>
       Effect.map(
-        sql<{ id: string }>`
-          SELECT id::text FROM ${from} AS waiting WHERE topic = ${topic} ORDER BY waiting.id LIMIT ${limit}::int`
+        sql<{ ids: string }>`
+          SELECT array_to_string(ARRAY(SELECT id FROM ${from} WHERE topic = ${topic} ORDER BY id LIMIT ${limit}::int), ',') AS ids`
           .unprepared,
-        (rows) => rows.map(({ id }) => id)
+        ([{ ids }]) => ids === "" ? [] : ids.split(",")
       ),
 
     find: (id: string) =>
@@ -146,9 +154,8 @@ export const makeRows = (sql: SqlClient, table: string, topic: string) => {
           SELECT id::text, format, ${ageMillisOf("created_at")} AS "ageMillis",
             coalesce(octet_length(payload), 0) AS "payloadBytes", octet_length(options) AS size,
             CASE WHEN octet_length(options) <= ${listedBytes}::int THEN options END AS options
-          FROM ${from} AS waiting WHERE topic = ${topic} AND ${
-          after === undefined ? sql`true` : sql`id > ${after}::bigint`
-        }
+          FROM ${from} AS waiting
+          WHERE topic = ${topic} AND ${after === undefined ? sql`true` : sql`id > ${after}::bigint`}
           ORDER BY waiting.id LIMIT ${limit}::int`.unprepared,
         (rows) =>
           Effect.map(
@@ -168,9 +175,6 @@ export const makeRows = (sql: SqlClient, table: string, topic: string) => {
           .valuesUnprepared,
         ({ length }) => length === rows.length ? Effect.void : notDeleted(length, rows.length)
       ),
-
-    /** Runs the checks that would otherwise refuse a deletion only at the commit. */
-    checkNow: sql`SET CONSTRAINTS ALL IMMEDIATE`.unprepared,
 
     /** `dead` is PostgreSQL's estimate of the deleted rows, of all topics, that no vacuum has removed yet. */
     count: Effect.map(

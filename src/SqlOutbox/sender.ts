@@ -55,11 +55,11 @@ const batchLimitsOf = (options: Producer.Options<Codec.Encoded>) =>
   Effect.map(
     // `Producer.make` has logged the same warnings.
     Effect.provideService(settingsOf(options, Duration.infinity), References.MinimumLogLevel, "None"),
-    ({ batching, maxMessageSize = Infinity, maxPendingMessages }): BatchLimits => ({
-      maxMessages: Math.min(batching?.maxMessages ?? 0, maxPendingMessages || Infinity),
-      maxBytes: batching?.maxBytes ?? 0,
-      maxMessageSize
-    })
+    ({ batching, encryptionSettings, maxMessageSize = Infinity, maxPendingMessages }): BatchLimits =>
+      // Encrypted messages with keys are batched only by key.
+      batching === undefined || (encryptionSettings !== undefined && !batching.byKey)
+        ? { maxMessages: 0, maxBytes: 0, maxMessageSize }
+        : { ...batching, maxMessages: Math.min(batching.maxMessages, maxPendingMessages || Infinity), maxMessageSize }
   )
 
 export type Sender = Effect.Success<ReturnType<typeof makeSender>>
