@@ -33,6 +33,9 @@ interface Note {
   answer: "accepted" | "conflict" | undefined
 }
 
+/** The broker delivers such a message again, so committing its work now would commit it twice. */
+const movedBySeek = "a seek has moved the subscription since the message was received"
+
 const entriesOfNote = ({ id, received }: Note) => received === undefined ? entriesOf(id) : allOf(received)
 
 export class TransactionAcks implements AckParticipant {
@@ -70,7 +73,7 @@ export class TransactionAcks implements AckParticipant {
   noteMessage(message: Envelope): void {
     const { batchIndex, received } = message
     if (this.session.history.isForeign(received.epoch)) return this.doomForConflict(ofAnotherCluster)
-    if (this.session.isVoid(received)) return
+    if (this.session.isVoid(received)) return this.doomForConflict(movedBySeek)
     const note = this.lastNote?.received === received ? this.lastNote : this.noteOf(message.messageId)
     const known = note.messages.get(batchIndex)
     if (known !== undefined && !MessageId.isMessageId(known) && known.received !== received) {
@@ -127,6 +130,7 @@ export class TransactionAcks implements AckParticipant {
     if (isSeeking) {
       return Effect.sync(() => this.transaction.doom("disconnected", `${this.topic} has a seek in progress`))
     }
+    if (this.valid.length < this.notes.size) return Effect.sync(() => this.doomForConflict(movedBySeek))
     if (!this.transaction.mayWrite) return Effect.sync(() => this.transaction.doom("timeout", "its time is over"))
     // Send the pending non-transactional acknowledgements first, or the broker can't detect a conflict with them.
     this.session.flushAcks()
@@ -144,8 +148,8 @@ export class TransactionAcks implements AckParticipant {
    *   one conflict, the other entries would not be delivered until the topic is unloaded.
    */
   private send(connection: Connection): Effect.Effect<void> {
-    const { session: { settings: { consumerId }, subscription }, topic, transaction, valid } = this
-    const commands = valid.flatMap((note) =>
+    const { session: { settings: { consumerId }, subscription }, topic, transaction } = this
+    const commands = [...this.notes.values()].flatMap((note) =>
       slices(connection, this.idsOf(note)).map((messageId) => ({ messageId, note }))
     )
     let left = commands.length

@@ -170,7 +170,7 @@ export const oldTopics = (name: string, getBroker: () => Broker, getAdmin: () =>
         const log = logs()
         const view = yield* log.within(TableView.make({ topic }))
         yield* Effect.andThen(put(["a", "b", "c"]), view.refresh)
-        yield* across(view, trim)
+        yield* Effect.andThen(across(view, trim), view.refresh)
         yield* across(view, Effect.promise(() => getAdmin().unload(topic.name)))
         yield* view.refresh
         assert.deepStrictEqual(Object.fromEntries(yield* view.entries), asEntries(["a", "b", "c"]))

@@ -264,6 +264,20 @@ export const transactions = (name: string, getBroker: () => Broker) =>
       })
     }
 
+    for (const when of ["before", "after"]) {
+      test(`a seek ${when} the acknowledgement aborts the transaction of an earlier message`, function*() {
+        const { consumer, feed, move, output } = yield* pipeline()
+        yield* feed("a")
+        const steps = [consumer.seek("earliest"), move(yield* consumer.receive)]
+        assert.strictEqual(
+          yield* outcomeOf(committed(Effect.all(when === "before" ? steps : steps.toReversed()))),
+          "conflict"
+        )
+        yield* committed(move(yield* consumer.receive))
+        assert.deepStrictEqual(yield* contentOf(output), ["a"])
+      })
+    }
+
     test("withTransaction: the committed part of a cut batch stays acknowledged after an unload", function*(broker) {
       const { consumer, input, move, source } = yield* pipeline({ type: "exclusive", batchIndexAck: true })
       yield* source.sendAll(["0", "1"])
@@ -321,7 +335,9 @@ export const transactions = (name: string, getBroker: () => Broker) =>
       const consumer = yield* Consumer.make({ topic: [input, other], subscription: "s", createTopic: false })
       const handled: Array<string> = []
       const log = logs()
-      yield* Effect.forkScoped(log.within(consumer.runTransactions((messages) => Effect.sync(() => handled.push(...valuesOf(messages))))))
+      yield* Effect.forkScoped(log.within(consumer.runTransactions((messages) =>
+        Effect.sync(() => handled.push(...valuesOf(messages)))
+      )))
       yield* eventually("the warning", async () => log.lines.join(), (text) => text.includes("holds earlier messages"))
       yield* Effect.promise(() => broker.deleteTopic(input.name))
       for (const value of ["a", "b"]) {
