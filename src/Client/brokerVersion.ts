@@ -33,3 +33,12 @@ export const fencesProducers = (serverVersion: string): boolean => !isBefore(ser
 
 /** Whether the broker never reports a marker entry, which consumers don't receive, as a topic's last message id. */
 export const hidesMarkers = (serverVersion: string): boolean => !isBefore(serverVersion, "3.2.3")
+
+/** Whether a subscribe's mark-delete position reliably shows that the requested position was trimmed. */
+export const showsTrimming = (serverVersion: string): boolean => !isBefore(serverVersion, "3.0")
+
+/**
+ * Whether a producer may enable transactions before it needs them. An older broker then waits for the topic's transaction
+ * state, and after an unload often never answers.
+ */
+export const toleratesUnusedTransactions = (serverVersion: string): boolean => !isBefore(serverVersion, "3.0")

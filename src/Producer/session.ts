@@ -73,6 +73,9 @@ export class ProducerSession implements ProducerHandler {
   private epoch = 0
   private topicEpoch: Long | undefined
   private opened = false
+  /** Whether the producer has had a transactional entry, and whether its last PRODUCER command enabled transactions. */
+  private needsTransactions = false
+  private hasTransactions = false
   /** True from a cluster switch until the producer is open on the new cluster. */
   private isSwitching = false
   private readonly batchTimer: BatchTimer
@@ -110,7 +113,10 @@ export class ProducerSession implements ProducerHandler {
       encryption: deps.encryption,
       events: new ChunkEvents(settings, () => this.name, deps.emit),
       now: () => monotonicMillis(this.clock),
-      write: (frame) => this.sessionState.connection?.outbox.writeEntry(frame, onWritable) ?? false,
+      write: (frame, isTransactional) =>
+        isTransactional && !this.hasTransactions
+          ? this.enableTransactions()
+          : this.sessionState.connection?.outbox.writeEntry(frame, onWritable) ?? false,
       whyNoReceipt: (since) => whyNoReceipt(this.sessionState, this.outage, since, settings),
       afterBatchDelay: (f) => this.batchTimer.start(this, f)
     })
@@ -241,6 +247,7 @@ export class ProducerSession implements ProducerHandler {
     if (accessMode === ExclusiveWithFencing && !BrokerVersion.fencesProducers(connection.serverVersion)) {
       return Effect.fail(unknownAccessMode(connection, topic))
     }
+    this.hasTransactions = this.needsTransactions || BrokerVersion.toleratesUnusedTransactions(connection.serverVersion)
     const create = (schema: Schema | undefined) =>
       connection.request("createProducer", topic, (requestId) => ({
         type: Frame.CommandType.PRODUCER,
@@ -250,8 +257,7 @@ export class ProducerSession implements ProducerHandler {
           requestId,
           epoch: this.epoch++,
           producerAccessMode: accessMode,
-          // Always enable transactions, because any producer may be used in one later.
-          txnEnabled: true,
+          txnEnabled: this.hasTransactions,
           metadata: properties,
           schema,
           ...(encrypted ? { encrypted } : undefined),
@@ -296,6 +302,18 @@ export class ProducerSession implements ProducerHandler {
         })
       )
     )
+  }
+
+  /** Reopens the producer with transactions enabled. Returns false, so that the entry waits for that. */
+  private enableTransactions(): false {
+    this.needsTransactions = true
+    // The pipeline is in the middle of a step.
+    queueMicrotask(() => {
+      if (this.hasTransactions || this.sessionState.connection === undefined) return
+      this.sessionState.leave()
+      this.sessionState.lose({ error: undefined, onPurpose: true })
+    })
+    return false
   }
 
   private onCreated(connection: Connection, answer: BaseCommand): void {

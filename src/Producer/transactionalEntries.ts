@@ -81,10 +81,10 @@ export class TransactionalEntries {
    * Writes an entry, and tracks it if it is transactional. Returns false for an entry whose transaction is aborting or
    * about to expire. That entry then holds up later ones, until the abort removes it from the pending queue.
    */
-  write(entry: Entry, write: (frame: Entry["frame"]) => boolean): boolean {
+  write(entry: Entry, write: (frame: Entry["frame"], isTransactional: boolean) => boolean): boolean {
     const { frame, transaction } = entry
-    if (transaction === undefined) return write(frame)
-    if (!transaction.mayWrite || !write(frame)) return false
+    if (transaction === undefined) return write(frame, false)
+    if (!transaction.mayWrite || !write(frame, true)) return false
     const sends = this.sendsOf(transaction)
     sends.writes.set(entry, (sends.writes.get(entry) ?? 0) + 1)
     sends.inFlight++

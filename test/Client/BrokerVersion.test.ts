@@ -4,7 +4,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Stream } from "effect"
 import * as BrokerVersion from "../../src/Client/brokerVersion.ts"
-import { Codec, Consumer, Producer, Reader, Topic } from "../../src/index.ts"
+import { Codec, Consumer, Producer, Reader, TableView, Topic, Transaction } from "../../src/index.ts"
 import { CommandType } from "../../src/Protocol/frame.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { logs } from "../support/logs.ts"
@@ -97,6 +97,30 @@ describe("old brokers", () => {
       assert.lengthOf(lines.filter((line) => line.includes("spreads the chunks")), 1)
     }).pipe(Effect.scoped, Effect.provide(TestBroker.layer(old)), within)
   })
+
+  it.live("a producer enables transactions on an old broker only for its first transactional message", () =>
+    Effect.gen(function*() {
+      const broker = yield* TestBroker.TestBroker
+      const producer = yield* Producer.make({ topic, batching: false })
+      yield* producer.send("plain")
+      yield* Transaction.withTransaction(producer.sendAll(["a", "b"]))
+      yield* Transaction.withTransaction(producer.send("c"))
+      const sent = broker.commands.flatMap(({ command, type }): Array<unknown> =>
+        type === "PRODUCER" ? [command.producer!.txnEnabled] : type === "SEND" ? [type] : []
+      )
+      assert.deepStrictEqual(sent, [false, "SEND", true, "SEND", "SEND", "SEND"])
+    }).pipe(Effect.provide(TestBroker.layer(old))))
+
+  it.live("a table view rereads after each outage of an old broker, which may hide that it has trimmed", () =>
+    Effect.gen(function*() {
+      const broker = yield* TestBroker.TestBroker
+      broker.publishRaw(topic.name, { partitionKey: "a" }, "1")
+      const view = yield* TableView.make({ topic })
+      broker.dropConnections()
+      yield* Effect.andThen(broker.received("SUBSCRIBE", { count: 3 }), view.refresh)
+      assert.lengthOf(broker.commands.filter(({ type }) => type === "SEEK"), 1)
+      assert.strictEqual(yield* view.get("a"), "1")
+    }).pipe(Effect.provide(TestBroker.layer(old))))
 
   it.effect("a pattern consumer accepts a topic list above the message size limit, and ignores system topics in it", () =>
     Effect.gen(function*() {

@@ -135,6 +135,8 @@ export class Subscription implements ConsumerHandler {
   lastConnection: Connection | undefined
   /** Whether a SEEK has succeeded, and the broker has not yet reported the new position. */
   private isMoved = false
+  /** Whether the broker or the network has ended the last subscribe, and not the session itself. */
+  private wasCutOff = false
   private readonly settings: Settings
   private readonly deps: Deps
   /** Whether the topic is in use without a schema, so that the broker refuses a subscribe with one. */
@@ -235,7 +237,10 @@ export class Subscription implements ConsumerHandler {
   }
 
   private lose(how: Lost): void {
-    if (how.onPurpose !== true) this.stepDown()
+    if (how.onPurpose !== true) {
+      this.wasCutOff = true
+      this.stepDown()
+    }
     this.sessionState.lose(how)
   }
 
@@ -368,7 +373,11 @@ export class Subscription implements ConsumerHandler {
           // `readCompacted`.
           const isLastCompacted = readsCompacted || BrokerVersion.isBefore(connection.serverVersion, "3.2")
           const verdict = continuity.onSubscribed({ answer, from, isLastCompacted, broker: brokerOf(connection) })
-          if (receiver.onLocated(verdict, from)) return
+          // A table view would lack the keys that were compacted and trimmed meanwhile, so it rereads in doubt.
+          const mayBeTrimmed = verdict === "same" && this.wasCutOff && this.settings.isTableView &&
+            !BrokerVersion.showsTrimming(connection.serverVersion)
+          this.wasCutOff = false
+          if (receiver.onLocated(mayBeTrimmed ? "trimmed" : verdict, from)) return
           this.leave()
           this.subscribeAfterLeave(connection)
         }),

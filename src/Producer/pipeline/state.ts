@@ -33,7 +33,7 @@ export interface Deps {
    * Writes a frame, and returns false if no connection accepts it. The session must then call `writable` when the
    * connection has capacity, or `writeAll` on the next connection.
    */
-  readonly write: (frame: Frame.EntryFrame) => boolean
+  readonly write: (frame: Frame.EntryFrame, isTransactional: boolean) => boolean
   /** Explains why a send has probably had no receipt since the given time. */
   readonly whyNoReceipt: (since: number) => string
   /** Calls back once, at the latest when the batch delay is over. */
