@@ -38,6 +38,7 @@ const today = join(cache, "today")
 process.env.NODE_COMPILE_CACHE ??= join(root, ".cache/node")
 
 const report: Array<string> = []
+let ran = 0
 let passed = 0
 let failed = 0
 
@@ -68,6 +69,8 @@ const judge = async (release: Release) => {
   const verdicts = Map.groupBy(outcomes, (outcome) => verdictOf(outcome, accepted))
   const count = (verdict: Verdict) => verdicts.get(verdict)?.length ?? 0
 
+  const total = count("passed") + count("accepted") + count("failed")
+  ran += total
   passed += count("passed")
   for (const { errors, file, place, test } of verdicts.get("failed") ?? []) {
     fail(`${release} ${file} > ${test}`, ...errors.map((error) => error.slice(0, 1000)), ...(place ? [place] : []))
@@ -76,7 +79,7 @@ const judge = async (release: Release) => {
     report.push(`${release}: the accepted difference of "${title}" in ${file} matches no failure`)
   }
   report.push(
-    `${release}: ${count("passed") + count("accepted") + count("failed")} tests ran: ${count("passed")} passed, ` +
+    `${release}: ${total} tests ran: ${count("passed")} passed, ` +
       `${count("accepted")} differ as accepted, ${count("failed")} failed. ${count("skipped")} were skipped. ` +
       `Left out for using internals: ${count("leftOut")} tests and ${others.filter(isWanted).length} whole files.`
   )
@@ -88,7 +91,7 @@ if (obstacle !== undefined) {
 } else {
   build()
   for (const release of chosen) await judge(release)
-  if (passed + failed === 0) fail("no test passed. Check the arguments.")
+  if (ran + failed === 0) fail("no test ran. Check the arguments.")
 }
 console.log(["", ...report, `${passed} passed, ${failed} failed`].join("\n"))
 process.exitCode = failed === 0 ? 0 : 1

@@ -25,6 +25,11 @@ export interface Difference {
 /** The error of `Effect.flip` on an effect that succeeds without a value. */
 const succeeds = /^undefined$/
 
+const ackForEachEntry: ReadonlyArray<AcceptedFailure> = [
+  ["conformance/TestBroker", "one transaction spans partitions", /a length of 6 but got 14/],
+  ["Transaction/transactions.broker", "one transaction spans partitions", /a length of 6 but got 14/]
+]
+
 export const differences: ReadonlyArray<Difference> = [
   {
     kind: "decision",
@@ -75,13 +80,22 @@ export const differences: ReadonlyArray<Difference> = [
   },
   {
     kind: "correction",
+    reason: "A transaction sends one ACK for each entry. With several in one, an unload let a message commit twice.",
+    failures: {
+      "0fbd6d1": ackForEachEntry,
+      ae51ba5: ackForEachEntry
+    }
+  },
+  {
+    kind: "correction",
     reason: "Counters of failures and dead letters begin at zero, because an alert on their increase missed the first.",
     failures: {
       "0fbd6d1": [
         ["Producer/Metrics", "gauges follow what is in hand", /to deeply equal \[\]; actual: \[ \{ "count": 0,/],
         // Its assertion fails while receipts are withheld, so the producer never closes.
         ["Producer/Metrics", "a full queue is counted", /(Test|Hook) timed out/],
-        ["Inspector", "metrics follow the convention", /to match \/handler_duration_seconds_bucket.*_count\S* 0/]
+        // It takes the counter's existence for the handler's end, and so finds no duration yet.
+        ["Inspector", "follow the convention", /to match \/handler_duration(?!.*handler_duration_seconds_count\S* 1)/]
       ]
     }
   },
@@ -118,8 +132,14 @@ export const differences: ReadonlyArray<Difference> = [
   },
   {
     kind: "decision",
-    reason: "`produce` sends empty input without a key, with a warning, as it did before that release.",
-    failures: { "0fbd6d1": [["cli/input", "sends nothing for empty input", /expected \+0 to equal 1/]] }
+    reason: "`produce` sends empty input without a key, and `consume` creates a missing topic, as they did at first.",
+    failures: {
+      "0fbd6d1": [
+        ["cli/input", "sends nothing for empty input", /expected \+0 to equal 1/],
+        // `consume` waits for messages.
+        ["cli/operating.broker", "read begins anywhere", /Test timed out/]
+      ]
+    }
   },
   {
     kind: "decision",
@@ -156,6 +176,39 @@ export const differences: ReadonlyArray<Difference> = [
       "0fbd6d1": [
         ["Tracing", "a handler is a child of the send", /expected \{ 'server.address': '127.0.0.1', …\(6\) \}/],
         ["errors", "describes AuthenticationError", /\[ 'outdated' \] to have .* as \[ 'outdated', 'temporary' \]/]
+      ]
+    }
+  },
+  {
+    kind: "decision",
+    reason:
+      "A table view keeps its keys and warns, unless it has evidence that its topic is another one. It used to empty " +
+      "itself after a trim, which looks like a topic that was deleted and created again.",
+    failures: {
+      ae51ba5: [
+        ["TableView", "when GET_LAST_MESSAGE_ID fails", /expected \{ a: 1, b: 2 \} to deeply equal \{ b: 2 \}/],
+        ["TableView", "never has keys of a deleted topic", /Test timed out/],
+        ...["conformance/continuity", "conformance/continuity.broker"].flatMap((file): Array<AcceptedFailure> => [
+          [file, "a cluster with higher ids", /the view: \[\["0","0"\],\["1","1"\],\["2","2"\],\["old","old"\]\]/],
+          [file, "after its topic is created again", /expected \{ a: 'a', b: 'b', c: 'c' \} to deeply equal \{ b: /],
+          [file, "also trims the view's read", /the view: \[\["a","a"\],\["b","b"\],\["c","c"\],\["d","d"\]\]/]
+        ])
+      ]
+    }
+  },
+  {
+    kind: "correction",
+    reason:
+      "A negative `drainTimeout` or `maxDelay`, and a reset to a future time, work again as in the release before.",
+    failures: {
+      ae51ba5: [
+        ["options", "is refused: consumer ackGrouping", /expected \[ \[ 'maxDelay', -5, 'accepted' \] \]/],
+        // The loop starts, and nothing ends it.
+        ["options", "an invalid value is refused: run ", /Test timed out/],
+        ["options", "an invalid value is refused: runBatches ", /Test timed out/],
+        ["PulsarAdmin/admin", "and a time in the future", succeeds],
+        ["PulsarAdmin/admin.broker", "and a time in the future", succeeds],
+        ["cli/changes.broker", "a dry run counts messages", /is in the future, so the backlog is dropped.*expected 5/]
       ]
     }
   }

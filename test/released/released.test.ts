@@ -44,6 +44,11 @@ describe("the choice of a release's tests", () => {
     assert.isFalse(chooses(() => [encode(), parse()]))
   })
 
+  it("leaves out a test that passes a codec to an internal", () => {
+    const budgetOf = fromRelease("budgetOf", (_codec: object) => 1)
+    assert.isFalse(chooses(() => [start(), assert.throws(() => budgetOf({ decode: parse }), "is internal")]))
+  })
+
   it("ends and leaves out a test that gets an Effect from an internal, even if it catches the error", () => {
     assert.isFalse(chooses(() => [start(), assert.throws(connect, "connect is internal")]))
   })

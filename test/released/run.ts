@@ -44,6 +44,9 @@ const outcomesOf = (module: TestModule): ReadonlyArray<Outcome> => {
   ]
 }
 
+export const needsBroker = (file: string): boolean => file.endsWith(".broker.test.ts")
+
+/** The settings follow those of the releases. A missing broker and an unhandled error are failed outcomes too. */
 export const runFiles = async (
   folder: string,
   files: ReadonlyArray<string>,
@@ -59,7 +62,7 @@ export const runFiles = async (
       ],
       setupFiles: ["test/support/properties.ts", join(import.meta.dirname, "setup.ts")],
       // Node loads these itself, which is faster than through Vite.
-      server: { deps: { external: [/\/(bridge|dist)\//, /\/released\/usage\.ts$/] } },
+      server: { deps: { external: [/\/released\/\w+\/(bridge|dist)\//, /\/released\/usage\.ts$/] } },
       testTimeout: 60_000,
       hookTimeout: 60_000,
       maxWorkers: 2,
@@ -103,5 +106,3 @@ export const runFiles = async (
     ...strayErrors.map((error) => ({ file: "(the run)", test: "(no test)", usage: {}, ...failureOf([error]) }))
   ]
 }
-
-export const needsBroker = (file: string): boolean => file.endsWith(".broker.test.ts")

@@ -13,7 +13,7 @@ export interface Usage {
   runsPackage?: true
   /** The first internal function that it called for a plain value, such as a frame's bytes. */
   helper?: string
-  /** The first internal member that it read, or internal function that gave it an Effect. */
+  /** The first internal member that it read, or internal function that took a codec or gave an Effect. */
   internal?: string
 }
 
@@ -28,14 +28,17 @@ export const usesInternal = (name: string): string => {
   throw new Error(`${name} is internal`)
 }
 
+const isCodec = (value: unknown): boolean => Predicate.hasProperty(value, "decode")
+
 /** Wraps a function of today's package. */
 export const fromToday = <A>(value: A): A =>
   typeof value !== "function" ? value : new Proxy(value, {
     apply: (target, self, args) => {
       const result: unknown = Reflect.apply(target, self, args)
       const usage = current.getStore()
-      const isProgram = Effect.isEffect(result) || Layer.isLayer(result) || Predicate.hasProperty(result, "decode")
-      if (usage !== undefined && isProgram) usage.runsPackage = true
+      if (usage !== undefined && (Effect.isEffect(result) || Layer.isLayer(result) || isCodec(result))) {
+        usage.runsPackage = true
+      }
       return result
     }
   })
@@ -43,16 +46,18 @@ export const fromToday = <A>(value: A): A =>
 /** Wraps an internal function or class of the release. */
 export const fromRelease = <A>(name: string, value: A): A => {
   if (typeof value !== "function") return value
-  const record = <R>(call: () => R): R => {
+  const record = <R>(args: ReadonlyArray<unknown>, call: () => R): R => {
     const usage = current.getStore()
     if (usage !== undefined) usage.helper ??= name
+    // The release's code would look into today's codec.
+    if (args.some(isCodec)) usesInternal(name)
     const result = call()
     // An Exit and an error are Effects too, but only results.
     if (Effect.isEffect(result) && !Exit.isExit(result) && !(result instanceof Error)) usesInternal(name)
     return result
   }
   return new Proxy(value, {
-    apply: (target, self, args) => record(() => Reflect.apply(target, self, args)),
-    construct: (target, args, subclass) => record(() => Reflect.construct(target, args, subclass))
+    apply: (target, self, args) => record(args, () => Reflect.apply(target, self, args)),
+    construct: (target, args, subclass) => record(args, () => Reflect.construct(target, args, subclass))
   })
 }

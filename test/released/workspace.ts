@@ -1,5 +1,5 @@
 /**
- * Unpacks a release, and points its tests at today's package.
+ * Points the tests of an unpacked release at today's package.
  */
 import { globSync, readFileSync, symlinkSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
@@ -10,9 +10,12 @@ import { importsOf, isCandidate } from "./selection.ts"
 /** Replacements in a release's files. They keep the lines' numbers. */
 const edits: ReadonlyArray<readonly [RegExp, string]> = [
   [/(?<=\.\/)src\//g, "bridge/"],
-  // Two helpers use internals where the public API does as well: the command line can be a process, and the tests' broker
-  // has a known version.
-  [/^export const begin = (?=Effect.fnUntraced\(function\*\(args)/m, "export const begin = start; const inProcess = "],
+  // A helper calls the command line through an internal. A process does the same, but takes longer.
+  [
+    /^export const begin = (?=Effect.fnUntraced\(function\*\(args)/m,
+    `import { vi } from "vitest"; vi.setConfig({ testTimeout: 300_000 }); $& start; const inProcess = `
+  ],
+  // A helper asks an internal for the broker's version. The releases' setup starts 4.0.8.
   [/^export const isBefore = /m, `$&(version: string) => Effect.succeed("4.0.8" < version); const askBroker = `],
   // The internal members of public objects that tests read.
   [/\.(internals)\b|(?<=\bmessage)\.(received)(?=\.|\)\))/g, `[usesInternal("$1$2")]`]
