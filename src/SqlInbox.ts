@@ -182,7 +182,9 @@ export const make = Effect.fnUntraced(function*<A = unknown>(
           if (first.length > 0) yield* handler(first.map(({ message }) => message))
           yield* waitsFor("its commit; a synchronous standby may be down")
           // These will be redelivered although their handler has succeeded, and must not be skipped then.
-          const declined = first.filter(({ message }) => declinedMessages.has(message))
+          const declined = first.filter(({ message }) =>
+            declinedMessages.has(message) || declinedMessages.has(message.messageId)
+          )
           if (declined.length > 0) yield* forget(declined.map(({ id }) => id))
           return later
         })

@@ -113,7 +113,10 @@ export class Settlement {
         declinedMessages.add(message)
         this.deps.messageDelivery.nack(message)
       },
-      (session, id) => session.negativeAcknowledgeId(id),
+      (session, id) => {
+        declinedMessages.add(id)
+        session.negativeAcknowledgeId(id)
+      },
       (session, id) => session.unfitForNack(id)
     )
 

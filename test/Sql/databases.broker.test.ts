@@ -118,6 +118,14 @@ besidePostgres("on databases in production", ({ postgres, test }) => {
     yield* logged(log, /can't delete its old ids: .* row security/)
   })
 
+  test("an inbox keeps no id of a message that is nacked by its id outside run", function*() {
+    const topic = textTopic()
+    const [inbox, consumer] = [yield* SqlInbox.make({ name: "n" }), yield* subscribe(topic)]
+    yield* (yield* Producer.make({ topic })).send("a", { properties: { OUTBOX_ID: "1" } })
+    yield* inbox.once(({ messageId }: Message.Message<string>) => consumer.nack(messageId))(yield* consumer.receive)
+    assert.strictEqual(yield* count("pulsar_inbox"), 0)
+  })
+
   test("a relay gives up a connection that goes mute at any statement, also the pool's only one", function*(sql, url) {
     const mutesAt = Effect.fnUntraced(function*(words: string) {
       const [topic, log] = [textTopic(), logs()]
