@@ -292,10 +292,11 @@ export const transactions = (name: string, getBroker: () => Broker) =>
     const crash = Effect.fnUntraced(function*(broker: Broker, isInNewLedger = false) {
       const [input, output] = [textTopic(), textTopic()]
       yield* Effect.scoped(Consumer.make({ topic: [input, output], subscription: "s" }))
-      const source = yield* Producer.make({ topic: input, batching: false })
-      yield* source.sendAll(["0", "1"])
+      const feed = (...values: Array<string>) =>
+        Effect.scoped(Effect.flatMap(Producer.make({ topic: input, batching: false }), (it) => it.sendAll(values)))
+      yield* feed("0", "1")
       if (isInNewLedger) yield* Effect.promise(() => broker.unload(input.name))
-      yield* source.sendAll(["2", "3"])
+      yield* feed("2", "3")
       const doomed = yield* tap(broker.serviceUrl, { operationTimeout: "3 seconds" })
       yield* Effect.gen(function*() {
         const consumer = yield* Consumer.make({ topic: input, subscription: "s" })
