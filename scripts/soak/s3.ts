@@ -12,28 +12,30 @@
 import * as NodeHttpClient from "@effect/platform-node/NodeHttpClient"
 import { Effect, Stream } from "effect"
 import assert from "node:assert/strict"
-import { execFileSync } from "node:child_process"
+import { spawn } from "node:child_process"
 import { randomBytes, randomUUID } from "node:crypto"
+import { once } from "node:events"
 import { join } from "node:path"
 import * as ClaimCheck from "../../src/ClaimCheck.ts"
 import { ClaimCheckStore } from "../../src/ClaimCheckStore.ts"
 import * as Codec from "../../src/Codec.ts"
 import * as S3ClaimStore from "../../src/S3ClaimStore.ts"
 import { startBroker } from "../../test/pulsar/broker.ts"
+import { run } from "../../test/pulsar/cache.ts"
 import { unpack, whyUnavailable } from "../../test/released/history.ts"
 import { minioProgram, noMinio, startMinio } from "../../test/servers/minio.ts"
 import type { S3Server } from "../../test/servers/s3.ts"
 import { startSeaweed } from "../../test/servers/seaweed.ts"
 
 const root = join(import.meta.dirname, "../..")
-type Run = (server: S3Server, env: NodeJS.ProcessEnv) => void | Promise<void>
+type Run = (server: S3Server, env: NodeJS.ProcessEnv) => Promise<void>
 
-const memory: Run = (server, env) => {
+const memory: Run = async (server, env) => {
   for (const [bytes, http] of [["200e6", "node"], ["1e9", "node"], ["1e9", "fetch"]]) {
     const args = [join(root, "test/ClaimCheck/bigStream.ts"), JSON.stringify(server), env["PULSAR_URL"]!, bytes, http]
-    const result = execFileSync(process.execPath, args, { env, encoding: "utf8" })
-    console.log(result.trim())
-    const { growthMiB, isEqual } = JSON.parse(result)
+    const { stdout } = await run(process.execPath, args, { env })
+    console.log(stdout.trim())
+    const { growthMiB, isEqual } = JSON.parse(stdout)
     assert.ok(isEqual && growthMiB < 200)
   }
 }
@@ -73,12 +75,15 @@ const release: Run = async ({ accounts, endpoint }) => {
   console.log(`${commit} and today's store read each other's objects`)
 }
 
-const faults: Run = (server, env) =>
-  void execFileSync("npm", ["run", "-s", "test:broker", "--", "ClaimCheck/s3.broker"], {
+/** It must not block this process, which reads the server's log: a full pipe would stop the server. */
+const faults: Run = async (server, env) => {
+  const tests = spawn("npm", ["run", "-s", "test:broker", "--", "ClaimCheck/s3.broker", "--reporter=verbose"], {
     cwd: root,
     env: { ...env, S3_SERVER: JSON.stringify(server), S3_FAULTS: "all" },
     stdio: "inherit"
   })
+  assert.equal((await once(tests, "exit"))[0], 0)
+}
 
 const runs: Readonly<Record<string, Run>> = { memory, release, faults }
 const chosen = process.argv.length > 2 ? process.argv.slice(2) : Object.keys(runs)

@@ -65,14 +65,15 @@ export const makeCleanUp = (bucket: Bucket) => {
       ({ headers }) => isObject(headers) ? { versionId: headers["x-amz-version-id"] ?? "null" } : undefined
     ).pipe(Effect.catch(({ status }) => Effect.succeed(status === 404 ? "absent" as const : "unknown" as const)))
 
-  const removeVersions = Effect.fnUntraced(function*(name: string) {
+  const removeVersions = Effect.fnUntraced(function*(name: string, isConfirmed: boolean) {
     for (let removed = 0; removed < maxVersions; removed++) {
       const found = yield* look(name)
-      // Without the right to list, Amazon S3 refuses to say that an object is absent.
-      if (found === "absent" || (found === "unknown" && removed > 0)) return
-      if (found === "unknown" || found.versionId === "null") {
+      // Without the right to list, Amazon S3 refuses to say that an object is absent. A cache may say it of one that exists.
+      const isUnseen = found === "absent" || found === "unknown"
+      if (isUnseen && (removed > 0 || (found === "absent" && !isConfirmed))) return
+      if (isUnseen || found.versionId === "null") {
         const answer = yield* Effect.mapError(remove("DeleteObject", name), because("the object", "s3:DeleteObject"))
-        const isOnlyHidden = found === "unknown" && answer?.headers["x-amz-delete-marker"] === "true"
+        const isOnlyHidden = isUnseen && answer?.headers["x-amz-delete-marker"] === "true"
         return isOnlyHidden ? yield* new S3Failure({ message: "a version whose id could not be read" }) : undefined
       }
       yield* remove("DeleteObject", name, found).pipe(
@@ -89,6 +90,7 @@ export const makeCleanUp = (bucket: Bucket) => {
     /** Under a key, another process may be uploading too. So only the uploads of a temporary name are looked up. */
     unknownUploads: (name: string, isTemporary: boolean) =>
       orWarn(name, isTemporary ? abortAll(name) : new S3Failure({ message: unknownUpload })),
-    temporaryObject: (name: string) => orWarn(name, removeVersions(name))
+    /** `isConfirmed` says that the store has confirmed the object. Otherwise it may not exist. */
+    temporaryObject: (name: string, isConfirmed: boolean) => orWarn(name, removeVersions(name, isConfirmed))
   }
 }

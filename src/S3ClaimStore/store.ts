@@ -19,6 +19,7 @@ const safeKey = /^[a-z0-9][a-z0-9._-]{0,199}$/
 
 const shown = (key: string) => JSON.stringify(key.slice(0, 200))
 const isAbsent = (failure: S3Failure) => failure.code === "NoSuchKey"
+const isRefusal = ({ status, transient }: S3Failure) => status !== undefined && transient === undefined
 
 /** A page that is cut off, or that lacks the token of the next one, would make the list look complete. */
 const readPage: Reader<{ readonly contents: ReadonlyArray<string>; readonly next: string | undefined }> = ({ xml }) => {
@@ -65,12 +66,8 @@ export const makeStore = (
           Effect.filterOrFail((size) => size !== undefined, () => unexpected(`result of ${operation}`)),
           Effect.retry(repeats(() => false))
         )
-      return ask("HeadObject").pipe(
-        Effect.catchIf(({ status, transient }) => status !== undefined && transient === undefined, () =>
-          ask("GetObject")),
-        Effect.catchIf(isAbsent, () =>
-          Effect.undefined)
-      )
+      const headOrGet = Effect.catchIf(ask("HeadObject"), isRefusal, () => ask("GetObject"))
+      return Effect.catchIf(headOrGet, isAbsent, () => Effect.undefined)
     })
 
   const listPage = Effect.fnUntraced(function*(token: string | undefined) {

@@ -97,7 +97,7 @@ export const makeWrites = (bucket: Bucket) => {
     yield* Effect.addFinalizer(Effect.fnUntraced(function*() {
       if (openId !== undefined) yield* cleanUp.upload(name, openId)
       if (hasUnknownId) yield* cleanUp.unknownUploads(name, isTemporary)
-      if (mayExist && isTemporary) yield* cleanUp.temporaryObject(name)
+      if (mayExist && isTemporary) yield* cleanUp.temporaryObject(name, openId === undefined)
     }))
 
     const { source, uploadId } = yield* bucket.ask(

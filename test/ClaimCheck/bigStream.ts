@@ -4,7 +4,7 @@
  *     node bigStream.ts SERVER_AS_JSON SERVICE_URL BYTES [node|fetch]
  */
 import * as NodeHttpClient from "@effect/platform-node/NodeHttpClient"
-import { Effect, Layer, Stream } from "effect"
+import { Effect, Layer, Logger, Stream } from "effect"
 import { FetchHttpClient } from "effect/http"
 import { createHash, randomBytes, randomUUID } from "node:crypto"
 import { ClaimCheck, Codec, Consumer, NodeTransport, Producer, PulsarClient, Topic } from "../../src/index.ts"
@@ -43,5 +43,6 @@ await Effect.gen(function*() {
       http === "fetch" ? FetchHttpClient.layer : NodeHttpClient.layerNodeHttp
     )
   )),
+  Effect.provideService(Logger.LogToStderr, true),
   Effect.runPromise
 )

@@ -243,6 +243,15 @@ export const buckets = () => {
     }
   )
 
+  test("the S3 store deletes its temporary object although a cache says that it is absent", function*(prefix) {
+    const bucketUrl = yield* proxy(
+      urlOf("claims"),
+      ({ forward, operation }) => operation === "HeadObject" ? { status: 404 } : forward()
+    )
+    yield* (yield* storeOf({ bucketUrl, prefix })).putStream(Stream.make(streamed), keyOf)
+    assert.deepStrictEqual(yield* temporaries(prefix, "claims"), [])
+  })
+
   test("a joined put takes over when the first is interrupted", function*(prefix) {
     const arrived = yield* Deferred.make<void>()
     const bucketUrl = yield* proxy(

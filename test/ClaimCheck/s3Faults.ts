@@ -13,9 +13,7 @@ import type { Limits } from "../../src/S3ClaimStore/upload.ts"
 import { logs } from "../support/logs.ts"
 import { keyFor } from "./contract.ts"
 import { type Answer, type Call, proxy, s3Error, skippingClock, webPage } from "./s3Proxy.ts"
-import { clients, keyOf, limitedStore, MiB, names, stored, storeOf, test, urlOf } from "./s3Suite.ts"
-
-const isFull = process.env["S3_FAULTS"] === "all"
+import { clients, isFull, keyOf, limitedStore, MiB, names, stored, storeOf, test, urlOf } from "./s3Suite.ts"
 
 /** `stall` lets the time pass until the client gives up. */
 type Fault = (call: Call, stall: () => Promise<void>) => Answer | void | Promise<Answer | void>
@@ -154,10 +152,13 @@ const attempt = Effect.fnUntraced(function*(
     if (result !== "gone") assert.isTrue(value.equals(yield* stored(bucket, name)), where)
   }
   assert.deepStrictEqual((yield* names(prefix, "versions", bucket)).filter((found) => found !== name), [], where)
-  // Under a key, the store can't tell its own upload from another process's.
-  const isNamed = (found: string) =>
-    found === name && log.lines.some((line) => line.includes(`stays in the bucket, as ${name}`))
-  assert.deepStrictEqual((yield* names(prefix, "uploads", bucket)).filter((found) => !isNamed(found)), [], where)
+  // Under a key, the store can't tell its own upload from another process's, and only names it.
+  const isNamed = log.lines.some((line) => line.includes(`stays in the bucket, as ${name}`))
+  // SeaweedFS copies parts into an upload that it has never started, so nothing shows that the id was wrong.
+  const isUnnoticed = at?.fault === "a garbled id" && at.operation === "CreateMultipartUpload" &&
+    Result.isSuccess(outcome)
+  const uploads = yield* names(prefix, "uploads", bucket)
+  assert.deepStrictEqual(uploads.filter((found) => found !== name || !(isNamed || isUnnoticed)), [], where)
   assert.notMatch(log.lines.join(), /stays in the bucket, as \S*\.incoming/, where)
   return steps
 }, Effect.scoped)

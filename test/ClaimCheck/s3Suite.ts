@@ -19,6 +19,8 @@ export const clients = { node: NodeHttpClient.layerNodeHttp, fetch: FetchHttpCli
 /** `test:s3` starts its servers itself, and names one here. */
 export const givenServer: S3Server | undefined = process.env["S3_SERVER"] && JSON.parse(process.env["S3_SERVER"])
 
+export const isFull = process.env["S3_FAULTS"] === "all"
+
 export const suite = { server: givenServer as S3Server }
 
 export const urlOf = (bucket: string) => `${suite.server.endpoint}/${bucket}`
@@ -30,7 +32,12 @@ export const test = (
     prefix: string
   ) => Generator<Effect.Effect<unknown, unknown, HttpClient.HttpClient | Scope.Scope>, void, never>,
   http = clients.node
-) => it.live(title, () => Effect.scoped(Effect.gen(() => body(`${randomUUID()}/`))).pipe(Effect.provide(http)), 600_000)
+) =>
+  it.live(
+    title,
+    () => Effect.scoped(Effect.gen(() => body(`${randomUUID()}/`))).pipe(Effect.provide(http)),
+    isFull ? 3_600_000 : 300_000
+  )
 
 /** Only a test that asks for it reaches this limit, however slow the machine is. */
 const requestTimeout = Duration.hours(1)
