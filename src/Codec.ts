@@ -17,6 +17,7 @@ import type * as Schema from "effect/Schema"
 import { checkCodec, isCodec, isEffectSchema, isStandardSchema, refuse } from "./Codec/arguments.ts"
 import { type Auto, autoDecoder } from "./Codec/auto.ts"
 import { type AvroDefinition, type AvroOptions, makeAvro } from "./Codec/avro/codec.ts"
+import { checkedIfAsync } from "./Codec/codecResult.ts"
 import { type JsonOptions, makeJson } from "./Codec/json/codec.ts"
 import { isPairKey, type KeyValue, type KeyValueOptions, makeKeyValue, saysSeparated } from "./Codec/keyValue.ts"
 import { construct, tombstone } from "./Codec/mismatch.ts"
@@ -85,8 +86,8 @@ export const make = <A>(options: MakeOptions<A>): Codec<A> => {
   return {
     contentType,
     schemaInfo: options.schemaInfo,
-    encode: options.encode,
-    decode: options.decode,
+    encode: checkedIfAsync(options.encode),
+    decode: checkedIfAsync(options.decode),
     canDecode: (contentType) =>
       contentType === undefined || contentType === null ||
       (options.canDecode?.(contentType) ?? essence(contentType) === own),

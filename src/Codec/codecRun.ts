@@ -11,10 +11,11 @@ import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Stream from "effect/Stream"
 import type { ByteSource, Codec, DecodeContext } from "../Codec.ts"
-import { immediateExit, isEffect } from "../internal/immediateExit.ts"
+import { immediateExit } from "../internal/immediateExit.ts"
 import { sentBefore } from "../internal/sentBefore.ts"
 import { unwrapUnknown } from "../internal/unwrapUnknown.ts"
 import * as PulsarError from "../PulsarError.ts"
+import { effectOf } from "./codecResult.ts"
 import { unwrapped } from "./mismatch.ts"
 import { pooledFormOf } from "./pooledEncoding.ts"
 
@@ -51,12 +52,10 @@ const settled = <I, A, E, E2, J = void>(
   return (input: I, context: J): Effect.Effect<A, E2> => {
     let effect: Effect.Effect<A, E>
     try {
-      effect = run(input, context)
+      effect = effectOf(run(input, context))
     } catch (defect) {
       return onCause(Cause.die(defect))
     }
-    // Running a value that is not an Effect would kill the fiber.
-    if (!isEffect(effect)) return onCause(Cause.die(new TypeError("the codec returned no Effect")))
     const exit = immediateExit(effect)
     // `catchCause` turns a codec that interrupts itself into an error. It doesn't run when the calling fiber is interrupted.
     if (exit === undefined) return Effect.catchCause(around(effect, made), onCause)
@@ -118,7 +117,7 @@ export const streamEncoder = <A>(
 ) =>
   encodeStream &&
   (<E, R>(value: ByteSource<E, R>, kept: Array<Uint8Array | null> | undefined) =>
-    around(Effect.suspend(() => encodeStream(value)), made).pipe(
+    around(Effect.suspend(() => effectOf(encodeStream(value))), made).pipe(
       Effect.map((encoded): ByteSource<E, R> => {
         if (!(encoded instanceof Uint8Array)) return encoded
         kept?.push(encoded)
@@ -167,7 +166,7 @@ export const watcher = <A>(codec: Codec<A>, made: Services) => {
       const isCertain = error !== undefined && isRefused(error, kept.length)
       return Effect.forEach(
         kept.filter((bytes) => bytes !== null),
-        (bytes) => around(Effect.suspend(() => onUnsent(bytes, { error, isCertain })), made),
+        (bytes) => around(Effect.suspend(() => effectOf(onUnsent(bytes, { error, isCertain }))), made),
         { discard: true }
       )
     })

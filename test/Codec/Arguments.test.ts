@@ -94,6 +94,32 @@ describe("a codec that throws", () => {
       }
     }))
 
+  const rejecting = [async () => raise(), () => Promise.reject(expired)].map((run) => failing(run as never))
+
+  it.effect.each<[string, Codec.Codec<any>]>([
+    ["as an async function", rejecting[0]],
+    ["in a promise", rejecting[1]],
+    ["in a promise for a part of a pair", Codec.keyValue(rejecting[1], rejecting[1])],
+    ["as an async function inside another codec", {
+      ...Codec.bytes,
+      encode: (value) => Effect.suspend(() => rejecting[0].encode(value)),
+      decode: (bytes) => Effect.suspend(() => rejecting[0].decode(bytes))
+    }]
+  ])("%s leaves no unhandled rejection, and the errors name Effect.tryPromise", ([, codec]) =>
+    Effect.gen(function*() {
+      const onUnhandled = vi.fn()
+      process.on("unhandledRejection", onUnhandled)
+      yield* Effect.addFinalizer(() => Effect.sync(() => process.off("unhandledRejection", onUnhandled)))
+      const encode = CodecRun.encoder(codec, Context.empty(), (reason) => PulsarError.make("send", reason))
+      const errors = [
+        (yield* Effect.flip(encode({ key: 1, value: 1 }, undefined))).reason,
+        yield* Effect.flip(CodecRun.decoder(codec, Context.empty())(new Uint8Array(8), {}))
+      ]
+      yield* Effect.promise(() => new Promise(setImmediate))
+      assert.lengthOf(onUnhandled.mock.calls, 0)
+      for (const { message } of errors) assert.include(message, "Effect.tryPromise")
+    }))
+
   it("in Effect.try for a key gives an EncodeError", () => {
     const codec = C.make({ ...Codec.bytes, encodeKey: () => Effect.try(raise) })
     const error = CodecRun.keyEncoder(codec, Context.empty())!(bytes)
