@@ -39,7 +39,7 @@ export const memoize = <K extends object, V>(make: (key: K) => V): (key: K) => V
 export const declaredAs = (ast: SchemaAST.Declaration): string | undefined =>
   (ast.annotations?.representation as { readonly id?: string } | undefined)?.id?.replace("effect/schema/", "")
 
-const linksOf = (ast: SchemaAST.AST): ReadonlyArray<SchemaAST.Link> =>
+export const linksOf = (ast: SchemaAST.AST): ReadonlyArray<SchemaAST.Link> =>
   ast.encoding === undefined ? [] : [...ast.encoding, ...linksOf(ast.encoding.at(-1)!.to)]
 
 /** The schema's encoded side, after all of its encodings. */

@@ -29,7 +29,7 @@ export const unionBy = (run: SchemaAST.Declaration["run"], versions: ReadonlyArr
   return new SchemaAST.Declaration(bare, run, asUnion, undefined, encoding, context)
 }
 
-const standsForUnion = (ast: SchemaAST.AST): boolean => ast.annotations?.[unionKey] === true
+export const standsForUnion = (ast: SchemaAST.AST): boolean => ast.annotations?.[unionKey] === true
 
 /** The classes of Effect's own declarations that accept nothing but objects. */
 const objectClasses = new Set<unknown>(
@@ -114,6 +114,13 @@ export const mayOverlap = (a: SchemaAST.AST, b: SchemaAST.AST): boolean => anyOv
 export const mayAcceptTags = (ast: SchemaAST.AST, tags: Iterable<readonly [string, unknown]>): boolean =>
   anyOverlap([{ type: "object", tags: new Map(tags) }], claimsOf(ast))
 
+/** Whether a schema's decoder may accept an object or a list. */
+export const mayAccept = (ast: SchemaAST.AST, value: object): boolean =>
+  claimsOf(ast).some(({ tags = [], type }) =>
+    (type === "any" || type === (Array.isArray(value) ? "array" : "object")) &&
+    [...tags].every(([name, tag]) => Reflect.get(value, name) === tag)
+  )
+
 const shareObjects = (members: ReadonlyArray<SchemaAST.AST>): boolean => {
   const claims = members.map((it) => claimsOf(it).filter(({ type }) => ["object", "array", "any"].includes(type)))
     .filter((it) => it.length > 0)
@@ -139,6 +146,12 @@ const childrenOf = (ast: SchemaAST.AST): ReadonlyArray<SchemaAST.AST> => {
       return []
   }
 }
+
+/** Whether a schema may have a struct, which drops the keys that it doesn't name. */
+export const mayDropKeys: (ast: SchemaAST.AST) => boolean = memoize((ast) =>
+  ast._tag === "Suspend" || (ast._tag === "Objects" && ast.propertySignatures.length > 0) ||
+  childrenOf(ast).some(mayDropKeys) || (ast.encoding ?? []).some(({ to }) => mayDropKeys(to))
+)
 
 /**
  * Whether a schema may have an ambiguous union. A suspended schema counts, because it can unfold without end. So does `Void`,

@@ -31,8 +31,8 @@ const openDeclaration = (node: SchemaAST.Declaration): SchemaAST.AST => {
   const typeParameters = node.typeParameters.map(openClasses)
   // When encoding, Effect passes the type parameters flipped. So ignore its arguments, and parse with the original type
   // parameters.
-  const run = isClass(node as SchemaAST.AST) ? () => parseClass(node, typeParameters) : node.run
-  return copy(node, { typeParameters, run })
+  const run = () => parseClass(node, typeParameters)
+  return copy(node, { typeParameters, ...isClass(node as SchemaAST.AST) ? { run, encodingRun: run } : undefined })
 }
 
 /**
@@ -50,7 +50,7 @@ const parseUnion: SchemaAST.Declaration["run"] = (versions) => {
 }
 
 /** The same schema, whose classes check the fields of a value instead of its prototype. */
-const openClasses = oncePerNode((node): SchemaAST.AST => {
+export const openClasses = oncePerNode((node): SchemaAST.AST => {
   const opened = node._tag === "Declaration" ? openDeclaration(node) : mapChildren(node, openClasses)
   const encoding = mapEncoding(node, openClasses)
   const encoded = encoding === undefined ? opened : copy(opened, { encoding })

@@ -42,6 +42,21 @@ export const mapChildren = (node: SchemaAST.AST, change: Change): SchemaAST.AST 
   }
 }
 
+export const hasChecks = (ast: SchemaAST.AST): boolean =>
+  ast.checks !== undefined || ("encodingChecks" in ast && ast.encodingChecks !== undefined)
+
+/** Whether a node is a union that adds no condition and no step to its members. */
+export const isPlainUnion = (ast: SchemaAST.AST): ast is SchemaAST.Union =>
+  ast._tag === "Union" && ast.options?.mode !== "oneOf" && ast.encoding === undefined && !hasChecks(ast)
+
+/** The members of a plain union and of the plain unions in it. Members of a suspended union stay suspended: they may recur. */
+export const flatten = (ast: SchemaAST.AST, outer: ReadonlyArray<SchemaAST.AST> = []): ReadonlyArray<SchemaAST.AST> => {
+  if (isPlainUnion(ast)) return ast.types.flatMap((type) => flatten(type, outer))
+  if (ast._tag !== "Suspend" || ast.encoding !== undefined || outer.includes(ast)) return [ast]
+  const members = flatten(ast.thunk(), [...outer, ast])
+  return members.length === 1 ? [ast] : members.map((member) => new SchemaAST.Suspend(() => member))
+}
+
 /** Applies `change` to the target schema of each of a node's encoding steps. Undefined for a node without an encoding. */
 export const mapEncoding = ({ encoding }: SchemaAST.AST, change: Change): SchemaAST.Encoding | undefined => {
   if (encoding === undefined) return undefined

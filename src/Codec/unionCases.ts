@@ -4,6 +4,8 @@
  * Effect takes the first member that fits. That member may lack fields of the value, or be another class with the same
  * fields. Here the member is the one that the value's mark or class names, or else one that keeps all keys. Avro's reader
  * and writer exchange their branch with the schema through the mark. Unions with tags need none of this, and stay as they are.
+ *
+ * The members are sorted by the value's own keys. The first that fits wins, unless a later one keeps more at any depth.
  */
 import * as BigDecimal from "effect/BigDecimal"
 import * as DateTime from "effect/DateTime"
@@ -12,10 +14,11 @@ import * as Result from "effect/Result"
 import * as SchemaAST from "effect/SchemaAST"
 import * as SchemaIssue from "effect/SchemaIssue"
 import type { Doubts } from "./doubts.ts"
-import { areTagged, isClass, type Member, membersOf, propertiesOf, titleOf } from "./members.ts"
-import { asUnion, isAmbiguous, mayHaveAmbiguity, unionBy } from "./overlap.ts"
+import { KeptKeys } from "./keptKeys.ts"
+import { areTagged, isClass, literalsOf, type Member, membersOf, propertiesOf, titleOf } from "./members.ts"
+import { asUnion, isAmbiguous, mayDropKeys, mayHaveAmbiguity, unionBy } from "./overlap.ts"
 import { hasFields, type PlainObject } from "./plainData.ts"
-import { copy, mapChildren, mapEncoding, oncePerNode } from "./schemaNodes.ts"
+import { copy, flatten, mapChildren, mapEncoding, oncePerNode } from "./schemaNodes.ts"
 import { effectParserOf } from "./schemaParser.ts"
 import { withMemo } from "./unionMemo.ts"
 
@@ -88,21 +91,27 @@ const encodedKeysOf = (member: Member): ReadonlyArray<string> | undefined =>
 
 const makeChoice = (union: SchemaAST.Union, format: "AVRO" | "JSON", doubts: Doubts, isDecoding: boolean) => {
   const cases = union.types.map((type) => {
-    const members = membersOf(type).filter(isObjectLike)
+    const alternatives = membersOf(type)
+    const members = alternatives.filter(isObjectLike)
     const keys = members.map(isDecoding ? encodedKeysOf : decodedKeysOf)
     const isStruct = keys.length > 0 && !keys.includes(undefined)
     return {
       members,
       keys: isStruct ? new Set(keys.flat()) : undefined,
-      // In Avro a Record schema is a map, which is a union branch of its own. In JSON it is chosen only for objects that fit
-      // no earlier struct.
+      // In Avro a Record schema is a map, which is a union branch of its own.
       isMap: format === "AVRO" && members.some(({ form }) => form === "Record"),
-      isClass: members.some((member) => member.isClass)
+      isClass: members.some((member) => member.isClass),
+      isOnlyKeyed: alternatives.every(isKeyed),
+      isNested: alternatives.length > 1
     }
   })
   const members = cases.flatMap((it) => it.members)
   const owners = cases.flatMap((it, i) => it.members.map(() => i))
   const all = cases.map((_, i) => i)
+  const isSorted = mixesObjects(union)
+  // Avro's records are branches, which other clients tell apart, so there a value that fits two of them gets a warning instead.
+  // But the sorting can't see which member of a nested union takes the value.
+  const comparesKeys = format === "JSON" || cases.some((it) => it.isNested && it.members.length > 0)
 
   const named = (input: unknown): ReadonlyArray<number> => {
     const identifier = hasFields(input) ? Object.getPrototypeOf(input)?.constructor?.identifier : undefined
@@ -112,9 +121,11 @@ const makeChoice = (union: SchemaAST.Union, format: "AVRO" | "JSON", doubts: Dou
 
   /** Whether a union member would drop a part of the input that another member keeps. */
   const drops = (i: number, input: unknown): boolean => {
-    const { keys, members } = cases[i]
-    if (keys === undefined) return !isKeyedValue(input) && members.some(({ form }) => form === "Record")
-    return !isKeyedValue(input) ||
+    const { isOnlyKeyed, keys, members } = cases[i]
+    // A nested union may have a member for a primitive value beside its structs.
+    if (typeof input !== "object" || input === null) return isOnlyKeyed
+    if (!isKeyedValue(input)) return keys !== undefined || members.some(({ form }) => form === "Record")
+    return keys !== undefined &&
       Object.keys(input).some((key) => !keys.has(key) && cases.some((it) => it.isMap || it.keys?.has(key)))
   }
 
@@ -135,25 +146,34 @@ const makeChoice = (union: SchemaAST.Union, format: "AVRO" | "JSON", doubts: Dou
   const run: SchemaAST.Declaration["run"] = (types) => {
     const parsers = types.map(effectParserOf)
     return Effect.fnUntracedEager(function*(input, _, options) {
-      const byName = named(input)
+      const byName = isSorted ? named(input) : []
       const candidates = byName.length > 0 ? byName : all
-      const whole = candidates.filter((i) => !drops(i, input))
+      const whole = isSorted ? candidates.filter((i) => !drops(i, input)) : all
+      const order = [...whole, ...candidates.filter((i) => !whole.includes(i))]
       const issues: Array<SchemaIssue.Issue> = []
-      for (const i of [...whole, ...candidates.filter((i) => !whole.includes(i))]) {
-        const result = yield* Effect.result(parsers[i](input, options))
+      for (const [place, fitting] of order.entries()) {
+        const result = yield* Effect.result(parsers[fitting](input, options))
         if (Result.isFailure(result)) {
           issues.push(result.failure)
           continue
         }
+        const kept = comparesKeys ? new KeptKeys(options, !isDecoding) : undefined
+        let [i, output] = [fitting, result.success]
+        // An earlier member may have failed only because a plain object stands for its class.
+        for (const j of isDecoding ? order.slice(place + 1) : order) {
+          const better = kept?.keepsMore(types[j], types[i], input) ? kept.parse(types[j], input) : undefined
+          if (better !== undefined) [i, output] = [j, better.success]
+        }
         for (const rival of whole.includes(i) ? whole.filter((j) => j > i && differ(i, j)) : []) {
           if (Result.isFailure(yield* Effect.result(parsers[rival](input, options)))) continue
+          if (kept?.keepsMore(types[i], types[rival], input)) continue
           const [first, second] = [i, rival].map((k) => titleOf(cases[k].members[0]))
           const message = `a value fits both ${first} and ${second}; give each member of the union a _tag`
           if (doubts.isStrict) return yield* Effect.fail(new SchemaIssue.InvalidValue({ message }))
           doubts.raise("", message)
           break
         }
-        return markLike(input, result.success, cases[i])
+        return markLike(input, output, cases[i])
       }
       return yield* Effect.fail(new SchemaIssue.AnyOf(union, issues, input, options))
     })
@@ -164,12 +184,23 @@ const makeChoice = (union: SchemaAST.Union, format: "AVRO" | "JSON", doubts: Dou
 /** Whether a union's member decodes to an object such as a `Date`, which Effect would also encode as a struct. */
 const isDeclared = ({ isClass, node }: Member): boolean => node._tag === "Declaration" && !isClass
 
-const needsChoice = (node: SchemaAST.AST): node is SchemaAST.Union => {
-  if (node._tag !== "Union" || node.options?.mode === "oneOf") return false
-  const members = node.types.flatMap(membersOf)
-  return node.types.filter((type) => membersOf(type).some((it) => isObjectLike(it) || isDeclared(it))).length > 1 &&
+/** Whether a struct or Record of one member could take the object of another. */
+const mixesObjects = ({ types }: SchemaAST.Union): boolean => {
+  const members = types.flatMap(membersOf)
+  return types.filter((type) => membersOf(type).some((it) => isObjectLike(it) || isDeclared(it))).length > 1 &&
     (needsMarks(members) || (members.some(isDeclared) && !areTagged(members.filter(isKeyed))))
 }
+
+/** Whether members without tags, such as two lists, could take the same value and differ in the keys further in. */
+const overlapsFurtherIn = ({ types }: SchemaAST.Union): boolean => {
+  const isUntagged = (type: SchemaAST.AST) => membersOf(type).some((member) => literalsOf(member).length === 0)
+  const untagged = new SchemaAST.Union(types.map((type) => new SchemaAST.Union(flatten(type).filter(isUntagged))))
+  return mayDropKeys(untagged) && isAmbiguous(untagged)
+}
+
+const needsChoice = (node: SchemaAST.AST, format: "AVRO" | "JSON"): node is SchemaAST.Union =>
+  node._tag === "Union" && node.options?.mode !== "oneOf" &&
+  (mixesObjects(node) || (format === "JSON" && overlapsFurtherIn(node)))
 
 /** Whether the members that a union tries in turn may themselves have unions that do so. */
 const needsMemo = (node: SchemaAST.AST): boolean => node._tag === "Union" && node.types.some(mayHaveAmbiguity)
@@ -183,11 +214,12 @@ export const withExactCases = (root: SchemaAST.AST, format: "AVRO" | "JSON", dou
   const change = oncePerNode((node): SchemaAST.AST => {
     const encoding = mapEncoding(node, change)
     if (node._tag === "Declaration") return copy(node, { typeParameters: node.typeParameters.map(change), encoding })
-    if (needsChoice(node)) {
-      const [decode, encode] = [true, false].map((isDecoding) => makeChoice(node, format, doubts, isDecoding))
+    if (needsChoice(node, format)) {
+      const flat = copy(node, { types: node.types.flatMap((type) => flatten(type)) })
+      const [decode, encode] = [true, false].map((isDecoding) => makeChoice(flat, format, doubts, isDecoding))
         .map((run) => needsMemo(node) ? withMemo(run) : run)
       return new SchemaAST.Declaration(
-        node.types.map(change),
+        flat.types.map(change),
         decode,
         { ...node.annotations, ...asUnion },
         node.checks,

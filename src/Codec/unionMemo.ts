@@ -30,6 +30,8 @@ class Memo {
   /** The result of every union, once a limit is reached. */
   refusal: Outcome | undefined
   private readonly outcomes = new Map<object, Map<object, Outcome>>()
+  /** The findings of `remembered`, where unknown keys are ignored and where they are errors. */
+  readonly findings = [0, 1].map(() => new Map<object, Map<object, unknown>>())
   private readonly objects = new Set<object>()
   private parses = 0
 
@@ -52,6 +54,15 @@ class Memo {
 /** Effect passes the parse options on to every nested schema, so they carry the memo. */
 const memoKey = Symbol("memo")
 type Options = SchemaAST.ParseOptions & { readonly [memoKey]?: Memo }
+
+/** Computes the answer to a question about an object once, as long as the outermost union lasts. */
+export const remembered = <A>(options: Options, question: object, input: object, compute: () => A): A => {
+  const findings = options[memoKey]?.findings[Number(options.onExcessProperty === "error")]
+  if (findings === undefined) return compute()
+  const answers = findings.get(question) ?? findings.set(question, new Map()).get(question)!
+  if (!answers.has(input)) answers.set(input, compute())
+  return answers.get(input) as A
+}
 
 /** Adds the memo to the parser of a declaration that stands for a union. */
 export const withMemo = (run: Run): Run => (types) => {

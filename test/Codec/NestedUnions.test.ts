@@ -98,6 +98,32 @@ describe("nested unions in Avro", () => {
   })
 })
 
+describe("nested unions whose members differ further in", () => {
+  const inList = (l: unknown) => [{ l, b: 1 }]
+  const lists = (few: AnySchema, many: AnySchema) => [Struct({ l: few }), Struct({ l: many, b: Int })].map(Schema.Array)
+  const twins = (): AnySchema => {
+    const [one, other]: ReadonlyArray<AnySchema> = [0, 1].map(() =>
+      recursive(() => lists(Schema.suspend((): AnySchema => one), Schema.suspend((): AnySchema => other)))
+    )
+    return one
+  }
+
+  it.each<[string, () => AnySchema]>([
+    ["one union", () => recursive((l) => lists(l, l))],
+    ["two unions that refer to each other", twins]
+  ])("keep all keys, and read each level a bounded number of times: %s", (_, schemaOf) => {
+    const readsAt = (depth: number) => {
+      let reads = 0
+      const counted = (l: unknown) => [Object.defineProperty({ l, b: 1 }, "l", { get: () => (reads++, l) })]
+      const [codec, text] = [jsonOf(schemaOf()), textOf(nested(depth, inList, 1))]
+      assert.strictEqual(within(50, () => encode(codec, nested(depth, counted, 1))), text)
+      assert.strictEqual(textOf(within(50, () => decode(codec, text))), text)
+      return reads
+    }
+    assert.isBelow(readsAt(200), 12 * readsAt(20))
+  })
+})
+
 describe("the limits of nested unions", () => {
   it("a value is read at a depth that the stack could not hold", () => {
     const codec = jsonOf(recursive((l) => [Schema.Array(l), Schema.Tuple([l, String])]))

@@ -8,6 +8,7 @@ import * as Schema from "effect/Schema"
 import * as SchemaAST from "effect/SchemaAST"
 import { isClass, memoize } from "../members.ts"
 import { mayAcceptTags, mayOverlap } from "../overlap.ts"
+import { hasChecks, isPlainUnion } from "../schemaNodes.ts"
 
 export type Shape = Primitive | Constant | List | Struct | Union | Delegated
 
@@ -71,9 +72,6 @@ const isJsonNumber = ({ encoding }: SchemaAST.AST): boolean =>
   encoding?.length === 1 &&
   encoding[0].transformation === Schema.toCodecJson(Schema.Number).ast.encoding![0].transformation
 
-const hasChecks = (ast: SchemaAST.AST): boolean =>
-  ast.checks !== undefined || ("encodingChecks" in ast && ast.encodingChecks !== undefined)
-
 const gettersOfValues = new Set(["Passthrough", "Transform", "TransformEffect"])
 
 const staysAbsent = (ast: SchemaAST.AST): boolean =>
@@ -106,9 +104,6 @@ export const tagsOf = ({ fields }: Struct): ReadonlyArray<readonly [name: string
       ? [[name, shape.value] as const]
       : []
   )
-
-const isPlainUnion = (ast: SchemaAST.AST): ast is SchemaAST.Union =>
-  ast._tag === "Union" && ast.options?.mode !== "oneOf" && ast.encoding === undefined && !hasChecks(ast)
 
 const flatten = (ast: SchemaAST.AST): ReadonlyArray<SchemaAST.AST> =>
   isPlainUnion(ast) ? ast.types.flatMap(flatten) : [ast]

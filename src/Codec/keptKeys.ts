@@ -1,0 +1,170 @@
+/**
+ * Compares how much of a value two members of a union keep, at any depth.
+ *
+ * A struct drops the keys that it doesn't name. The comparison follows the value through the input sides of both members. It
+ * parses only to find the member of a nested union, and shares the memo of nested unions, so the work stays linear.
+ */
+import { identity } from "effect/Function"
+import * as Predicate from "effect/Predicate"
+import * as Result from "effect/Result"
+import * as Schema from "effect/Schema"
+import * as SchemaAST from "effect/SchemaAST"
+import * as SchemaParser from "effect/SchemaParser"
+import { declaredAs, isClass, linksOf, memoize, onTheWire } from "./members.ts"
+import { isStackOverflow } from "./mismatch.ts"
+import { mayAccept, standsForUnion } from "./overlap.ts"
+import { openClasses } from "./schemaEncoder.ts"
+import { remembered } from "./unionMemo.ts"
+
+type AST = SchemaAST.AST
+
+/** What a change of member would do. A loss in one place outweighs gains in others, so the greatest value counts. */
+const [same, gain, loss] = [0, 1, 2]
+
+const isPlain = (value: object): boolean =>
+  Array.isArray(value) || [Object.prototype, null].includes(Object.getPrototypeOf(value))
+
+const mayRecover = ({ transformation }: SchemaAST.Link): boolean =>
+  transformation._tag === "Middleware" && transformation.decode !== identity
+
+/** The node that gets a schema's input. It is `Never` if the schema may replace a wrong value, as `catchDecoding` does. */
+const inputOf: (ast: AST) => AST = memoize((ast) => {
+  if (linksOf(ast).some(mayRecover)) return SchemaAST.never
+  const node = onTheWire(ast)
+  return node._tag === "Suspend" ? inputOf(node.thunk()) : isClass(node) ? inputOf(node.typeParameters[0]) : node
+})
+
+const fieldsOf = memoize((node: AST) =>
+  new Map((node._tag === "Objects" ? node.propertySignatures : []).map(({ name, type }) => [String(name), type]))
+)
+
+/** The schema of a key that a node doesn't name. `Unknown`, and a struct without fields, pass on the whole value. */
+const restOf = (node: AST): AST | undefined =>
+  node._tag !== "Objects"
+    ? node
+    : node.indexSignatures[0]?.type ?? (node.propertySignatures.length === 0 ? node : undefined)
+
+const itemOf = (node: AST, index: number, length: number): AST | undefined => {
+  if (node._tag !== "Arrays") return restOf(node)
+  const { elements, rest } = node
+  return elements[index] ?? rest[Math.max(0, rest.length - (length - index))]
+}
+
+/** How Effect turns a container, such as an `Option` or a `Map`, into structs and lists. */
+const linkOf = memoize(({ annotations, typeParameters }: SchemaAST.Declaration): SchemaAST.Link | undefined => {
+  const toCodec = annotations?.toCodec as ((types: ReadonlyArray<Schema.Top>) => SchemaAST.Link) | undefined
+  return typeParameters.length === 0
+    ? undefined
+    : toCodec?.(typeParameters.map((type) => Schema.make<Schema.Top>(type)))
+})
+
+/** An object that stands for two nodes in the memo. */
+const pairOf = memoize((from: AST) => memoize((to: AST) => [from, to]))
+
+const parserOf = memoize((ast: AST) => SchemaParser.decodeUnknownResult(Schema.make<Schema.Codec<unknown>>(ast)))
+
+/** Marks the parse of a member whose classes take plain objects. Its nested unions must not make further copies of their members. */
+const openKey = Symbol("open")
+type Options = SchemaAST.ParseOptions & { readonly [openKey]?: true }
+
+export class KeptKeys {
+  private readonly options: Options
+  private readonly isWriting: boolean
+
+  constructor(options: Options, isWriting: boolean) {
+    this.options = options
+    this.isWriting = isWriting
+  }
+
+  /** Whether `other` would keep everything of the value that `member` keeps, and more. Only `member` is known to fit. */
+  keepsMore(other: AST, member: AST, value: unknown): boolean {
+    return this.compare(member, other, value) === gain
+  }
+
+  /** The member's result, if the value fits. */
+  parse(member: AST, value: unknown): { readonly success: unknown } | undefined {
+    try {
+      let result = parserOf(member)(value, this.options)
+      if (Result.isFailure(result) && this.isWriting && this.options[openKey] === undefined) {
+        const options: Options = { ...this.options, [openKey]: true }
+        result = parserOf(SchemaAST.flip(openClasses(SchemaAST.flip(member))))(value, options)
+      }
+      return Result.isSuccess(result) ? result : undefined
+    } catch (thrown) {
+      // Another member has taken the value, so a check that throws for it is no reason to fail.
+      if (isStackOverflow(thrown)) throw thrown
+      return undefined
+    }
+  }
+
+  /** The node that gets the value, inside any unions. Undefined if no member fits. */
+  private resolve(node: AST, value: object): AST | undefined {
+    const members = node._tag === "Union"
+      ? node.types
+      : node._tag === "Declaration" && standsForUnion(node)
+      ? node.typeParameters
+      : undefined
+    if (members === undefined) return node
+    const candidates = members.filter((member) => mayAccept(member, value))
+    const choose = () =>
+      candidates.reduce<AST | undefined>(
+        (best, it) => (best === undefined || this.keepsMore(it, best, value)) && this.parse(it, value) ? it : best,
+        undefined
+      )
+    const chosen = candidates.length > 1 ? remembered(this.options, members, value, choose) : candidates[0]
+    return chosen && this.resolve(inputOf(chosen), value)
+  }
+
+  private compare(member: AST, other: AST, value: unknown): number {
+    const [from, to] = [inputOf(member), inputOf(other)]
+    if (from === to || value === undefined) return same
+    // `Void` takes any value, and keeps nothing of it.
+    if (to._tag === "Void" || to._tag === "Never") return loss
+    if (from._tag === "Void") return gain
+    // `JSON.stringify` refuses a bigint.
+    if (!Predicate.isObjectOrArray(value)) return typeof value === "bigint" && to._tag === "Any" ? loss : same
+    return remembered(this.options, pairOf(from)(to), value, () => {
+      const [a, b] = [from, to].map((node) => this.resolve(node, value))
+      if (a === undefined || b === undefined) return loss
+      return a === from && b === to ? this.compareNodes(a, b, value) : this.compare(a, b, value)
+    })
+  }
+
+  private compareNodes(a: AST, b: AST, value: object): number {
+    if (!mayAccept(b, value)) return loss
+    // A struct takes any object, but only its own declaration keeps a `Date` or an `Option`.
+    if (!isPlain(value)) {
+      if (a._tag === "Declaration") return b._tag === "Declaration" ? this.compareContents(a, b, value) : loss
+      if (b._tag === "Declaration") return restOf(a) === a ? same : gain
+    }
+    let change = same
+    if (Array.isArray(value)) {
+      for (let i = 0; i < value.length && change !== loss; i++) {
+        const [from, to] = [itemOf(a, i, value.length), itemOf(b, i, value.length)]
+        change = Math.max(change, from === undefined || to === undefined ? loss : this.compare(from, to, value[i]))
+      }
+      return change
+    }
+    // A Record or `Unknown` is often the last resort behind a struct, and must not take a message only because its writer has
+    // added a field. Nor must it send an instance's private state.
+    const restGains = this.isWriting && isPlain(value)
+    for (const [key, part] of Object.entries(value)) {
+      if (part === undefined) continue
+      const named = fieldsOf(b).get(key)
+      const [from, to] = [fieldsOf(a).get(key) ?? restOf(a), named ?? restOf(b)]
+      if (from !== undefined) change = Math.max(change, to === undefined ? loss : this.compare(from, to, part))
+      else if (named !== undefined || (to !== undefined && restGains)) change = gain
+      if (change === loss) break
+    }
+    return change
+  }
+
+  private compareContents(a: SchemaAST.Declaration, b: SchemaAST.Declaration, value: object): number {
+    if (declaredAs(a) === undefined || declaredAs(a) !== declaredAs(b)) return same
+    const [from, to] = [linkOf(a), linkOf(b)]
+    const getter = from?.transformation._tag === "Transformation" ? from.transformation.encode : undefined
+    return getter?._tag === "Transform" && to !== undefined
+      ? this.compare(from!.to, to.to, getter.transform(value))
+      : same
+  }
+}
