@@ -8,6 +8,7 @@ import * as Schedule from "effect/Schedule"
 import type * as Scope from "effect/Scope"
 import * as Stream from "effect/Stream"
 import type { Cluster, Failover } from "../Clusters.ts"
+import { unwrapUnknown } from "../internal/unwrapUnknown.ts"
 import { tooLate } from "../internal/withTimeLimit.ts"
 import * as PulsarError from "../PulsarError.ts"
 import type { Transport } from "../Transport.ts"
@@ -16,7 +17,6 @@ import { checkCluster, type LinkSettings } from "./clusterLink.ts"
 import { defaultProbeTopic, makeProbe } from "./clusterProbe.ts"
 import { checkFailover, runFailover } from "./failover.ts"
 import * as ServerError from "./serverError.ts"
-import { unwrapUnknown } from "../internal/unwrapUnknown.ts"
 
 interface Source extends Cluster {
   /** The client's option `clusters`, which replaces `serviceUrl`. */

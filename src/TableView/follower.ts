@@ -77,7 +77,9 @@ export class Follower<A> {
     return {
       trims: sum(({ trims }) => trims),
       // A broker deletes an idle partition of a topic that goes on. A session fails if its partitioned topic is deleted.
-      replacements: sum(({ deletions, history, settings }) => history.switches + (settings.partition < 0 ? deletions : 0))
+      replacements: sum(({ deletions, history, settings }) =>
+        history.switches + (settings.partition < 0 ? deletions : 0)
+      )
     }
   }
 

@@ -199,7 +199,9 @@ describe("handlers that do what their type forbids", () => {
         const { consume, plain } = yield* stage()
         const consumer = yield* consume()
         plain("a")
-        const { message, reason } = yield* Effect.flip(consumer[loop as "run"]<never, never>((async () => assert.fail()) as never))
+        const { message, reason } = yield* Effect.flip(
+          consumer[loop as "run"]<never, never>((async () => assert.fail()) as never)
+        )
         assert.strictEqual(reason._tag, "InvalidConfigError")
         assert.include(message, "Effect.tryPromise")
         assert.strictEqual((yield* consumer.receive).value, "a")
