@@ -29,6 +29,8 @@ import * as Framing from "./ClaimCheck/framing.ts"
 import * as StoreCalls from "./ClaimCheck/storeCalls.ts"
 import { ClaimCheckStore, type Store } from "./ClaimCheckStore.ts"
 import type { ByteSource, Codec, DecodeContext, Unsent } from "./Codec.ts"
+import { checkCodec } from "./Codec/arguments.ts"
+import { effectOf } from "./Codec/codecResult.ts"
 import { wrapWithRules } from "./Codec/topicRules.ts"
 import { asPlain } from "./internal/bytes.ts"
 import { reportFetched } from "./internal/fetchedBytes.ts"
@@ -288,7 +290,7 @@ class Wrapped<A> implements ClaimCheck<A> {
           ? Exit.succeed(null)
           // Copy the bytes to be stored, because the wrapped codec may reuse its buffer while the store still reads it.
           : this.frame(bytes, bytes === value || bytes.length < threshold ? bytes : new Uint8Array(bytes))
-      const encoded = delegate.encode(value)
+      const encoded = effectOf(delegate.encode(value))
       const exit = immediateExit(encoded)
       return exit === undefined
         ? Effect.flatMap(delegate.hasOwnTimeout === true ? encoded : this.withEncodeTimeout(encoded), frame)
@@ -301,7 +303,7 @@ class Wrapped<A> implements ClaimCheck<A> {
     this.encodeStream = (value) => {
       if (delegate.encodeStream === undefined) return this.frameStream(value)
       return Effect.flatMap(
-        delegate.encodeStream(value),
+        effectOf(delegate.encodeStream(value)),
         (encoded) => encoded instanceof Uint8Array ? this.frame(encoded) : this.frameStream(encoded)
       )
     }
@@ -367,7 +369,7 @@ class Wrapped<A> implements ClaimCheck<A> {
       Effect.mapError(undecodable),
       Effect.flatMap((object) => {
         reportFetched(context, object.length)
-        return this.delegate.decode(object, context)
+        return effectOf(this.delegate.decode(object, context))
       })
     )
   }
@@ -445,7 +447,7 @@ class Wrapped<A> implements ClaimCheck<A> {
  * @category constructors
  */
 export const wrap = <A>(codec: Codec<A>, options: Lenient<Options> = {}): ClaimCheck<A> =>
-  wrapWithRules(codec, (delegate) => new Wrapped(delegate, options))
+  wrapWithRules(checkCodec("ClaimCheck.wrap", "the codec", codec), (delegate) => new Wrapped(delegate, options))
 
 /**
  * The options of {@link putStream} and {@link getStream}.

@@ -4,6 +4,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Context, Effect, Schema, SchemaGetter } from "effect"
 import { vi } from "vitest"
+import * as ClaimCheck from "../../src/ClaimCheck.ts"
 import * as Codec from "../../src/Codec.ts"
 import * as CodecRun from "../../src/Codec/codecRun.ts"
 import * as PulsarError from "../../src/PulsarError.ts"
@@ -34,7 +35,9 @@ describe("a wrong argument", () => {
     [() => C.keyValue(Codec.string), "value codec is missing"],
     [() => C.nullable(zod), "codec is a schema of another library"],
     [() => C.withoutSchema(), "codec is missing"],
-    [() => C.encoded(Schema.String), "codec is an Effect Schema"]
+    [() => C.encoded(Schema.String), "codec is an Effect Schema"],
+    [() => ClaimCheck.wrap(zod as never), "ClaimCheck.wrap: the codec is a schema of another library"],
+    [() => ClaimCheck.wrap(undefined as never), "the codec is missing"]
   ])("is named: %s", (call, problem) => {
     assert.throws(call, PulsarError.PulsarError, problem)
   })
@@ -100,6 +103,7 @@ describe("a codec that throws", () => {
     ["as an async function", rejecting[0]],
     ["in a promise", rejecting[1]],
     ["in a promise for a part of a pair", Codec.keyValue(rejecting[1], rejecting[1])],
+    ["in a promise inside a claim check", ClaimCheck.wrap(rejecting[1])],
     ["as an async function inside another codec", {
       ...Codec.bytes,
       encode: (value) => Effect.suspend(() => rejecting[0].encode(value)),
