@@ -6,6 +6,7 @@ import { assert, describe } from "@effect/vitest"
 import { Effect, Stream } from "effect"
 import { afterAll, beforeAll, inject } from "vitest"
 import { Consumer, NodeTransport, Producer, PulsarClient, Reader, TableView, Transaction } from "../../src/index.ts"
+import { commandLine } from "../cli/transactions.ts"
 import { type Broker, ofPulsar } from "../conformance/broker.ts"
 import { eventually, needs, testOn, textTopic } from "../conformance/support.ts"
 import { transactions } from "../conformance/transactions.ts"
@@ -39,6 +40,7 @@ describe.skipIf("missing" in given)("a real Pulsar", () => {
   const test = testOn(() => broker, 120_000)
 
   transactions("transactions on Pulsar", () => broker)
+  describe("the command line", () => commandLine(() => running))
 
   test("every way of sending gets the client's messageProperties", () => everyWayOfSending, {
     messageProperties: { tenant: "acme" }

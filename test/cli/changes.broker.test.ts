@@ -18,11 +18,9 @@ import {
   Producer,
   PulsarAdmin,
   Reader,
-  Topic,
-  Transaction
+  Topic
 } from "../../src/index.ts"
 import { caseOf, fromHex } from "../Codec/golden.ts"
-import { freePort } from "../pulsar/ports.ts"
 import { clientsOf } from "../PulsarAdmin/real.ts"
 import { eventually, send, tester, texts } from "../PulsarAdmin/suite.ts"
 import { makePair, sourceOf } from "../support/keys.ts"
@@ -161,24 +159,6 @@ describe.skipIf("missing" in broker)("changes on a real broker", () => {
         }
       })
     }
-  })
-
-  test("a plan counts no marker and no aborted message", function*({ subscriptions, topics }, name) {
-    yield* subscriptions.create(name, "s")
-    const { sendAll } = yield* Producer.make({ topic: texts(name) })
-    yield* Transaction.withTransaction(sendAll(["a", "b"]))
-    yield* Effect.flip(Transaction.withTransaction(Effect.andThen(sendAll(["c"]), Effect.fail("abort"))))
-    yield* eventually(topics.stats(name), (stats) => stats.subscriptions["s"].msgBacklog === 4)
-    for (const command of ["skip --all -s s", "reset --to latest -s s", "unsubscribe -s s", "delete --force"]) {
-      assert.include(`${yield* cli(...command.split(" "), name, "--dry-run")}`, "s loses 4 entries with 2 messages")
-    }
-    const plan = (url: string) =>
-      Effect.map(runOk(["skip", name, "-s", "s", "--all", "--dry-run"], { env: { ...env, PULSAR_URL: url } }), String)
-    assert.include(yield* plan(""), "4 entries with 2 messages")
-    assert.include(
-      yield* plan(`pulsar://127.0.0.1:${yield* Effect.promise(() => freePort())}`),
-      "with at most 5 messages"
-    )
   })
 
   test("skip --count and reset take a chunked message whole", function*({ subscriptions }, name) {
@@ -336,13 +316,6 @@ describe.skipIf("missing" in broker)("changes on a real broker", () => {
     }
     yield* subscriptions.create(`${name}-audit-DLQ`, "keep")
     assert.match((yield* attempt("letters", name)).stderr, /its dead letters are in \S+-audit-DLQ\n$/)
-  })
-
-  test("letters warns of an open transaction, which hides letters", function*({ subscriptions }, name) {
-    yield* subscriptions.create(name, "keep")
-    const { send } = yield* Producer.make({ topic: texts(name) })
-    const { stderr } = yield* Transaction.withTransaction(Effect.andThen(send("a"), attempt("letters", name)))
-    assert.match(stderr, /warn: a transaction is open/)
   })
 
   test("a repeated skip --dead-letter of a part of a batch writes no second letter", function*(admin, name) {

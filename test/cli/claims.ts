@@ -229,35 +229,6 @@ export const claims = (broker: Effect.Effect<Broker, never, Scope.Scope>): void 
       assert.deepStrictEqual(objects.map((file) => Fs.readFileSync(file, "utf8")), ["paired"])
     }))
 
-  it.live("claim orphans deletes nothing while an open transaction hides messages, and goes on after its end", () =>
-    Effect.gen(function*() {
-      const { url } = yield* broker
-      const [topic, store] = [newTopic(), yield* folder]
-      yield* send(url, topic, store, [randomBytes(2000)])
-      yield* send(url, newTopic(), store, [randomBytes(2000)])
-      yield* Effect.gen(function*() {
-        const producer = yield* Producer.make({ topic: Topic.make(topic, { codec: Codec.bytes }) })
-        const whileOpen = Effect.gen(function*() {
-          yield* producer.send(Buffer.of(0xac, 1, 0))
-          yield* Effect.promise(() => Effect.runPromise(send(url, topic, store, [randomBytes(2000)])))
-          const refused = yield* deleteOrphans(url, store, topic, "--timeout", "1500ms", "--unframed-until", "0s")
-          assertFailure(refused, 1, /nothing was deleted: .* entries that cannot be read yet.*open transaction/)
-          assert.lengthOf(objectsIn(store), 3)
-          return yield* Effect.fail("abort")
-        })
-        yield* Effect.flip(Transaction.withTransaction(whileOpen))
-        yield* Effect.flip(
-          Transaction.withTransaction(Effect.andThen(producer.send(Buffer.of(1)), Effect.fail("abort")))
-        )
-      }).pipe(
-        Effect.scoped,
-        Effect.provide(Layer.provide(PulsarClient.layer({ serviceUrl: url }), NodeTransport.layer))
-      )
-      // The topic now ends in entries that no reader gets: an aborted message, and markers.
-      assert.include(yield* deleteOrphans(url, store, topic), { code: 0, stderr: "" })
-      assert.lengthOf(objectsIn(store), 2)
-    }))
-
   it.live("claim orphans deletes nothing unless it has read all partitions of a topic", () =>
     Effect.gen(function*() {
       const { partition, url } = yield* broker
@@ -290,4 +261,36 @@ export const claims = (broker: Effect.Effect<Broker, never, Scope.Scope>): void 
       }),
     60_000
   )
+}
+
+/** The broker must have transactions. */
+export const claimsBehindTransactions = (broker: Effect.Effect<Pick<Broker, "url">, never, Scope.Scope>): void => {
+  it.live("claim orphans deletes nothing while an open transaction hides messages, and goes on after its end", () =>
+    Effect.gen(function*() {
+      const { url } = yield* broker
+      const [topic, store] = [newTopic(), yield* folder]
+      yield* send(url, topic, store, [randomBytes(2000)])
+      yield* send(url, newTopic(), store, [randomBytes(2000)])
+      yield* Effect.gen(function*() {
+        const producer = yield* Producer.make({ topic: Topic.make(topic, { codec: Codec.bytes }) })
+        const whileOpen = Effect.gen(function*() {
+          yield* producer.send(Buffer.of(0xac, 1, 0))
+          yield* Effect.promise(() => Effect.runPromise(send(url, topic, store, [randomBytes(2000)])))
+          const refused = yield* deleteOrphans(url, store, topic, "--timeout", "1500ms", "--unframed-until", "0s")
+          assertFailure(refused, 1, /nothing was deleted: .* entries that cannot be read yet.*open transaction/)
+          assert.lengthOf(objectsIn(store), 3)
+          return yield* Effect.fail("abort")
+        })
+        yield* Effect.flip(Transaction.withTransaction(whileOpen))
+        yield* Effect.flip(
+          Transaction.withTransaction(Effect.andThen(producer.send(Buffer.of(1)), Effect.fail("abort")))
+        )
+      }).pipe(
+        Effect.scoped,
+        Effect.provide(Layer.provide(PulsarClient.layer({ serviceUrl: url }), NodeTransport.layer))
+      )
+      // The topic now ends in entries that no reader gets: an aborted message, and markers.
+      assert.include(yield* deleteOrphans(url, store, topic), { code: 0, stderr: "" })
+      assert.lengthOf(objectsIn(store), 2)
+    }))
 }

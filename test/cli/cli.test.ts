@@ -13,7 +13,7 @@ import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { freePort } from "../pulsar/ports.ts"
 import { makeTlsFiles } from "../pulsar/tls.ts"
 import { lacksOpenssl } from "../support/skipping.ts"
-import { claims } from "./claims.ts"
+import { claims, claimsBehindTransactions } from "./claims.ts"
 import { assertFailure, begin, filesIn, folder, run, runOk, sendDirectly, sha256, start, until } from "./runCli.ts"
 import { type Broker, suite } from "./suite.ts"
 
@@ -40,6 +40,7 @@ const adapt = (broker: TestBroker.TestBroker): Broker => {
 describe("the command line on the embedded broker", () => {
   suite(Effect.map(embedded, adapt))
   claims(Effect.map(embedded, adapt))
+  claimsBehindTransactions(Effect.map(embedded, adapt))
 
   it.live("claim orphans keeps the object of a message that moves to an already scanned topic during the scan", () =>
     Effect.gen(function*() {
