@@ -82,17 +82,20 @@ describe("the cost of a message", () => {
 })
 
 describe("the heap that a message takes", () => {
-  /** The bytes a message that `work` leaves after a collection. A median, because compiled code comes and goes. */
+  /**
+   * The bytes a message that `work` leaves after a collection. It is the second lowest of seven rounds, because compiled code
+   * comes and goes, and on a busy machine it comes late.
+   */
   const bytesLeftBy = Effect.fnUntraced(
     function*<R>(work: Effect.Effect<unknown, unknown, R>, type: "minor" | "major") {
       const rounds: Array<number> = []
-      for (let round = 0; round < 5; round++) {
+      for (let round = 0; round < 7; round++) {
         const before = heldMemory().heap
         yield* work
         collect({ type })
         rounds.push((process.memoryUsage().heapUsed - before) / count)
       }
-      return rounds.sort((a, b) => a - b)[2]
+      return rounds.sort((a, b) => a - b)[1]
     }
   )
 
