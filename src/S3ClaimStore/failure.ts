@@ -59,11 +59,19 @@ const transientOf = (status: number, code = ""): S3Failure["transient"] =>
     ? "fault"
     : undefined
 
+/** A short value is taken out only where it is no part of a word, or it would garble the text. */
+const redact = (text: string, secret: string) =>
+  text.replaceAll(
+    secret,
+    (_, at: number) =>
+      secret.length < 8 && /\w/.test(text.charAt(at - 1) + text.charAt(at + secret.length)) ? secret : "<redacted>"
+  )
+
 /** Reads S3's error. Its message may quote the request, so `secrets` are taken out. */
 export const refusal = (status: number, xml: string, secrets: ReadonlyArray<string>): S3Failure => {
   const code = textOf(xml, "Code")
   const text = secrets.toSorted((a, b) => b.length - a.length).reduce(
-    (text, secret) => text.replaceAll(secret, "<redacted>"),
+    redact,
     `${code}: ${textOf(xml, "Message") ?? ""}`
   )
   const words = code === undefined ? "" : ` ${text.slice(0, 400)}`

@@ -89,9 +89,9 @@ export const headersFor = (request: Request, given: Headers): Headers => {
   return headers
 }
 
-/** The store sets these headers itself, or they would change what a request does. */
+/** The store or its HTTP client sets these headers, or they would change what a request does. */
 const reserved = [
-  /^(authorization|host|connection|keep-alive|expect|upgrade|range|if-.*|content-(length|md5)|.*-encoding)$/,
+  /^(authorization|host|connection|keep-alive|expect|upgrade|traceparent|b3|range|if-.*|content-(length|md5)|.*-encoding)$/,
   /^x-amz-(date|content-sha256|security-token|trailer|write-offset-bytes|metadata-directive)$/,
   /^x-amz-(copy-source|source-|(sdk-)?checksum-)/,
   new RegExp(`^${markHeader}$`)

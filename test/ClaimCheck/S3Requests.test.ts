@@ -98,9 +98,10 @@ describe("the S3 store's headers", () => {
         { a: "hidden\r\nb: c" },
         { a: Redacted.make("") },
         { a: ["hidden"] },
-        ...["Authorization", "content-md5", "content-encoding", "if-none-match", "x-amz-copy-source"].map((name) => ({
-          [name]: "hidden"
-        }))
+        ...["Authorization", "content-md5", "content-encoding", "if-none-match", "x-amz-copy-source", "traceparent"]
+          .map((name) => ({
+            [name]: "hidden"
+          }))
       ]
       for (const headers of invalid) {
         const error = yield* Effect.flip(storeWith(() => Effect.never, { headers }))
@@ -113,13 +114,13 @@ describe("the S3 store's headers", () => {
     Effect.gen(function*() {
       const spans: Array<Tracer.Span> = []
       const tracer = Tracer.make({ span: (options) => spans[spans.push(new Tracer.NativeSpan(options)) - 1] })
-      const xml = "<Error><Code>InvalidArgument</Code><Message>Bad: hidden&amp;key, hidden-token</Message></Error>"
+      const xml = "<Error><Code>InvalidArgument</Code><Message>Bad: hidden&amp;key, hidden-token, a.</Message></Error>"
       const store = yield* storeWith(() => Effect.succeed(new Response(xml, { status: 400 })), {
         credentials: { ...credentials, sessionToken: "hidden-token" },
-        headers: { [`${sse}-customer-key`]: Redacted.make("hidden&key") }
+        headers: { [`${sse}-customer-key`]: Redacted.make("hidden&key"), "x-amz-meta-tier": "a" }
       })
       const error = yield* Effect.flip(store.put("a", Buffer.from("a"))).pipe(Effect.withTracer(tracer))
-      assert.include(error.message, "status 400 InvalidArgument: Bad: <redacted>, <redacted>")
+      assert.include(error.message, "status 400 InvalidArgument: Bad: <redacted>, <redacted>, <redacted>.")
       assert.isNotEmpty(spans)
       const seen = [error, spans.map(({ attributes, status }) => [attributes, status])]
       assert.notMatch(inspect(seen, { depth: 20 }), /hidden|Signature=/)
