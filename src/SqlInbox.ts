@@ -52,7 +52,7 @@ export interface Options<A = unknown> {
  * Wraps handlers so that they skip the messages that have been handled.
  *
  * A handler that succeeds has handled its messages. To get a message again, let the handler fail. Don't call `nack`,
- * `reconsumeLater` or `deadLetter` inside it, because the inbox would skip the message when it comes back.
+ * `reconsumeLater` or `deadLetter` inside it, because its writes would commit, and it would be called again for the message.
  *
  * @category models
  * @since 0.1.0
