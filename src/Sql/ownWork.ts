@@ -16,6 +16,11 @@ import { SqlError, StatementTimeoutError } from "effect/sql/SqlError"
 export const defaultLimit = Duration.minutes(1)
 const rollbackLimit = Duration.seconds(5)
 
+export const maxPauseMillis = 10_000
+
+/** The milliseconds to wait after a failure that follows this many others. */
+export const pauseAfter = (failures: number): number => Math.min(100 * 2 ** failures, maxPauseMillis)
+
 /** Keeps background work out of an SQL transaction in which it was started. */
 export const outsideTransaction = (sql: SqlClient) => <A, E, R>(effect: Effect.Effect<A, E, R>) =>
   Effect.updateContext(

@@ -48,7 +48,7 @@ const manyDeadRows = 50_000
 
 export const backlog = (rows: Rows) =>
   Effect.map(
-    within(defaultLimit)(rows.count),
+    within(defaultLimit)(Effect.andThen(rows.mayHideRows, rows.count)),
     ({ ageMillis, rows }): Backlog => ({ rows, oldestAge: Duration.millis(Math.max(0, ageMillis)) })
   )
 
@@ -57,12 +57,13 @@ const warnOfDeadRows = Effect.fnUntraced(function*(rows: Rows) {
   if (count < manyDeadRows) return false
   yield* Effect.logWarning(
     `${rows.topic}: each round of the relay reads ${count} deleted rows of ${rows.table}, which an old snapshot keeps; ` +
-      `end the long transaction${pid === null ? "" : ` (the oldest is in process ${pid})`}, or check the standbys`
+      `end the long transaction${pid === null ? "" : ` (the oldest is in process ${pid})`}, ` +
+      "or check standbys, replication slots and prepared transactions"
   )
   return true
 })
 
-/** Exports the gauges until it is interrupted. After a failed count they keep their values. */
+/** Exports the gauges from the first count until it is interrupted. After a failed count they keep their values. */
 export const showBacklog = Effect.fnUntraced(
   function*(
     rows: Rows,
@@ -70,20 +71,30 @@ export const showBacklog = Effect.fnUntraced(
     limit: Duration.Duration,
     onFailure: (reason: string) => Effect.Effect<void>
   ) {
-    let last = { rows: 0, ageMillis: 0, dead: 0 }
-    let hasWarned = false
-    yield* metered({ topic: rows.topic }, (meter) => {
-      meter.gauge(rowsGauge, () => last.rows, Math.max)
-      meter.gauge(ageGauge, () => last.ageMillis / 1000, Math.max)
-    })
+    let [isExported, hasWarnedOfDead, hasWarnedOfHidden] = [false, false, false]
     const count = Effect.gen(function*() {
-      last = yield* rows.count
-      hasWarned = last.dead >= manyDeadRows && (hasWarned || (yield* warnOfDeadRows(rows)))
+      if ((yield* rows.mayHideRows) && !hasWarnedOfHidden) {
+        hasWarnedOfHidden = true
+        yield* Effect.logWarning(
+          `${rows.topic}: row security may hide rows of ${rows.table}, which are then neither sent nor counted; ` +
+            "give this role a policy for SELECT with USING (true)"
+        )
+      }
+      const { dead } = rows.lastCount = yield* rows.count
+      if (!isExported) {
+        isExported = true
+        // Outboxes in several tables or databases can share a topic. The worst one raises the alert.
+        yield* metered({ topic: rows.topic }, (meter) => {
+          meter.gauge(rowsGauge, () => rows.lastCount!.rows, Math.max)
+          meter.gauge(ageGauge, () => rows.lastCount!.ageMillis / 1000, Math.max)
+        })
+      }
+      hasWarnedOfDead = dead >= manyDeadRows && (hasWarnedOfDead || (yield* warnOfDeadRows(rows)))
     })
     return yield* Effect.forever(Effect.andThen(
       Effect.catchCause(within(limit)(count), (cause) => onFailure(reasonOf(cause))),
       // A count reads every waiting row. At a fixed interval, the counts of a burst would take quadratic time.
-      () => Effect.sleep(Duration.toMillis(interval) + Math.min(last.rows, 60_000))
+      () => Effect.sleep(Duration.toMillis(interval) + Math.min(rows.lastCount?.rows ?? 0, 60_000))
     ))
   },
   Effect.scoped,

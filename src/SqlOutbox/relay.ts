@@ -7,22 +7,24 @@
  * log can name the bad one, and no row behind it is sent again and again.
  */
 import * as Cause from "effect/Cause"
+import * as Clock from "effect/Clock"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as References from "effect/References"
-import * as Schedule from "effect/Schedule"
 import * as Stream from "effect/Stream"
 import type * as Codec from "../Codec.ts"
 import * as O from "../internal/options.ts"
 import * as PulsarError from "../PulsarError.ts"
-import { outsideTransaction, ownTransaction, within } from "../Sql/ownWork.ts"
+import { outsideTransaction, ownTransaction, pauseAfter, within } from "../Sql/ownWork.ts"
 import { reasonOf } from "../Sql/table.ts"
 import * as Transaction from "../Transaction.ts"
 import { showBacklog } from "./backlog.ts"
+import { makeLockWatch } from "./lockWatch.ts"
 import { messagesOf } from "./row.ts"
 import type { Rows, StoredRow } from "./rows.ts"
-import { register, type RunningRelay } from "./running.ts"
+import { register } from "./running.ts"
 import { makeSender, type ProducerOptions, type Sender } from "./sender.ts"
+import { wakeOn } from "./wakeOn.ts"
 
 /**
  * The options of a relay.
@@ -75,8 +77,6 @@ const maxRows = 500
  * the rounds that follow it at once. That keeps the order: a row that commits later can't belong before any of them.
  */
 const idsAhead = 10_000
-const minPauseMillis = 100
-const maxPauseMillis = 10_000
 /** Counting a large backlog is slow, so the gauges are read once in this many poll intervals. */
 const pollsPerCount = 5
 
@@ -97,15 +97,6 @@ const rules = O.struct<RelayOptions>()({
   wakeOn: O.shaped<Stream.Stream<unknown, unknown>>("a Stream", Stream.isStream),
   strictOrder: O.withDefault(O.flag, false)
 })
-
-const wakeOn = ({ rows, wake }: RunningRelay, stream: Stream.Stream<unknown, unknown>) =>
-  Stream.runForEachArray(stream, () => wake.open).pipe(
-    Effect.sandbox,
-    Effect.tapError((cause) =>
-      Effect.logWarning(`${rows.topic}: the Stream of wakeOn has failed, and will run again: ${reasonOf(cause)}`)
-    ),
-    Effect.retry(Schedule.min([Schedule.exponential(minPauseMillis), Schedule.spaced(maxPauseMillis)]))
-  )
 
 /**
  * Waits until the producer has reconnected, before the relay reads rows. Sending them would wait for the broker too, but
@@ -140,7 +131,7 @@ export const relay = <A>(rows: Rows, codec: Codec.Codec<A>, given: RelayOptions 
       )
     }
     const self = yield* register(rows)
-    if (options.wakeOn !== undefined) yield* Effect.forkScoped(wakeOn(self, options.wakeOn))
+    if (options.wakeOn !== undefined) yield* Effect.forkScoped(wakeOn(topic, options.wakeOn, self.wake))
     // Trace no polls of the outbox table, because their spans would drown the application's own.
     const withoutSpans = Effect.withTracerEnabled(false)
     const withCallersSpans = Effect.withTracerEnabled(yield* References.TracerEnabled)
@@ -155,25 +146,41 @@ export const relay = <A>(rows: Rows, codec: Codec.Codec<A>, given: RelayOptions 
 
     /** Gives whether it had the lock. */
     const sendRows = Effect.fnUntraced(function*(sender: Sender, round: Round) {
+      const began = yield* Clock.currentTimeMillis
       if (!(yield* rows.tryLock(options.lockTimeout))) return false
       const foreseen = round.ahead.length === 0 ? [] : yield* rows.oldest(limit, round.ahead.slice(0, limit))
       const taken = round.taken = foreseen.length > 0 ? foreseen : yield* rows.oldest(limit)
       if (taken.length === 0) return true
       const messages = yield* Effect.fromResult(messagesOf(taken))
-      yield* rows.remove(taken)
-      round.ahead = foreseen.length > 0 ? round.ahead.slice(round.ahead.indexOf(taken.at(-1)!.id) + 1) : []
+      let lastId = ""
+      for (const wave of sender.wavesOf(messages, taken, began)) {
+        yield* rows.remove(wave.rows)
+        round.awaited = "the broker has not confirmed the rows"
+        // The producer may call the application, whose statements don't belong in this transaction.
+        yield* wave.send.pipe(withCallersSpans, outsideTransaction(rows.sql))
+        round.awaited = "the rows are sent, and the database has not committed their deletion"
+        lastId = wave.rows.at(-1)!.id
+        // Leave the other waves to the next round, because a round that times out sends all its rows again.
+        if ((yield* Clock.currentTimeMillis) - began > lockMillis / 4) break
+      }
+      round.ahead = foreseen.length > 0 ? round.ahead.slice(round.ahead.indexOf(lastId) + 1) : []
       if (round.ahead.length === 0 && taken.length === maxRows) round.ahead = yield* rows.lowestIds(idsAhead)
-      round.awaited = "the broker has not confirmed the rows"
-      // The producer may call the application, whose statements don't belong in this transaction.
-      yield* sender.send(messages, taken).pipe(withCallersSpans, outsideTransaction(rows.sql))
-      round.awaited = "the rows are sent, and the database has not committed their deletion"
       return true
     })
 
     const idle = Effect.timeoutOption(self.wake.await, options.pollInterval)
 
+    const lockWatch = makeLockWatch(rows, options.lockTimeout)
+
+    const afterMiss = Effect.gen(function*() {
+      const obstacle = yield* withoutSpans(lockWatch.missed)
+      if (obstacle === undefined) return yield* Effect.asVoid(idle)
+      yield* afterFailure(Cause.fail(obstacle))
+    })
+
     const afterRound = Effect.fnUntraced(function*(round: Round) {
       const { taken } = round
+      lockWatch.reset()
       // After a failure the relay takes fewer rows per round. If it got as many as it asked for, the bad row may be the next
       // one, so don't report recovery yet.
       if (isHeldUp && (taken.length < limit || limit === maxRows)) {
@@ -196,7 +203,7 @@ export const relay = <A>(rows: Rows, codec: Codec.Codec<A>, given: RelayOptions 
       yield* Effect.logWarning(`${topic}: the relay of ${table} is held up${where}, and will retry: ${reason}`)
       limit = 1
       isHeldUp = true
-      yield* Effect.sleep(Math.min(minPauseMillis * 2 ** failures++, maxPauseMillis))
+      yield* Effect.sleep(pauseAfter(failures++))
     })
 
     const runRound = (sender: Sender) => {
@@ -207,7 +214,7 @@ export const relay = <A>(rows: Rows, codec: Codec.Codec<A>, given: RelayOptions 
         within(options.lockTimeout, () => `${round.awaited} within the lockTimeout`),
         withoutSpans,
         Effect.matchCauseEffect({
-          onSuccess: (hadLock) => hadLock ? afterRound(round) : Effect.asVoid(idle),
+          onSuccess: (hadLock) => hadLock ? afterRound(round) : afterMiss,
           onFailure: (cause) => afterFailure(cause, round.taken)
         })
       )

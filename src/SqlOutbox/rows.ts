@@ -24,6 +24,13 @@ export interface RowSummary extends Pick<StoredRow, "id" | "format" | "options">
   readonly payloadBytes: number
 }
 
+export interface Count {
+  readonly rows: number
+  readonly ageMillis: number
+  /** PostgreSQL's estimate of the deleted rows, of all topics, that no vacuum has removed yet. */
+  readonly dead: number
+}
+
 /** A row as a statement gives it. If its `size` is above that statement's limit, its large columns are null. */
 type Sized<A> = A & { readonly size: number }
 
@@ -72,16 +79,33 @@ export const makeRows = (sql: SqlClient, table: string, topic: string) => {
       set_config('tcp_user_timeout', ${millis}, true)`
   }
 
-  const selectPolicies = sql`
-    SELECT 1 FROM pg_policy, unnest(polroles) AS role
-    WHERE polrelid = ${oid} AND polpermissive AND polcmd IN ('r', '*')
-      AND CASE WHEN role = 0 THEN true ELSE pg_has_role(role, 'USAGE') END`.unprepared
+  /** Fails if row security hides all rows, which would look like an empty outbox. Gives whether it may hide some. */
+  const mayHideRows = Effect.flatMap(
+    sql<{ visible: "all" | "some" | "none" }>`
+      SELECT CASE WHEN NOT row_security_active(${oid}) THEN 'all'
+        WHEN bool_or(polpermissive AND open) AND bool_and(polpermissive OR open) THEN 'all'
+        WHEN bool_or(polpermissive) THEN 'some' ELSE 'none' END AS visible
+      FROM pg_policy, unnest(polroles) AS role, coalesce(pg_get_expr(polqual, polrelid) = 'true', false) AS open
+      WHERE polrelid = ${oid} AND polcmd IN ('r', '*') AND polqual IS NOT NULL
+        AND CASE WHEN role = 0 THEN true ELSE pg_has_role(role, 'USAGE') END`.unprepared,
+    ([{ visible }]) =>
+      visible === "none"
+        ? refusal("row security hides all rows; give this role a policy for SELECT, and a relay's one for DELETE too")
+        : Effect.succeed(visible === "some")
+  )
+
+  const isReadOnly = sql`current_setting('transaction_read_only')::boolean AS readonly`
+  const refuseReadOnly = (who: string) =>
+    refusal(`the database is read-only, so no row can be deleted; connect ${who} to the primary`)
 
   return {
     sql,
     table,
     topic,
     endsAfter,
+    mayHideRows,
+    /** The latest count of a relay or a monitor of this outbox. */
+    lastCount: undefined as Count | undefined,
 
     insert: (rows: Arr.NonEmptyReadonlyArray<Row>) =>
       sql`INSERT INTO ${from} ${sql.insert(Arr.map(rows, (row) => ({ topic, ...row })))}`,
@@ -93,22 +117,29 @@ export const makeRows = (sql: SqlClient, table: string, topic: string) => {
     tryLock: Effect.fnUntraced(function*(limit: Duration.Duration) {
       const [{ locked, readonly, secured, triggers }] = yield* sql<Record<string, boolean>>`
         SELECT pg_try_advisory_xact_lock(${lockKey}) AS locked, ${endsAfter(limit)}, ${sql.literal(inIndexOrder)},
-          current_setting('transaction_read_only')::boolean AS readonly, row_security_active(oid) AS secured,
+          ${isReadOnly}, row_security_active(oid) AS secured,
           relhastriggers OR relhasrules OR relhassubclass AS triggers
         FROM pg_class WHERE oid = ${oid}`.unprepared
-      if (readonly) {
-        return yield* refusal("the database is read-only, so no row can be deleted; connect the relay to the primary")
-      }
-      if (secured && (yield* selectPolicies).length === 0) {
-        return yield* refusal("row security hides all rows; give the relay's role policies for SELECT and DELETE")
-      }
+      if (readonly) return yield* refuseReadOnly("the relay")
+      if (secured) yield* mayHideRows
       // A deferred check would refuse the deletion only at the commit, when the rows are sent.
       if (locked && triggers) yield* sql`SET CONSTRAINTS ALL IMMEDIATE`.unprepared
       return locked
     }),
 
     /** Waits for the relays' lock, and keeps it for the current transaction. */
-    lock: sql`SELECT 1 FROM pg_advisory_xact_lock(${lockKey})`.unprepared,
+    lock: Effect.flatMap(
+      sql<{ readonly: boolean }>`SELECT ${isReadOnly} FROM pg_advisory_xact_lock(${lockKey})`.unprepared,
+      ([{ readonly }]) => readonly ? refuseReadOnly("this process") : Effect.void
+    ),
+
+    lockHolder: Effect.map(
+      sql<{ pid: number | null; transaction: string }>`
+        SELECT pid, virtualtransaction AS transaction FROM pg_locks
+        WHERE locktype = 'advisory' AND granted AND objsubid = 2 AND (classid::int, objid::int) = (${lockKey})
+          AND database = (SELECT oid FROM pg_database WHERE datname = current_database())`.unprepared,
+      (holders) => holders.at(0)
+    ),
 
     /** The rows with the lowest ids, perhaps `among` some: at most `limit` rows and 16 MiB, but at least one row. */
     oldest: (limit: number, among?: ReadonlyArray<string>) =>
@@ -176,9 +207,8 @@ export const makeRows = (sql: SqlClient, table: string, topic: string) => {
         ({ length }) => length === rows.length ? Effect.void : notDeleted(length, rows.length)
       ),
 
-    /** `dead` is PostgreSQL's estimate of the deleted rows, of all topics, that no vacuum has removed yet. */
     count: Effect.map(
-      sql<{ rows: number; ageMillis: number; dead: number }>`
+      sql<Count>`
         SELECT count(*)::float8 AS rows, coalesce(${ageMillisOf("min(created_at)")}, 0) AS "ageMillis",
           pg_stat_get_dead_tuples(${oid})::float8 AS dead
         FROM ${from} WHERE topic = ${topic}`.unprepared,
@@ -187,13 +217,16 @@ export const makeRows = (sql: SqlClient, table: string, topic: string) => {
 
     /**
      * Measures how many invisible rows a round must read before its first row, and finds the process with the oldest
-     * snapshot. A scan marks a deleted row that no snapshot needs, and later scans don't fetch it.
+     * snapshot. In another database only a writer counts. A scan marks a deleted row that no snapshot needs, and later scans
+     * don't fetch it.
      */
     passedOver: ownTransaction(sql)(Effect.gen(function*() {
       const [{ pid }] = yield* sql<{ pid: number | null }>`
         SELECT ${sql.literal(inIndexOrder)}, (
-          SELECT pid FROM pg_stat_activity WHERE pid <> pg_backend_pid() AND coalesce(backend_xmin, backend_xid) IS NOT NULL
-          ORDER BY greatest(age(backend_xmin), age(backend_xid)) DESC LIMIT 1
+          SELECT pid FROM pg_stat_activity, greatest(
+            age(backend_xid), CASE WHEN datname IS NULL OR datname = current_database() THEN age(backend_xmin) END
+          ) AS kept
+          WHERE pid <> pg_backend_pid() AND kept IS NOT NULL ORDER BY kept DESC, backend_xid IS NULL LIMIT 1
         )`.unprepared
       const first = sql`SELECT id FROM ${from} WHERE topic = ${topic} ORDER BY id LIMIT 1`
       yield* first.unprepared

@@ -1,18 +1,19 @@
 /**
  * The relay's side towards the broker: its producer, and the sending of one round's rows.
  */
-import * as Clock from "effect/Clock"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as References from "effect/References"
 import * as Codec from "../Codec.ts"
+import { isMessageId } from "../MessageId.ts"
 import * as Producer from "../Producer.ts"
 import { settingsOf } from "../Producer/options.ts"
 import type { Lenient } from "../PulsarClient.ts"
+import type { PulsarError } from "../PulsarError.ts"
 import * as Topic from "../Topic.ts"
 import * as TopicSchema from "../TopicSchema.ts"
-import type { Row } from "./row.ts"
-import { type BatchLimits, demandOf, noDemand, wavesOf } from "./waves.ts"
+import type { StoredRow } from "./rows.ts"
+import { type BatchLimits, demandOf, endOfWave, larger, noDemand } from "./waves.ts"
 
 /**
  * The options of the relay's producer. The producer has no name, so that any number of relays can run.
@@ -62,6 +63,8 @@ const batchLimitsOf = (options: Producer.Options<Codec.Encoded>) =>
         : { ...batching, maxMessages: Math.min(batching.maxMessages, maxPendingMessages || Infinity), maxMessageSize }
   )
 
+const isWhole = (receipt: Producer.SendReceipt) => isMessageId(receipt) && receipt.firstChunk === undefined
+
 export type Sender = Effect.Success<ReturnType<typeof makeSender>>
 
 export const makeSender = Effect.fnUntraced(function*<A>(
@@ -76,21 +79,30 @@ export const makeSender = Effect.fnUntraced(function*<A>(
   const limits = yield* batchLimitsOf(options)
   let accepted = given.strictOrder ? undefined : noDemand
 
-  const send = Effect.fnUntraced(
-    function*(messages: ReadonlyArray<Producer.EncodedMessage>, rows: ReadonlyArray<Row>) {
-      const now = yield* Clock.currentTimeMillis
-      const demands = messages.map((message, index) => demandOf(message, rows[index].options.length, now))
-      const plan = wavesOf(messages, demands, limits, accepted)
-      for (const wave of plan.waves) yield* producer.sendAll(wave, (_, index) => wave[index].options)
-      accepted = plan.accepted
-    },
-    // A refusal shows that the topic has a limit, which a batch of harmless rows may exceed too.
-    Effect.tapError(({ reason }) =>
-      Effect.sync(() => {
-        if (reason._tag === "NotAllowedError") accepted = undefined
-      })
-    )
-  )
+  // A refusal shows that the topic has a limit, which a batch of harmless rows may exceed too.
+  const onError = ({ reason }: PulsarError) =>
+    Effect.sync(() => {
+      if (reason._tag === "NotAllowedError") accepted = undefined
+    })
 
-  return { connection: producer.connection, send }
+  /** Splits a round. Send each wave before you ask for the next, because its receipts decide where that one ends. */
+  function* wavesOf(messages: ReadonlyArray<Producer.EncodedMessage>, rows: ReadonlyArray<StoredRow>, now: number) {
+    const demands = messages.map((message, index) => demandOf(message, rows[index].options.length, now))
+    for (let next = 0; next < messages.length;) {
+      const start = next
+      next = endOfWave(messages, demands, start, limits, accepted)
+      const wave = messages.slice(start, next)
+      const send = producer.sendAll(wave, (_, index) => wave[index].options).pipe(
+        Effect.map((ids) => {
+          // A topic's size limit doesn't apply to chunks, so they prove nothing about it.
+          const whole = demands.slice(start, start + ids.length).filter((_, index) => isWhole(ids[index]))
+          accepted &&= whole.reduce(larger, accepted)
+        }),
+        Effect.tapError(onError)
+      )
+      yield { rows: rows.slice(start, next), send }
+    }
+  }
+
+  return { connection: producer.connection, wavesOf }
 })

@@ -96,7 +96,8 @@ const describe = (rows: Rows) => (row: RowSummary): WaitingRow => {
 export const waiting = (rows: Rows, given: WaitingOptions | undefined) =>
   Effect.flatMap(
     O.check(waitingRules, given, { operation: "waiting", topic: rows.topic }),
-    ({ after, limit }) => within(defaultLimit)(rows.list(after, limit, describe(rows)))
+    ({ after, limit }) =>
+      within(defaultLimit)(Effect.andThen(rows.mayHideRows, rows.list(after, limit, describe(rows))))
   )
 
 /** Twice the default `lockTimeout`, so that it outlasts a frozen relay. */
@@ -105,16 +106,18 @@ const removeLimit = Duration.minutes(2)
 export const remove = Effect.fnUntraced(function*(rows: Rows, given: string) {
   const { id } = yield* O.check(removeRules, { id: given }, { operation: "remove", topic: rows.topic })
   const { sql } = rows
+  let problem = "the relay's lock or the database has held up the removal for its time limit"
   const take = Effect.gen(function*() {
-    yield* rows.lock
+    yield* Effect.andThen(rows.mayHideRows, rows.lock)
     const row = yield* rows.find(id)
     if (row === undefined) return Option.none<RemovedRow>()
     yield* rows.remove([row])
+    problem = "the row may be deleted, but the database has not confirmed the commit within the time limit"
     return Option.some<RemovedRow>({ ...row, message: Result.getOrUndefined(messagesOf([row]))?.[0] })
   })
   if (Option.isSome(yield* Effect.serviceOption(sql.transactionService))) return yield* take
   return yield* Effect.andThen(sql`SELECT ${rows.endsAfter(defaultLimit)}`.unprepared, take).pipe(
     ownTransaction(sql),
-    within(removeLimit, () => "the relay's lock or the database has held up the removal for its time limit")
+    within(removeLimit, () => problem)
   )
 })

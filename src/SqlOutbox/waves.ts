@@ -20,23 +20,23 @@ export interface BatchLimits {
 export interface Demand {
   /** Payload and metadata. */
   readonly bytes: number
-  readonly delayMinutes: number
+  readonly delaySeconds: number
 }
 
-export const noDemand: Demand = { bytes: 0, delayMinutes: 0 }
+export const noDemand: Demand = { bytes: 0, delaySeconds: 0 }
 
 /** The broker's own limit also ends a batch, and counts metadata. This is well below its default. */
 const maxBytesWithMetadata = 2 * 1024 * 1024
 
-/** In whole minutes, or each row of a constant `deliverAfter` would demand more than the one before. */
+/** In whole seconds, or each row of a constant `deliverAfter` would demand more than the one before. */
 export const demandOf = ({ options, payload }: EncodedMessage, metadataBytes: number, now: number): Demand => ({
   bytes: (payload?.length ?? 0) + metadataBytes,
-  delayMinutes: Math.ceil((Number(options.deliverAt ?? now) - now) / 60_000)
+  delaySeconds: Math.ceil((Number(options.deliverAt ?? now) - now) / 1000)
 })
 
-const larger = (a: Demand, b: Demand): Demand => ({
+export const larger = (a: Demand, b: Demand): Demand => ({
   bytes: Math.max(a.bytes, b.bytes),
-  delayMinutes: Math.max(a.delayMinutes, b.delayMinutes)
+  delaySeconds: Math.max(a.delaySeconds, b.delaySeconds)
 })
 
 const keyOf = ({ options: { key, orderingKey } }: EncodedMessage): string | undefined => {
@@ -45,35 +45,29 @@ const keyOf = ({ options: { key, orderingKey } }: EncodedMessage): string | unde
 }
 
 /**
- * A row is doubtful if it demands more than the broker has `accepted`. Without `accepted` every row is. The result has what the
- * broker has accepted once all waves are confirmed.
+ * The index behind the wave that begins at `start`. A row is doubtful if it demands more than the broker has `accepted`. Without
+ * `accepted` every row is.
  */
-export const wavesOf = (
+export const endOfWave = (
   messages: ReadonlyArray<EncodedMessage>,
   demands: ReadonlyArray<Demand>,
+  start: number,
   limits: BatchLimits,
   accepted: Demand | undefined
-) => {
-  const waves: Array<ReadonlyArray<EncodedMessage>> = []
-  for (let start = 0, end = 0; start < messages.length; start = end) {
-    const doubtfulKeys = new Set<string>()
-    let [isOneBatch, payloadBytes, allBytes] = [true, 0, 0]
-    for (; end < messages.length; end++) {
-      const [{ options, payload, schema }, { bytes, delayMinutes }] = [messages[end], demands[end]]
-      const [key, size] = [keyOf(messages[end]), payload?.length ?? 0]
-      payloadBytes += size
-      allBytes += bytes
-      isOneBatch &&= options.deliverAt === undefined && options.replicateTo === undefined &&
-        schema === messages[start].schema && end - start < limits.maxMessages && size <= limits.maxMessageSize &&
-        payloadBytes < limits.maxBytes && allBytes <= maxBytesWithMetadata
-      if (key === undefined) continue
-      if (doubtfulKeys.has(key) && !isOneBatch) break
-      if (accepted === undefined || bytes > accepted.bytes || delayMinutes > accepted.delayMinutes) {
-        doubtfulKeys.add(key)
-      }
-    }
-    waves.push(messages.slice(start, end))
-    accepted &&= demands.slice(start, end).reduce(larger, accepted)
+): number => {
+  const doubtfulKeys = new Set<string>()
+  let [isOneBatch, payloadBytes, allBytes] = [true, 0, 0]
+  for (let end = start; end < messages.length; end++) {
+    const [{ options, payload, schema }, { bytes, delaySeconds }] = [messages[end], demands[end]]
+    const [key, size] = [keyOf(messages[end]), payload?.length ?? 0]
+    payloadBytes += size
+    allBytes += bytes
+    isOneBatch &&= options.deliverAt === undefined && options.replicateTo === undefined &&
+      schema === messages[start].schema && end - start < limits.maxMessages && size <= limits.maxMessageSize &&
+      payloadBytes < limits.maxBytes && allBytes <= maxBytesWithMetadata
+    if (key === undefined) continue
+    if (doubtfulKeys.has(key) && !isOneBatch) return end
+    if (accepted === undefined || bytes > accepted.bytes || delaySeconds > accepted.delaySeconds) doubtfulKeys.add(key)
   }
-  return { waves, accepted }
+  return messages.length
 }

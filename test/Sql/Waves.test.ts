@@ -3,7 +3,7 @@
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Codec, type Producer } from "../../src/index.ts"
-import { type Demand, demandOf, noDemand, wavesOf } from "../../src/SqlOutbox/waves.ts"
+import { type Demand, demandOf, endOfWave, larger, noDemand } from "../../src/SqlOutbox/waves.ts"
 
 const limits = { maxMessages: 4, maxBytes: 100, maxMessageSize: 50 }
 const row = (key: string | undefined, size = 1, options: Producer.SendOptions = {}): Producer.EncodedMessage => ({
@@ -16,9 +16,13 @@ const delayed = (deliverAt: number) => row("a", 1, { deliverAt })
 const ordered = (key: string) => row(key, 60, { orderingKey: Uint8Array.of(1) })
 
 const sizesOf = (rows: ReadonlyArray<Producer.EncodedMessage>, accepted?: Demand, metadataBytes = 0) => {
-  const { waves } = wavesOf(rows, rows.map((it) => demandOf(it, metadataBytes, 0)), limits, accepted)
-  assert.deepStrictEqual(waves.flat(), rows)
-  return waves.map(({ length }) => length)
+  const [demands, sizes] = [rows.map((it) => demandOf(it, metadataBytes, 0)), [] as Array<number>]
+  for (let start = 0; start < rows.length; start += sizes.at(-1)!) {
+    const end = endOfWave(rows, demands, start, limits, accepted)
+    accepted &&= demands.slice(start, end).reduce(larger, accepted)
+    sizes.push(end - start)
+  }
+  return sizes
 }
 
 describe("the waves of a round in strict order", () => {
@@ -44,11 +48,11 @@ describe("the waves of a round by default", () => {
 
   it("a key waits only after a row that is larger than all accepted ones", () => {
     assert.deepStrictEqual(sizesOf(sized(500, 500, 400, 501, 1, 501, 1), noDemand), [1, 3, 3])
-    assert.deepStrictEqual(sizesOf(sized(500, 500, 1), { bytes: 500, delayMinutes: 0 }), [3])
+    assert.deepStrictEqual(sizesOf(sized(500, 500, 1), { bytes: 500, delaySeconds: 0 }), [3])
   })
 
-  it("or that is delayed by more minutes", () => {
-    const rows = [delayed(1000), delayed(2000), a, delayed(61_000), a]
-    assert.deepStrictEqual(sizesOf(rows, { bytes: 500, delayMinutes: 0 }), [1, 3, 1])
+  it("or that is delayed by more seconds", () => {
+    const rows = [delayed(100), delayed(900), a, delayed(1100), a]
+    assert.deepStrictEqual(sizesOf(rows, { bytes: 500, delaySeconds: 0 }), [1, 3, 1])
   })
 })

@@ -13,6 +13,7 @@ import { startAddress } from "../servers/address.ts"
 import { noPgbouncer, pgbouncerProgram, startPgbouncer } from "../servers/pgbouncer.ts"
 import { startStandby } from "../servers/postgres.ts"
 import { logs } from "../support/logs.ts"
+import { states } from "../support/metrics.ts"
 import { isMissing } from "../support/skipping.ts"
 import { burst } from "./burst.ts"
 import { besidePostgres, drained, logged, published, subscribe, valuesOf, withId } from "./suite.ts"
@@ -79,6 +80,7 @@ besidePostgres("on databases in production", ({ postgres, test }) => {
       assert.deepStrictEqual(yield* published(topic, consumer), [])
       assert.include(log.lines[0], "connect the relay to the primary")
       assert.strictEqual((yield* outbox.backlog).rows, 2)
+      assert.include((yield* Effect.flip(outbox.remove("1"))).message, "read-only")
       yield* Effect.andThen(client.sql`SELECT pg_promote()`, client.on(drained()))
       assert.deepStrictEqual(yield* published(topic, consumer), ["1", "2"])
     })
@@ -99,6 +101,21 @@ besidePostgres("on databases in production", ({ postgres, test }) => {
       assert.deepStrictEqual(yield* valuesOf(consumer, 1), ["2"])
     }
   )
+
+  test("rows that row security hides don't count as an empty outbox", function*(sql, url) {
+    const [topic, log] = [textTopic(), logs()]
+    yield* sql.withTransaction((yield* SqlOutbox.make({ topic })).send("a"))
+    yield* sql`ALTER TABLE pulsar_outbox ENABLE ROW LEVEL SECURITY`
+    const outbox = yield* (yield* connectAsService(url, "pulsar_outbox")).on(SqlOutbox.make({ topic }))
+    for (const call of [outbox.backlog, outbox.waiting(), outbox.remove("1")]) {
+      assert.include((yield* Effect.flip<unknown, Error, never>(call)).message, "row security hides all rows")
+    }
+    yield* Effect.forkScoped(log.within(outbox.monitor({ interval: 10 })))
+    yield* logged(log, /can't be counted.*row security hides all rows/)
+    assert.isEmpty(yield* states("pulsar_outbox_waiting_rows"))
+    yield* sql`CREATE POLICY tenant ON pulsar_outbox USING (topic = current_setting('app.topic', true))`
+    yield* logged(log, /row security may hide rows/)
+  })
 
   test("an inbox notices that it can't delete ids, and keeps no id of a nacked message", function*(sql, url) {
     const [topic, log] = [textTopic(), logs()]
@@ -181,9 +198,10 @@ besidePostgres("on databases in production", ({ postgres, test }) => {
       outbox.send("late 2")
     ])))
     yield* Effect.andThen(Deferred.await(isStored), sql.withTransaction(outbox.sendAll(values)))
-    // This runs in the first round, when the relay has looked ahead.
-    const messageProperties = () =>
-      Effect.as(Effect.andThen(Deferred.succeed(mayCommit, undefined), Fiber.await(late)), {})
+    // The commit comes in the second round, when the relay has looked ahead.
+    const commit = Effect.andThen(Deferred.succeed(mayCommit, undefined), Fiber.await(late))
+    const isLaterRound = Effect.map(Effect.orDie(outbox.backlog), ({ rows }) => rows < values.length)
+    const messageProperties = () => Effect.as(Effect.when(commit, isLaterRound), {})
     yield* Effect.forkScoped(outbox.relay({ pollInterval: "1 hour", producer: { messageProperties } }))
     const received = yield* valuesOf(consumer, 1202)
     assert.sameMembers(received, [...values, "late 1", "late 2"])
@@ -194,6 +212,12 @@ besidePostgres("on databases in production", ({ postgres, test }) => {
     const [topic, log] = [textTopic(), logs()]
     yield* sql.unsafe(SqlOutbox.createTableSql())
     const outbox = yield* (yield* connectAsService(url, "pulsar_outbox")).on(SqlOutbox.make({ topic }))
+    // An older snapshot of another database keeps no rows of this one.
+    const other = yield* (yield* connect(`${postgres().url}/postgres`)).sql.reserve
+    for (const statement of ["BEGIN ISOLATION LEVEL REPEATABLE READ", "SELECT 1"]) {
+      yield* other.executeUnprepared(statement, [], undefined)
+    }
+    yield* sql`SELECT pg_current_xact_id()::text`
     const report = yield* sql.reserve
     yield* report.executeUnprepared("BEGIN ISOLATION LEVEL REPEATABLE READ", [], undefined)
     const [{ pid }] = yield* report.executeUnprepared("SELECT pg_backend_pid() AS pid", [], undefined)

@@ -2,13 +2,15 @@
  * What an operator sees of the outbox and the inbox, and can do about it.
  */
 import type { PgClient } from "@effect/sql-pg"
-import { assert, describe } from "@effect/vitest"
-import { Deferred, Duration, Effect, Fiber, Layer, Option, Stream } from "effect"
+import { assert, describe, it } from "@effect/vitest"
+import { Clock, Deferred, Duration, Effect, Fiber, Latch, Layer, Option, Stream } from "effect"
+import { TestClock } from "effect/testing"
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
-import { Consumer, Producer } from "../../src/index.ts"
+import { ClaimCheck, ClaimCheckStore, Codec, Consumer, Producer, Topic } from "../../src/index.ts"
 import * as SqlInbox from "../../src/SqlInbox.ts"
 import * as SqlOutbox from "../../src/SqlOutbox.ts"
+import { wakeOn } from "../../src/SqlOutbox/wakeOn.ts"
 import { receiveN, textTopic, topicName } from "../conformance/support.ts"
 import { logs } from "../support/logs.ts"
 import { numberOf, states } from "../support/metrics.ts"
@@ -67,6 +69,16 @@ besidePostgres("operating an outbox and an inbox", ({ api, test }) => {
       })
     }
 
+    test("is not overtaken after a larger row was accepted in chunks", function*(sql) {
+      const topic = yield* limitedTopic(api, 100_000)
+      const [consumer, outbox, log] = [yield* subscribe(topic), yield* SqlOutbox.make({ topic }), logs()]
+      yield* Effect.forkScoped(log.within(outbox.relay()))
+      yield* Effect.andThen(sql.withTransaction(outbox.send("x".repeat(6_000_000), { key: "k" })), drained())
+      yield* sql.withTransaction(outbox.sendAll(["x".repeat(200_000), "later"], { key: "k" }))
+      yield* logged(log, /held up at row 2,/)
+      assert.isFalse((yield* published(topic, consumer)).includes("later"))
+    })
+
     test("is not overtaken with strictOrder, even if the topic's limit falls while the relay runs", function*(sql) {
       const [topic, log, large] = [textTopic(), logs(), "x".repeat(200_000)]
       const outbox = yield* SqlOutbox.make({ topic })
@@ -112,6 +124,37 @@ besidePostgres("operating an outbox and an inbox", ({ api, test }) => {
       yield* Deferred.succeed(mayEnd, undefined)
       assert.isTrue(Option.isNone(yield* Fiber.join(removal)))
     })
+
+    test("that is removed in a transaction that stays open makes the relay warn", function*(sql) {
+      const [outbox, log] = [yield* SqlOutbox.make({ topic: textTopic() }), logs()]
+      yield* sql.withTransaction(outbox.sendAll(["a", "b"]))
+      yield* sql.withTransaction(Effect.gen(function*() {
+        const [{ pid }] = yield* Effect.andThen(outbox.remove("1"), sql`SELECT pg_backend_pid() AS pid`)
+        yield* Effect.forkScoped(log.within(outbox.relay({ pollInterval: 20, lockTimeout: "1 second" })))
+        yield* logged(log, new RegExp(`is held up.* a transaction of process ${pid} has held its lock`))
+      }))
+      yield* Effect.andThen(drained(), logged(log, /works again/))
+    })
+  })
+
+  test("a round with many waits for receipts commits what it has sent before its lockTimeout", function*(sql) {
+    const topic = textTopic()
+    const [consumer, outbox, log] = [yield* subscribe(topic), yield* SqlOutbox.make({ topic }), logs()]
+    const values = Array.from({ length: 50 }, (_, i) => String(i))
+    yield* sql.withTransaction(outbox.sendAll(values, { key: "k" }))
+    const producer = { batching: false, messageProperties: () => Effect.as(Effect.sleep(100), {}) } as const
+    yield* Effect.forkScoped(log.within(outbox.relay({ producer, strictOrder: true, lockTimeout: "4 seconds" })))
+    yield* drained()
+    assert.deepStrictEqual([yield* published(topic, consumer), log.lines], [values, []])
+  })
+
+  test("the gauges show the latest count of an outbox's relay and monitor", function*(sql) {
+    const outbox = yield* SqlOutbox.make({ topic: textTopic() })
+    const shows = (rows: number) => until(states("pulsar_outbox_waiting_rows"), ([gauge]) => gauge?.["value"] === rows)
+    yield* Effect.andThen(sql.withTransaction(outbox.send("a")), sql`UPDATE pulsar_outbox SET format = 2`)
+    yield* Effect.andThen(Effect.forkScoped(logs().within(outbox.relay({ pollInterval: "1 hour" }))), shows(1))
+    yield* Effect.forkScoped(outbox.monitor({ interval: 10 }))
+    yield* Effect.andThen(outbox.remove("1"), shows(0))
   })
 
   test("any process can ask for the backlog and export it, without a relay", function*(sql) {
@@ -169,6 +212,18 @@ besidePostgres("operating an outbox and an inbox", ({ api, test }) => {
       }
     )
 
+    it.effect("runs a Stream again at once if it had worked for a while", () =>
+      Effect.gen(function*() {
+        const starts: Array<number> = []
+        const run = Effect.gen(function*() {
+          if (starts.push(yield* Clock.currentTimeMillis) === 4) yield* Effect.sleep("1 minute")
+          return yield* starts.length < 5 ? Effect.fail("lost") : Effect.void
+        })
+        yield* Effect.forkChild(logs().within(wakeOn("t", Stream.fromEffect(run), yield* Latch.make())))
+        yield* TestClock.adjust("2 minutes")
+        assert.deepStrictEqual(starts, [0, 100, 300, 700, 60_800])
+      }))
+
     test("leaves the polls when its Stream has ended", function*(sql) {
       const topic = textTopic()
       const outbox = yield* SqlOutbox.make({ topic })
@@ -198,6 +253,18 @@ besidePostgres("operating an outbox and an inbox", ({ api, test }) => {
         log.lines[0],
         `skipped message ${messages[1].messageId}, whose id 17 came before with another payload`
       )
+    })
+
+    test("takes two unique claims of equal bytes for the same payload", function*() {
+      const store = yield* Effect.provide(ClaimCheckStore.ClaimCheckStore, ClaimCheckStore.layerMemory)
+      const topic = Topic.make(topicName(), {
+        codec: ClaimCheck.wrap(Codec.string, { store, threshold: 0, keys: "unique" })
+      })
+      const [consumer, inbox, log] = [yield* subscribe(topic), yield* SqlInbox.make({ name: "n" }), logs()]
+      yield* (yield* Producer.make({ topic })).sendAll(["a", "a", "b"], { properties: { OUTBOX_ID: "17" } })
+      const messages = yield* receiveN(consumer, 3)
+      yield* log.within(Effect.forEach(messages, inbox.once(() => Effect.void)))
+      assert.deepStrictEqual(log.lines.map((line) => line.includes(`${messages[2].messageId},`)), [true])
     })
 
     test("warns of a long wait for an id, a commit or a connection, and so does a send", function*(sql, url) {
