@@ -145,15 +145,14 @@ export class KeptKeys {
       }
       return change
     }
-    // A Record or `Unknown` is often the last resort behind a struct, and must not take a message only because its writer has
-    // added a field. Nor must it send an instance's private state.
-    const restGains = this.isWriting && isPlain(value)
+    // Only a named key is a gain. A Record or `Unknown` is often the last resort behind a struct. If an extra key made it take
+    // the value, the struct's fields would lose their encodings.
     for (const [key, part] of Object.entries(value)) {
       if (part === undefined) continue
       const named = fieldsOf(b).get(key)
       const [from, to] = [fieldsOf(a).get(key) ?? restOf(a), named ?? restOf(b)]
       if (from !== undefined) change = Math.max(change, to === undefined ? loss : this.compare(from, to, part))
-      else if (named !== undefined || (to !== undefined && restGains)) change = gain
+      else if (named !== undefined) change = gain
       if (change === loss) break
     }
     return change

@@ -187,9 +187,9 @@ describe("JSON members that differ further in", () => {
   })
 
   it.each<[string, AnySchema]>([["a Record", Schema.Record(String, String)], ["Unknown", Schema.Unknown]])(
-    "%s keeps the keys of a plain object, and takes no message from a struct",
+    "%s takes no value or message from a struct",
     (_, rest) => {
-      assert.deepStrictEqual(written(Union([Named, rest]), rex), rex)
+      assert.deepStrictEqual(written(Union([Named.pipe(Schema.encodeKeys({ name: "n" })), rest]), rex), { n: "Rex" })
       assert.deepStrictEqual(read(Union([Cat, rest]), rex), new Cat({ name: "Rex" }))
       const instance = Object.assign(new Cat(tom), { secret: "x" })
       assert.deepStrictEqual(written(Union([Schema.Array(Cat), Schema.Array(Schema.Any)]), [instance]), [tom])
