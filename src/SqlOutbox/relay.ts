@@ -1,7 +1,7 @@
 /**
  * The relay: it moves rows to their topic in rounds, and retries whatever fails.
  *
- * A round deletes its rows first, sends them, and commits after the receipts. So it sends no row that it can't delete.
+ * A round deletes rows before it sends them, and commits after the receipts. So it sends no row that it can't delete.
  *
  * After a failure a round takes one row, and each good round takes twice as many. So the rows before a bad one are sent, the
  * log can name the bad one, and no row behind it is sent again and again.
