@@ -144,7 +144,7 @@ export class ProducerSession implements ProducerHandler {
     const { messageId } = receipt
     const isDuplicate = messageId == null || Uint64.isMax(messageId.ledgerId)
     if (this.pipeline.receipts.onReceipt(Uint64.toNumber(receipt.sequenceId), isDuplicate ? undefined : messageId)) {
-      return
+      return this.reopenIfDue()
     }
     this.sessionState.connection?.die(this.error(
       new PulsarError.ProtocolError({
@@ -156,7 +156,9 @@ export class ProducerSession implements ProducerHandler {
   onSendError(command: CommandSendError): void {
     const error = this.error(ServerError.toMessageReason(command.error, command.message))
     if (ServerError.sendErrorOutcome(error) === "ends") return this.endWith(error)
-    if (this.pipeline.receipts.onRefusal(Uint64.toNumber(command.sequenceId), command.error, error)) return
+    if (this.pipeline.receipts.onRefusal(Uint64.toNumber(command.sequenceId), command.error, error)) {
+      return this.reopenIfDue()
+    }
     this.sessionState.lose({ error })
   }
 
@@ -247,7 +249,9 @@ export class ProducerSession implements ProducerHandler {
     if (accessMode === ExclusiveWithFencing && !BrokerVersion.fencesProducers(connection.serverVersion)) {
       return Effect.fail(unknownAccessMode(connection, topic))
     }
-    this.hasTransactions = this.needsTransactions || BrokerVersion.toleratesUnusedTransactions(connection.serverVersion)
+    // An exclusive producer can't enable them later, because it would lose its access when it reopens.
+    this.hasTransactions = this.needsTransactions || accessMode !== Shared ||
+      BrokerVersion.toleratesUnusedTransactions(connection.serverVersion)
     const create = (schema: Schema | undefined) =>
       connection.request("createProducer", topic, (requestId) => ({
         type: Frame.CommandType.PRODUCER,
@@ -306,14 +310,19 @@ export class ProducerSession implements ProducerHandler {
 
   /** Reopens the producer with transactions enabled. Returns false, so that the entry waits for that. */
   private enableTransactions(): false {
-    this.needsTransactions = true
     // The pipeline is in the middle of a step.
-    queueMicrotask(() => {
-      if (this.hasTransactions || this.sessionState.connection === undefined) return
-      this.sessionState.leave()
-      this.sessionState.lose({ error: undefined, onPurpose: true })
-    })
+    queueMicrotask(() => this.reopenIfDue())
     return false
+  }
+
+  /** The reopening waits for the receipts of earlier entries, or they would be stored twice. */
+  private reopenIfDue(): void {
+    if (this.hasTransactions || !this.pipeline.isOldestTransactional || this.sessionState.connection === undefined) {
+      return
+    }
+    this.needsTransactions = true
+    this.sessionState.leave()
+    this.sessionState.lose({ error: undefined, onPurpose: true })
   }
 
   private onCreated(connection: Connection, answer: BaseCommand): void {
@@ -363,8 +372,12 @@ export class ProducerSession implements ProducerHandler {
     const timeout = Duration.toMillis(this.settings.sendTimeout)
     if (timeout === 0) return Effect.void
     const interval = Math.min(1000, Math.max(10, timeout / 8))
+    const sweep = Effect.sync(() => {
+      this.pipeline.sweep()
+      this.reopenIfDue()
+    })
     return Effect.asVoid(Effect.forkScoped(
-      Effect.forever(Effect.andThen(Effect.sleep(interval), Effect.sync(() => this.pipeline.sweep())))
+      Effect.forever(Effect.andThen(Effect.sleep(interval), sweep))
     ))
   })
 }

@@ -2,7 +2,7 @@
  * How the client treats old brokers, with scripted responses. test/conformance/versions.broker.test.ts runs real ones.
  */
 import { assert, describe, it } from "@effect/vitest"
-import { Effect, Stream } from "effect"
+import { Effect, Fiber, Stream } from "effect"
 import * as BrokerVersion from "../../src/Client/brokerVersion.ts"
 import { Codec, Consumer, Producer, Reader, TableView, Topic, Transaction } from "../../src/index.ts"
 import { CommandType } from "../../src/Protocol/frame.ts"
@@ -110,6 +110,43 @@ describe("old brokers", () => {
       )
       assert.deepStrictEqual(sent, [false, "SEND", true, "SEND", "SEND", "SEND"])
     }).pipe(Effect.provide(TestBroker.layer(old))))
+
+  it.live("that change resends no entry that is in flight", () =>
+    Effect.gen(function*() {
+      const broker = yield* TestBroker.TestBroker
+      const producer = yield* Producer.make({ topic, batching: false })
+      const values = Array.from({ length: 500 }, (_, i) => String(i))
+      const sendPlain = Effect.forEach(values, (value) => producer.send(value), { concurrency: 50 })
+      yield* Transaction.withTransaction(Effect.gen(function*() {
+        const plain = yield* Effect.forkChild(Transaction.outside(sendPlain), { startImmediately: true })
+        yield* Effect.andThen(producer.send("a"), Fiber.join(plain))
+      }))
+      assert.lengthOf(broker.commands.filter(({ type }) => type === "SEND"), 501)
+    }).pipe(Effect.provide(TestBroker.layer(old))))
+
+  it.live("an exclusive producer enables transactions at once, so that it keeps its access", () =>
+    Effect.gen(function*() {
+      const broker = yield* TestBroker.TestBroker
+      const producer = yield* Producer.make({ topic, accessMode: "waitForExclusive" })
+      yield* Transaction.withTransaction(producer.send("a"))
+      assert.lengthOf(broker.commands.filter(({ type }) => type === "PRODUCER"), 1)
+    }).pipe(Effect.provide(TestBroker.layer(old))))
+
+  it.live("a table view takes a reread in doubt for no sign of compaction", () =>
+    Effect.gen(function*() {
+      const broker = yield* TestBroker.TestBroker
+      const operate = (method: string, what: string) =>
+        Effect.promise(() => fetch(`${broker.adminUrl}/admin/v2/${topic.name.replace(":/", "")}/${what}`, { method }))
+      const view = yield* TableView.make({ topic })
+      const put = (key: string) =>
+        Effect.andThen(Effect.sync(() => broker.publishRaw(topic.name, { partitionKey: key }, key)), view.refresh)
+      let seeks = 0
+      const reread = Effect.suspend(() => Effect.andThen(broker.received("SEEK", { count: ++seeks }), view.refresh))
+      const reconnect = Effect.andThen(Effect.sync(() => broker.dropConnections()), reread)
+      yield* Effect.all([put("a"), reconnect, operate("PUT", "unload"), reread, put("b")])
+      yield* Effect.all([operate("POST", "trim"), reconnect])
+      assert.strictEqual(yield* view.size, 2)
+    }).pipe(Effect.provide(TestBroker.layer({ ...old, adminPort: 0 })), logs().within))
 
   it.live("a table view rereads after each outage of an old broker, which may hide that it has trimmed", () =>
     Effect.gen(function*() {

@@ -29,6 +29,8 @@ export type Verdict =
   | "reset"
   /** The broker may have deleted the entries at which a non-durable session wanted to resume. */
   | "trimmed"
+  /** The same on a broker that can't show it. It is no evidence of where the stored entries begin. */
+  | "maybeTrimmed"
   /** The topic lacks entries that it had, so it is another topic of the same name, and remembered ids name other messages. */
   | "otherTopic"
 

@@ -560,10 +560,8 @@ export class ConsumerSession implements Receiver, ReadingSession {
 
   onLocated(verdict: Verdict, from: MessageId.EntryId | undefined): boolean {
     if (verdict === "reset" || verdict === "maybeReset") this.onReset(verdict === "reset")
-    if (verdict === "trimmed") {
-      this.trims++
-      this.trimmedUpTo = this.subscription.markAtStart
-    }
+    if (verdict === "trimmed" || verdict === "maybeTrimmed") this.trims++
+    if (verdict === "trimmed") this.trimmedUpTo = this.subscription.markAtStart
     if (verdict !== "otherTopic") {
       return this.skips?.onSubscribed(this.subscription.markAtStart, from) ?? true
     }

@@ -377,7 +377,7 @@ export class Subscription implements ConsumerHandler {
           const mayBeTrimmed = verdict === "same" && this.wasCutOff && this.settings.isTableView &&
             !BrokerVersion.showsTrimming(connection.serverVersion)
           this.wasCutOff = false
-          if (receiver.onLocated(mayBeTrimmed ? "trimmed" : verdict, from)) return
+          if (receiver.onLocated(mayBeTrimmed ? "maybeTrimmed" : verdict, from)) return
           this.leave()
           this.subscribeAfterLeave(connection)
         }),

@@ -79,6 +79,10 @@ export class SendPipeline {
     return this.state.sends.size > 0
   }
 
+  get isOldestTransactional(): boolean {
+    return this.state.pending.peek()?.transaction !== undefined
+  }
+
   /** The number of messages that hold a queue slot and await a receipt. */
   get pendingMessages(): number {
     return this.state.limits.places
