@@ -211,6 +211,37 @@ export const differences: ReadonlyArray<Difference> = [
         ["cli/changes.broker", "a dry run counts messages", /is in the future, so the backlog is dropped.*expected 5/]
       ]
     }
+  },
+  {
+    kind: "correction",
+    reason: "A row that the broker refuses is no longer overtaken by a later one of its key.",
+    failures: {
+      ae51ba5: [["Sql/sql.broker", "is overtaken without the producer's limits", /\[ '1', '1' \] to deeply equal/]]
+    }
+  },
+  {
+    kind: "decision",
+    reason:
+      "A relay deletes before it sends, and gives up a round at its `lockTimeout`. These tests demand a duplicate.",
+    failures: {
+      ae51ba5: [
+        // The relay sends no late copy, so a fenced one learns of its fencing only at its next row.
+        ["Sql/sql.broker", "takes over from a frozen relay", /Test timed out/],
+        // It kills relays at their DELETE.
+        ["Sql/sql.broker", "each commit takes effect exactly once", /the storm has killed nobody/]
+      ]
+    }
+  },
+  {
+    kind: "correction",
+    reason: "The S3 store took any server's answer for an object. This test's has neither an ETag nor a request id.",
+    failures: {
+      ae51ba5: [[
+        "ClaimCheck/s3.broker",
+        "the response of a partly read stream",
+        /the answer is no result of GetObject/
+      ]]
+    }
   }
 ]
 

@@ -28,13 +28,17 @@ export const usesInternal = (name: string): string => {
   throw new Error(`${name} is internal`)
 }
 
-const isCodec = (value: unknown): boolean => Predicate.hasProperty(value, "decode")
+const isCodec = (value: unknown): value is { decode: unknown } => Predicate.hasProperty(value, "decode")
+
+/** The functions of today's codecs. */
+const codecFunctions = new WeakSet<object>()
 
 /** Wraps a function of today's package. */
 export const fromToday = <A>(value: A): A =>
   typeof value !== "function" ? value : new Proxy(value, {
     apply: (target, self, args) => {
       const result: unknown = Reflect.apply(target, self, args)
+      if (isCodec(result)) Object.values(result).filter(Predicate.isFunction).forEach((it) => codecFunctions.add(it))
       const usage = current.getStore()
       if (usage !== undefined && (Effect.isEffect(result) || Layer.isLayer(result) || isCodec(result))) {
         usage.runsPackage = true
@@ -50,7 +54,7 @@ export const fromRelease = <A>(name: string, value: A): A => {
     const usage = current.getStore()
     if (usage !== undefined) usage.helper ??= name
     // The release's code would look into today's codec.
-    if (args.some(isCodec)) usesInternal(name)
+    if (args.some((arg) => isCodec(arg) || codecFunctions.has(arg as object))) usesInternal(name)
     const result = call()
     // An Exit and an error are Effects too, but only results.
     if (Effect.isEffect(result) && !Exit.isExit(result) && !(result instanceof Error)) usesInternal(name)
