@@ -165,6 +165,14 @@ const attempt = Effect.fnUntraced(function*(
 
 const runs = [["versioned", "node"], ...isFull ? [["claims", "fetch"] as const] : []] as const
 
+/** Each attempt of an upload in parts hashes megabytes, so `npm test` tries only some faults on those. */
+const faultsOf = (transfer: string): ReadonlyArray<string> =>
+  isFull || transfer === "put" || transfer === "get"
+    ? Object.keys(allFaults)
+    : transfer.startsWith("put")
+    ? ["a lost answer"]
+    : Object.keys(someFaults)
+
 export const faults = () => {
   if (isFull) {
     test(
@@ -193,7 +201,7 @@ export const faults = () => {
           if (title === "a source that fails" && operation !== "AbortMultipartUpload") continue
           const nth = steps.slice(0, index + 1).filter((step) => step === operation).length
           if (!isFull && operation === "UploadPart" && nth === 1) continue
-          for (const fault of Object.keys(isFull || title === "put" || title === "get" ? allFaults : someFaults)) {
+          for (const fault of faultsOf(title)) {
             yield* attempt(bucket, `${prefix}${++run}/`, title, { operation, nth, fault })
           }
         }
