@@ -202,6 +202,8 @@ export const faults = () => {
           const nth = steps.slice(0, index + 1).filter((step) => step === operation).length
           if (!isFull && operation === "UploadPart" && nth === 1) continue
           for (const fault of faultsOf(title)) {
+            // An upload reads only the first bytes of an object, so it never meets this stall.
+            if (title.startsWith("put") && operation === "GetObject" && fault === "a stall in the answer") continue
             yield* attempt(bucket, `${prefix}${++run}/`, title, { operation, nth, fault })
           }
         }

@@ -15,9 +15,11 @@ import { everyWayOfSending } from "../Producer/everyWayOfSending.ts"
 import { admin } from "../pulsar/admin.ts"
 import { type RunningBroker, startBroker } from "../pulsar/broker.ts"
 import { parseVersion } from "../pulsar/versions.ts"
+import { because } from "../support/skipping.ts"
 import { aborted, committed, contentOf, outcomeOf, pipeline } from "./support.ts"
 
 const given = inject("broker")
+const version = parseVersion(process.env["PULSAR_TEST_VERSION"] || "4.0.8")
 const maxOpen = 8
 
 describe.skipIf("missing" in given)("a real Pulsar", () => {
@@ -26,7 +28,7 @@ describe.skipIf("missing" in given)("a real Pulsar", () => {
   let broker: Broker
   beforeAll(async () => {
     running = await startBroker({
-      version: parseVersion(process.env["PULSAR_TEST_VERSION"] || "4.0.8"),
+      version,
       settings: {
         transactionCoordinatorEnabled: "true",
         acknowledgmentAtBatchIndexLevelEnabled: "true",
@@ -40,7 +42,10 @@ describe.skipIf("missing" in given)("a real Pulsar", () => {
   const test = testOn(() => broker, 120_000)
 
   transactions("transactions on Pulsar", () => broker)
-  describe("the command line", () => commandLine(() => running))
+  describe.skipIf(because(version === "2.10.5", "before Pulsar 3.2.3: a topic's last id may name a marker"))(
+    "the command line",
+    () => commandLine(() => running)
+  )
 
   test("every way of sending gets the client's messageProperties", () => everyWayOfSending, {
     messageProperties: { tenant: "acme" }
