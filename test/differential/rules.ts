@@ -111,6 +111,21 @@ export const rules: ReadonlyArray<Rule> = [
     explains: (it) => it.observer === "view" && hasLastValue(it) && !it.isReadable
   },
   {
+    name: "keys of a recreated topic may stay",
+    reason:
+      "A topic that is recreated before a view resubscribes looks trimmed. Java's running view keeps such keys too.",
+    explains: (it, { sent }) =>
+      it.observer === "view" && it.lastMessage === undefined &&
+      sent.some(({ isDeleted, value }) => isDeleted && value === it.ours)
+  },
+  {
+    name: "a trimmed tombstone is missed",
+    reason: "Without a compacted message from before the trim, a running view keeps the key, as Java's does.",
+    explains: (it) =>
+      it.observer === "view" && it.ours === it.java && it.lastMessage !== undefined && !it.lastMessage.value &&
+      !it.isReadable
+  },
+  {
     name: "compaction damages",
     reason:
       "Compaction keeps only a message's last chunk, and can't look into an encrypted batch. A running view has read them whole.",
