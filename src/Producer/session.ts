@@ -73,7 +73,7 @@ export class ProducerSession implements ProducerHandler {
   private epoch = 0
   private topicEpoch: Long | undefined
   private opened = false
-  /** Whether the producer has had a transactional entry, and whether its last PRODUCER command enabled transactions. */
+  /** Whether the producer has reopened for a transactional entry, and whether its last PRODUCER command enabled transactions. */
   private needsTransactions = false
   private hasTransactions = false
   /** True from a cluster switch until the producer is open on the new cluster. */

@@ -1,7 +1,7 @@
 /**
  * The SQL statements on the rows of one topic.
  *
- * There is no cursor. Ids are not in commit order, so each search begins at the lowest id, and a round deletes exactly the rows
+ * There is no cursor. Ids are not in commit order, so each search begins at the lowest id, and a round deletes only rows
  * that it has read.
  */
 import * as Arr from "effect/Array"
