@@ -24,6 +24,7 @@ import type * as Lookup from "./Client/lookup.ts"
 import { MemoryBudget } from "./Client/memoryBudget.ts"
 import { clusterFields, clusterRules } from "./Client/optionRules.ts"
 import * as Outages from "./Client/outages.ts"
+import * as Parts from "./Client/parts.ts"
 import * as Supervisor from "./Client/supervisor.ts"
 import type * as Clusters from "./Clusters.ts"
 import * as ConnectionState from "./ConnectionState.ts"
@@ -353,11 +354,9 @@ export const partitions = Effect.fnUntraced(function*(
   const { internals } = yield* PulsarClient
   const parsed = TopicName.parse(typeof topic === "string" ? topic : topic.name)
   if (parsed._tag === "Failure") return yield* PulsarError.invalidConfig("partitions", parsed.failure)
-  const name = TopicName.format(parsed.success)
   const deadline = yield* Supervisor.deadlineIn(internals.operationTimeout)
-  const asked = Effect.suspend(() => internals.lookup.existingPartitions(name))
-  const count = yield* Supervisor.retryCreate(name, asked, deadline, internals)
-  return count === 0 ? [name] : Array.from({ length: count }, (_, i) => TopicName.partitionOf(name, i))
+  const parts = yield* Parts.lookUp(Parts.partOf(TopicName.format(parsed.success)), false, deadline, internals)
+  return parts.map(({ topic }) => topic)
 })
 
 /**

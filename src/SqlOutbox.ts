@@ -27,6 +27,7 @@ import { makeRows } from "./SqlOutbox/rows.ts"
 import { wakeRelays } from "./SqlOutbox/running.ts"
 import { remove, type RemovedRow, waiting, type WaitingOptions, type WaitingRow } from "./SqlOutbox/waitingRows.ts"
 import type { Topic } from "./Topic.ts"
+import * as TopicName from "./TopicName.ts"
 
 export { idProperty } from "./Sql/table.ts"
 export type { Backlog, MonitorOptions } from "./SqlOutbox/backlog.ts"
@@ -156,7 +157,7 @@ export const make = Effect.fnUntraced(function*<A>(
     topic: options.topic,
     messageProperties: options.messageProperties
   })
-  if (!topic.startsWith("persistent:")) {
+  if (!TopicName.isPersistent(topic)) {
     return yield* PulsarError.invalidConfig(
       "SqlOutbox",
       "a non-persistent topic loses messages; use a persistent one",

@@ -80,7 +80,17 @@ export const partitionIn = (name: string): number => Number(partitionSuffix.exec
 /** @internal Removes the partition suffix from a topic name, if it has one. */
 export const baseOf = (name: string): string => name.replace(partitionSuffix, "")
 
-const scalableNameOf = (name: string): string => baseOf(name).replace(/^persistent:/, "topic:")
+/** @internal Whether the topic with this full or short name stores its messages. */
+export const isPersistent = (name: string): boolean => !name.startsWith("non-persistent://")
+
+/** @internal A name without `persistent://`. */
+export const withoutDomain = (name: string): string => name.replace(/^persistent:\/\//, "")
+
+/** @internal What the short form of a name leaves out. */
+export const defaultPrefix = /^persistent:\/\/(public\/default\/)?/
+
+const scalableNameOf = (name: string): string =>
+  isPersistent(name) ? `topic://${withoutDomain(baseOf(name))}` : baseOf(name)
 
 /** @internal The error text for a classic topic name that is taken by a scalable topic. */
 export const scalableText = (name: string): string =>

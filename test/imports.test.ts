@@ -70,6 +70,14 @@ describe("file names", () => {
   })
 })
 
+describe("topic names", () => {
+  it("only TopicName and TestBroker know how a partition and a persistent topic are named", () => {
+    const spelledOut = /-partition-[$(\\"[]|["/^](non-)?persistent:[\\/]*["|(]|\^persistent:/
+    const knowing = [...imports.keys()].filter((file) => spelledOut.test(readFileSync(`${src}/${file}`, "utf8")))
+    assert.deepStrictEqual(knowing.filter((file) => !file.startsWith("testing/")), ["TopicName.ts"])
+  })
+})
+
 describe("metrics", () => {
   it("every metric update follows the naming convention", () => {
     const direct = [...imports.keys()].filter((file) =>

@@ -254,7 +254,7 @@ export const make = (pool: ConnectionPool, options: Options): Lookup => {
   )
 
   const requirePartition = (topic: string): Effect.Effect<unknown, PulsarError.PulsarError> =>
-    reportsMissingTopics || TopicName.partitionIn(topic) < 0 || !topic.startsWith("persistent:")
+    reportsMissingTopics || TopicName.partitionIn(topic) < 0 || !TopicName.isPersistent(topic)
       ? Effect.void
       : Effect.filterOrFail(
         isListed(topic),

@@ -24,7 +24,7 @@ interface Connection {
 }
 
 export const mayBeScalable = (connection: Connection, topic: string): boolean =>
-  connection.knowsScalableTopics && topic.startsWith("persistent:")
+  connection.knowsScalableTopics && TopicName.isPersistent(topic)
 
 /**
  * Whether a name is a scalable topic: `own` if it was created as one, `migrated` if it was a classic topic. A live classic

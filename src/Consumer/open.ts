@@ -10,6 +10,7 @@ import * as Effect from "effect/Effect"
 import * as Scheduler from "effect/Scheduler"
 import * as Scope from "effect/Scope"
 import * as ChunkAssembler from "../Chunking/chunkAssembler.ts"
+import { type Part, partOf } from "../Client/parts.ts"
 import * as Supervisor from "../Client/supervisor.ts"
 import * as ConnectionState from "../ConnectionState.ts"
 import type { Lenient } from "../internal/lenient.ts"
@@ -79,19 +80,15 @@ export const open = Effect.fnUntraced(function*<A>(
 
   const queue = new MessageQueue((yield* Scheduler.Scheduler).makeDispatcher())
 
-  const retryTopic = policy?.retryTopic === undefined ? undefined : Topics.partOf(policy.retryTopic)
-  const isOfRetry = ({ baseTopic }: Pick<Topics.Part, "baseTopic">) => baseTopic === retryTopic?.baseTopic
+  const retryTopic = policy?.retryTopic === undefined ? undefined : partOf(policy.retryTopic)
+  const isOfRetry = ({ baseTopic }: Pick<Part, "baseTopic">) => baseTopic === retryTopic?.baseTopic
   const { hasSeveral, named, pattern } = selection
   const deadline = yield* Supervisor.deadlineIn(internals.operationTimeout)
   const { follow, parts } = yield* find(
-    {
-      name: topic,
-      mayCreate: (part) => options.createTopic || isOfRetry(part),
-      named: retryTopic === undefined ? named : [...named, retryTopic],
-      pattern
-    },
-    internals,
-    deadline
+    { ...selection, named: retryTopic === undefined ? named : [...named, retryTopic] },
+    (part) => options.createTopic || isOfRetry(part),
+    deadline,
+    internals
   )
   const main = parts.filter((part) => !isOfRetry(part))
   const unfit = unfitForParts(settings, main.length, parts.length > 1 || pattern !== undefined)
@@ -112,7 +109,7 @@ export const open = Effect.fnUntraced(function*<A>(
     runFork
   })
 
-  const runs = new Runs(options, topic, { clock, messageDelivery, internals, letters, queue })
+  const runs = new Runs(options, selection, { clock, messageDelivery, internals, letters, queue })
   const activity = new Activity()
   const openSession = yield* sessionOpener(options, reading, {
     activity,

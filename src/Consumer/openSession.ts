@@ -8,7 +8,7 @@ import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import type * as Result from "effect/Result"
 import * as ChunkAssembler from "../Chunking/chunkAssembler.ts"
-import * as Partitions from "../Client/partitions.ts"
+import { guardOf, type Part } from "../Client/parts.ts"
 import { autoConsume } from "../Client/schemas.ts"
 import * as Supervisor from "../Client/supervisor.ts"
 import * as SchemaInfo from "../Codec/schemaInfo.ts"
@@ -54,8 +54,8 @@ interface Shared {
   readonly settings: Checked
   readonly selection: Topics.Selection<unknown>
   /** The partitions that the consumer starts with, without those of the retry topic. */
-  readonly main: ReadonlyArray<Topics.Part>
-  readonly isOfRetry: (part: Topics.Part) => boolean
+  readonly main: ReadonlyArray<Part>
+  readonly isOfRetry: (part: Part) => boolean
   readonly deadline: Supervisor.Deadline
   readonly assembler: ChunkAssembler.ChunkAssembler<MessageMetadata>
   readonly activity: Activity
@@ -80,16 +80,15 @@ export const sessionOpener = Effect.fnUntraced(
     const owner = options.dedicatedConnection ? yield* internals.clusters.newOwner : undefined
     // Whether subscribing may create the topic. A broker deletes the idle partitions of a topic that still exists, so a
     // partition of a named topic may always be created again.
-    const mayCreate = (part: Topics.Part) =>
-      options.createTopic || !selection.named.some(({ topic }) => topic === part.topic)
-    const startOf = (part: Topics.Part, isLate: boolean): TopicPosition.TopicPosition | undefined => {
+    const mayCreate = (part: Part) => options.createTopic || !selection.named.some(({ topic }) => topic === part.topic)
+    const startOf = (part: Part, isLate: boolean): TopicPosition.TopicPosition | undefined => {
       if (reading === undefined) return settings.start
       if (isLate) return reading.startOfNew(part)
       const start = starts!.success[main.indexOf(part)]
       // A subscribe can't start at a publish time. So the session starts at the earliest message, and the reader then seeks.
       return start._tag === "Place" ? start : TopicPosition.everything
     }
-    return (part: Topics.Part, { isLate, onEnded, ...share }: Opening) =>
+    return (part: Part, { isLate, onEnded, ...share }: Opening) =>
       Effect.gen(function*() {
         const onState = yield* ConnectionState.entry([board, internals.board], part.topic, {
           kind: "consumer",
@@ -99,14 +98,13 @@ export const sessionOpener = Effect.fnUntraced(
         const own = { ...settings, ...(isOfRetry(part) ? retrySettings(settings) : { start: startOf(part, isLate) }) }
         const unfit = TopicPosition.unfitFor(part.topic, own.start)
         if (unfit !== undefined) return yield* PulsarError.invalidConfig("subscribe", unfit, topic)
-        const isPersistent = part.topic.startsWith("persistent://")
+        const { isPersistent } = part
         const isNeeded = Topics.needsSchema(selection, part.baseTopic)
         const schema = SchemaInfo.toWire(Topics.schemaOf(selection, part.baseTopic))
         const session: ConsumerSession = new ConsumerSession({
           ...own,
           ...part,
           ...share,
-          isPersistent,
           // A non-persistent topic has no position to resume from. Treat it as durable, so that the session doesn't track one.
           durable: own.durable || !isPersistent,
           startPaused: true,
@@ -165,9 +163,7 @@ export const sessionOpener = Effect.fnUntraced(
             sessionState: session.subscription.sessionState,
             open: (connection, time) => session.subscription.attach(connection, time),
             onState,
-            verify: part.partitions === undefined
-              ? undefined
-              : Partitions.guardOf(internals.lookup, part, part.partitions),
+            verify: guardOf(internals.lookup, part),
             fail: (error) => session.fail(error)
           })
         yield* Effect.catchIf(

@@ -1,6 +1,6 @@
 /** The validation rule and the default of each option in `options.ts`. `settings.ts` checks for options that conflict. */
 import { chunkRules } from "../Chunking/chunkAssembler.ts"
-import { updateIntervalRule } from "../Client/partitions.ts"
+import { updateIntervalRule } from "../Client/parts.ts"
 import { decryptionRules, encryptionRules } from "../Encryption/optionRules.ts"
 import * as O from "../internal/options.ts"
 import { isMessageId, type MessageId } from "../MessageId.ts"

@@ -12,6 +12,7 @@ import { choiceOf, durationOf } from "../internal/options.ts"
 import * as MessageId from "../MessageId.ts"
 import type { MessageIdDataInput } from "../Protocol/PulsarApiGenerated.js"
 import * as Uint64 from "../Protocol/uint64.ts"
+import * as TopicName from "../TopicName.ts"
 
 /**
  * A position on a topic: one of its ends, a message id, or a publish time. A time is a `Date`, milliseconds since 1970,
@@ -77,7 +78,7 @@ export const isEnd = ({ ledgerId }: MessageId.EntryId): boolean =>
 
 /** The error text for a message id as a position on a non-persistent topic, where all messages have the same id. */
 export const unfitFor = (topic: string, position: TopicPosition | PublishTime | undefined): string | undefined =>
-  topic.startsWith("non-persistent:") && position?._tag === "Place" && !isEnd(position.after)
+  !TopicName.isPersistent(topic) && position?._tag === "Place" && !isEnd(position.after)
     ? `${topic} stores no messages, so a message id names no position on it`
     : undefined
 

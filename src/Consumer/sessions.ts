@@ -4,100 +4,32 @@
  *
  * `openSession.ts` supplies the function that opens a session.
  */
-import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Scope from "effect/Scope"
-import * as Partitions from "../Client/partitions.ts"
-import * as Supervisor from "../Client/supervisor.ts"
-import * as TopicList from "../Client/topicList.ts"
+import * as Parts from "../Client/parts.ts"
+import type { Part } from "../Client/parts.ts"
+import type { Deadline } from "../Client/supervisor.ts"
 import type { Internals } from "../PulsarClient.ts"
 import type * as PulsarError from "../PulsarError.ts"
 import type { MessageQueue } from "./session/messageQueue.ts"
 import type { ConsumerSession } from "./session/session.ts"
 import type { Settings } from "./settings.ts"
-import * as Topics from "./topics.ts"
-import type { Part } from "./topics.ts"
+import type { Selection } from "./topics.ts"
 
-interface Wanted {
-  readonly mayCreate: (part: Topics.Part) => boolean
-  /** The consumer's topic names or pattern as one text, for errors and logs. */
-  readonly name: string
-  readonly named: ReadonlyArray<Topics.Part>
-  readonly pattern: Topics.Pattern | undefined
-}
-
-export interface Found {
-  readonly parts: ReadonlyArray<Topics.Part>
-  /** Watches for added and deleted partitions and topics, and updates the sessions. */
-  readonly follow: (sessions: Sessions, interval: Duration.Duration) => Effect.Effect<void, never, Scope.Scope>
-}
-
-/**
- * Finds the partitions of the named topics, and the topics that match the pattern. Fails if any lookup fails. The
- * result's `follow` tracks later changes.
- */
+/** Finds the parts of the named topics, and of those that match the pattern. Fails if any lookup fails. */
 export const find = Effect.fnUntraced(function*(
-  { mayCreate, name, named, pattern }: Wanted,
-  internals: Pick<Internals, "backoff" | "clusters" | "lookup" | "outages">,
-  deadline: Supervisor.Deadline
-): Effect.fn.Return<Found, PulsarError.PulsarError> {
-  const { lookup, outages } = internals
-  // An explicitly named partition needs no metadata lookup.
-  const countOf = (part: Topics.Part) =>
-    part.partition >= 0
-      ? Effect.succeed(0)
-      : Supervisor.retryCreate(
-        part.topic,
-        (mayCreate(part) ? lookup.partitions : lookup.existingPartitions)(part.topic),
-        deadline,
-        internals
-      )
-  const counts = yield* Effect.forEach(named, countOf, { concurrency: "unbounded" })
-  const parts = named.flatMap((part, i) =>
-    part.partition >= 0
-      ? [part]
-      : (counts[i] === 0 ? [part] : Topics.partitionsOf(part, 0, counts[i])).map((one) => ({
-        ...one,
-        partitions: counts[i]
-      }))
-  )
-  const followNamed: Found["follow"] = (sessions, interval) =>
-    Effect.forEach(named, (part, i) =>
-      Partitions.watch({
-        topic: part.topic,
-        known: counts[i],
-        interval,
-        lookup,
-        outages,
-        add: (partition) => sessions.add({ ...Topics.partitionsOf(part, partition, 1)[0], partitions: partition + 1 }),
-        onDeleted: (error) => sessions.leaveDeleted(part.topic, error)
-      }), { discard: true })
-  if (pattern === undefined) return { parts, follow: followNamed }
-
-  // The broker lists a partitioned topic as its partitions.
-  const list = yield* Supervisor.retryCreate(name, lookup.topics(pattern), deadline, internals)
-  const matching = Topics.changes(pattern, [], list.topics).added
-  if (matching.length === 0) yield* Effect.logWarning(`${name}: no topic matches yet`)
-  const followMatching: Found["follow"] = (sessions, interval) =>
-    TopicList.watch({
-      name,
-      query: pattern,
-      list,
-      interval,
-      lookup,
-      outages,
-      onList: Effect.fnUntraced(function*(topics) {
-        const { added, removed } = Topics.changes(pattern, sessions.all.map(({ settings }) => settings.topic), topics)
-        yield* Effect.forEach(added, (topic) => sessions.add(Topics.partOf(topic)), { discard: true })
-        yield* Effect.forEach(removed, (topic) => sessions.remove(topic), { concurrency: "unbounded", discard: true })
-        if (added.length > 0) yield* Effect.logInfo(`${name}: consumed from now on: ${added.join(", ")}`)
-        if (removed.length > 0) yield* Effect.logInfo(`${name}: gone: ${removed.join(", ")}`)
-      })
-    })
+  { name, named, pattern }: Pick<Selection<unknown>, "name" | "named" | "pattern">,
+  mayCreate: (part: Part) => boolean,
+  deadline: Deadline,
+  internals: Internals
+): Effect.fn.Return<Parts.Found, PulsarError.PulsarError> {
+  const findOne = (part: Part) => Parts.find(part, mayCreate(part), deadline, internals)
+  const all = yield* Effect.forEach(named, findOne, { concurrency: "unbounded" })
+  if (pattern !== undefined) all.unshift(yield* Parts.findMatching(name, pattern, deadline, internals))
   return {
-    parts: [...matching.map(Topics.partOf), ...parts],
-    follow: (sessions, interval) => Effect.andThen(followNamed(sessions, interval), followMatching(sessions, interval))
+    parts: all.flatMap(({ parts }) => parts),
+    follow: (listener, interval) => Effect.forEach(all, ({ follow }) => follow(listener, interval), { discard: true })
   }
 })
 
@@ -131,7 +63,7 @@ const maxQueueOverPartitions = 50_000
 /** The most sessions to open or close in one turn of the event loop. Thousands at once would block it for seconds. */
 const openedAtOnce = 500
 
-export class Sessions {
+export class Sessions implements Parts.Listener {
   /** The current sessions. The array is updated in place. */
   readonly all: Array<ConsumerSession> = []
   /** Whether the consumer is closed. */
@@ -199,7 +131,7 @@ export class Sessions {
   }
 
   /** Disconnects the sessions of a deleted topic. Their supervisors then try to resubscribe. */
-  leaveDeleted(topic: string, error: PulsarError.PulsarError): void {
+  onDeleted(error: PulsarError.PulsarError, topic: string): void {
     for (const { settings, subscription: { sessionState } } of this.all) {
       if (settings.baseTopic !== topic || sessionState.connection === undefined) continue
       sessionState.leave()

@@ -7,6 +7,7 @@ import * as Effect from "effect/Effect"
 import * as Result from "effect/Result"
 import { hostname } from "node:os"
 import * as ChunkAssembly from "../Chunking/reducer.ts"
+import type { Part } from "../Client/parts.ts"
 import * as Codec from "../Codec.ts"
 import { faultOf } from "../Codec/registration.ts"
 import type * as Encryption from "../Encryption.ts"
@@ -49,14 +50,8 @@ export interface DecryptionSettings {
 }
 
 /** The settings of one session: on one topic or partition, with all defaults filled in. */
-export interface Settings {
-  readonly topic: string
-  readonly baseTopic: string
-  /** The partition index, or -1 on a topic without partitions. */
-  readonly partition: number
+export interface Settings extends Part {
   readonly consumerId: number
-  /** Whether the topic stores messages. A non-persistent topic can't redeliver. */
-  readonly isPersistent: boolean
   readonly receiverQueueSize: number
   /** The most bytes in the receiver queue. 0 means no limit. */
   readonly maxReceiveBytes: number
@@ -129,13 +124,10 @@ export const retrySettings = (settings: Pick<Checked, "singleActive" | "subscrib
 export interface Checked extends
   Omit<
     Settings,
-    | "topic"
-    | "baseTopic"
-    | "partition"
+    | keyof Part
     | "consumerId"
     | "isReader"
     | "isTableView"
-    | "isPersistent"
     | "receiptMillis"
     | "awaitReceipts"
     | "reuseBuffers"

@@ -1,10 +1,11 @@
 /**
  * Parses a consumer's `topic` option: a list of topics, or a pattern within a namespace. Pure.
  *
- * `sessions.ts` looks up the partitions and the matching topics.
+ * `Client/parts.ts` looks up the partitions and the matching topics.
  */
 import * as Equal from "effect/Equal"
 import * as Result from "effect/Result"
+import { type Part, partOf } from "../Client/parts.ts"
 import type * as SchemaInfo from "../Codec/schemaInfo.ts"
 import type { MessageId } from "../MessageId.ts"
 import type * as Topic from "../Topic.ts"
@@ -12,19 +13,6 @@ import * as TopicName from "../TopicName.ts"
 import { brokerPattern } from "./brokerPattern.ts"
 
 type Codec<A> = Topic.Readable<A>["codec"]
-
-/** A topic, or one partition of it. */
-export interface Part {
-  /**
-   * The topic's partition count when it was looked up. Absent for a partition that the user named directly, or that
-   * matched a pattern.
-   */
-  readonly partitions?: number
-  readonly topic: string
-  readonly baseTopic: string
-  /** The partition index, or -1 for a name without `-partition-n`. */
-  readonly partition: number
-}
 
 /** A compiled topic pattern. */
 export interface Pattern {
@@ -43,6 +31,8 @@ export interface Selection<out A> {
   readonly pattern: Pattern | undefined
   /** Whether there is, or may be, more than one topic. */
   readonly hasSeveral: boolean
+  /** Whether all the topics store their messages. */
+  readonly isPersistent: boolean
   /** The codec of each topic. A pattern has one codec for all topics. */
   readonly codecs: ReadonlyMap<string, Codec<A>>
 }
@@ -56,7 +46,14 @@ export const resolve = <A>(topics: Topics<A>): Result.Result<Selection<A>, strin
     const { codec, pattern: name } = topics
     return Result.map(
       compile(String(name)),
-      (pattern) => ({ name, named: [], pattern, hasSeveral: true, codecs: new Map([[name, codec]]) })
+      (pattern) => ({
+        name,
+        named: [],
+        pattern,
+        hasSeveral: true,
+        isPersistent: pattern.isPersistent,
+        codecs: new Map([[name, codec]])
+      })
     )
   }
   // A topic that is listed twice is consumed once.
@@ -80,6 +77,7 @@ export const resolve = <A>(topics: Topics<A>): Result.Result<Selection<A>, strin
     named: [...named.values()],
     pattern: undefined,
     hasSeveral: codecs.size > 1,
+    isPersistent: [...named.values()].every(({ isPersistent }) => isPersistent),
     codecs
   })
 }
@@ -89,30 +87,6 @@ const isPattern = <A>(topics: Topics<A>): topics is Topic.Pattern<A> =>
 
 const isList = <A>(topics: Exclude<Topics<A>, Topic.Pattern<A>>): topics is ReadonlyArray<Topic.Readable<A>> =>
   Array.isArray(topics)
-
-/** Splits a full topic name into its base topic and partition. */
-export const partOf = (topic: string): Part => ({
-  topic,
-  baseTopic: TopicName.baseOf(topic),
-  partition: TopicName.partitionIn(topic)
-})
-
-/** The matching topics that were added and removed between two listings. */
-export const changes = (
-  { matches }: Pattern,
-  before: ReadonlyArray<string>,
-  now: ReadonlyArray<string>
-): { readonly added: ReadonlyArray<string>; readonly removed: ReadonlyArray<string> } => {
-  const notIn = (others: ReadonlyArray<string>) => {
-    const known = new Set(others)
-    return (topic: string) => !known.has(topic) && matches(topic)
-  }
-  return { added: now.filter(notIn(before)), removed: before.filter(notIn(now)) }
-}
-
-/** `count` partitions of a topic, from index `first` on. */
-export const partitionsOf = ({ baseTopic }: Part, first: number, count: number): ReadonlyArray<Part> =>
-  Array.from({ length: count }, (_, i) => partOf(TopicName.partitionOf(baseTopic, first + i)))
 
 /** Matches a valid tenant or namespace name. A topic pattern may use regular expressions only after those two. */
 const plainName = /^[-=:.\w]+$/

@@ -4,7 +4,7 @@
  * The script makes text nodes only, and the content security policy allows no other script.
  */
 import { createHash } from "node:crypto"
-import { partitionSuffix } from "../TopicName.ts"
+import { defaultPrefix, partitionSuffix } from "../TopicName.ts"
 
 const style = `
 :root {
@@ -98,7 +98,7 @@ const bar = (label, value, total, gaps) => {
 
 const text = (label, cell) => ({ label, kind: "", cell: typeof cell === "string" ? (row) => row[cell] : cell })
 const number = (label, field, format = count) => ({ label, kind: "number", cell: (row) => format(row[field]) })
-const topic = text("Topic", (row) => row.topic.replace(/^persistent:\/\/(public\/default\/)?/, "") || "–")
+const topic = text("Topic", (row) => row.topic.replace(${defaultPrefix}, "") || "–")
 const address = (text) => element("span", { class: "address" }, text)
 const broker = text("Broker", ({ parts }) => {
   const down = parts.filter((part) => part.broker === null).length

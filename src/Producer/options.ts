@@ -4,7 +4,7 @@
 import type * as Clock from "effect/Clock"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
-import { updateIntervalRule } from "../Client/partitions.ts"
+import { type Part, partOf, updateIntervalRule } from "../Client/parts.ts"
 import type { AutoProduce } from "../Codec/model.ts"
 import { faultOf } from "../Codec/registration.ts"
 import * as SchemaInfo from "../Codec/schemaInfo.ts"
@@ -25,11 +25,7 @@ import type * as Router from "./router.ts"
 /**
  * The settings of a producer on one topic or partition: `Producer.Options`, validated and with all defaults filled in.
  */
-export interface Settings {
-  readonly topic: string
-  readonly baseTopic: string
-  /** The partition index, or -1 on a non-partitioned topic. */
-  readonly partition: number
+export interface Settings extends Part {
   readonly producerId: number
   readonly name: string | undefined
   readonly accessMode: number
@@ -430,14 +426,11 @@ export const settingsOf = Effect.fnUntraced(function*<A>(
   const fault = Compression.missing(options.compression) ?? (schemaInfo && faultOf(schemaInfo))
   if (fault !== undefined) return yield* invalid(fault)
   const batch = typeof batching === "object" ? batching : defaultBatching
-  const topic = TopicName.format(name.success)
   return {
     ...options,
     encryptionSettings: encryption && { ...encryption, renewMillis: Duration.toMillis(encryption.renewAfter) },
     encrypted: encryption?.onFailure === "fail",
-    topic,
-    baseTopic: TopicName.baseOf(topic),
-    partition: name.success.partition,
+    ...partOf(TopicName.format(name.success)),
     accessMode: accessModes[options.accessMode],
     properties: pairsOf(options.properties),
     chunking: sending !== "batch",

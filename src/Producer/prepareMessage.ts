@@ -12,8 +12,7 @@ import * as Fiber from "effect/Fiber"
 import * as Random from "effect/Random"
 import type * as Stream from "effect/Stream"
 import * as ChunkSplitter from "../Chunking/chunkSplitter.ts"
-import type { Codec } from "../Codec.ts"
-import { bytes as bytesCodec } from "../Codec.ts"
+import { bytes as bytesCodec, type Codec } from "../Codec.ts"
 import * as CodecRun from "../Codec/codecRun.ts"
 import { ownBytes } from "../Codec/ownBytes.ts"
 import { pooledFormOf } from "../Codec/pooledEncoding.ts"
@@ -58,14 +57,15 @@ export const makeSender = Effect.fnUntraced(
   function*<A>(codec: Codec<A>, settings: Checked, sessions: ReadonlyArray<ProducerSession>) {
     const clock = yield* Clock.Clock
     const { internals } = yield* PulsarClient
-    const route = Router.make({
+    const routing = {
       routing: settings.routing,
       hashingScheme: settings.hashingScheme,
       switchMillis: settings.batching === undefined
         ? 0
         : Math.max(1, Duration.toMillis(settings.batching.maxDelay) * switchEveryBatchDelays),
       start: yield* Random.nextIntBetween(0, 0x7fffffff)
-    })
+    }
+    const route = Router.make(routing, sessions, () => monotonicMillis(clock))
 
     const fail = (reason: PulsarError.Reason): PulsarError.PulsarError =>
       PulsarError.make("send", reason, settings.topic)
@@ -81,20 +81,8 @@ export const makeSender = Effect.fnUntraced(
     ): ProducerSession | PulsarError.PulsarError => {
       const refusal = transaction && refusalIn(transaction, fields)
       if (refusal !== undefined) return refusal
-      if (sessions.length === 1 && typeof settings.routing !== "function") return sessions[0]
-      let index: number
-      try {
-        const key = fields?.partitionKey
-        // Only a message without a key is routed by the time, and reading the clock is slow.
-        index = route(key, sessions.length, key === undefined ? monotonicMillis(clock) : 0)
-      } catch (cause) {
-        return fail(new PulsarError.InvalidConfigError({ message: `the routing function threw: ${cause}` }))
-      }
-      return sessions[index] ?? fail(
-        new PulsarError.InvalidConfigError({
-          message: `the routing function named partition ${index} of ${sessions.length}`
-        })
-      )
+      const session = route(fields?.partitionKey)
+      return typeof session === "string" ? fail(new PulsarError.InvalidConfigError({ message: session })) : session
     }
 
     const context = yield* Effect.context<never>()
@@ -261,7 +249,7 @@ export const makeSender = Effect.fnUntraced(
         const transaction = fiber.getRef(CurrentTransaction)
         const refuse = (reason: PulsarError.Reason) => Effect.fail(fail(reason))
         const { length } = sendOptions
-        if (!settings.topic.startsWith("persistent:")) {
+        if (!settings.isPersistent) {
           return refuse(
             new PulsarError.NotAllowedError({
               message: "a stream can't be sent to a non-persistent topic, which may lose single chunks; use send"

@@ -68,17 +68,30 @@ export interface Options {
 }
 
 /**
- * Creates a router. It takes the key in its wire form, the number of partitions, and the time in milliseconds. The
- * caller must handle a user's routing function that throws or returns an invalid partition.
+ * Creates a router over a list of parts, which may grow. It takes a key in its wire form, and gives the message's part, or the
+ * error text for a routing function that throws or names no partition. `now` is the time in milliseconds.
  */
-export const make = (options: Options): (key: string | undefined, partitions: number, now: number) => number => {
-  let counter = options.start
-  return (key, partitions, now) => {
-    if (typeof options.routing === "function") return options.routing({ key }, partitions)
-    if (partitions === 1) return 0
-    if (key !== undefined) return hash(options.hashingScheme, key) % partitions
-    if (options.routing === "single") return options.start % partitions
-    const turn = options.switchMillis > 0 ? Math.floor(now / options.switchMillis) + options.start : counter++
-    return turn % partitions
+export const make = <Part extends object>(
+  { hashingScheme, routing, start, switchMillis }: Options,
+  parts: ReadonlyArray<Part>,
+  now: () => number
+): (key: string | undefined) => Part | string => {
+  if (typeof routing === "function") {
+    return (key) => {
+      try {
+        const index = routing({ key }, parts.length)
+        return parts[index] ?? `the routing function named partition ${index} of ${parts.length}`
+      } catch (cause) {
+        return `the routing function threw: ${cause}`
+      }
+    }
+  }
+  let counter = start
+  return (key) => {
+    if (parts.length === 1) return parts[0]
+    if (key !== undefined) return parts[hash(hashingScheme, key) % parts.length]
+    // Read the clock only where it decides, because that is slow.
+    const turn = routing === "single" ? start : switchMillis > 0 ? Math.floor(now() / switchMillis) + start : counter++
+    return parts[turn % parts.length]
   }
 }

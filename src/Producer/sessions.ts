@@ -7,13 +7,12 @@ import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import * as Scope from "effect/Scope"
 import { v4 as uuidV4 } from "uuid"
-import * as Partitions from "../Client/partitions.ts"
+import * as Parts from "../Client/parts.ts"
 import * as Supervisor from "../Client/supervisor.ts"
 import * as ConnectionState from "../ConnectionState.ts"
 import { PulsarClient } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
 import { emitter } from "../Telemetry.ts"
-import * as TopicName from "../TopicName.ts"
 import { BatchTimer } from "./batchTimer.ts"
 import { makePayloadEncryption } from "./encryption.ts"
 import * as Metrics from "./metrics.ts"
@@ -34,24 +33,13 @@ export const openSessions = Effect.fnUntraced(
     const encryption = encryptionSettings && (yield* makePayloadEncryption(encryptionSettings, settings.topic, emit))
 
     const deadline = yield* Supervisor.deadlineIn(internals.operationTimeout)
-    const partitions = settings.partition >= 0 ? 0 : yield* Supervisor.retryCreate(
-      settings.topic,
-      internals.lookup.partitions(settings.topic),
-      deadline,
-      internals
-    )
-    const names = partitions === 0
-      ? [{ topic: settings.topic, partition: settings.partition }]
-      : Array.from(
-        { length: partitions },
-        (_, i) => ({ topic: TopicName.partitionOf(settings.topic, i), partition: i })
-      )
+    const { follow, parts } = yield* Parts.find(Parts.partOf(settings.topic), true, deadline, internals)
 
     const owner = dedicatedConnection ? yield* internals.clusters.newOwner : undefined
     // Close all partitions concurrently before their shared scope: each may wait for receipts, and none may accept
     // sends meanwhile. `begun` includes sessions that are still opening, because the broker may have created them
     // already.
-    const parts = yield* Scope.make()
+    const scope = yield* Scope.make()
     const begun = new Set<ProducerSession>()
     const closing = Effect.forEach(begun, (session) => session.close, { concurrency: "unbounded", discard: true })
     const warnIfSlow = Effect.sleep("1 second").pipe(
@@ -67,21 +55,22 @@ export const openSessions = Effect.fnUntraced(
     yield* Effect.addFinalizer((exit) =>
       Effect.andThen(
         internals.ending(Effect.raceFirst(closing, warnIfSlow)),
-        Scope.close(parts, exit)
+        Scope.close(scope, exit)
       )
     )
 
     const onDeleted = (error: PulsarError.PulsarError) => begun.forEach((session) => session.fail(error))
 
-    const openSession = ({ partition, topic }: (typeof names)[number], deadline: Supervisor.Deadline) =>
+    const openSession = (part: Parts.Part, deadline: Supervisor.Deadline) =>
       Effect.gen(function*() {
+        const { topic } = part
         const onState = yield* ConnectionState.entry([board, internals.board], topic, {
           kind: "producer",
           clock,
           emit: internals.activity.recording(emit)
         })
         const session = new ProducerSession(
-          { ...settings, topic, partition, instance, producerId: internals.nextProducerId() },
+          { ...settings, ...part, instance, producerId: internals.nextProducerId() },
           { batchTimer, budget: internals.budget, clock, lookup: internals.lookup, runFork, emit, encryption }
         )
         yield* Effect.acquireRelease(
@@ -106,9 +95,7 @@ export const openSessions = Effect.fnUntraced(
             session.onState(change)
             onState(change)
           },
-          verify: settings.partition >= 0
-            ? undefined
-            : Partitions.guardOf(internals.lookup, session.settings, Math.max(partitions, partition + 1)),
+          verify: Parts.guardOf(internals.lookup, part),
           fail: (error) => error.reason._tag === "TopicNotFoundError" ? onDeleted(error) : session.fail(error)
         })
         const lastSequenceId = session.pipeline.sequenceIds.last
@@ -126,25 +113,17 @@ export const openSessions = Effect.fnUntraced(
         return session
       })
     const sessions = yield* Scope.provide(
-      Effect.forEach(names, (part) => openSession(part, deadline), { concurrency: "unbounded" }),
-      parts
+      Effect.forEach(parts, (part) => openSession(part, deadline), { concurrency: "unbounded" }),
+      scope
     )
-    yield* Partitions.watch({
-      topic: settings.topic,
-      known: partitions,
-      interval: updateInterval,
-      lookup: internals.lookup,
-      outages: internals.outages,
-      onDeleted,
-      add: (partition) =>
-        Effect.map(
-          Supervisor.allOrNothing(Effect.flatMap(
-            Supervisor.deadlineIn(internals.operationTimeout),
-            (deadline) => openSession({ topic: TopicName.partitionOf(settings.topic, partition), partition }, deadline)
-          )),
-          (session) => void sessions.push(session)
-        ).pipe(Scope.provide(parts))
-    })
+    const add = (part: Parts.Part) =>
+      Supervisor.deadlineIn(internals.operationTimeout).pipe(
+        Effect.flatMap((deadline) => openSession(part, deadline)),
+        Supervisor.allOrNothing,
+        Effect.map((session) => void sessions.push(session)),
+        Scope.provide(scope)
+      )
+    yield* follow({ add, onDeleted }, updateInterval)
     return { board, sessions }
   }
 )

@@ -133,8 +133,8 @@ const Layout = Schema.Struct({
 
 /** The segments of the scalable topic of this name. None when there is no such topic, or the broker doesn't say. */
 const segmentsOf = ({ request }: Service, topic: string) => {
-  const [domain, , ...path] = TopicName.baseOf(topic).split("/")
-  if (domain !== "persistent:") return Effect.succeed([])
+  if (!TopicName.isPersistent(topic)) return Effect.succeed([])
+  const path = TopicName.withoutDomain(TopicName.baseOf(topic)).split("/")
   return request("GET", `scalable/${path.map(encodeURIComponent).join("/")}`).pipe(
     Effect.flatMap(Schema.decodeUnknownEffect(Layout)),
     Effect.match({ onSuccess: ({ segments }) => Object.values(segments), onFailure: () => [] })

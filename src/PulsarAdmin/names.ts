@@ -5,16 +5,15 @@
  * A name never changes the meaning of a path: an empty subscription, or one called `..`, would address the topic itself.
  */
 import * as Effect from "effect/Effect"
+import * as Parts from "../Client/parts.ts"
 import * as PulsarError from "../PulsarError.ts"
 import * as TopicName from "../TopicName.ts"
 import type { Call } from "./admin.ts"
 import { invalid } from "./rest.ts"
 
-/** A topic or one partition. */
-export interface Target {
-  readonly name: string
+/** A topic or one partition, with its URL path. */
+export interface Target extends Parts.Part {
   readonly path: string
-  readonly partition: number
 }
 
 /** Validates a name, and encodes it as one segment of a URL path. */
@@ -30,11 +29,12 @@ const namespacePath = (namespace: string): Call<string> => {
     : invalid("a namespace is named tenant/namespace, like public/default")
 }
 
-export const partitionOf = ({ name, path }: Target, partition: number): Target => ({
-  name: TopicName.partitionOf(name, partition),
-  path: TopicName.partitionOf(path, partition),
-  partition
-})
+/** The parts of a topic for which the broker reports this many partitions. */
+export const partsOf = (whole: Target, partitions: number): ReadonlyArray<Target> =>
+  partitions === 0 ? [whole] : Parts.partsOf(whole, partitions).map((part) => ({
+    ...part,
+    path: TopicName.partitionOf(whole.path, part.partition)
+  }))
 
 /** Adds the operation's name and the topic to the errors of an admin call. */
 export const named = <A>(operation: string, call: Call<A>, topic?: string): Call<A> =>
@@ -49,11 +49,14 @@ export const onNamespace = <A>(operation: string, namespace: string, call: (path
 export const onTopic = <A>(operation: string, topic: string, call: (target: Target) => Call<A>): Call<A> => {
   const parsed = TopicName.parse(topic)
   if (parsed._tag === "Failure") return named(operation, invalid(parsed.failure))
-  const { namespace, partition, persistent, tenant, topic: local } = parsed.success
+  const { namespace, persistent, tenant, topic: local } = parsed.success
   const name = TopicName.format(parsed.success)
   const target = Effect.map(
     Effect.all([namespacePath(`${tenant}/${namespace}`), segmentOf("topic", local)]),
-    (parts): Target => ({ name, path: [persistent ? "persistent" : "non-persistent", ...parts].join("/"), partition })
+    (parts): Target => ({
+      ...Parts.partOf(name),
+      path: [persistent ? "persistent" : "non-persistent", ...parts].join("/")
+    })
   )
   return named(operation, Effect.flatMap(target, call), name)
 }

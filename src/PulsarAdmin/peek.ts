@@ -42,7 +42,7 @@ export const explainPeek = (reason: PulsarError.Reason): PulsarError.Reason => {
 }
 
 export const messagesOf = (
-  { name, partition }: Target,
+  { partition, topic: name }: Target,
   { body, headers }: Answer
 ): Result.Result<ReadonlyArray<PeekedMessage>, string> => {
   const header = (name: string) => headers[`x-pulsar-${name}`]

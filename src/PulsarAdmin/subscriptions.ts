@@ -13,7 +13,7 @@ import type { Call, PeekedMessage, Subscriptions } from "./admin.ts"
 import { countOf, timeOf } from "./amounts.ts"
 import * as Answers from "./answers.ts"
 import { isAlreadyThere, isConflict, isNotAllowed, isNotFound } from "./errors.ts"
-import { onTopic, partitionOf, segmentOf, type Target } from "./names.ts"
+import { onTopic, partsOf, segmentOf, type Target } from "./names.ts"
 import { checkCounting, checkDelete, checkNewSubscription } from "./optionRules.ts"
 import { fail, invalid, type Rest } from "./rest.ts"
 import { isFuture, locate } from "./storage.ts"
@@ -86,7 +86,7 @@ export const makeSubscriptions = (rest: Rest): Subscriptions => {
     Effect.flatMap(
       countPartitions(rest, topic),
       (count) =>
-        count === 0 ? Effect.void : invalid(`${what} needs one partition; name one, like ${partitionOf(topic, 0).name}`)
+        count === 0 ? Effect.void : invalid(`${what} needs one partition; name one, like ${partsOf(topic, 1)[0].topic}`)
     )
 
   /** Fails for an id of another topic. A broker accepts any id, and moves the subscription to its next ledger or to the end. */
@@ -95,13 +95,13 @@ export const makeSubscriptions = (rest: Rest): Subscriptions => {
       rest.get(Answers.InternalStats, `${part.path}/internalStats`),
       isNotAllowed,
       () =>
-        Effect.as(Effect.logWarning(`the role may not check whether message id ${id} is on ${part.name}`), undefined)
+        Effect.as(Effect.logWarning(`the role may not check whether message id ${id} is on ${part.topic}`), undefined)
     )
     const place = storage && locate(storage, id)
     if (place === "elsewhere") return yield* invalid(`message id ${id} is not on this topic`)
     if (place === "before") {
       yield* Effect.logWarning(
-        `message ${id} is deleted or on another topic; the subscription moves to the start of ${part.name}`
+        `message ${id} is deleted or on another topic; the subscription moves to the start of ${part.topic}`
       )
     }
   })
@@ -118,7 +118,7 @@ export const makeSubscriptions = (rest: Rest): Subscriptions => {
     const count = yield* countPartitions(rest, topic)
     const fits = count === 0 ? [-1, topic.partition].includes(to.partition) : to.partition >= 0 && to.partition < count
     if (!fits) return yield* invalid(`message id ${to} names no partition of this topic`)
-    const part = count === 0 ? topic : partitionOf(topic, to.partition)
+    const part = partsOf(topic, count)[count === 0 ? 0 : to.partition]
     yield* requireOnTopic(part, to)
     return yield* move(part, on, to)
   }, Effect.asVoid)
@@ -217,7 +217,7 @@ export const makeSubscriptions = (rest: Rest): Subscriptions => {
             rest,
             topic,
             (part) =>
-              part === topic || partitions[part.name]?.subscriptions[name]?.msgBacklog > 0
+              part === topic || partitions[part.topic]?.subscriptions[name]?.msgBacklog > 0
                 ? rest.post(Answers.BacklogAnalysis, `${on(part)}/analyzeBacklog`, from)
                 : Effect.succeed({ messages: 0, aborted: false })
           )

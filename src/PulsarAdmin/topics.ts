@@ -10,7 +10,7 @@ import type { ByPartition, Call, PeekedMessage, Topics, TopicStats } from "./adm
 import { countOf } from "./amounts.ts"
 import * as Answers from "./answers.ts"
 import { isNotAllowed, isNotFound } from "./errors.ts"
-import { onNamespace, onTopic, partitionOf, type Target } from "./names.ts"
+import { onNamespace, onTopic, partsOf, type Target } from "./names.ts"
 import { checkDelete, checkNewTopic, checkStats } from "./optionRules.ts"
 import { explainPeek, messagesOf } from "./peek.ts"
 import * as Policies from "./policies.ts"
@@ -23,10 +23,11 @@ export const countPartitions = (rest: Rest, { partition, path }: Target): Call<n
 
 /** Makes a call on each partition, or on the topic itself when it has no partitions. */
 export const eachPartition = <A>(rest: Rest, topic: Target, call: (part: Target) => Call<A>): Call<ByPartition<A>> =>
-  Effect.flatMap(countPartitions(rest, topic), (length) => {
-    const parts = length === 0 ? [topic] : Array.from({ length }, (_, index) => partitionOf(topic, index))
-    return Effect.all(Object.fromEntries(parts.map((part) => [part.name, call(part)])), { concurrency })
-  })
+  Effect.flatMap(
+    countPartitions(rest, topic),
+    (count) =>
+      Effect.all(Object.fromEntries(partsOf(topic, count).map((part) => [part.topic, call(part)])), { concurrency })
+  )
 
 /** As `eachPartition`, without the partitions that the broker has deleted for being idle. Their next use creates them again. */
 export const eachStoredPartition = <A>(
@@ -74,13 +75,13 @@ export const statsOf = Effect.fnUntraced(function*(
     return { ...stats, partitions: {}, missingPartitions: [] }
   }
   const sums = yield* rest.get(Answers.PartitionedStats, `${topic.path}/partitioned-stats?perPartition=true&${query}`)
-  const names = Array.from({ length }, (_, index) => TopicName.partitionOf(topic.name, index))
+  const targets = partsOf(topic, length)
   const all = yield* Effect.forEach(
-    names,
-    (name, index) =>
-      name in sums.partitions ? Effect.succeed(sums.partitions[name]) : statsOfAbsent(rest, partitionOf(topic, index)),
+    targets,
+    (part) => part.topic in sums.partitions ? Effect.succeed(sums.partitions[part.topic]) : statsOfAbsent(rest, part),
     { concurrency }
   )
+  const names = targets.map(({ topic }) => topic)
   const present = names.filter((_, index) => all[index] !== undefined)
   const parts = all.filter((part) => part !== undefined)
   // List the clients of all partitions. The broker's own totals merge them by list index, which mixes different clients.

@@ -16,6 +16,7 @@ import * as Fiber from "effect/Fiber"
 import { clientClosed, type Closable } from "../Client/coordinators.ts"
 import { resolve } from "../internal/callUserCode.ts"
 import * as PulsarError from "../PulsarError.ts"
+import * as TopicName from "../TopicName.ts"
 import { type Commands, isEnded, type Outcome, type TransactionId } from "./commands.ts"
 import { PartitionGate } from "./partitionGate.ts"
 
@@ -112,7 +113,7 @@ export class OpenTransaction implements Closable {
     if (!this.isOpen) return this.endedError(operation, topic)
     const message = client !== this.client
       ? "the transaction belongs to another client"
-      : topic?.startsWith("non-persistent:") === true
+      : topic !== undefined && !TopicName.isPersistent(topic)
       ? "a non-persistent topic can't take part in a transaction"
       : undefined
     return message === undefined ? undefined : notAllowed(operation, `${message}; ${useOutside}`, topic)

@@ -16,6 +16,7 @@ import type { Envelope, Message } from "../Message.ts"
 import type { PulsarError } from "../PulsarError.ts"
 import { Telemetry, type TelemetryEvent } from "../Telemetry.ts"
 import * as Topic from "../Topic.ts"
+import * as TopicName from "../TopicName.ts"
 import { protectSystem } from "./backlog.ts"
 import * as Client from "./client.ts"
 import * as Errors from "./errors.ts"
@@ -97,7 +98,7 @@ const subscribe = <A, R>(
   make: (createTopic: boolean) => Effect.Effect<A, PulsarError, R>
 ) => {
   // Always create a non-persistent topic, which exists only while it is in use.
-  if (topic.startsWith("non-persistent:")) return make(true)
+  if (!TopicName.isPersistent(topic)) return make(true)
   if (Option.isSome(create)) return make(create.value)
   const warning = `${topic} did not exist and was created; pass --no-create to fail instead, or --create for no warning`
   return Effect.catchReason(

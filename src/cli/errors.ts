@@ -187,7 +187,7 @@ const ofPulsar = (error: PulsarError.PulsarError, it: Circumstances): Failure =>
     case "MessageTooLargeError":
       return failure(
         `a message of ${reason.size} bytes is over the limit of ${reason.limit} bytes; ${
-          topic.startsWith("non-persistent:")
+          !TopicName.isPersistent(topic)
             ? "use a persistent topic, which takes it"
             : "use --sending auto (or chunk)"
         }`,

@@ -13,6 +13,7 @@ import * as Codec from "../Codec.ts"
 import * as Producer from "../Producer.ts"
 import { Telemetry, type TelemetryEvent } from "../Telemetry.ts"
 import * as Topic from "../Topic.ts"
+import * as TopicName from "../TopicName.ts"
 import * as Client from "./client.ts"
 import { type Copy, idOf, makeCopier } from "./copies.ts"
 import * as Errors from "./errors.ts"
@@ -103,7 +104,7 @@ const validate = (input: Input): Effect.Effect<void, CliError.CliError> => {
     return invalid("--lines is about standard input; leave out --message and --file, and write < FILE behind it")
   }
   if (input.encode && input.file.length > 0) return invalid("--encode takes no --file; write < FILE behind the command")
-  if (input.topic.startsWith("non-persistent://") && sendingOf(input).sending !== "batch") {
+  if (!TopicName.isPersistent(input.topic) && sendingOf(input).sending !== "batch") {
     return invalid("a non-persistent topic can't carry chunks; use --sending batch, and no --max-message-size")
   }
   if (Option.isSome(input.maxMessageSize) && Option.getOrUndefined(input.sending) === "batch") {
@@ -114,7 +115,7 @@ const validate = (input: Input): Effect.Effect<void, CliError.CliError> => {
 
 const sendingOf = (input: Input): Producer.SendingOptions => {
   const maxMessageSize = Option.getOrUndefined(input.maxMessageSize)
-  const fallback = input.topic.startsWith("non-persistent://") && maxMessageSize === undefined ? "batch" : "auto"
+  const fallback = !TopicName.isPersistent(input.topic) && maxMessageSize === undefined ? "batch" : "auto"
   const sending = Option.getOrElse(input.sending, () => fallback)
   return sending === "batch" ? { sending } : { sending, maxMessageSize }
 }
@@ -323,7 +324,7 @@ const sendBytes = Effect.fnUntraced(function*(
     yield* sendAll([value])
   }
   // A file must be read whole if it is compressed, or if the topic is non-persistent and so has no chunking.
-  const streams = input.compression === "none" && !input.topic.startsWith("non-persistent://")
+  const streams = input.compression === "none" && TopicName.isPersistent(input.topic)
   for (const group of Files.groups(files)) {
     state.subject = group[0].name
     if (streams && group[0].size > Files.groupBytes) yield* sendFile(group[0])

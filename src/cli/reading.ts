@@ -45,7 +45,7 @@ type Start = Reader.Position | ((partition: { readonly topic: string; readonly p
 export const readerOptions = (look: Look, start: Start, inclusive = false) => ({
   ...patientOptions(look.timeout),
   // Create only a non-persistent topic, which exists only while it is in use.
-  createTopic: look.topic.startsWith("non-persistent:"),
+  createTopic: !TopicName.isPersistent(look.topic),
   topic: rawTopic(look.topic),
   subscriptionPrefix: look.subscriptionPrefix ?? "effect-pulsar",
   receiverQueueSize: look.receiverQueueSize,
@@ -71,7 +71,7 @@ const compactedOnlyOf = Effect.fnUntraced(function*(look: Look) {
 
 /** The messages that only the compacted topic still has. Other readers get none of them. */
 export const compactedOnly = (look: Look) =>
-  look.topic.startsWith("non-persistent:") ? Stream.empty : Stream.flatMap(
+  !TopicName.isPersistent(look.topic) ? Stream.empty : Stream.flatMap(
     Stream.fromArrayEffect(PulsarClient.partitions(look.topic)),
     (topic) => compactedOnlyOf({ ...look, topic }),
     { concurrency: 8 }

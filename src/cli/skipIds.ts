@@ -108,7 +108,7 @@ const planLetters = Effect.fnUntraced(function*(input: Input, found: ReadonlyArr
   const retryTopic = source.endsWith("-RETRY") ? source : undefined
   const usual = retryTopic?.replace(/RETRY$/, "DLQ") ?? `${source}-${subscription}-DLQ`
   const topic = fullName(Option.getOrElse(input.to, () => usual))
-  if (TopicName.baseOf(topic) === source || !topic.startsWith("persistent:")) {
+  if (TopicName.baseOf(topic) === source || !TopicName.isPersistent(topic)) {
     return yield* Errors.usage("--to must be another topic, and a persistent one")
   }
   const policy: Policy.Policy = {

@@ -43,7 +43,7 @@ export const topics = Command.make("topics", {
     "topics",
     input,
     Effect.gen(function*() {
-      const names = yield* (yield* PulsarAdmin).topics.list(input.namespace.replace(/^persistent:\/\/|\/$/g, ""))
+      const names = yield* (yield* PulsarAdmin).topics.list(TopicName.withoutDomain(input.namespace).replace(/\/$/, ""))
       yield* input.json ? Output.printJson(names.map((topic) => ({ topic }))) : Output.print(names)
     })
   )).pipe(

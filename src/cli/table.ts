@@ -50,4 +50,4 @@ export const fullName = (topic: string): string => {
 }
 
 /** The shortest name that the commands accept. */
-export const shortName = (topic: string): string => topic.replace(/^persistent:\/\/(public\/default\/)?/, "")
+export const shortName = (topic: string): string => topic.replace(TopicName.defaultPrefix, "")

@@ -164,7 +164,7 @@ export const unload = Command.make(
           summary: `unload ${topic}`,
           details: [
             `${counted(clients, "client connects", "clients connect")} again`,
-            topic.startsWith("non-persistent:")
+            !TopicName.isPersistent(topic)
               ? "messages are lost meanwhile"
               : "unacknowledged messages are redelivered"
           ],

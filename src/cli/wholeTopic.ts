@@ -58,7 +58,7 @@ export const openWhole = Effect.fnUntraced(function*(look: Look) {
      * a reason for each partition that still has some.
      */
     finish: Effect.fnUntraced(function*<E>(use: (delivery: Delivery<unknown>) => Effect.Effect<void, E>) {
-      if (look.topic.startsWith("non-persistent:")) return [`${look.topic} stores no messages that could be read`]
+      if (!TopicName.isPersistent(look.topic)) return [`${look.topic} stores no messages that could be read`]
       const ends = yield* Effect.scoped(Effect.flatMap(open(look, "latest"), (atEnd) => positionsOf(atEnd, look)))
       const markAtEnd = new Map(ends.map(({ mark, topic }) => [topic, mark]))
       const findUnread = Effect.map(positionsOf(opened, look), (all) =>

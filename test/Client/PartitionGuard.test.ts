@@ -3,7 +3,7 @@ import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
 import * as TestClock from "effect/testing/TestClock"
-import { guardOf } from "../../src/Client/partitions.ts"
+import { guardOf, partOf } from "../../src/Client/parts.ts"
 import * as PulsarError from "../../src/PulsarError.ts"
 
 const baseTopic = "persistent://public/default/t"
@@ -28,7 +28,7 @@ describe("the deleted-topic check before a partition reconnects", () => {
             Effect.as(asked === topic ? 0 : 4)
           )
         const lookup = { existingPartitions, reportsMissingTopics: () => !isOld }
-        const check = yield* guardOf(lookup, { baseTopic, topic }, 4).pipe(
+        const check = yield* guardOf(lookup, { ...partOf(topic), partitions: 4 })!.pipe(
           Effect.match({ onSuccess: () => "opens", onFailure: ({ reason }) => reason._tag }),
           Effect.zipWith(Clock.currentTimeMillis, (outcome, now) => `${outcome} at ${now}`),
           Effect.forkChild

@@ -2,6 +2,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Fiber, Result, Schema, Stream } from "effect"
 import { TestClock } from "effect/testing"
+import * as Parts from "../../src/Client/parts.ts"
 import * as Codec from "../../src/Codec.ts"
 import * as Consumer from "../../src/Consumer.ts"
 import * as Topics from "../../src/Consumer/topics.ts"
@@ -71,10 +72,11 @@ describe("names and patterns", () => {
     })
   }
 
-  it("Topics.changes lists the added and removed topics that match", () => {
+  it("Parts.changes lists the added and removed topics that match", () => {
     const { pattern } = Result.getOrThrow(resolve("a.*"))
     const names = (...topics: ReadonlyArray<string>) => topics.map(nameOf)
-    assert.deepStrictEqual(Topics.changes(pattern!, names("a1", "a2"), names("a2", "a3", "b", "a4-partition-0")), {
+    const matching = (...topics: ReadonlyArray<string>) => new Set(names(...topics).filter(pattern!.matches))
+    assert.deepStrictEqual(Parts.changes(matching("a1", "a2"), matching("a2", "a3", "b", "a4-partition-0")), {
       added: names("a3", "a4-partition-0"),
       removed: names("a1")
     })

@@ -36,8 +36,25 @@ const goldens: ReadonlyArray<readonly [key: string, javaStringHash: number, murm
   ["é".repeat(1001), 1829658217, 1536984987]
 ]
 
-const route = (options: Partial<Router.Options> = {}) =>
-  Router.make({ routing: "roundRobin", hashingScheme: "javaStringHash", switchMillis: 0, start: 0, ...options })
+/** A router as a function of the key, the number of partitions and the time, which gives the chosen part's index. */
+const route = (given: Partial<Router.Options> = {}) => {
+  const options = {
+    routing: "roundRobin",
+    hashingScheme: "javaStringHash",
+    switchMillis: 0,
+    start: 0,
+    ...given
+  } as const
+  const parts: Array<{ readonly index: number }> = []
+  let time = 0
+  const router = Router.make(options, parts, () => time)
+  return (key: string | undefined, partitions: number, now: number) => {
+    while (parts.length < partitions) parts.push({ index: parts.length })
+    time = now
+    const part = router(key)
+    return typeof part === "string" ? assert.fail(part) : part.index
+  }
+}
 
 describe("Router", () => {
   it("javaStringHash and murmur3 give the same hashes as the Java client", () => {

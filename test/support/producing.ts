@@ -9,6 +9,7 @@ import * as Duration from "effect/Duration"
 import type { Connection } from "../../src/Client/connection.ts"
 import type { Lookup } from "../../src/Client/lookup.ts"
 import type { MemoryBudget } from "../../src/Client/memoryBudget.ts"
+import { partOf } from "../../src/Client/parts.ts"
 import * as Codec from "../../src/Codec.ts"
 import * as Producer from "../../src/Producer.ts"
 import { BatchTimer } from "../../src/Producer/batchTimer.ts"
@@ -248,9 +249,7 @@ export const makeSession = (
   }
   const session = new ProducerSession(
     {
-      topic: bytesTopic.name,
-      baseTopic: bytesTopic.name,
-      partition: -1,
+      ...partOf(bytesTopic.name),
       producerId: 0,
       name: undefined,
       accessMode: 0,

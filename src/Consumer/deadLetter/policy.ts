@@ -242,7 +242,7 @@ export const resolve = (options: DeadLetterOptions, source: Source): Result.Resu
     }
     // The default name derives from a source topic. Prefer a non-persistent one, so that the check below rejects a dead letter
     // topic that would store nothing.
-    const first = topics.find((topic) => topic.startsWith("non-persistent:")) ?? topics[0]
+    const first = topics.find((topic) => !TopicName.isPersistent(topic)) ?? topics[0]
     const parsed = TopicName.parse(given ?? defaultName(first, subscription, suffix))
     if (parsed._tag === "Failure") return Result.fail(`deadLetter.${option}: ${parsed.failure}`)
     if (!parsed.success.persistent) {

@@ -37,6 +37,7 @@ import * as PulsarError from "../../PulsarError.ts"
 import type { Reason } from "../../PulsarError.ts"
 import type { LetterReason, TelemetryEvent } from "../../Telemetry.ts"
 import * as Topic from "../../Topic.ts"
+import * as TopicName from "../../TopicName.ts"
 import * as Transaction from "../../Transaction.ts"
 import { CurrentTransaction } from "../../Transaction/openTransaction.ts"
 import type { CheckedOptions } from "../optionRules.ts"
@@ -719,7 +720,7 @@ const copiesKeyOf = ({ batchIndex, received }: Envelope): string => {
   const { entries, switchesBefore, topic } = received
   // On a non-persistent topic all ids are equal and nothing is redelivered, so identify a message by the order in which it was
   // taken.
-  return topic.startsWith("non-persistent:")
+  return !TopicName.isPersistent(topic)
     ? `${received.takenAs} ${batchIndex}`
     : `${switchesBefore} ${keyOf(topic, lastOf(entries), batchIndex)}`
 }

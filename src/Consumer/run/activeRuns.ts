@@ -22,6 +22,7 @@ import { type CheckedOptions, runBatchesRules, runRules, runTransactionsRules } 
 import type { MessageQueue } from "../session/messageQueue.ts"
 import type { ConsumerSession } from "../session/session.ts"
 import type { Settlement } from "../settlement.ts"
+import type { Selection } from "../topics.ts"
 import { batchJobs } from "./batchLoop.ts"
 import type { GroupDeps } from "./groupLoop.ts"
 import { messageJobs } from "./messageLoop.ts"
@@ -47,14 +48,16 @@ export class Runs<A> {
   readonly running = new RunningMessages<A>()
   private readonly options: CheckedOptions
   private readonly topic: string
+  private readonly isPersistent: boolean
   private readonly deps: Deps<A>
   private readonly loops = new Set<Loop>()
   private readonly gathering = Semaphore.makeUnsafe(1)
   private isClosing = false
 
-  constructor(options: CheckedOptions, topic: string, deps: Deps<A>) {
+  constructor(options: CheckedOptions, { isPersistent, name }: Selection<unknown>, deps: Deps<A>) {
     this.options = options
-    this.topic = topic
+    this.topic = name
+    this.isPersistent = isPersistent
     this.deps = deps
   }
 
@@ -87,7 +90,7 @@ export class Runs<A> {
   readonly runTransactions = (settlement: Settlement): Consumer<A>["runTransactions"] => (handler, given) =>
     Effect.flatMap(this.check("runTransactions", handler, runTransactionsRules, given), (options) => {
       const { deps: { internals }, options: { batchIndexAck, durable }, topic } = this
-      if (!durable || topic.includes("non-persistent://")) {
+      if (!durable || !this.isPersistent) {
         return this.invalid("runTransactions", "it needs a durable subscription on persistent topics")
       }
       const limits = this.limitsOf(options)

@@ -29,7 +29,7 @@ export class Receipts {
   /** Handles a receipt. Returns false if it skips an earlier entry, which means that something was lost. */
   onReceipt(sequenceId: number, id: MessageIdData | undefined): boolean {
     // On a non-persistent topic an overloaded broker drops messages, and may report that out of order.
-    const isOutOfTurn = id === undefined || this.deps.settings.topic.startsWith("non-persistent:")
+    const isOutOfTurn = id === undefined || !this.deps.settings.isPersistent
     this.state.transactional.onAnswer(sequenceId, isOutOfTurn)
     const outcome = this.state.pending.receipt(sequenceId, isOutOfTurn)
     if (outcome._tag === "LostOrder") return false
