@@ -9,7 +9,6 @@ import * as Cause from "effect/Cause"
 import * as Clock from "effect/Clock"
 import type * as Config from "effect/Config"
 import type * as Context from "effect/Context"
-import * as Deferred from "effect/Deferred"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Layer from "effect/Layer"
@@ -31,7 +30,7 @@ import type { ConsumerSession } from "./Consumer/session/session.ts"
 import { requireNotMigrated } from "./Consumer/session/termination.ts"
 import * as TopicEnds from "./Consumer/topicEnds.ts"
 import type * as Encryption from "./Encryption.ts"
-import { resolve } from "./internal/callUserCode.ts"
+import { Completion } from "./internal/completion.ts"
 import type { Lenient } from "./internal/lenient.ts"
 import * as O from "./internal/options.ts"
 import { undoOnFailure } from "./internal/undoOnFailure.ts"
@@ -422,15 +421,15 @@ const open = Effect.fnUntraced(function*<A>(
       const more = !toEnd
         ? take
         : Effect.suspend(() => {
-          const end = Deferred.makeUnsafe<void>()
+          const end = new Completion()
           const checkEnd = () => {
-            if (!isDecoding && isDone()) resolve(end, Effect.void)
+            if (!isDecoding && isDone()) end.resolve(Effect.void)
           }
           const refresh = Effect.map(updateTargets, checkEnd)
           endChecks.add(checkEnd)
           return Effect.raceFirst(
             take,
-            Effect.raceFirst(Deferred.await(end), Effect.schedule(refresh, TopicEnds.askAgain(sessions)))
+            Effect.raceFirst(end.await, Effect.schedule(refresh, TopicEnds.askAgain(sessions)))
           ).pipe(Effect.ensuring(Effect.sync(() => endChecks.delete(checkEnd))))
         })
 

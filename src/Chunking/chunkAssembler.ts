@@ -7,15 +7,23 @@
 import * as Clock from "effect/Clock"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
-import * as MutableRef from "effect/MutableRef"
 import * as Ref from "effect/Ref"
 import * as Result from "effect/Result"
 import type * as Scope from "effect/Scope"
+import { setUnsafe } from "../internal/effectInternals.ts"
 import * as O from "../internal/options.ts"
-import type { PulsarError } from "../PulsarError.ts"
-import { invalidConfig } from "../PulsarError.ts"
-import type { Config, Event, FlowLost, Output, State } from "./reducer.ts"
-import { defaultConfig, initial, step, without } from "./reducer.ts"
+import { invalidConfig, type PulsarError } from "../PulsarError.ts"
+import {
+  type Config,
+  defaultConfig,
+  type Event,
+  type FlowLost,
+  initial,
+  type Output,
+  type State,
+  step,
+  without
+} from "./reducer.ts"
 
 /**
  * The limits and policies with which a consumer or reader assembles chunked messages.
@@ -245,8 +253,8 @@ export const make = <M>(options: Resolved): ChunkAssembler<M> => {
   const run = step(options.config)
   const topics = new Map<string, OnOutputs<M>>()
   const stepOf = (topic: string): Step<M> => (event) => {
-    const [next, outputs] = run(MutableRef.get(state.ref), event)
-    MutableRef.set(state.ref, next)
+    const [next, outputs] = run(Ref.getUnsafe(state), event)
+    setUnsafe(state, next)
     if (outputs.every((output) => topicOf(output) === topic)) return outputs
     const byTopic = Map.groupBy(outputs, topicOf)
     for (const [other, theirs] of byTopic) if (other !== topic) topics.get(other)?.(theirs)
@@ -263,7 +271,7 @@ export const make = <M>(options: Resolved): ChunkAssembler<M> => {
       yield* Effect.addFinalizer(() =>
         Effect.sync(() => {
           topics.delete(topic)
-          MutableRef.update(state.ref, without(topic))
+          setUnsafe(state, without(topic)(Ref.getUnsafe(state)))
         })
       )
       const { cleanupInterval } = options

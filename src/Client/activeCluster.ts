@@ -12,7 +12,6 @@ import * as Semaphore from "effect/Semaphore"
 import type * as Stream from "effect/Stream"
 import * as SubscriptionRef from "effect/SubscriptionRef"
 import type { ClusterInUse } from "../Clusters.ts"
-import { resolve } from "../internal/callUserCode.ts"
 import { metered } from "../internal/meter.ts"
 import { updateMetric } from "../internal/metricNames.ts"
 import * as PulsarError from "../PulsarError.ts"
@@ -119,7 +118,7 @@ export const make = Effect.fnUntraced(function*(
     link.coordinators.abandon(message)
     link.pool.abandon(error)
     for (const forget of sessions) forget({ from, to })
-    resolve(link.left, Effect.void)
+    link.left.resolve(Effect.void)
 
     yield* updateMetric(switchCounter, 1, direction)
     yield* SubscriptionRef.set(inUse, { serviceUrl: direction.to, previous: direction.from, reason })

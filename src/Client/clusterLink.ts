@@ -4,11 +4,11 @@
  * A link lives from one cluster switch to the next. Only the link's own pool connects to the addresses that its lookups
  * return, so no cluster sees another cluster's credentials.
  */
-import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
 import * as Auth from "../Auth.ts"
 import type { Cluster } from "../Clusters.ts"
+import { Completion } from "../internal/completion.ts"
 import * as PulsarError from "../PulsarError.ts"
 import type { Transport } from "../Transport.ts"
 import * as ConnectionPool from "./connectionPool.ts"
@@ -90,7 +90,7 @@ export const makeLink = Effect.fnUntraced(function*(
     pool,
     lookup,
     coordinators: yield* Coordinators.make({ ...shared, lookup, pool, operationTimeout: connections.operationTimeout }),
-    left: Deferred.makeUnsafe(),
+    left: new Completion(),
     update: (next) => {
       cluster = next
     }

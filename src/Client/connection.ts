@@ -8,14 +8,14 @@
  * microtask.
  */
 import * as Cause from "effect/Cause"
-import * as Deferred from "effect/Deferred"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Scope from "effect/Scope"
 import type * as Socket from "effect/socket/Socket"
 import type * as Auth from "../Auth.ts"
-import { callUserCode, resolve } from "../internal/callUserCode.ts"
+import { callUserCode } from "../internal/callUserCode.ts"
+import { Completion } from "../internal/completion.ts"
 import { readTargets } from "../internal/readTargets.ts"
 import * as Frame from "../Protocol/frame.ts"
 import { FrameSplitter } from "../Protocol/frameSplitter.ts"
@@ -127,7 +127,7 @@ export class Connection {
   private readonly requests = new Map<number, PendingRequest>()
   /** The ids of unanswered topic list requests, including abandoned ones: their large responses may still arrive. */
   private readonly awaitedLists = new Set<number>()
-  private readonly handshake = Deferred.makeUnsafe<void, PulsarError.PulsarError>()
+  private readonly handshake = new Completion<void, PulsarError.PulsarError>()
   private readonly runFork: (effect: Effect.Effect<unknown>) => unknown
   private readonly scope: Scope.Closeable
   private nextRequestId = 0
@@ -319,7 +319,7 @@ export class Connection {
         this.watchesTopics = connected.featureFlags?.supportsTopicWatchers === true
         this.knowsScalableTopics = connected.featureFlags?.supportsScalableTopics === true
         this.state = "Ready"
-        resolve(this.handshake, Exit.void)
+        this.handshake.resolve(Exit.void)
         return
       }
       case Frame.CommandType.AUTH_CHALLENGE:
@@ -362,7 +362,7 @@ export class Connection {
           ...(proxyToBroker === undefined ? undefined : { proxyToBrokerUrl: proxyToBroker })
         }
       })
-      return Deferred.await(this.handshake)
+      return this.handshake.await
     })
   }
 
@@ -465,7 +465,7 @@ export class Connection {
     this.outbox.close()
     // Remove the connection from the pool before notifying anyone: a notified session may ask the pool for one at once.
     this.options.onLost()
-    resolve(this.handshake, Effect.fail(error))
+    this.handshake.resolve(Effect.fail(error))
     for (const { onAnswer } of this.requests.values()) callUserCode(() => onAnswer(Exit.fail(error)))
     this.requests.clear()
     this.handlers.onConnectionLost(error)

@@ -7,13 +7,12 @@
  */
 import * as Cause from "effect/Cause"
 import * as Context from "effect/Context"
-import * as Deferred from "effect/Deferred"
 import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as RcMap from "effect/RcMap"
 import * as Scope from "effect/Scope"
 import type * as Auth from "../Auth.ts"
-import { resolve } from "../internal/callUserCode.ts"
+import { Completion } from "../internal/completion.ts"
 import * as PulsarError from "../PulsarError.ts"
 import type { Transport } from "../Transport.ts"
 import * as BrokerVersion from "./brokerVersion.ts"
@@ -90,7 +89,7 @@ export const make = Effect.fnUntraced(function*(
   const open = new Set<Connection.Connection>()
   let abandoned: PulsarError.PulsarError | undefined
   let serial = 0
-  let made = Deferred.makeUnsafe<void>()
+  let made = new Completion()
   let hasWarnedOfVersion = false
   const checkVersion = ({ name, serverVersion }: Connection.Connection): Effect.Effect<void> => {
     if (hasWarnedOfVersion || !BrokerVersion.isBefore(serverVersion, BrokerVersion.oldestSupported)) return Effect.void
@@ -130,8 +129,8 @@ export const make = Effect.fnUntraced(function*(
         )
         yield* checkVersion(connection)
         const before = made
-        made = Deferred.makeUnsafe()
-        resolve(before, Effect.void)
+        made = new Completion()
+        before.resolve(Effect.void)
         return connection
       }).pipe(
         // Pin the pool's own context. RcMap would otherwise use the first caller's services, such as another Transport.
@@ -150,7 +149,7 @@ export const make = Effect.fnUntraced(function*(
       abandoned ?? PulsarError.make("connect", new PulsarError.AlreadyClosedError({ message: "the client is closed" }))
     )
   return {
-    nextConnection: () => Deferred.await(made),
+    nextConnection: () => made.await,
     abandon: (error) => {
       closed = true
       abandoned = error

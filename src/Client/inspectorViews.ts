@@ -7,6 +7,7 @@ import type * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
 import type { ConnectionEvent } from "../ConnectionState.ts"
+import { BoundedMap } from "../internal/boundedMap.ts"
 
 /** A producer on one topic or partition. */
 export interface ProducerView {
@@ -98,7 +99,7 @@ export class Activity {
   readonly producers = new Set<() => ProducerView>()
   readonly consumers = new Set<() => ConsumerView>()
   /** The recent incidents by topic and text, oldest first. */
-  readonly incidents = new Map<string, Incident>()
+  readonly incidents = new BoundedMap<string, Incident>(maxIncidents)
   private readonly clock: Clock.Clock
   private readonly ids = new WeakMap<object, number>()
   private nextId = 0
@@ -117,9 +118,7 @@ export class Activity {
     const text = words.slice(0, maxTextLength)
     const key = `${topic}\n${text}`
     const count = (this.incidents.get(key)?.count ?? 0) + 1
-    this.incidents.delete(key)
     this.incidents.set(key, { time: this.clock.currentTimeMillisUnsafe(), topic, text, count })
-    if (this.incidents.size > maxIncidents) this.incidents.delete(this.incidents.keys().next().value!)
   }
 
   /** Wraps an event listener so that connection problems are also recorded as incidents. */

@@ -6,9 +6,8 @@
  * stays on the broker after the client dropped it. The supervisor decides when and where a session opens.
  */
 import * as Cause from "effect/Cause"
-import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
-import { resolve } from "../internal/callUserCode.ts"
+import { Completion } from "../internal/completion.ts"
 import type { PulsarError } from "../PulsarError.ts"
 import type { Connection } from "./connection.ts"
 import type { Target } from "./connectionPool.ts"
@@ -83,10 +82,10 @@ export class SessionState {
   /** The connection on which the session is open, or undefined while it is not open. */
   connection: Connection | undefined
   /** Completes once when the session ends: with the error if it failed, or with undefined if it was closed. */
-  readonly ended = Deferred.makeUnsafe<PulsarError | undefined>()
+  readonly ended = new Completion<PulsarError | undefined>()
   private state: State<Connection> = { _tag: "Connecting" }
-  private lost = Deferred.makeUnsafe<Lost>()
-  private made = Deferred.makeUnsafe<Connection, PulsarError>()
+  private lost = new Completion<Lost>()
+  private made = new Completion<Connection, PulsarError>()
   private readonly peer: Peer
 
   constructor(peer: Peer) {
@@ -98,14 +97,14 @@ export class SessionState {
   }
 
   /** Waits until the session is open, and returns its connection. Fails if the session has ended. */
-  readonly ready: Effect.Effect<Connection, PulsarError> = Effect.suspend(() => Deferred.await(this.made))
+  readonly ready: Effect.Effect<Connection, PulsarError> = Effect.suspend(() => this.made.await)
 
   /**
    * Waits until the session is lost, or the current attempt to open it is. It reports that loss even if the session has
    * been reopened since.
    */
   untilLost(): Effect.Effect<Lost> {
-    return Deferred.await(this.lost)
+    return this.lost.await
   }
 
   /**
@@ -119,7 +118,7 @@ export class SessionState {
     onMade: (answer: A) => void
   ): Effect.Effect<boolean, PulsarError> {
     return Effect.suspend(() => {
-      this.lost = Deferred.makeUnsafe()
+      this.lost = new Completion()
       this.step({ _tag: "Ask", on: connection })
       // Register before sending the command: the response and the first messages may arrive in one read.
       this.peer.add(connection)
@@ -129,7 +128,7 @@ export class SessionState {
           if (this.state._tag !== "Opening") return false
           this.step({ _tag: "Made" })
           onMade(answer)
-          resolve(this.made, Effect.succeed(connection))
+          this.made.resolve(Effect.succeed(connection))
           return true
         }),
         Effect.onError((cause) => {
@@ -145,7 +144,7 @@ export class SessionState {
   /** Marks the session as lost, so that the supervisor reopens it. The first reason wins. */
   lose(how: Lost): void {
     this.sendClose(this.step({ _tag: "Lost" }))
-    resolve(this.lost, Effect.succeed(how))
+    this.lost.resolve(Effect.succeed(how))
   }
 
   /** Closes the session on the broker so that it can be reopened. Call `lose` afterwards to start the reconnect. */
@@ -156,7 +155,7 @@ export class SessionState {
   /** Ends the session permanently with an error. */
   fail(error: PulsarError): void {
     this.sendClose(this.end(error))
-    resolve(this.ended, Effect.succeed(error))
+    this.ended.resolve(Effect.succeed(error))
   }
 
   /**
@@ -166,7 +165,7 @@ export class SessionState {
   close(error: PulsarError): Effect.Effect<void> {
     const { connection } = this
     const toClose = this.end(error)
-    resolve(this.ended, Effect.succeed(undefined))
+    this.ended.resolve(Effect.succeed(undefined))
     return connection === undefined || this.peer.close === undefined
       ? Effect.sync(() => this.sendClose(toClose))
       : connection.options.closeRequests.close(
@@ -177,7 +176,7 @@ export class SessionState {
 
   private end(error: PulsarError): Connection | undefined {
     const toClose = this.step({ _tag: "End" })
-    resolve(this.made, Effect.fail(error))
+    this.made.resolve(Effect.fail(error))
     return toClose
   }
 
@@ -186,7 +185,7 @@ export class SessionState {
     const [state, close] = next(before, event)
     this.state = state
     this.connection = state._tag === "Ready" ? state.on : undefined
-    if (before._tag === "Ready" && state._tag !== "Ready") this.made = Deferred.makeUnsafe()
+    if (before._tag === "Ready" && state._tag !== "Ready") this.made = new Completion()
     if ("on" in before && !("on" in state)) this.peer.remove(before.on)
     return close
   }

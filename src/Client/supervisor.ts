@@ -13,6 +13,7 @@ import * as Fiber from "effect/Fiber"
 import * as Random from "effect/Random"
 import * as Scope from "effect/Scope"
 import type { Change } from "../ConnectionState.ts"
+import { Completion } from "../internal/completion.ts"
 import { monotonicMillis } from "../internal/monotonicMillis.ts"
 import { tooLate } from "../internal/withTimeLimit.ts"
 import {
@@ -39,7 +40,7 @@ export interface Route {
   /**
    * Completes when the client has switched to another cluster, and all sessions have dropped their state of this one.
    */
-  readonly left: Deferred.Deferred<void>
+  readonly left: Completion
 }
 
 /** The client's current cluster, as the supervisor sees it. */
@@ -199,7 +200,7 @@ export const run = Effect.fnUntraced(function*(
   /** Whether the last state reported to `onState` was Connected. */
   let isReportedConnected = false
   let cluster: Cluster | undefined
-  let route: Route = options.clusters?.link ?? { ...options, left: Deferred.makeUnsafe() }
+  let route: Route = options.clusters?.link ?? { ...options, left: new Completion() }
   const hasSwitched = () => options.clusters !== undefined && options.clusters.link !== route
   /** True from a cluster switch until the session is open on the new cluster. */
   let isArriving = false
@@ -268,7 +269,7 @@ export const run = Effect.fnUntraced(function*(
     let assigned: Target | undefined
     while (true) {
       while (hasSwitched()) {
-        yield* Deferred.await(route.left)
+        yield* route.left.await
         route = options.clusters!.link
         assigned = cluster = failure = undefined
         attempt = 0
@@ -315,15 +316,15 @@ export const run = Effect.fnUntraced(function*(
         )
         : Effect.sleep(wait)
       const wanted = (failure && options.untilWanted?.(failure)) ?? Effect.never
-      yield* Effect.raceAllFirst([pause, wanted, Deferred.await(route.left)])
+      yield* Effect.raceAllFirst([pause, wanted, route.left.await])
     }
   })
 
   // Stop the reconnect loop as soon as the session ends, whichever step the loop is in.
   const supervise = Effect.gen(function*() {
-    yield* Effect.raceFirst(loop, Deferred.await(sessionState.ended))
-    if (!Deferred.isDoneUnsafe(sessionState.ended)) return
-    const error = yield* Deferred.await(sessionState.ended)
+    yield* Effect.raceFirst(loop, sessionState.ended.await)
+    if (!sessionState.ended.isDone) return
+    const error = yield* sessionState.ended.await
     if (error !== undefined) {
       onState({ _tag: "Failed", error })
       // Log the failure, because the application may not use the session for a while and so not see the error.
@@ -375,7 +376,7 @@ export const retryCreate = Effect.fnUntraced(function*<A>(
       if (left <= 0 || failsAtOnce(failure, clusters)) return yield* failure
       outages.lost(asker, topic, failure)
       const pause = Effect.sleep(Math.min(left, Backoff.delayMillis(backoff, attempt, yield* Random.next)))
-      yield* route === undefined ? pause : Effect.raceFirst(pause, Deferred.await(route.left))
+      yield* route === undefined ? pause : Effect.raceFirst(pause, route.left.await)
     }
   })
   return yield* Effect.ensuring(again, Effect.sync(() => outages.gone(asker)))

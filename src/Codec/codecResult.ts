@@ -1,7 +1,7 @@
 /** Checks what a function of the application's codec returns. Plain JavaScript can return anything, most often a promise. */
 import * as Effect from "effect/Effect"
+import { isEffect } from "../internal/effectInternals.ts"
 import { isAsyncFunction, muteIfPromise } from "../internal/handlerResult.ts"
-import { isEffect } from "../internal/immediateExit.ts"
 
 /** Turns a result that is no Effect into a defect. Running such a value would kill the fiber. */
 export const effectOf = <A, E, R>(returned: Effect.Effect<A, E, R>): Effect.Effect<A, E, R> => {

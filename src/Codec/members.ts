@@ -4,7 +4,7 @@
  */
 import * as Schema from "effect/Schema"
 import * as SchemaAST from "effect/SchemaAST"
-import { copy } from "./schemaNodes.ts"
+import { copy, isClass } from "../internal/effectInternals.ts"
 
 /** One alternative of a schema: a member of a union, or the schema itself. */
 export interface Member {
@@ -46,9 +46,6 @@ export const linksOf = (ast: SchemaAST.AST): ReadonlyArray<SchemaAST.Link> =>
 export const onTheWire = (ast: SchemaAST.AST): SchemaAST.AST => linksOf(ast).at(-1)?.to ?? ast
 
 const beforeTheWire = (ast: SchemaAST.AST): SchemaAST.AST => linksOf(ast).at(-2)?.to ?? ast
-
-export const isClass = (ast: SchemaAST.AST): ast is SchemaAST.Declaration =>
-  ast._tag === "Declaration" && ast.annotations?.["~constructor"] !== undefined
 
 export const isWhole = (ast: SchemaAST.AST): boolean =>
   (ast.checks ?? []).some(function whole(check): boolean {

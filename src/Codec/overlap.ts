@@ -4,8 +4,8 @@
  * The answer errs in one direction: a schema that is not understood here may accept any value.
  */
 import * as SchemaAST from "effect/SchemaAST"
-import { declaredAs, isClass, memoize } from "./members.ts"
-import { copy } from "./schemaNodes.ts"
+import { copy, isClass } from "../internal/effectInternals.ts"
+import { declaredAs, memoize } from "./members.ts"
 
 /** A kind of value that a schema may accept. */
 interface Claim {

@@ -7,7 +7,7 @@
 import * as Effect from "effect/Effect"
 import type * as Exit from "effect/Exit"
 import { Buffer } from "node:buffer"
-import { immediateExit } from "../internal/immediateExit.ts"
+import { immediateExit } from "../internal/effectInternals.ts"
 import type { EncodeError } from "../PulsarError.ts"
 
 type Encode<A> = (value: A) => Effect.Effect<Uint8Array | null, EncodeError>

@@ -6,10 +6,10 @@
 import * as Effect from "effect/Effect"
 import type * as Schema from "effect/Schema"
 import * as SchemaAST from "effect/SchemaAST"
-import { isClass } from "./members.ts"
+import { copy, isClass } from "../internal/effectInternals.ts"
 import { isAmbiguous, unionBy } from "./overlap.ts"
 import { isObject } from "./plainData.ts"
-import { copy, mapChildren, mapEncoding, oncePerNode } from "./schemaNodes.ts"
+import { mapChildren, mapEncoding, oncePerNode } from "./schemaNodes.ts"
 import { effectParserOf, makeParser, type Parse } from "./schemaParser.ts"
 
 /** Accepts an instance as it is, with its getters and methods. Of any other object it checks the class's fields. */

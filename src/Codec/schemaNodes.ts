@@ -2,10 +2,7 @@
  * Changed copies of the nodes of an Effect Schema.
  */
 import * as SchemaAST from "effect/SchemaAST"
-
-/** Copies a schema node with changes. Nodes are immutable, and Effect has no API for changing part of one. */
-export const copy = <A extends SchemaAST.AST>(node: A, changes: Partial<A>): A =>
-  Object.assign(Object.create(Object.getPrototypeOf(node)), node, changes)
+import { copy } from "../internal/effectInternals.ts"
 
 type Change = (node: SchemaAST.AST) => SchemaAST.AST
 

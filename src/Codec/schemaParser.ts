@@ -9,8 +9,9 @@ import * as Schema from "effect/Schema"
 import type * as SchemaAST from "effect/SchemaAST"
 import type { Issue } from "effect/SchemaIssue"
 import * as SchemaParser from "effect/SchemaParser"
+import { copy } from "../internal/effectInternals.ts"
 import { isStackOverflow } from "./mismatch.ts"
-import { copy, mapChildren, mapEncoding, oncePerNode } from "./schemaNodes.ts"
+import { mapChildren, mapEncoding, oncePerNode } from "./schemaNodes.ts"
 
 /** A parser that fails with an issue. Creating a `SchemaError` is slow, and wasted when the codec has a fallback. */
 export type Parse<A> = (input: unknown, options?: SchemaAST.ParseOptions) => Result.Result<A, Issue>

@@ -8,7 +8,7 @@
 import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import { isTransferred } from "../internal/bytes.ts"
-import { isEffect } from "../internal/immediateExit.ts"
+import { isEffect } from "../internal/effectInternals.ts"
 import { undoOnFailure } from "../internal/undoOnFailure.ts"
 import type { Delivery, Envelope, Message } from "../Message.ts"
 import type * as PulsarError from "../PulsarError.ts"

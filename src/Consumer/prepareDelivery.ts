@@ -5,7 +5,7 @@
  */
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
-import { immediateExit } from "../internal/immediateExit.ts"
+import { immediateExit } from "../internal/effectInternals.ts"
 import type { Delivery, Envelope, Message } from "../Message.ts"
 import * as Compression from "../Protocol/compression.ts"
 import { DecodeError } from "../PulsarError.ts"

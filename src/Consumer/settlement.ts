@@ -4,7 +4,6 @@
  *
  * If the client holds the message of an id, it settles that message. Otherwise the session sends the id alone.
  */
-import * as Deferred from "effect/Deferred"
 import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import { declinedMessages } from "../internal/declinedMessages.ts"
@@ -87,7 +86,7 @@ export class Settlement {
         return this.ackAll([message])
       }
       const receipt = message.received.ack(message.batchIndex)
-      return receipt === undefined ? Effect.void : Deferred.await(receipt)
+      return receipt === undefined ? Effect.void : receipt.await
     })
 
   readonly ackCumulative = (message: Named): Settled =>
@@ -243,7 +242,7 @@ export class Settlement {
         if (held.length === 0) note(byId(sessions[i], idOf(named)))
         for (const message of held) note(byMessage(message))
       }
-      return receipts.size === 0 ? Effect.void : Effect.forEach(receipts, Deferred.await, { discard: true })
+      return receipts.size === 0 ? Effect.void : Effect.forEach(receipts, (receipt) => receipt.await, { discard: true })
     })
   }
 

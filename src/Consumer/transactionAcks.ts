@@ -4,11 +4,10 @@
  *
  * They are never grouped with plain acknowledgements and never resent: a second ACK conflicts with the first.
  */
-import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import type { Connection } from "../Client/connection.ts"
-import { resolve } from "../internal/callUserCode.ts"
+import { Completion } from "../internal/completion.ts"
 import type { Delivery, Envelope } from "../Message.ts"
 import * as MessageId from "../MessageId.ts"
 import { CommandType } from "../Protocol/frame.ts"
@@ -154,7 +153,7 @@ export class TransactionAcks implements AckParticipant {
     )
     let left = commands.length
     if (left === 0) return Effect.void
-    const answered = Deferred.makeUnsafe<void>()
+    const answered = new Completion()
     const ackType = pulsar.proto.CommandAck.AckType.Individual
     const requestIds = commands.map(({ messageId, note }) =>
       connection.ask("ack", topic, (requestId) => ({
@@ -162,19 +161,19 @@ export class TransactionAcks implements AckParticipant {
         ack: { consumerId, ackType, messageId, requestId, ...transaction.id }
       }), (exit) => {
         this.onAnswer(note, exit)
-        if (--left === 0) resolve(answered, Effect.void)
+        if (--left === 0) answered.resolve(Effect.void)
       })
     )
     // Stop waiting when the consumer is disconnected or closed, because the broker then never answers its acknowledgements.
     const { sessionState } = subscription
-    const lost = Effect.map(Effect.raceFirst(sessionState.untilLost(), Deferred.await(sessionState.ended)), () => {
+    const lost = Effect.map(Effect.raceFirst(sessionState.untilLost(), sessionState.ended.await), () => {
       for (const requestId of requestIds) connection.forget(requestId)
       transaction.doom(
         "disconnected",
         `the consumer on ${topic} was cut off before its acknowledgements were confirmed`
       )
     })
-    return Effect.raceFirst(Deferred.await(answered), lost)
+    return Effect.raceFirst(answered.await, lost)
   }
 
   /**
@@ -212,7 +211,7 @@ export class TransactionAcks implements AckParticipant {
 
   end(outcome: Outcome): void {
     if (outcome === "committed") return this.session.onCommitted(() => this.acknowledge())
-    if (this.answers !== undefined && !Deferred.isDoneUnsafe(this.transaction.abandoned)) this.giveBack()
+    if (this.answers !== undefined && !this.transaction.abandoned.isDone) this.giveBack()
     const ofEndedStreams: Array<Envelope> = []
     for (const { messages } of this.notes.values()) {
       for (const named of messages.values()) {

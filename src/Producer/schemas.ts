@@ -16,7 +16,7 @@ import { producerJudge } from "../Codec/compatibility.ts"
 import type { AutoProduce } from "../Codec/model.ts"
 import { headerConflictOf, headersOf } from "../Codec/registration.ts"
 import { fromWire, identityOf, type SchemaInfo, toWire } from "../Codec/schemaInfo.ts"
-import { immediateExit } from "../internal/immediateExit.ts"
+import { immediateExit } from "../internal/effectInternals.ts"
 import type { BaseCommand, Schema } from "../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../PulsarError.ts"
 

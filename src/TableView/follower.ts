@@ -7,12 +7,11 @@
  * A reload drops the keys that it doesn't find only with evidence: the topic is compacted, was deleted, or is on another
  * cluster. Otherwise it keeps them and warns, because a topic without retention loses its messages at any unload.
  */
-import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Latch from "effect/Latch"
 import type { ConsumerSession } from "../Consumer/session/session.ts"
-import { resolve } from "../internal/callUserCode.ts"
+import { Completion } from "../internal/completion.ts"
 import type { Message } from "../Message.ts"
 import { comparePositions, type EntryId } from "../MessageId.ts"
 import type * as PulsarError from "../PulsarError.ts"
@@ -23,7 +22,7 @@ export class Follower<A> {
   private readonly source: Reader.Internals<A | null>
   private readonly table: Table<A>
   private readonly wakeUp = Latch.makeUnsafe()
-  private readonly refreshes = new Set<Deferred.Deferred<void, PulsarError.PulsarError>>()
+  private readonly refreshes = new Set<Completion<void, PulsarError.PulsarError>>()
   /**
    * How often the reader had found its position trimmed, or its topic replaced by a deletion or a cluster switch, at the
    * last load. When these counts change, the view reloads.
@@ -210,18 +209,18 @@ export class Follower<A> {
   })
 
   private answer(
-    waiting: ReadonlyArray<Deferred.Deferred<void, PulsarError.PulsarError>>,
+    waiting: ReadonlyArray<Completion<void, PulsarError.PulsarError>>,
     exit: Exit.Exit<void, PulsarError.PulsarError>
   ): void {
-    for (const refresh of waiting) if (this.refreshes.delete(refresh)) resolve(refresh, exit)
+    for (const refresh of waiting) if (this.refreshes.delete(refresh)) refresh.resolve(exit)
   }
 
   readonly refresh: Effect.Effect<void, PulsarError.PulsarError> = Effect.gen({ self: this }, function*() {
     if (!this.isOver) {
-      const done = Deferred.makeUnsafe<void, PulsarError.PulsarError>()
+      const done = new Completion<void, PulsarError.PulsarError>()
       this.refreshes.add(done)
       this.wakeUp.openUnsafe()
-      yield* Deferred.await(done)
+      yield* done.await
     }
     yield* this.table.read(() => {})
   })

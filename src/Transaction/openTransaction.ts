@@ -9,12 +9,11 @@
  * This file sees producers and consumers only through two interfaces.
  */
 import * as Context from "effect/Context"
-import * as Deferred from "effect/Deferred"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
 import { clientClosed, type Closable } from "../Client/coordinators.ts"
-import { resolve } from "../internal/callUserCode.ts"
+import { Completion } from "../internal/completion.ts"
 import * as PulsarError from "../PulsarError.ts"
 import * as TopicName from "../TopicName.ts"
 import { type Commands, isEnded, type Outcome, type TransactionId } from "./commands.ts"
@@ -69,13 +68,13 @@ export class OpenTransaction implements Closable {
   readonly acks = new Map<object, AckParticipant>()
   readonly afterCommit: Array<Effect.Effect<unknown>> = []
   /** Fails when the client leaves the transaction's cluster. */
-  readonly abandoned = Deferred.makeUnsafe<never, Failure>()
+  readonly abandoned = new Completion<never, Failure>()
   private readonly client: object
   private readonly commands: Commands
   private state: "Open" | "Committing" | "Aborting" = "Open"
   /** The first reason why the transaction can no longer commit. */
   doomed: Failure | undefined
-  private readonly ended = Deferred.makeUnsafe<void>()
+  private readonly ended = new Completion()
 
   constructor(client: object, commands: Commands) {
     this.client = client
@@ -97,7 +96,7 @@ export class OpenTransaction implements Closable {
 
   /** Whether sends and acknowledgements may still join the transaction. */
   get isOpen(): boolean {
-    return this.state === "Open" && !Deferred.isDoneUnsafe(this.abandoned)
+    return this.state === "Open" && !this.abandoned.isDone
   }
 
   /**
@@ -105,7 +104,7 @@ export class OpenTransaction implements Closable {
    * blocked event loop can delay the transaction's timeout timer.
    */
   get mayWrite(): boolean {
-    return this.state !== "Aborting" && !Deferred.isDoneUnsafe(this.abandoned) && this.commands.millisToWrite > 0
+    return this.state !== "Aborting" && !this.abandoned.isDone && this.commands.millisToWrite > 0
   }
 
   /** The error for an operation that can't join this transaction, or undefined if it can. */
@@ -205,7 +204,7 @@ export class OpenTransaction implements Closable {
    * Aborts the transaction. After the operation timeout the caller continues, and the abort goes on in the background.
    */
   readonly abort: Effect.Effect<void> = Effect.suspend(() => {
-    if (this.state === "Aborting") return Deferred.await(this.ended)
+    if (this.state === "Aborting") return this.ended.await
     const { commands } = this
     this.stopWork("Aborting")
     for (const sends of this.sends.values()) sends.withdraw(this.endedError("send"))
@@ -245,12 +244,12 @@ export class OpenTransaction implements Closable {
 
   /** Waits for the transaction to end, but only if the coordinator is connected. */
   private untilEnded(): Effect.Effect<void> {
-    return this.commands.isConnected ? Deferred.await(this.ended) : Effect.void
+    return this.commands.isConnected ? this.ended.await : Effect.void
   }
 
   abandon(why: string): void {
     this.doom("disconnected", why)
-    resolve(this.abandoned, Effect.fail(this.doomed!))
+    this.abandoned.resolve(Effect.fail(this.doomed!))
     this.gate.turnAway(() => this.endedError("send"))
     for (const sends of this.sends.values()) sends.withdraw(this.endedError("send"))
   }
@@ -263,7 +262,7 @@ export class OpenTransaction implements Closable {
   private end(outcome: Outcome): void {
     this.commands.deps.coordinators.transactions.delete(this)
     for (const acks of this.acks.values()) acks.end(outcome)
-    resolve(this.ended, Effect.void)
+    this.ended.resolve(Effect.void)
   }
 }
 

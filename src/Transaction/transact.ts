@@ -2,7 +2,6 @@
  * Runs work in a new transaction: its time limit, its commit or abort, its metrics and its span.
  */
 import * as Clock from "effect/Clock"
-import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Metric from "effect/Metric"
@@ -63,7 +62,7 @@ const open = Effect.fnUntraced(function*(
       }
       if (begun._tag === "Success") coordinators.fork(begun.success.abort())
     }
-    yield* restore(Deferred.await(left))
+    yield* restore(left.await)
   }
 })
 
@@ -79,7 +78,7 @@ const run = Effect.fnUntraced(function*<A, E, R>(
   const gauge = byConvention(openGauge, yield* Effect.context<never>())
   yield* Metric.modify(gauge, 1)
   const exit = yield* Effect.provideService(work, CurrentTransaction, transaction).pipe(
-    Effect.raceFirst(Deferred.await(transaction.abandoned)),
+    Effect.raceFirst(transaction.abandoned.await),
     Effect.timeoutOrElse({
       duration: timeoutMillis,
       orElse: () =>

@@ -6,8 +6,6 @@
  * A resumed fiber may resume another, thousands deep. Calls that are nested too deeply are deferred until the outermost
  * call returns, so that the stack can't overflow.
  */
-import type * as Deferred from "effect/Deferred"
-import type * as Effect from "effect/Effect"
 import { Fifo } from "./fifo.ts"
 
 const maxDepth = 16
@@ -33,13 +31,4 @@ const callGuarded = <A>(f: (argument: A) => void, argument: A): void => {
       throw thrown
     })
   }
-}
-
-/** Like `Deferred.doneUnsafe`, but notifies every waiter even if one of them throws. */
-export const resolve = <A, E>(deferred: Deferred.Deferred<A, E>, effect: Effect.Effect<A, E>): void => {
-  if (deferred.effect !== undefined) return
-  deferred.effect = effect
-  const { resumes } = deferred
-  deferred.resumes = undefined
-  for (const resume of resumes ?? []) callUserCodeWith(resume, effect)
 }

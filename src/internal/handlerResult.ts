@@ -1,6 +1,6 @@
 /** Checks what the application's handler returns. Plain JavaScript can return anything, most often a promise. */
 import * as Effect from "effect/Effect"
-import { isEffect } from "./immediateExit.ts"
+import { isEffect } from "./effectInternals.ts"
 
 /** Whether a handler is declared `async`, so that it can never return an Effect. */
 export const isAsyncFunction = (handler: unknown): boolean =>

@@ -9,6 +9,7 @@ import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Metric from "effect/Metric"
 import type * as Scope from "effect/Scope"
+import { updaterOf } from "./effectInternals.ts"
 import { byConvention, hasMillis } from "./metricNames.ts"
 
 export type Attributes = Readonly<Record<string, string>>
@@ -25,17 +26,6 @@ interface Series {
 const registries = new WeakMap<object, Map<string, Series>>()
 
 const ignore = () => {}
-
-/**
- * Finds the key under which Effect's metric registry stores a histogram, by reading the histogram with an empty
- * registry. Updating by that key is faster: Effect caches only a metric's last key, and would rebuild it from the
- * attributes whenever two consumers alternate.
- */
-const registryKeyOf = (metric: Metric.Histogram<number>, context: Context.Context<never>): string => {
-  const registry: Context.Service.Shape<typeof Metric.MetricRegistry> = new Map()
-  metric.valueUnsafe(Context.add(context, Metric.MetricRegistry, registry))
-  return [...registry.keys()][0]
-}
 
 export class Meter {
   private readonly attributes: Attributes
@@ -115,15 +105,9 @@ export class Meter {
     const { context } = this
     const bound = Metric.withAttributes(byConvention(metric, context), this.attributes)
     this.join(metric, {}, () => 0, (metric) => () => Metric.removeUnsafe(metric, context))
-    const registry = Context.get(context, Metric.MetricRegistry)
-    let key: string | undefined
-    return (value) => {
-      // An update after closing would register the series again, and nothing would remove it.
-      if (this.isClosed) return
-      const series = registry.get(key ??= registryKeyOf(bound, context))
-      if (series === undefined) bound.updateUnsafe(value, context)
-      else series.hooks.update(value, context)
-    }
+    const update = updaterOf(bound, context)
+    // An update after closing would register the series again, and nothing would remove it.
+    return (value) => this.isClosed ? undefined : update(value)
   }
 
   /**

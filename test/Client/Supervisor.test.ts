@@ -12,6 +12,7 @@ import * as Outages from "../../src/Client/outages.ts"
 import * as ServiceHosts from "../../src/Client/serviceHosts.ts"
 import type { Lost } from "../../src/Client/sessionState.ts"
 import * as Supervisor from "../../src/Client/supervisor.ts"
+import { Completion } from "../../src/internal/completion.ts"
 import * as PulsarError from "../../src/PulsarError.ts"
 import { settle, start } from "../support/sessions.ts"
 
@@ -33,7 +34,7 @@ const rig = Effect.fnUntraced(function*(
   const note = (what: string) => log.push(`${clock.currentTimeMillisUnsafe()} ${what}`)
   let attempt = 0
   let lost = Deferred.makeUnsafe<Lost>()
-  const ended = Deferred.makeUnsafe<PulsarError.PulsarError | undefined>()
+  const ended = new Completion<PulsarError.PulsarError | undefined>()
   const scope = yield* Scope.fork(yield* Effect.scope, "sequential")
   const run = Scope.provide(
     Supervisor.run({
@@ -79,7 +80,7 @@ const rig = Effect.fnUntraced(function*(
       onState: (change) => void states.push(change._tag),
       fail: (error) => {
         note(`failed ${error.reason._tag}`)
-        Deferred.doneUnsafe(ended, Effect.succeed(error))
+        ended.resolve(Effect.succeed(error))
       }
     }),
     scope
@@ -88,7 +89,7 @@ const rig = Effect.fnUntraced(function*(
     log,
     states,
     end: (error?: PulsarError.PulsarError) =>
-      Effect.andThen(Effect.sync(() => Deferred.doneUnsafe(ended, Effect.succeed(error))), settle),
+      Effect.andThen(Effect.sync(() => ended.resolve(Effect.succeed(error))), settle),
     /** The log entries without their timestamps. */
     events: () => log.map((line) => line.replace(/^\d+ /, "")),
     run,

@@ -3,7 +3,7 @@ import { assert, describe, it } from "@effect/vitest"
 import { Deferred, Effect, Fiber, Stream } from "effect"
 import { TestClock } from "effect/testing"
 import * as Codec from "../../src/Codec.ts"
-import { resolve } from "../../src/internal/callUserCode.ts"
+import { Completion } from "../../src/internal/completion.ts"
 import { MessageId } from "../../src/MessageId.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { commandsOf, receive, rest, settle, stage, valuesOf } from "../support/consuming.ts"
@@ -93,12 +93,12 @@ describe("thousands of receivers", () => {
     }))
 
   it("a chain of 20,000 fibers that resume each other doesn't overflow the stack", () => {
-    const turns = Array.from({ length: 20_001 }, () => Deferred.makeUnsafe<void>())
+    const turns = Array.from({ length: 20_001 }, () => new Completion())
     for (let i = 0; i < 20_000; i++) {
-      Effect.runFork(Effect.map(Deferred.await(turns[i]), () => resolve(turns[i + 1], Effect.void)))
+      Effect.runFork(Effect.map(turns[i].await, () => turns[i + 1].resolve(Effect.void)))
     }
-    resolve(turns[0], Effect.void)
-    assert.isTrue(Deferred.isDoneUnsafe(turns[20_000]))
+    turns[0].resolve(Effect.void)
+    assert.isTrue(turns[20_000].isDone)
   })
 })
 

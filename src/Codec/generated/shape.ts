@@ -6,7 +6,8 @@
  */
 import * as Schema from "effect/Schema"
 import * as SchemaAST from "effect/SchemaAST"
-import { isClass, memoize } from "../members.ts"
+import { isClass } from "../../internal/effectInternals.ts"
+import { memoize } from "../members.ts"
 import { mayAcceptTags, mayOverlap } from "../overlap.ts"
 import { hasChecks, isPlainUnion } from "../schemaNodes.ts"
 

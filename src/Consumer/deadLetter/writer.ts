@@ -24,7 +24,7 @@ import { randomUUID } from "node:crypto"
 import * as Backoff from "../../Client/backoff.ts"
 import type * as Codec from "../../Codec.ts"
 import type { SchemaInfo } from "../../Codec/schemaInfo.ts"
-import { resolve } from "../../internal/callUserCode.ts"
+import { Completion } from "../../internal/completion.ts"
 import { monotonicMillis } from "../../internal/monotonicMillis.ts"
 import * as O from "../../internal/options.ts"
 import type { RunFork } from "../../internal/runFork.ts"
@@ -249,7 +249,7 @@ export const missingTopicFor = (operation: "deadLetter" | "reconsumeLater"): str
  */
 interface InFlight {
   readonly copies: Array<Envelope>
-  readonly ended: Deferred.Deferred<void>
+  readonly ended: Completion
 }
 
 export class LetterWriter {
@@ -358,7 +358,7 @@ export class LetterWriter {
       if (this.inFlight.size === 0) return Effect.void
       const entries = new Set(messages.map(({ received }) => received))
       const letters = [...this.inFlight.values()].filter(({ copies }) => copies.some((it) => entries.has(it.received)))
-      return Effect.forEach(letters, ({ ended }) => Deferred.await(ended), { discard: true })
+      return Effect.forEach(letters, ({ ended }) => ended.await, { discard: true })
     })
   }
 
@@ -449,14 +449,14 @@ export class LetterWriter {
    */
   private begin(message: Envelope): (isStored: boolean) => Receipt | undefined {
     const key = copiesKeyOf(message)
-    const letter: InFlight = { copies: [message], ended: Deferred.makeUnsafe() }
+    const letter: InFlight = { copies: [message], ended: new Completion() }
     this.inFlight.set(key, letter)
     return (isStored) => {
       this.inFlight.delete(key)
       const [receipt] = letter.copies.map((copy) =>
         isStored ? copy.received.ack(copy.batchIndex) : void raise(copy, Event.letterFailed)
       )
-      resolve(letter.ended, Effect.void)
+      letter.ended.resolve(Effect.void)
       return receipt
     }
   }
@@ -536,7 +536,7 @@ export class LetterWriter {
       let receipt: Receipt | undefined
       return Effect.andThen(
         Effect.onExit(written, (exit) => Effect.sync(() => receipt = end(Exit.isSuccess(exit)))),
-        Effect.suspend(() => receipt === undefined ? Effect.void : Deferred.await(receipt))
+        Effect.suspend(() => receipt === undefined ? Effect.void : receipt.await)
       )
     })
   }

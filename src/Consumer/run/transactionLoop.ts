@@ -6,6 +6,7 @@
  */
 import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
+import { BoundedMap } from "../../internal/boundedMap.ts"
 import type { Envelope, Message } from "../../Message.ts"
 import { keyOf } from "../../MessageId.ts"
 import type { Internals } from "../../PulsarClient.ts"
@@ -68,7 +69,7 @@ class TransactionLoop<A, R> {
    * The entries whose handler has failed. They are tracked here because brokers count no redeliveries on Exclusive and
    * Failover.
    */
-  private readonly suspects = new Set<string>()
+  private readonly suspects = new BoundedMap<string, true>(maxSuspects)
 
   constructor(deps: Deps<A>, handler: (messages: Group<A>) => Effect.Effect<unknown, unknown, R>) {
     this.deps = deps
@@ -249,11 +250,7 @@ class TransactionLoop<A, R> {
 
   /** Nacks messages whose handler has failed, and never dead-letters them. */
   private redeliver(messages: Group<A>, cause: Cause.Cause<unknown>): Effect.Effect<void> {
-    for (const received of new Set(messages.map(({ received }) => received))) this.suspects.add(entryKeyOf(received))
-    for (const oldest of this.suspects) {
-      if (this.suspects.size <= maxSuspects) break
-      this.suspects.delete(oldest)
-    }
+    for (const { received } of messages) this.suspects.set(entryKeyOf(received), true)
     for (const message of messages) raise(message, Event.nack)
     const { batchSize } = messages[0].received
     const isBatchTooSlow = kindOf(Cause.squash(cause)) === "timeout" && batchSize > 1 && !this.deps.batchIndexAck

@@ -8,11 +8,10 @@
  * A handler is the application's code, and may do what its type forbids. A worker that it takes down is replaced.
  */
 import * as Cause from "effect/Cause"
-import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Fiber from "effect/Fiber"
-import { resolve } from "../../internal/callUserCode.ts"
+import { Completion } from "../../internal/completion.ts"
 import { Fifo } from "../../internal/fifo.ts"
 import type { Envelope } from "../../Message.ts"
 import type { PulsarError } from "../../PulsarError.ts"
@@ -79,9 +78,9 @@ export class WorkerPool<J, R> implements Loop {
   private readonly settings: PoolSettings
   private readonly order: HandlerOrder<J>
   private readonly slots: Array<Slot<J>> = []
-  private readonly idle = new Fifo<Deferred.Deferred<void>>()
-  private readonly stopped = Deferred.makeUnsafe<void>()
-  private readonly finished = Deferred.makeUnsafe<void>()
+  private readonly idle = new Fifo<Completion>()
+  private readonly stopped = new Completion()
+  private readonly finished = new Completion()
   /** Why the pool has stopped taking jobs. Undefined while it runs. */
   private end: Exit.Exit<void, PulsarError> | undefined
   private taker: Fiber.Fiber<unknown, unknown> | undefined
@@ -137,15 +136,15 @@ export class WorkerPool<J, R> implements Loop {
     this.jobs.putBack(this.order.clear())
     this.wakeAll()
     this.taker?.interruptUnsafe()
-    resolve(this.stopped, Effect.void)
+    this.stopped.resolve(Effect.void)
   }
 
   // ---- idle workers --------------------------------------------------------------------------------------------
 
   private waitForWork(): Effect.Effect<void> {
-    const work = Deferred.makeUnsafe<void>()
+    const work = new Completion()
     this.idle.push(work)
-    return Deferred.await(work)
+    return work.await
   }
 
   /**
@@ -165,7 +164,7 @@ export class WorkerPool<J, R> implements Loop {
   private readonly wakeWhileWork = (): void => {
     const { idle } = this
     for (let left = idle.length; left > 0 && idle.length > 0 && this.hasWork; left--) {
-      resolve(idle.shift()!, Effect.void)
+      idle.shift()!.resolve(Effect.void)
     }
     this.isWakeScheduled = false
     if (this.hasWork) this.scheduleWake()
@@ -176,7 +175,7 @@ export class WorkerPool<J, R> implements Loop {
    * again.
    */
   private wakeAll(): void {
-    for (const worker of this.idle.clear()) resolve(worker, Effect.void)
+    for (const worker of this.idle.clear()) worker.resolve(Effect.void)
   }
 
   // ---- workers -------------------------------------------------------------------------------------------------
@@ -263,7 +262,7 @@ export class WorkerPool<J, R> implements Loop {
         workers.push(yield* Effect.forkChild(Effect.interruptible(this.worker(this.slots[i]))))
       }
       const all = Fiber.awaitAll(workers)
-      const exit = yield* Effect.exit(restore(Effect.raceFirst(all, Deferred.await(this.stopped))))
+      const exit = yield* Effect.exit(restore(Effect.raceFirst(all, this.stopped.await)))
       this.stopTaking()
       const deadline = yield* Effect.forkChild(
         Effect.interruptible(Effect.all([
@@ -274,13 +273,13 @@ export class WorkerPool<J, R> implements Loop {
           Effect.sleep(graceMillis),
           // Stop waiting after the grace period: an uninterruptible handler may itself be waiting for the consumer to
           // close.
-          Deferred.succeed(this.finished, undefined)
+          Effect.sync(() => this.finished.resolve(Effect.void))
         ])),
         { startImmediately: true }
       )
       yield* ending(all)
       deadline.interruptUnsafe()
-      resolve(this.finished, Effect.void)
+      this.finished.resolve(Effect.void)
       if (Exit.isFailure(exit)) return yield* Exit.failCause(exit.cause)
       return yield* this.end!
     })
@@ -288,6 +287,6 @@ export class WorkerPool<J, R> implements Loop {
 
   readonly stop: Effect.Effect<void> = Effect.suspend(() => {
     this.stopTaking()
-    return this.hasBegun ? Deferred.await(this.finished) : Effect.void
+    return this.hasBegun ? this.finished.await : Effect.void
   })
 }

@@ -9,6 +9,7 @@
  * delivered again after an operator or another consumer has reset the subscription. Nothing is recorded for a
  * non-persistent topic, which never redelivers and gives all entries one id.
  */
+import { BoundedMap } from "../../internal/boundedMap.ts"
 import { compareEntries, type EntryId, further, keyOf } from "../../MessageId.ts"
 import * as EntrySet from "../../MessageId/entrySet.ts"
 
@@ -58,7 +59,7 @@ export class AckedDuplicates {
   /** All entries up to `upTo` are acknowledged, and so are the later ones in `done`. */
   private upTo: EntryId | undefined
   private done = EntrySet.empty
-  private readonly batches = new Map<string, { readonly entry: EntryId; readonly acked: Acked }>()
+  private readonly batches = new BoundedMap<string, { readonly entry: EntryId; readonly acked: Acked }>(maxBatches)
   /** The batches that were acknowledged in part when the broker closed the consumer. Empty while it is subscribed. */
   readonly halfDoneAtClose = new Set<string>()
 
@@ -123,7 +124,6 @@ export class AckedDuplicates {
     if (known?.done.length === size) return known
     const acked = newBatch(size)
     this.batches.set(key, { entry, acked })
-    if (this.batches.size > maxBatches) this.batches.delete(this.batches.keys().next().value!)
     return acked
   }
 

@@ -4,13 +4,12 @@
  *
  * The session decides whether a message may still be acknowledged, and requests redeliveries.
  */
-import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Option from "effect/Option"
 import type { Connection } from "../../Client/connection.ts"
 import type { Request } from "../../Client/requests.ts"
-import { resolve } from "../../internal/callUserCode.ts"
+import { Completion } from "../../internal/completion.ts"
 import type { RunFork } from "../../internal/runFork.ts"
 import * as MessageId from "../../MessageId.ts"
 import type { EntryId } from "../../MessageId.ts"
@@ -58,7 +57,7 @@ export class Acknowledgements {
   constructor(settings: Settings, deps: Deps) {
     this.settings = settings
     this.deps = deps
-    this.unconfirmed = new UnconfirmedAcks(settings.ackGroupSize, () => Deferred.makeUnsafe(), settings.isPersistent)
+    this.unconfirmed = new UnconfirmedAcks(settings.ackGroupSize, () => new Completion(), settings.isPersistent)
   }
 
   /** Tracks the entries that the application has not received, which a cumulative acknowledgement must not cover. */
@@ -99,7 +98,7 @@ export class Acknowledgements {
    * Drops the pending acknowledgements after a seek or a cluster switch, and completes their receipts with `outcome`.
    */
   void(outcome: Exit.Exit<void, PulsarError.PulsarError> = Exit.void): void {
-    for (const receipt of this.unconfirmed.void()) resolve(receipt, outcome)
+    for (const receipt of this.unconfirmed.void()) receipt.resolve(outcome)
     this.forgetAnswers()
   }
 
@@ -111,7 +110,7 @@ export class Acknowledgements {
       new PulsarError.AlreadyClosedError({ message: "the consumer was closed before the broker confirmed" }),
       this.settings.topic
     )
-    for (const receipt of this.unconfirmed.giveUp(Infinity)) resolve(receipt, Effect.fail(error))
+    for (const receipt of this.unconfirmed.giveUp(Infinity)) receipt.resolve(Effect.fail(error))
     this.void()
   }
 
@@ -287,7 +286,7 @@ export class Acknowledgements {
     if (error === undefined || error.reason._tag === "NotAllowedError") this.unconfirmed.answered(acks)
     if (error === undefined) this.hasWarned = false
     else this.warnUnconfirmed(error)
-    for (const { receipt } of acks.receipts) resolve(receipt, exit)
+    for (const { receipt } of acks.receipts) receipt.resolve(exit)
   }
 
   private warnUnconfirmed({ reason }: PulsarError.PulsarError): void {
@@ -311,7 +310,7 @@ export class Acknowledgements {
       const error = PulsarError.make("ack", new PulsarError.TimeoutError({ message, afterMillis: limit }), topic)
       this.warnUnconfirmed(error)
       this.flush()
-      for (const receipt of late) resolve(receipt, Effect.fail(error))
+      for (const receipt of late) receipt.resolve(Effect.fail(error))
     }
     const since = this.unconfirmed.waitingSince
     if (since !== undefined) this.deps.timers.setAt("ackReceipt", since + limit)

@@ -4,6 +4,7 @@
  * An id of one cluster may name another message on the next cluster, so no message of an earlier cluster may be
  * settled. A message's cluster follows from its epoch. For a bare id it follows from the ledger.
  */
+import { BoundedMap } from "../../internal/boundedMap.ts"
 import type { MessageId } from "../../MessageId.ts"
 
 export const ofAnotherCluster =
@@ -20,8 +21,8 @@ export class ClusterHistory {
    * The ledgers of the current cluster that the application got messages from. `otherLedgers` has those of each earlier
    * cluster.
    */
-  private ledgers = new Set<bigint>()
-  private readonly otherLedgers = new Map<string, Set<bigint>>()
+  private ledgers = new BoundedMap<bigint, true>(maxLedgers)
+  private readonly otherLedgers = new Map<string, BoundedMap<bigint, true>>()
   private lastLedger: bigint | undefined
   /** Message ids that are known to be from the current cluster, although their ledger id also occurred on another cluster. */
   private ownIds = new WeakSet<MessageId>()
@@ -50,8 +51,7 @@ export class ClusterHistory {
   onTaken(ledgerId: bigint): void {
     if (ledgerId === this.lastLedger) return
     this.lastLedger = ledgerId
-    this.ledgers.add(ledgerId)
-    if (this.ledgers.size > maxLedgers) this.ledgers.delete(this.ledgers.values().next().value!)
+    this.ledgers.set(ledgerId, true)
   }
 
   /** Remembers an id of the current cluster whose ledger number also occurred on another cluster. */
@@ -62,7 +62,7 @@ export class ClusterHistory {
   onSwitch(from: string, to: string, firstEpoch: number): void {
     this.firstEpochs.push(firstEpoch)
     this.otherLedgers.set(from, this.ledgers)
-    this.ledgers = this.otherLedgers.get(to) ?? new Set()
+    this.ledgers = this.otherLedgers.get(to) ?? new BoundedMap(maxLedgers)
     this.otherLedgers.delete(to)
     this.lastLedger = undefined
     this.ownIds = new WeakSet()

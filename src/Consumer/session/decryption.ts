@@ -17,6 +17,7 @@ import * as Cipher from "../../Encryption/cipher.ts"
 import * as DataKey from "../../Encryption/dataKey.ts"
 import * as EncryptionContext from "../../Encryption/encryptionContext.ts"
 import type { ConsumerDecryptionFailed } from "../../Encryption/encryptionTelemetry.ts"
+import { BoundedMap } from "../../internal/boundedMap.ts"
 import { Fifo } from "../../internal/fifo.ts"
 import type { RunFork } from "../../internal/runFork.ts"
 import type { EntryId } from "../../MessageId.ts"
@@ -84,11 +85,11 @@ export class Decryption {
   private readonly settings: Settings
   private readonly deps: Deps
   private readonly waiting = new Fifo<Arrived>()
-  /** The decrypted data keys, by the hash of their encrypted form, least recently used first. */
-  private readonly known = new Map<string, EncryptionContext.Found>()
-  private readonly failures = new Map<string, Failed>()
+  /** The decrypted data keys, by the hash of their encrypted form. */
+  private readonly known = new BoundedMap<string, EncryptionContext.Found>(maxKnown)
+  private readonly failures = new BoundedMap<string, Failed>(maxKnown)
   private readonly asking = new Map<string, Fiber.Fiber<void>>()
-  private readonly broken = new Map<string, EncryptionError>()
+  private readonly broken = new BoundedMap<string, EncryptionError>(maxBroken)
 
   constructor(settings: Settings, deps: Deps) {
     this.settings = settings
@@ -161,7 +162,7 @@ export class Decryption {
       this.deps.reader.onEntry({ ...arrived, payload: plain.success })
       this.deps.subscription.recycle(payload)
     } else if (Result.isFailure(plain)) {
-      if (isHead) remember(this.broken, messageOf(metadata), plain.failure, maxBroken)
+      if (isHead) this.broken.set(messageOf(metadata), plain.failure)
       // Never deliver a later chunk still encrypted, even with `onFailure: "consume"`. The message's earlier chunks are
       // decrypted, and the mix would be useless.
       this.fail(arrived, plain.failure, isTail && onFailure === "consume" ? "fail" : onFailure)
@@ -206,12 +207,8 @@ export class Decryption {
     keys: ReadonlyArray<EncryptionKeys>
   ): Result.Result<EncryptionContext.Found, EncryptionError> | undefined {
     const id = idOf(keys)
-    const found = this.known.get(id)
-    if (found !== undefined) {
-      this.known.delete(id)
-      this.known.set(id, found)
-      return Result.succeed(found)
-    }
+    const found = this.known.use(id)
+    if (found !== undefined) return Result.succeed(found)
     const failed = this.failures.get(id)
     return failed !== undefined && this.deps.timers.now < failed.until ? Result.fail(failed.error) : undefined
   }
@@ -230,15 +227,10 @@ export class Decryption {
           this.asking.delete(id)
           if (result._tag === "Success") {
             this.failures.delete(id)
-            remember(this.known, id, { dataKey: result.success, keys: wrapped }, maxKnown)
+            this.known.set(id, { dataKey: result.success, keys: wrapped })
           } else {
             this.warn(result.failure.message, decryption.onFailure)
-            remember(
-              this.failures,
-              id,
-              { error: result.failure, until: this.deps.timers.now + failureMillis },
-              maxKnown
-            )
+            this.failures.set(id, { error: result.failure, until: this.deps.timers.now + failureMillis })
           }
           this.drain()
         })
@@ -268,13 +260,6 @@ const outcome: Record<OnDecryptionFailure, string> = {
   fail: "the affected messages will be redelivered",
   discard: "the affected messages are acknowledged and lost",
   consume: "the affected messages are delivered encrypted"
-}
-
-/** Adds a value to a bounded map, and evicts the oldest. */
-const remember = <A>(map: Map<string, A>, id: string, value: A, most: number): void => {
-  map.delete(id)
-  map.set(id, value)
-  if (map.size > most) map.delete(map.keys().next().value!)
 }
 
 /**

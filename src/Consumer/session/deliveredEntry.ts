@@ -6,8 +6,8 @@
  * session. The session keeps no list of its messages. So an entry finds out about a reconnect, a seek or a cumulative
  * acknowledgement when its state is read.
  */
-import type * as Deferred from "effect/Deferred"
 import type { ChunkInfo } from "../../Chunking/chunkInfo.ts"
+import type { Completion } from "../../internal/completion.ts"
 import { before, type EntryId, lastOf, type MessageId } from "../../MessageId.ts"
 import type { CompressionError } from "../../Protocol/compression.ts"
 import type { BrokerEntryMetadata, MessageMetadata } from "../../Protocol/PulsarApiGenerated.js"
@@ -21,7 +21,7 @@ import type { StreamedMessage } from "./streamedMessage.ts"
 import type { SchemaSource, WriterSchemas } from "./writerSchemas.ts"
 
 /** An ack receipt: it completes when the broker has confirmed an acknowledgement. */
-export type Receipt = Deferred.Deferred<void, PulsarError>
+export type Receipt = Completion<void, PulsarError>
 
 /** A 64-bit word of an ack set, in its wire format. */
 export interface Word {

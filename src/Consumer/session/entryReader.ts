@@ -6,7 +6,7 @@
  */
 import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
-import * as MutableRef from "effect/MutableRef"
+import * as Ref from "effect/Ref"
 import type * as Scope from "effect/Scope"
 import * as ChunkAssembler from "../../Chunking/chunkAssembler.ts"
 import * as ChunkPlacement from "../../Chunking/chunkPlacement.ts"
@@ -369,7 +369,7 @@ export class EntryReader {
   // ---- chunks --------------------------------------------------------------------------------------------------
 
   get assembly(): ChunkAssembly.State<MessageMetadata> {
-    return MutableRef.get(this.deps.assembler.state.ref)
+    return Ref.getUnsafe(this.deps.assembler.state)
   }
 
   private onFirstChunk(): void {

@@ -5,8 +5,8 @@
  * only added up until they could lead to a grant, so receiving a message usually costs one addition.
  */
 import * as Effect from "effect/Effect"
-import * as MutableRef from "effect/MutableRef"
 import * as Ref from "effect/Ref"
+import { setUnsafe } from "../../internal/effectInternals.ts"
 import type { RunFork } from "../../internal/runFork.ts"
 import type { Emit } from "../../Telemetry.ts"
 import type { PermitAccount } from "../consumer.ts"
@@ -47,7 +47,7 @@ export class FlowControl {
 
   private step(event: Permits.Event): number {
     const [next, permits] = Permits.step(Ref.getUnsafe(this.state), event)
-    MutableRef.set(this.state.ref, next)
+    setUnsafe(this.state, next)
     this.returnsUntilGrant = Permits.returnsUntilGrant(next)
     if (permits > 0) this.deps.runFork(this.grant(permits, next))
     return permits

@@ -6,6 +6,7 @@
  * reveals such a message. The reader then resubscribes further and further back, and keeps only the chunks of those
  * messages.
  */
+import { BoundedMap } from "../../internal/boundedMap.ts"
 import { compareEntries, type EntryId, isEntry } from "../../MessageId.ts"
 import type { MessageMetadata } from "../../Protocol/PulsarApiGenerated.js"
 import { isEnd, type PublishTime, type TopicPosition } from "../position.ts"
@@ -26,7 +27,7 @@ export type Step = "read" | "drop" | "lost" | EntryId
 
 export class LookBack {
   private readonly start: TopicPosition
-  private readonly begun = new Set<string>()
+  private readonly begun = new BoundedMap<string, true>(maxBegun, (key) => this.attempts.delete(key))
   /** For each message whose first chunk was missing: how often the reader has resubscribed further back to find it. */
   private readonly attempts = new Map<string, number>()
 
@@ -63,13 +64,7 @@ export class LookBack {
   }
 
   private begin(key: string, step: Step): Step {
-    this.begun.delete(key)
-    this.begun.add(key)
-    if (this.begun.size > maxBegun) {
-      const [oldest] = this.begun
-      this.begun.delete(oldest)
-      this.attempts.delete(oldest)
-    }
+    this.begun.set(key, true)
     return step
   }
 }

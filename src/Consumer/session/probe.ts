@@ -2,13 +2,12 @@
  * A short-lived non-durable subscription at one position. It answers questions for which the protocol has no request:
  * whether a topic is terminated, whether the broker can deliver the next entry at all, and which entry that is.
  */
-import * as Deferred from "effect/Deferred"
 import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import { randomUUID } from "node:crypto"
 import type { Connection } from "../../Client/connection.ts"
 import type { ConsumerHandler } from "../../Client/handlers.ts"
-import { resolve } from "../../internal/callUserCode.ts"
+import { Completion } from "../../internal/completion.ts"
 import { entryFromProto, type EntryId } from "../../MessageId.ts"
 import { CommandType } from "../../Protocol/frame.ts"
 import { pulsar } from "../../Protocol/PulsarApiGenerated.js"
@@ -30,8 +29,8 @@ interface Options {
 export const probe = Effect.fnUntraced(
   function*(connection: Connection, { subscribe, topic }: Settings, options: Options) {
     const { consumerId, from, listenFor, purpose, readCompacted } = options
-    const answer = Deferred.makeUnsafe<Heard>()
-    const hear = (heard: Heard) => () => resolve(answer, Effect.succeed(heard))
+    const answer = new Completion<Heard>()
+    const hear = (heard: Heard) => () => answer.resolve(Effect.succeed(heard))
     const listener: ConsumerHandler = {
       reader: { onMessage: ({ messageId }) => hear(entryFromProto(messageId))() },
       buffer: { onReadEnd: () => {} },
@@ -68,7 +67,7 @@ export const probe = Effect.fnUntraced(
       }
     }))
     connection.send({ type: CommandType.FLOW, flow: { consumerId, messagePermits: 1 } })
-    return yield* Effect.timeoutOrElse(Deferred.await(answer), {
+    return yield* Effect.timeoutOrElse(answer.await, {
       duration: listenFor,
       orElse: () => Effect.succeed<Heard>("nothing")
     })

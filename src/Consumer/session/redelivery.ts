@@ -5,8 +5,9 @@
  * The session sends the redelivery requests when they are due.
  */
 import * as Effect from "effect/Effect"
+import { BoundedMap } from "../../internal/boundedMap.ts"
 import type { RunFork } from "../../internal/runFork.ts"
-import { compareEntries, type EntryId, firstOf, lastOf } from "../../MessageId.ts"
+import { compareEntries, type EntryId, firstOf, keyOf, lastOf } from "../../MessageId.ts"
 import type { LetterWriter } from "../deadLetter/writer.ts"
 import type { DelayOf, Settings } from "../settings.ts"
 import { DelayQueue } from "./delayQueue.ts"
@@ -48,7 +49,7 @@ export class IncompleteBackoff {
     const { holdMillis, isCounted, nackDelay } = options
     this.first = isCounted ? Math.max(100, nackDelay) : minute
     this.limit = isCounted ? Math.min(longest, holdMillis) : longest
-    this.counts = isCounted ? undefined : new Map()
+    this.counts = isCounted ? undefined : new BoundedMap(maxCounted)
   }
 
   /**
@@ -61,17 +62,11 @@ export class IncompleteBackoff {
   }
 
   private count(counts: NonNullable<typeof this.counts>, entries: ReadonlyArray<EntryId>): number {
-    const { entryId, ledgerId } = firstOf(entries)
-    const key = `${ledgerId}:${entryId}`
+    const key = keyOf(firstOf(entries))
     const before = counts.get(key)
     const size = entries.length
     const times = before === undefined || size > before.size ? 0 : before.times + 1
-    counts.delete(key)
     counts.set(key, { size, times })
-    for (const oldest of counts.keys()) {
-      if (counts.size <= maxCounted) break
-      counts.delete(oldest)
-    }
     return times
   }
 }

@@ -11,6 +11,7 @@ import * as Effect from "effect/Effect"
 import type { Connection } from "../../Client/connection.ts"
 import { getSchema, noSchemaType, type Stored } from "../../Client/schemas.ts"
 import { fromWire, type SchemaInfo } from "../../Codec/schemaInfo.ts"
+import { BoundedMap } from "../../internal/boundedMap.ts"
 import { monotonicMillis } from "../../internal/monotonicMillis.ts"
 import { DecodeError, type PulsarError } from "../../PulsarError.ts"
 
@@ -100,8 +101,7 @@ export class SchemaVersion {
 
 export class SchemaCache {
   private readonly clock: Clock.Clock
-  /** The cached versions, least recently used first. */
-  private readonly versions = new Map<string, SchemaVersion>()
+  private readonly versions = new BoundedMap<string, SchemaVersion>(maxVersions)
   private last: SchemaVersion | undefined
 
   constructor(clock: Clock.Clock) {
@@ -114,8 +114,6 @@ export class SchemaCache {
     if (last?.version === version && last.topic === topic && !last.isExpired) return last
     const key = `${version} ${topic}`
     const known = versions.get(key)
-    versions.delete(key)
-    if (versions.size >= maxVersions) versions.delete(versions.keys().next().value!)
     this.last = known === undefined || known.isExpired ? new SchemaVersion(topic, version, this.clock) : known
     versions.set(key, this.last)
     return this.last

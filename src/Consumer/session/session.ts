@@ -12,7 +12,6 @@
  * - `redelivery.ts`: nack delays and ack timeouts
  */
 import type * as Clock from "effect/Clock"
-import * as Deferred from "effect/Deferred"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import type * as ChunkAssembler from "../../Chunking/chunkAssembler.ts"
@@ -774,7 +773,7 @@ export class ConsumerSession implements Receiver, ReadingSession {
     this.flushAcks()
     // While connected, wait for the pending ack receipts, so that their callers get them.
     const receipts = this.connection === undefined ? [] : this.acks.awaited
-    return Effect.forEach(receipts, (receipt) => Effect.ignore(Deferred.await(receipt)), { discard: true })
+    return Effect.forEach(receipts, (receipt) => Effect.ignore(receipt.await), { discard: true })
   }).pipe(
     Effect.andThen(Effect.suspend(() => {
       this.flushAcks()

@@ -4,7 +4,6 @@
  *
  * The session handles the messages, and chooses the start position of each subscribe.
  */
-import * as Deferred from "effect/Deferred"
 import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
@@ -18,7 +17,7 @@ import * as ServerError from "../../Client/serverError.ts"
 import * as ServiceUrl from "../../Client/serviceUrl.ts"
 import { type Lost, SessionState } from "../../Client/sessionState.ts"
 import { consumerJudge } from "../../Codec/compatibility.ts"
-import { resolve } from "../../internal/callUserCode.ts"
+import { Completion } from "../../internal/completion.ts"
 import { withTimeLimit } from "../../internal/withTimeLimit.ts"
 import * as MessageId from "../../MessageId.ts"
 import * as Frame from "../../Protocol/frame.ts"
@@ -149,7 +148,7 @@ export class Subscription implements ConsumerHandler {
    */
   private epoch = 0
   /** Set while a SEEK is in flight, and completed by its answer. */
-  private seekAnswered: Deferred.Deferred<void> | undefined
+  private seekAnswered: Completion | undefined
 
   constructor(settings: Settings, deps: Deps) {
     this.settings = settings
@@ -184,7 +183,7 @@ export class Subscription implements ConsumerHandler {
     Effect.flatMap(this.sessionState.ready, (connection) =>
       this.seekAnswered === undefined
         ? Effect.succeed(connection)
-        : Effect.andThen(Deferred.await(this.seekAnswered), this.positioned))
+        : Effect.andThen(this.seekAnswered.await, this.positioned))
   )
 
   // ---- commands from the broker
@@ -298,9 +297,7 @@ export class Subscription implements ConsumerHandler {
         })
     )
     // Wait for a SEEK in flight, which may change the start position.
-    const moved = Effect.suspend(() =>
-      this.seekAnswered === undefined ? Effect.void : Deferred.await(this.seekAnswered)
-    )
+    const moved = Effect.suspend(() => this.seekAnswered === undefined ? Effect.void : this.seekAnswered.await)
     return Effect.andThen(moved, withTimeLimit(subscribed, time, "subscribe", this.settings.topic))
   }
 
@@ -483,7 +480,7 @@ export class Subscription implements ConsumerHandler {
   ): Effect.Effect<void, PulsarError.PulsarError> {
     const { consumerId, topic } = this.settings
     return Effect.suspend(() => {
-      const answered = Deferred.makeUnsafe<void>()
+      const answered = new Completion()
       this.seekAnswered = answered
       return connection.request("seek", topic, (requestId) => ({
         type: Frame.CommandType.SEEK,
@@ -503,7 +500,7 @@ export class Subscription implements ConsumerHandler {
             // Most brokers have closed the consumer by now. If this one has not, resubscribe anyway.
             this.resubscribe(connection)
           }
-          resolve(answered, Exit.void)
+          answered.resolve(Exit.void)
         })
       ))
     }).pipe(Effect.asVoid)

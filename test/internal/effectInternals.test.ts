@@ -1,0 +1,45 @@
+/** Each test names the function of `src/internal/effectInternals.ts` that must change with a new version of Effect. */
+import { assert, describe, it } from "@effect/vitest"
+import { Context, Effect, Exit, Metric, Ref, Schema, SchemaAST } from "effect"
+import { copy, immediateExit, isClass, isEffect, setUnsafe, updaterOf } from "../../src/internal/effectInternals.ts"
+
+describe("src/internal/effectInternals.ts still fits this version of Effect", () => {
+  it("immediateExit: a finished effect is its own Exit, and only a success has the tag Success", () => {
+    assert.deepStrictEqual(immediateExit(Effect.succeed(1)), Exit.succeed(1))
+    assert.deepStrictEqual(immediateExit(Effect.fail("no")), Exit.fail("no"))
+    assert.deepStrictEqual(immediateExit(Effect.mapEager(Effect.succeed(1), (n) => n + 1)), Exit.succeed(2))
+    assert.isUndefined(immediateExit(Effect.sync(() => 1)))
+  })
+
+  it("isEffect: every effect has the type id as a property", () => {
+    const values = [Effect.void, Effect.sync(() => 1), Effect.gen(function*() {}), Exit.fail(1), {}, null, 1]
+    assert.deepStrictEqual(values.map(isEffect), values.map(Effect.isEffect))
+  })
+
+  it("setUnsafe: a Ref keeps its value in a MutableRef", () => {
+    const ref = Ref.makeUnsafe(1)
+    setUnsafe(ref, 2)
+    assert.strictEqual(Effect.runSync(Ref.get(ref)), 2)
+  })
+
+  it("updaterOf: the registry has one entry for a histogram, whose hook records a value", () => {
+    const context = Context.add(Context.empty(), Metric.MetricRegistry, new Map())
+    const histogram = Metric.withAttributes(Metric.histogram("probe", { boundaries: [10] }), { topic: "t" })
+    const update = updaterOf(histogram, context)
+    for (const value of [1, 2, 4]) update(value)
+    assert.include(histogram.valueUnsafe(context), { count: 3, sum: 7 })
+  })
+
+  it("copy: a schema node with its prototype and other fields decodes by those fields", () => {
+    const { ast } = Schema.Struct({ a: Schema.String })
+    Schema.decodeUnknownSync(Schema.make<Schema.Codec<unknown>>(ast))({ a: "" })
+    const changed = copy(ast, { propertySignatures: [new SchemaAST.PropertySignature("a", Schema.Number.ast)] })
+    assert.deepStrictEqual(Schema.decodeUnknownSync(Schema.make<Schema.Codec<unknown>>(changed))({ a: 1 }), { a: 1 })
+  })
+
+  it("isClass: only the node of a class has the annotation ~constructor", () => {
+    class Order extends Schema.Class<Order>("Order")({ id: Schema.String }) {}
+    const nodes = [Order, Schema.Date, Schema.Uint8Array, Schema.Struct({})].map(({ ast }) => ast)
+    assert.deepStrictEqual(nodes.map(isClass), [true, false, false, false])
+  })
+})
