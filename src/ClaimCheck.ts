@@ -30,7 +30,6 @@ import * as StoreCalls from "./ClaimCheck/storeCalls.ts"
 import { ClaimCheckStore, type Store } from "./ClaimCheckStore.ts"
 import type { ByteSource, Codec, DecodeContext, Unsent } from "./Codec.ts"
 import { checkCodec } from "./Codec/arguments.ts"
-import { effectOf } from "./Codec/codecResult.ts"
 import { wrapWithRules } from "./Codec/topicRules.ts"
 import { asPlain } from "./internal/bytes.ts"
 import { immediateExit } from "./internal/effectInternals.ts"
@@ -38,6 +37,7 @@ import { reportFetched } from "./internal/fetchedBytes.ts"
 import type { Lenient } from "./internal/lenient.ts"
 import * as O from "./internal/options.ts"
 import { runDetached } from "./internal/runDetached.ts"
+import { codecEffect } from "./internal/userResult.ts"
 import { DecodeError, EncodeError } from "./PulsarError.ts"
 
 export {
@@ -290,7 +290,7 @@ class Wrapped<A> implements ClaimCheck<A> {
           ? Exit.succeed(null)
           // Copy the bytes to be stored, because the wrapped codec may reuse its buffer while the store still reads it.
           : this.frame(bytes, bytes === value || bytes.length < threshold ? bytes : new Uint8Array(bytes))
-      const encoded = effectOf(delegate.encode(value))
+      const encoded = codecEffect(delegate.encode(value))
       const exit = immediateExit(encoded)
       return exit === undefined
         ? Effect.flatMap(delegate.hasOwnTimeout === true ? encoded : this.withEncodeTimeout(encoded), frame)
@@ -303,7 +303,7 @@ class Wrapped<A> implements ClaimCheck<A> {
     this.encodeStream = (value) => {
       if (delegate.encodeStream === undefined) return this.frameStream(value)
       return Effect.flatMap(
-        effectOf(delegate.encodeStream(value)),
+        codecEffect(delegate.encodeStream(value)),
         (encoded) => encoded instanceof Uint8Array ? this.frame(encoded) : this.frameStream(encoded)
       )
     }
@@ -369,7 +369,7 @@ class Wrapped<A> implements ClaimCheck<A> {
       Effect.mapError(undecodable),
       Effect.flatMap((object) => {
         reportFetched(context, object.length)
-        return effectOf(this.delegate.decode(object, context))
+        return codecEffect(this.delegate.decode(object, context))
       })
     )
   }

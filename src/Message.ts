@@ -116,6 +116,11 @@ export class Envelope {
     return source instanceof BatchView ? remember(this, "source", source.metadataAt(this.batchIndex)) : source
   }
 
+  /** @internal Whether the application has nacked this delivery, dead-lettered it or sent it to the retry topic. */
+  get isDeclined(): boolean {
+    return this.received.isDeclined(this)
+  }
+
   private get metadata(): MessageMetadata {
     return this.received.metadata[0]
   }

@@ -7,7 +7,6 @@ import * as Context from "effect/Context"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Layer from "effect/Layer"
-import * as Metric from "effect/Metric"
 import type * as Scope from "effect/Scope"
 import type * as Stream from "effect/Stream"
 import type * as Auth from "./Auth.ts"
@@ -31,6 +30,7 @@ import * as ConnectionState from "./ConnectionState.ts"
 import type { Lenient } from "./internal/lenient.ts"
 import { type MessageProperties, messagePropertiesRule } from "./internal/messageProperties.ts"
 import { metered } from "./internal/meter.ts"
+import { gauge } from "./internal/metricNames.ts"
 import * as O from "./internal/options.ts"
 import { withInspection } from "./internal/withInspection.ts"
 import * as Compression from "./Protocol/compression.ts"
@@ -209,9 +209,10 @@ export const Ending: Context.Reference<Internals["ending"]> = Context.Reference(
   { defaultValue: () => (wait) => wait }
 )
 
-const memoryGauge = Metric.gauge("pulsar_client_memory_bytes", {
-  description: "Payload bytes of the memory limit that all producers of the client have taken"
-})
+const memoryGauge = gauge(
+  "pulsar_client_memory_bytes",
+  "Payload bytes of the memory limit that all producers of the client have taken"
+)
 
 const rules = O.struct<Options | ClustersOptions>()({
   ...clusterFields,

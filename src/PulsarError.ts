@@ -194,6 +194,12 @@ export class MessageTooLargeError
     limit: Schema.Number
   })
 {
+  /**
+   * @internal Set if the message failed only when it was resent, for a new broker's smaller limit. The first copy may be
+   * stored, so a claim check must not delete its value.
+   */
+  declare readonly wasSent?: true
+
   /** Whether retrying the same operation later can succeed. */
   get isRetryable(): boolean {
     return false

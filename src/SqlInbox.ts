@@ -8,13 +8,12 @@
  */
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
-import * as Metric from "effect/Metric"
 import * as Schedule from "effect/Schedule"
 import type * as Scope from "effect/Scope"
 import type { SqlClient } from "effect/sql/SqlClient"
 import type { SqlError } from "effect/sql/SqlError"
-import { declinedMessages } from "./internal/declinedMessages.ts"
 import { metered } from "./internal/meter.ts"
+import { counter } from "./internal/metricNames.ts"
 import * as O from "./internal/options.ts"
 import type { Message } from "./Message.ts"
 import * as PulsarError from "./PulsarError.ts"
@@ -73,10 +72,10 @@ const deleteInterval = Duration.minutes(1)
 const heldId = "another worker's transaction may hold it. If that worker has vanished, " +
   "idle_in_transaction_session_timeout lets the database end its transaction"
 
-const duplicatesCounter = Metric.counter("pulsar_inbox_duplicates", {
-  description: "Messages that an inbox skipped, because their id had been handled",
-  incremental: true
-})
+const duplicatesCounter = counter(
+  "pulsar_inbox_duplicates",
+  "Messages that an inbox skipped, because their id had been handled"
+)
 
 const table = O.withDefault(tableRule, "pulsar_inbox")
 const tableRules = O.struct<Pick<Options, "table">>()({ table })
@@ -182,9 +181,7 @@ export const make = Effect.fnUntraced(function*<A = unknown>(
           if (first.length > 0) yield* handler(first.map(({ message }) => message))
           yield* waitsFor("its commit; a synchronous standby may be down")
           // These will be redelivered although their handler has succeeded, and must not be skipped then.
-          const declined = first.filter(({ message }) =>
-            declinedMessages.has(message) || declinedMessages.has(message.messageId)
-          )
+          const declined = first.filter(({ message }) => message.isDeclined)
           if (declined.length > 0) yield* forget(declined.map(({ id }) => id))
           return later
         })

@@ -6,14 +6,13 @@
  */
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
-import * as Metric from "effect/Metric"
 import * as Scope from "effect/Scope"
 import * as Semaphore from "effect/Semaphore"
 import type * as Stream from "effect/Stream"
 import * as SubscriptionRef from "effect/SubscriptionRef"
 import type { ClusterInUse } from "../Clusters.ts"
 import { metered } from "../internal/meter.ts"
-import { updateMetric } from "../internal/metricNames.ts"
+import { counter, gauge, updateMetric } from "../internal/metricNames.ts"
 import * as PulsarError from "../PulsarError.ts"
 import type { Transport } from "../Transport.ts"
 import { type CheckedCluster, type ClusterLink, type LinkSettings, makeLink } from "./clusterLink.ts"
@@ -52,11 +51,8 @@ export interface ActiveCluster {
   ) => Effect.Effect<void, PulsarError.PulsarError>
 }
 
-const clusterGauge = Metric.gauge("pulsar_client_cluster", { description: "Clients that use this cluster now" })
-const switchCounter = Metric.counter("pulsar_client_cluster_switches", {
-  description: "Switches from one cluster to another",
-  incremental: true
-})
+const clusterGauge = gauge("pulsar_client_cluster", "Clients that use this cluster now")
+const switchCounter = counter("pulsar_client_cluster_switches", "Switches from one cluster to another")
 
 const followingLookup = (current: () => Lookup): Lookup => ({
   broker: (...args) => Effect.suspend(() => current().broker(...args)),

@@ -4,9 +4,7 @@
 
 export interface Health {
   readonly isUp: boolean
-  /**
-   * Since when the cluster has been up, or down, without a break: the time of the first such probe, in milliseconds.
-   */
+  /** The time of the last change between up and down, in milliseconds. */
   readonly since: number
 }
 

@@ -5,7 +5,7 @@
 import * as Effect from "effect/Effect"
 import type { DecodeError } from "../PulsarError.ts"
 import { avroReaderOf } from "./avro/codec.ts"
-import { Budget } from "./budget.ts"
+import { Budget } from "./decodeLimit.ts"
 import { Doubts } from "./doubts.ts"
 import { jsonReaderOf } from "./json/generic.ts"
 import { type KeyValue, pairDecoder, saysSeparated } from "./keyValue.ts"

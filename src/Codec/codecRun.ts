@@ -12,10 +12,9 @@ import * as Exit from "effect/Exit"
 import * as Stream from "effect/Stream"
 import type { ByteSource, Codec, DecodeContext } from "../Codec.ts"
 import { immediateExit } from "../internal/effectInternals.ts"
-import { sentBefore } from "../internal/sentBefore.ts"
 import { unwrapUnknown } from "../internal/unwrapUnknown.ts"
+import { codecEffect } from "../internal/userResult.ts"
 import * as PulsarError from "../PulsarError.ts"
-import { effectOf } from "./codecResult.ts"
 import { unwrapped } from "./mismatch.ts"
 import { pooledFormOf } from "./pooledEncoding.ts"
 
@@ -52,7 +51,7 @@ const settled = <I, A, E, E2, J = void>(
   return (input: I, context: J): Effect.Effect<A, E2> => {
     let effect: Effect.Effect<A, E>
     try {
-      effect = effectOf(run(input, context))
+      effect = codecEffect(run(input, context))
     } catch (defect) {
       return onCause(Cause.die(defect))
     }
@@ -117,7 +116,7 @@ export const streamEncoder = <A>(
 ) =>
   encodeStream &&
   (<E, R>(value: ByteSource<E, R>, kept: Array<Uint8Array | null> | undefined) =>
-    around(Effect.suspend(() => effectOf(encodeStream(value))), made).pipe(
+    around(Effect.suspend(() => codecEffect(encodeStream(value))), made).pipe(
       Effect.map((encoded): ByteSource<E, R> => {
         if (!(encoded instanceof Uint8Array)) return encoded
         kept?.push(encoded)
@@ -145,8 +144,9 @@ const isRefused = ({ reason }: PulsarError.PulsarError, count: number): boolean 
     case "InvalidConfigError":
       return true
     case "MessageTooLargeError":
+      return count === 1 && reason.wasSent !== true
     case "QueueFullError":
-      return count === 1 && !sentBefore.has(reason)
+      return count === 1
     default:
       return false
   }
@@ -166,7 +166,7 @@ export const watcher = <A>(codec: Codec<A>, made: Services) => {
       const isCertain = error !== undefined && isRefused(error, kept.length)
       return Effect.forEach(
         kept.filter((bytes) => bytes !== null),
-        (bytes) => around(Effect.suspend(() => effectOf(onUnsent(bytes, { error, isCertain }))), made),
+        (bytes) => around(Effect.suspend(() => codecEffect(onUnsent(bytes, { error, isCertain }))), made),
         { discard: true }
       )
     })

@@ -7,8 +7,8 @@
 import * as Effect from "effect/Effect"
 import { Buffer } from "node:buffer"
 import { asBuffer, asPlain } from "../internal/bytes.ts"
+import { codecEffect } from "../internal/userResult.ts"
 import { type DecodeError, EncodeError } from "../PulsarError.ts"
-import { effectOf } from "./codecResult.ts"
 import { failDecoding, inField, mismatch, tombstone } from "./mismatch.ts"
 import type { Codec, MakeOptions, Unsent } from "./model.ts"
 import { isObject } from "./plainData.ts"
@@ -224,7 +224,7 @@ export const makeKeyValue = <K, V>(
       ? Effect.fail(new EncodeError({ message: `expected { key, value }; the ${part} is missing, use null for none` }))
       : pair[part] === null
       ? nothing
-      : effectOf(codec.encode(pair[part] as never))
+      : codecEffect(codec.encode(pair[part] as never))
   const encodeKey = encodePart("key", key)
   const encodeValue = encodePart("value", value)
   const encodeInline = (pair: KeyValue<K, V>) =>
@@ -258,8 +258,8 @@ export const makeKeyValue = <K, V>(
     encode: isSeparated ? encodeValue : encodeInline,
     encodeKey: isSeparated ? encodeKey : undefined,
     decode: pairDecoder(
-      (bytes, context) => effectOf(key.decode(bytes, context)),
-      (bytes, context) => effectOf(value.decode(bytes, context)),
+      (bytes, context) => codecEffect(key.decode(bytes, context)),
+      (bytes, context) => codecEffect(value.decode(bytes, context)),
       isSeparated
     ),
     onUnsent: codecs.some((codec) => codec.onUnsent !== undefined) ? onUnsent : undefined

@@ -30,7 +30,7 @@ export interface Rules extends Limits {
   readonly keepsBatches?: boolean | undefined
   /** The lock to hold while a group is collected. */
   readonly lock?: Semaphore.Semaphore | undefined
-  /** Whether `next` must stay out of the group that begins with `first`. With `next` undefined: whether every message must. */
+  /** Whether `next` must stay out of the group that begins with `first`. Without `next`, true if `first` must be alone. */
   readonly isApart?: ((first: Envelope, next: Envelope | undefined) => boolean) | undefined
 }
 

@@ -8,51 +8,33 @@ import type * as Scope from "effect/Scope"
 import { progressOf } from "../Chunking/progress.ts"
 import { type Activity, showView } from "../Client/inspectorViews.ts"
 import { type Meter, metered } from "../internal/meter.ts"
+import { counter, gauge } from "../internal/metricNames.ts"
 import type { ConsumerSession } from "./session/session.ts"
 
-const received = Metric.counter("pulsar_consumer_received", {
-  description: "Messages received from the broker, redeliveries included",
-  incremental: true
-})
-const redelivered = Metric.counter("pulsar_consumer_redelivered", {
-  description: "Received messages that had been delivered before",
-  incremental: true
-})
-const acknowledged = Metric.counter("pulsar_consumer_acknowledged", {
-  description: "Messages that were acknowledged; a cumulative acknowledgement counts as one",
-  incremental: true
-})
-const nacked = Metric.counter("pulsar_consumer_nacked", {
-  description: "Messages that were nacked; those of a batch count as one",
-  incremental: true
-})
-const timedOut = Metric.counter("pulsar_consumer_ack_timeouts", {
-  description: "Messages that were redelivered because of the ack timeout",
-  incremental: true
-})
-const queued = Metric.gauge("pulsar_consumer_queued_messages", {
-  description: "Messages in the receiver queue"
-})
-const queuedBytes = Metric.gauge("pulsar_consumer_queued_bytes", {
-  description: "Bytes in the receiver queue, metadata included"
-})
-const permits = Metric.gauge("pulsar_consumer_permits", {
-  description: "Messages that the broker may send now"
-})
-const disconnected = Metric.gauge("pulsar_consumer_disconnected", {
-  description: "Topics, or partitions of them, that are not subscribed at the moment"
-})
-const handlers = Metric.gauge("pulsar_consumer_handlers", {
-  description: "Messages whose handler is running"
-})
-const handlerFailures = Metric.counter("pulsar_consumer_handler_failures", {
-  description: "Messages whose handler failed, died or was interrupted",
-  incremental: true
-})
-const letters = Metric.counter("pulsar_consumer_letters", {
-  description: "Messages written to a dead letter or retry topic, and those that could not be",
-  incremental: true
-})
+const received = counter("pulsar_consumer_received", "Messages received from the broker, redeliveries included")
+const redelivered = counter("pulsar_consumer_redelivered", "Received messages that had been delivered before")
+const acknowledged = counter(
+  "pulsar_consumer_acknowledged",
+  "Messages that were acknowledged; a cumulative acknowledgement counts as one"
+)
+const nacked = counter("pulsar_consumer_nacked", "Messages that were nacked; those of a batch count as one")
+const timedOut = counter("pulsar_consumer_ack_timeouts", "Messages that were redelivered because of the ack timeout")
+const queued = gauge("pulsar_consumer_queued_messages", "Messages in the receiver queue")
+const queuedBytes = gauge("pulsar_consumer_queued_bytes", "Bytes in the receiver queue, metadata included")
+const permits = gauge("pulsar_consumer_permits", "Messages that the broker may send now")
+const disconnected = gauge(
+  "pulsar_consumer_disconnected",
+  "Topics, or partitions of them, that are not subscribed at the moment"
+)
+const handlers = gauge("pulsar_consumer_handlers", "Messages whose handler is running")
+const handlerFailures = counter(
+  "pulsar_consumer_handler_failures",
+  "Messages whose handler failed, died or was interrupted"
+)
+const letters = counter(
+  "pulsar_consumer_letters",
+  "Messages written to a dead letter or retry topic, and those that could not be"
+)
 const handlerBoundaries = [1, 2, 5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10_000, 30_000, 60_000, 300_000]
 const handlerSeconds = Metric.histogram("pulsar_consumer_handler_duration_seconds", {
   description: "How long handlers took, whatever their outcome",
@@ -62,23 +44,14 @@ const handlerMillis = Metric.histogram("pulsar_consumer_handler_millis", {
   description: "How long handlers took, whatever their outcome, in milliseconds",
   boundaries: handlerBoundaries
 })
-const assembling = Metric.gauge("pulsar_consumer_assembling_messages", {
-  description: "Chunked messages that wait for more chunks"
-})
-const assemblingBytes = Metric.gauge("pulsar_consumer_assembling_bytes", {
-  description: "Bytes that chunked messages hold while they wait"
-})
-const assemblingAge = Metric.gauge("pulsar_consumer_assembling_age_seconds", {
-  description: "The age of the oldest chunked message that waits"
-})
-const completed = Metric.counter("pulsar_consumer_assemblies_completed", {
-  description: "Chunked messages that were assembled",
-  incremental: true
-})
-const givenUp = Metric.counter("pulsar_consumer_assemblies_given_up", {
-  description: "Chunked messages that were given up, by reason",
-  incremental: true
-})
+const assembling = gauge("pulsar_consumer_assembling_messages", "Chunked messages that wait for more chunks")
+const assemblingBytes = gauge("pulsar_consumer_assembling_bytes", "Bytes that chunked messages hold while they wait")
+const assemblingAge = gauge(
+  "pulsar_consumer_assembling_age_seconds",
+  "The age of the oldest chunked message that waits"
+)
+const completed = counter("pulsar_consumer_assemblies_completed", "Chunked messages that were assembled")
+const givenUp = counter("pulsar_consumer_assemblies_given_up", "Chunked messages that were given up, by reason")
 const assemblySeconds = Metric.histogram("pulsar_consumer_assembly_duration_seconds", {
   description: "The time from the first to the last chunk of a whole message",
   boundaries: [0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 300]

@@ -6,7 +6,6 @@
  */
 import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
-import { declinedMessages } from "../internal/declinedMessages.ts"
 import * as O from "../internal/options.ts"
 import { recordOf } from "../internal/properties.ts"
 import type { Envelope } from "../Message.ts"
@@ -109,13 +108,10 @@ export class Settlement {
       "nack",
       [message],
       (message) => {
-        declinedMessages.add(message)
+        message.received.decline(message.batchIndex)
         this.deps.messageDelivery.nack(message)
       },
-      (session, id) => {
-        declinedMessages.add(id)
-        session.negativeAcknowledgeId(id)
-      },
+      (session, id) => session.declineId(id),
       (session, id) => session.unfitForNack(id)
     )
 
@@ -193,7 +189,7 @@ export class Settlement {
       if (typeof session === "string") return this.notAllowed(operation, session)
       const { letters } = this.deps
       if (letters === undefined) return this.notAllowed(operation, missingTopicFor(operation))
-      declinedMessages.add(message)
+      message.received.decline(message.batchIndex)
       const transaction = fiber.getRef(CurrentTransaction)
       if (transaction === undefined) {
         return isForeign(session, message)

@@ -12,7 +12,7 @@ import * as PulsarError from "../PulsarError.ts"
 import type { Topic } from "../Topic.ts"
 import * as TopicName from "../TopicName.ts"
 import { parentProperty, propertiesOf } from "../Tracing.ts"
-import { fieldsOf, sendOptionNames, type SendOptions } from "./options.ts"
+import { fieldsOf, keyGivenTwice, optionWarner, type SendOptions } from "./options.ts"
 
 /**
  * A message that is encoded and not sent yet. A producer with `Codec.encodedAs("message")` sends it as
@@ -86,7 +86,7 @@ export const makeEncoder = Effect.fnUntraced(function*<A>(
   const clock = yield* Clock.Clock
   const encode = CodecRun.encoder(codec, context, fail)
   const encodeKey = CodecRun.keyEncoder(codec, context)
-  const call = { operation: "send", topic, warned: new Set<string>() }
+  const warnOfOptions = optionWarner(topic)
 
   const encodeOne = Effect.fnUntraced(function*(
     value: A,
@@ -94,16 +94,12 @@ export const makeEncoder = Effect.fnUntraced(function*<A>(
     common: Readonly<Record<string, string>>,
     trace: Readonly<Record<string, string>> | undefined
   ): Effect.fn.Return<EncodedMessage, PulsarError.PulsarError> {
-    for (const [key, one] of Object.entries(options ?? {})) {
-      if (one !== undefined && !sendOptionNames.includes(key)) yield* O.warnOfKey(call, key, sendOptionNames, options!)
-    }
+    yield* warnOfOptions(options) ?? Effect.void
     const fields = fieldsOf(options ?? {}, clock)!
     if (typeof fields === "string") return yield* invalid(fields)
     const codecKey = encodeKey?.(value)
     if (codecKey instanceof PulsarError.EncodeError) return yield* fail(codecKey)
-    if (codecKey !== undefined && fields.partitionKey !== undefined) {
-      return yield* invalid("the codec sets the message's key; leave out the option key")
-    }
+    if (codecKey !== undefined && fields.partitionKey !== undefined) return yield* invalid(keyGivenTwice)
     const key = codecKey ?? options?.key ?? undefined
     const own = recordOf(options?.properties)
     const payload = yield* encode(value, undefined)

@@ -6,36 +6,23 @@ import * as Metric from "effect/Metric"
 import type * as Scope from "effect/Scope"
 import { type Activity, showView } from "../Client/inspectorViews.ts"
 import { metered } from "../internal/meter.ts"
+import { counter, gauge } from "../internal/metricNames.ts"
 import type { ProducerSession } from "./session.ts"
 
-const pending = Metric.gauge("pulsar_producer_pending_messages", {
-  description: "Messages that hold a queue slot and await a receipt"
-})
-const pendingBytes = Metric.gauge("pulsar_producer_pending_bytes", {
-  description: "Payload bytes of the client's memory limit that this producer has taken"
-})
-const waiting = Metric.gauge("pulsar_producer_waiting_messages", {
-  description: "Messages whose senders wait for a queue slot or for memory"
-})
-const disconnected = Metric.gauge("pulsar_producer_disconnected", {
-  description: "Topics, or partitions of them, whose producer is not connected"
-})
-const receipts = Metric.counter("pulsar_producer_receipts", {
-  description: "Messages with a receipt",
-  incremental: true
-})
-const deduplicated = Metric.counter("pulsar_producer_deduplicated", {
-  description: "Messages that the broker dropped as duplicates",
-  incremental: true
-})
-const resent = Metric.counter("pulsar_producer_resent_entries", {
-  description: "Entries that were written again on a new connection",
-  incremental: true
-})
-const failures = Metric.counter("pulsar_producer_failures", {
-  description: "Messages that failed, by reason",
-  incremental: true
-})
+const pending = gauge("pulsar_producer_pending_messages", "Messages that hold a queue slot and await a receipt")
+const pendingBytes = gauge(
+  "pulsar_producer_pending_bytes",
+  "Payload bytes of the client's memory limit that this producer has taken"
+)
+const waiting = gauge("pulsar_producer_waiting_messages", "Messages whose senders wait for a queue slot or for memory")
+const disconnected = gauge(
+  "pulsar_producer_disconnected",
+  "Topics, or partitions of them, whose producer is not connected"
+)
+const receipts = counter("pulsar_producer_receipts", "Messages with a receipt")
+const deduplicated = counter("pulsar_producer_deduplicated", "Messages that the broker dropped as duplicates")
+const resent = counter("pulsar_producer_resent_entries", "Entries that were written again on a new connection")
+const failures = counter("pulsar_producer_failures", "Messages that failed, by reason")
 /**
  * The failure reasons whose counters are exported from the start, at zero. An alert on a counter's increase would
  * otherwise miss the first failure.

@@ -259,7 +259,7 @@ const aTime = "a Date after 1970, or milliseconds since then; for text use new D
 
 export const wholeNumber = O.required(O.integer(0))
 
-export const sendOptionNames = Object.keys(
+const sendOptionNames = Object.keys(
   {
     key: 0,
     nullKey: 0,
@@ -273,6 +273,28 @@ export const sendOptionNames = Object.keys(
     length: 0
   } satisfies Record<keyof SendStreamOptions, 0>
 )
+
+export const keyGivenTwice = "the codec sets the message's key; leave out the option key"
+
+/**
+ * Makes a function that gives the warnings for a send's unknown options, if it has any. Each name is checked once, because
+ * finding a typo's nearest name costs more than a send.
+ */
+export const optionWarner = (topic: string) => {
+  const seen = new Set(sendOptionNames)
+  return (given: SendOptions | undefined): Effect.Effect<void> | undefined => {
+    let warnings: Effect.Effect<void> | undefined
+    for (const key in given) {
+      if (seen.has(key) || seen.size > O.maxWarned || Reflect.get(given, key) === undefined) continue
+      seen.add(key)
+      warnings = Effect.andThen(
+        warnings ?? Effect.void,
+        O.warnOfKey({ operation: "send", topic }, key, sendOptionNames, given)
+      )
+    }
+    return warnings
+  }
+}
 
 /**
  * Converts send options to their wire form, or returns an error text. It checks them by hand, because the generic
@@ -381,7 +403,7 @@ const rules = O.struct<Options<unknown>>()({
   batching: O.orFlag(batchRules),
   maxMessageSize: O.byteSize(1),
   accessMode: O.withDefault(O.oneOf(["shared", "exclusive", "waitForExclusive", "exclusiveWithFencing"]), "shared"),
-  compression: O.withDefault(O.oneOf(["none", "lz4", "zlib", "zstd", "snappy"]), "none"),
+  compression: O.withDefault(O.oneOf(Compression.types), "none"),
   encryption: encryptionRules,
   maxPendingMessages: O.withDefault(O.integer(0), 1000),
   onQueueFull: O.withDefault(O.oneOf(["wait", "fail"]), "wait"),

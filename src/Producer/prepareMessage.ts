@@ -29,7 +29,8 @@ import { ByteStreamSource, exactly, whileReading } from "./byteStream.ts"
 import {
   type Checked,
   fieldsOf,
-  sendOptionNames,
+  keyGivenTwice,
+  optionWarner,
   type SendOptions,
   type SendStreamOptions,
   wholeNumber
@@ -53,6 +54,15 @@ const transferred =
 const noOwnSequenceId = "sequenceId can't be chosen in a transaction: the id stays used after an abort, and " +
   "deduplication would drop the next try; leave it out"
 
+/** What all messages of one call share. */
+interface Call {
+  /** Collects the encoded payloads, for a codec with `onUnsent`. */
+  readonly kept: Array<Uint8Array | null> | undefined
+  readonly added: AddedProperties | undefined
+}
+
+const plainCall: Call = { kept: undefined, added: undefined }
+
 export const makeSender = Effect.fnUntraced(
   function*<A>(codec: Codec<A>, settings: Checked, sessions: ReadonlyArray<ProducerSession>) {
     const clock = yield* Clock.Clock
@@ -69,6 +79,7 @@ export const makeSender = Effect.fnUntraced(
 
     const fail = (reason: PulsarError.Reason): PulsarError.PulsarError =>
       PulsarError.make("send", reason, settings.topic)
+    const invalid = (message: string) => PulsarError.invalidConfig("send", message, settings.topic)
 
     const refusalIn = (transaction: OpenTransaction, fields: Fields | undefined) =>
       fields?.sequenceId === undefined
@@ -82,7 +93,7 @@ export const makeSender = Effect.fnUntraced(
       const refusal = transaction && refusalIn(transaction, fields)
       if (refusal !== undefined) return refusal
       const session = route(fields?.partitionKey)
-      return typeof session === "string" ? fail(new PulsarError.InvalidConfigError({ message: session })) : session
+      return typeof session === "string" ? invalid(session) : session
     }
 
     const context = yield* Effect.context<never>()
@@ -102,33 +113,20 @@ export const makeSender = Effect.fnUntraced(
     const { autoProduce } = codec
     const noFields = fieldsOf({}, clock) as Fields
 
-    /**
-     * The option names already checked. Each is checked once, because finding a typo's nearest name costs more than a
-     * send.
-     */
-    const seenKeys = new Set(sendOptionNames)
+    const warnOfOptions = optionWarner(settings.topic)
     const fieldsOfSend = (given: SendOptions | undefined) => {
-      for (const key in given) {
-        if (seenKeys.has(key) || seenKeys.size > O.maxWarned || Reflect.get(given, key) === undefined) continue
-        seenKeys.add(key)
-        Effect.runForkWith(context)(
-          O.warnOfKey({ operation: "send", topic: settings.topic }, key, sendOptionNames, given)
-        )
-      }
+      const warning = warnOfOptions(given)
+      if (warning !== undefined) Effect.runForkWith(context)(warning)
       return fieldsOf(given, clock)
     }
 
     /** Combines a send's metadata fields with the key that the codec derives from the value. */
     const fieldsFor = (value: A, given: Fields | undefined | string): Fields | undefined | PulsarError.PulsarError => {
-      if (typeof given === "string") return fail(new PulsarError.InvalidConfigError({ message: given }))
+      if (typeof given === "string") return invalid(given)
       const key = encodeKey?.(value)
       if (key === undefined) return given
       if (key instanceof PulsarError.EncodeError) return fail(key)
-      if (given?.partitionKey !== undefined) {
-        return fail(
-          new PulsarError.InvalidConfigError({ message: "the codec sets the message's key; leave out the option key" })
-        )
-      }
+      if (given?.partitionKey !== undefined) return invalid(keyGivenTwice)
       return {
         ...given ?? noFields,
         partitionKey: key === null ? undefined : asBuffer(key).toString("base64"),
@@ -137,32 +135,40 @@ export const makeSender = Effect.fnUntraced(
       }
     }
 
-    const itemFor = (
+    /** Prepares a message for its session, at once if its bytes and properties are there. */
+    const itemOf = (
       session: ProducerSession,
       value: A,
       fields: Fields | undefined,
-      encoded: ReturnType<typeof encode>
+      encoded: ReturnType<typeof encode>,
+      added: AddedProperties | undefined
     ): Prepared => {
-      const exit = autoProduce === undefined ? immediateExit(encoded) : undefined
+      const pairs = added && immediateExit(added)
+      if (pairs?._tag === "Success") {
+        return itemOf(session, value, addProperties(fields ?? noFields, pairs.value), encoded, undefined)
+      }
+      const exit = autoProduce === undefined && added === undefined ? immediateExit(encoded) : undefined
       return exit?._tag === "Success"
         ? prepare(session, exit.value, fields)
-        : itemAfter(encoded, session, value, fields)
+        : itemLater(session, value, fields, encoded, added)
     }
 
-    const itemAfter = (
-      encoded: ReturnType<typeof encode>,
-      session: ProducerSession,
-      value: A,
-      fields: Fields | undefined
-    ): Prepared =>
-      Effect.flatMapEager(
-        encoded,
-        (bytes) =>
-          autoProduce === undefined ? effectOf(prepare(session, bytes, fields)) : Effect.flatMapEager(
-            session.schemas.forValue(value, autoProduce),
-            (schema) => effectOf(prepare(session, bytes, { ...fields ?? noFields, schema }))
-          )
-      )
+    /** Waits for the bytes, and then for the added properties or the value's schema. */
+    const itemLater: typeof itemOf = (session, value, fields, encoded, added) =>
+      Effect.flatMapEager(encoded, (payload) => {
+        if (added !== undefined) {
+          // Protect the payload now, because the caller may reuse its buffer while `messageProperties` is being evaluated.
+          const item = protect({ payload, fields, alone: undefined })
+          return Effect.flatMap(added, (pairs) =>
+            hasChanged(item)
+              ? Exit.fail(fail(changedError()))
+              : effectOf(itemOf(session, value, fields, Exit.succeed(item.payload), Exit.succeed(pairs))))
+        }
+        return autoProduce === undefined ? effectOf(prepare(session, payload, fields)) : Effect.flatMapEager(
+          session.schemas.forValue(value, autoProduce),
+          (schema) => effectOf(prepare(session, payload, { ...fields ?? noFields, schema }))
+        )
+      })
 
     const hasOwnTimeout = codec.hasOwnTimeout === true
 
@@ -172,26 +178,10 @@ export const makeSender = Effect.fnUntraced(
       hasOwnTimeout && !Duration.isZero(settings.sendTimeout) ? settings.sendTimeout : undefined
     )
 
-    const itemWithAdded = (
-      session: ProducerSession,
-      value: A,
-      fields: Fields | undefined,
-      encoded: ReturnType<typeof encode>,
-      added: AddedProperties
-    ): Prepared => {
-      const exit = immediateExit(added)
-      if (exit?._tag === "Success") {
-        return itemFor(session, value, addProperties(fields ?? noFields, exit.value), encoded)
-      }
-      // Protect the payload now, because the caller may reuse its buffer while `messageProperties` is being evaluated.
-      const held = Effect.mapEager(encoded, (payload) => protect({ payload, fields, alone: undefined }))
-      return Effect.flatMapEager(held, (item) =>
-        Effect.flatMap(added, (pairs) =>
-          hasChanged(item)
-            ? Exit.fail(fail(changedError()))
-            : effectOf(
-              itemAfter(Exit.succeed(item.payload), session, value, addProperties(fields ?? noFields, pairs))
-            )))
+    /** Runs one call of `send`, `sendAll` or `sendStream`. */
+    const withCall = <B, E, R>(send: (call: Call) => Effect.Effect<B, E, R>) => {
+      const begin = (added?: AddedProperties) => Effect.suspend(() => watched((kept) => send({ kept, added })))
+      return withAdded?.(begin) ?? begin()
     }
 
     const sendItem = (
@@ -211,8 +201,7 @@ export const makeSender = Effect.fnUntraced(
     const beginSend = (
       value: A,
       sendOptions: SendOptions | undefined,
-      kept: Array<Uint8Array | null> | undefined,
-      added: AddedProperties | undefined,
+      call: Call,
       resume: Resume<SendReceipt>
     ): void => {
       const transaction = Fiber.getCurrent()!.getRef(CurrentTransaction)
@@ -220,30 +209,23 @@ export const makeSender = Effect.fnUntraced(
       if (fields instanceof PulsarError.PulsarError) return resume(Effect.fail(fields))
       const session = sessionFor(fields, transaction)
       if (session instanceof PulsarError.PulsarError) return resume(Effect.fail(session))
-      const item = added === undefined
-        ? itemFor(session, value, fields, encode(value, kept))
-        : itemWithAdded(session, value, fields, encode(value, kept), added)
+      const item = itemOf(session, value, fields, encode(value, call.kept), call.added)
       if (transaction === undefined && isItem(item) && session.pipeline.joinBatch(item, resume)) return
       resume(sendItem(session, item, transaction))
     }
 
-    const sendOne = (value: A, sendOptions?: SendOptions, kept?: Array<Uint8Array | null>, added?: AddedProperties) =>
-      Effect.callback<SendReceipt, PulsarError.PulsarError>((resume) =>
-        beginSend(value, sendOptions, kept, added, resume)
-      )
+    const sendOne = (value: A, sendOptions: SendOptions | undefined, call: Call) =>
+      Effect.callback<SendReceipt, PulsarError.PulsarError>((resume) => beginSend(value, sendOptions, call, resume))
 
-    const send: Producer<A>["send"] = withAdded !== undefined
-      ? (value, sendOptions) =>
-        withAdded((added) => Effect.suspend(() => watched((kept) => sendOne(value, sendOptions, kept, added))))
-      : codec.onUnsent === undefined
-      ? (value, sendOptions) => sendOne(value, sendOptions)
-      : (value, sendOptions) => Effect.suspend(() => watched((kept) => sendOne(value, sendOptions, kept)))
+    const send: Producer<A>["send"] = withAdded === undefined && codec.onUnsent === undefined
+      ? (value, sendOptions) => sendOne(value, sendOptions, plainCall)
+      : (value, sendOptions) => withCall((call) => sendOne(value, sendOptions, call))
 
     const sendBytes = <E, R>(
       stream: Stream.Stream<Uint8Array, E, R>,
       sendOptions: SendStreamOptions,
       encode: typeof encodeStream,
-      added?: AddedProperties
+      { added, kept }: Call
     ): Effect.Effect<SendReceipt, PulsarError.PulsarError | E, R> =>
       Effect.withFiber((fiber) => {
         const transaction = fiber.getRef(CurrentTransaction)
@@ -257,16 +239,14 @@ export const makeSender = Effect.fnUntraced(
           )
         }
         const checked = O.read(wholeNumber, length, "length")
-        if (checked._tag === "Failure") return refuse(new PulsarError.InvalidConfigError({ message: checked.failure }))
+        if (checked._tag === "Failure") return invalid(checked.failure)
         const fields = fieldsOfSend(sendOptions)
-        if (typeof fields === "string") return refuse(new PulsarError.InvalidConfigError({ message: fields }))
+        if (typeof fields === "string") return invalid(fields)
         if (encode !== undefined) {
           const value = { bytes: exactly(stream, length, settings.topic), length }
-          return watched((kept) =>
-            Effect.flatMap(
-              encode(value, kept),
-              ({ bytes, length }) => sendBytes(bytes, { ...sendOptions, length }, undefined, added)
-            )
+          return Effect.flatMap(
+            encode(value, kept),
+            ({ bytes, length }) => sendBytes(bytes, { ...sendOptions, length }, undefined, { added, kept })
           )
         }
         if (length > ChunkSplitter.maxTotalSize) {
@@ -303,8 +283,7 @@ export const makeSender = Effect.fnUntraced(
     const partsOf = (
       values: ReadonlyArray<A>,
       sendOptions: SendOptions | ((value: A, index: number) => SendOptions) | undefined,
-      kept: Array<Uint8Array | null> | undefined,
-      added: AddedProperties | undefined,
+      { added, kept }: Call,
       transaction: OpenTransaction | undefined
     ): SendParts | Exit.Exit<never, PulsarError.PulsarError> => {
       const pipelines: Array<SendPipeline> | undefined = sessions.length === 1 ? undefined : new Array(values.length)
@@ -318,38 +297,20 @@ export const makeSender = Effect.fnUntraced(
         const session = sessionFor(fields, transaction)
         if (session instanceof PulsarError.PulsarError) return Exit.fail(session)
         if (pipelines !== undefined) pipelines[i] = session.pipeline
-        const encoded = encodeEach(values[i], kept)
-        const failure = parts.put(
-          i,
-          added === undefined
-            ? itemFor(session, values[i], fields, encoded)
-            : itemWithAdded(session, values[i], fields, encoded, added)
-        )
+        const failure = parts.put(i, itemOf(session, values[i], fields, encodeEach(values[i], kept), added))
         if (failure !== undefined) return failure
       }
       return parts
     }
 
-    const sendMany = (
-      values: ReadonlyArray<A>,
-      sendOptions: Parameters<Producer<A>["sendAll"]>[1],
-      added?: AddedProperties
-    ) =>
-      Effect.withFiber((fiber) =>
-        watched((kept) => {
-          const parts = partsOf(values, sendOptions, kept, added, fiber.getRef(CurrentTransaction))
-          return parts instanceof SendParts ? submit(parts) : parts
-        })
-      )
-
     const sendAll: Producer<A>["sendAll"] = (values, sendOptions) =>
-      values.length === 0
-        ? Effect.succeed([])
-        : withAdded?.((added) => sendMany(values, sendOptions, added)) ?? sendMany(values, sendOptions)
+      values.length === 0 ? Effect.succeed([]) : withCall((call) => {
+        const parts = partsOf(values, sendOptions, call, Fiber.getCurrent()!.getRef(CurrentTransaction))
+        return parts instanceof SendParts ? submit(parts) : parts
+      })
 
     const sendStream: Producer<A>["sendStream"] = (stream, sendOptions) =>
-      withAdded?.((added) => sendBytes(stream, sendOptions, encodeStream, added)) ??
-        sendBytes(stream, sendOptions, encodeStream)
+      withCall((call) => sendBytes(stream, sendOptions, encodeStream, call))
     return { send, sendAll, sendStream }
   }
 )

@@ -25,21 +25,11 @@ import { maxSmallLz4, packSmallLz4 } from "./smallLz4.ts"
 /** The compression algorithms for message payloads. */
 export type CompressionType = "none" | "lz4" | "zlib" | "zstd" | "snappy"
 
-const types: ReadonlyArray<CompressionType> = ["none", "lz4", "zlib", "zstd", "snappy"]
-
-const numbers: Readonly<Record<CompressionType, number>> = {
-  none: pulsar.proto.CompressionType.NONE,
-  lz4: pulsar.proto.CompressionType.LZ4,
-  zlib: pulsar.proto.CompressionType.ZLIB,
-  zstd: pulsar.proto.CompressionType.ZSTD,
-  snappy: pulsar.proto.CompressionType.SNAPPY
-}
-
 /** A codec's number in `MessageMetadata.compression`. */
-export const toWire = (type: CompressionType): number => numbers[type]
+export const toWire = (type: CompressionType): number => algorithms[type].wire
 
 /** The codec of a number in `MessageMetadata.compression`; a number newer than this client has none. */
-export const fromWire = (wire: number): CompressionType | undefined => types.find((type) => numbers[type] === wire)
+export const fromWire = (wire: number): CompressionType | undefined => types.find((type) => toWire(type) === wire)
 
 const validationError = pulsar.proto.CommandAck.ValidationError
 
@@ -89,16 +79,11 @@ const nativeWithRoom = (type: "lz4" | "snappy", size: number): Codec | undefined
   return native(type)
 }
 
-/** Why this installation can't compress with a codec, or undefined if it can. Checked when a producer is created. */
-export const missing = (type: CompressionType): string | undefined => {
-  if (type === "zstd" && typeof zlib.zstdDecompressSync !== "function") {
-    return `this package needs Node.js 22.19 or newer, and runs on ${process.version}, which has no Zstandard`
-  }
-  if ((type !== "lz4" && type !== "snappy") || native(type) !== undefined) return undefined
-  const { arch, platform } = process
-  return `compression "${type}" needs the npm package ${packages[type]} with its binary for ${platform}-${arch}, ` +
-    `which is not installed (--omit=optional leaves it out); "zlib" and "zstd" need none`
-}
+const missingPackage = (type: "lz4" | "snappy"): string | undefined =>
+  native(type) !== undefined ?
+    undefined :
+    `compression "${type}" needs the npm package ${packages[type]} with its binary ` +
+    `for ${process.platform}-${process.arch}, which is not installed (--omit=optional leaves it out); "zlib" and "zstd" need none`
 
 /** lz4-napi prefixes the block with its uncompressed size in four bytes. Pulsar sends the block without that prefix. */
 const lz4Prefix = 4
@@ -116,58 +101,103 @@ const lz4WithPrefix = (bytes: Uint8Array, uncompressedSize: number): Buffer => {
  */
 const zstdHeader = (bytes: Uint8Array) => ({ pledgedSrcSize: bytes.length })
 
+type Callback = (error: unknown, out: Uint8Array) => void
+
+/** One codec. The functions with a callback work on libuv's thread pool. */
+interface Algorithm {
+  readonly wire: number
+  readonly missing?: () => string | undefined
+  readonly compress: (bytes: Uint8Array) => Uint8Array
+  readonly compressAsync: (bytes: Uint8Array, done: Callback) => void
+  readonly decompress: (bytes: Uint8Array, size: number) => Uint8Array
+  readonly decompressAsync: (bytes: Uint8Array, size: number, done: Callback) => void
+}
+
+const report = (out: Promise<Uint8Array>, done: Callback) =>
+  out.then((bytes) => done(null, bytes), (error: unknown) => done(error, new Uint8Array(0)))
+
+/** Decompresses with a native package. The JavaScript fallback has no thread pool, so it always works on this thread. */
+const nativeOr = (
+  type: "lz4" | "snappy",
+  inputOf: (bytes: Uint8Array, size: number) => Buffer,
+  fallback: Algorithm["decompress"]
+): Pick<Algorithm, "missing" | "decompress" | "decompressAsync"> => ({
+  missing: () => missingPackage(type),
+  decompress: (bytes, size) =>
+    nativeWithRoom(type, size)?.uncompressSync(inputOf(bytes, size)) ?? fallback(bytes, size),
+  decompressAsync: (bytes, size, done) => {
+    const codec = nativeWithRoom(type, size)
+    return codec === undefined
+      ? done(null, fallback(bytes, size))
+      : report(codec.uncompress(inputOf(bytes, size)), done)
+  }
+})
+
+const algorithms: Readonly<Record<CompressionType, Algorithm>> = {
+  none: {
+    wire: pulsar.proto.CompressionType.NONE,
+    compress: (bytes) => bytes,
+    compressAsync: (bytes, done) => done(null, bytes),
+    decompress: (bytes) => bytes,
+    decompressAsync: (bytes, _, done) => done(null, bytes)
+  },
+  lz4: {
+    wire: pulsar.proto.CompressionType.LZ4,
+    compress: (bytes) =>
+      bytes.length <= maxSmallLz4
+        ? packSmallLz4(bytes)
+        : native("lz4")!.compressSync(asBuffer(bytes)).subarray(lz4Prefix),
+    compressAsync: (bytes, done) =>
+      report(native("lz4")!.compress(asBuffer(bytes)).then((out) => out.subarray(lz4Prefix)), done),
+    ...nativeOr("lz4", lz4WithPrefix, JsFallbacks.unpackLz4)
+  },
+  zlib: {
+    wire: pulsar.proto.CompressionType.ZLIB,
+    compress: (bytes) => zlib.deflateSync(bytes),
+    compressAsync: (bytes, done) => zlib.deflate(bytes, done),
+    decompress: (bytes, size) => zlib.inflateSync(bytes, zlibOptions(bytes, size)),
+    decompressAsync: (bytes, size, done) => zlib.inflate(bytes, zlibOptions(bytes, size), done)
+  },
+  zstd: {
+    wire: pulsar.proto.CompressionType.ZSTD,
+    missing: () =>
+      typeof zlib.zstdDecompressSync === "function"
+        ? undefined
+        : `this package needs Node.js 22.19 or newer, and runs on ${process.version}, which has no Zstandard`,
+    compress: (bytes) => zlib.zstdCompressSync(bytes, zstdHeader(bytes)),
+    compressAsync: (bytes, done) => zlib.zstdCompress(bytes, zstdHeader(bytes), done),
+    decompress: (bytes, size) => zlib.zstdDecompressSync(bytes, zstdOptions(bytes, size)),
+    decompressAsync: (bytes, size, done) => zlib.zstdDecompress(bytes, zstdOptions(bytes, size), done)
+  },
+  snappy: {
+    wire: pulsar.proto.CompressionType.SNAPPY,
+    compress: (bytes) => native("snappy")!.compressSync(asBuffer(bytes)),
+    compressAsync: (bytes, done) => report(native("snappy")!.compress(asBuffer(bytes)), done),
+    ...nativeOr("snappy", asBuffer, JsFallbacks.unpackSnappy)
+  }
+}
+
+export const types = Object.keys(algorithms) as ReadonlyArray<CompressionType>
+
+/** Why this installation can't compress with a codec, or undefined if it can. Checked when a producer is created. */
+export const missing = (type: CompressionType): string | undefined => algorithms[type].missing?.()
+
 /**
  * Compresses on this thread. `none` returns the same bytes. Check {@link missing} for the codec first.
  *
  * Send an empty payload uncompressed, as Java does. The C++ client (in Python client 3.13) can't read an empty zlib
  * stream.
  */
-export const compress = (type: CompressionType, bytes: Uint8Array): Uint8Array => {
-  switch (type) {
-    case "none":
-      return bytes
-    case "lz4":
-      return bytes.length <= maxSmallLz4
-        ? packSmallLz4(bytes)
-        : native(type)!.compressSync(asBuffer(bytes)).subarray(lz4Prefix)
-    case "zlib":
-      return zlib.deflateSync(bytes)
-    case "zstd":
-      return zlib.zstdCompressSync(bytes, zstdHeader(bytes))
-    case "snappy":
-      return native(type)!.compressSync(asBuffer(bytes))
-  }
-}
+export const compress = (type: CompressionType, bytes: Uint8Array): Uint8Array => algorithms[type].compress(bytes)
 
 /**
  * Compresses on libuv's thread pool, for payloads that would block the event loop. The bytes must not change until it
  * is done. An interruption ends only the wait, not the work.
  */
-export const compressAsync = (type: CompressionType, bytes: Uint8Array): Effect.Effect<Uint8Array> => {
-  switch (type) {
-    case "none":
-      return Effect.succeed(bytes)
-    case "lz4":
-      return Effect.map(
-        Effect.promise(() => native(type)!.compress(asBuffer(bytes))),
-        (out) => out.subarray(lz4Prefix)
-      )
-    case "zlib":
-      return Effect.callback((resume) =>
-        zlib.deflate(bytes, (error, out) => resume(error ? Effect.die(error) : Effect.succeed(out)))
-      )
-    case "zstd":
-      return Effect.callback((resume) =>
-        zlib.zstdCompress(
-          bytes,
-          zstdHeader(bytes),
-          (error, out) => resume(error ? Effect.die(error) : Effect.succeed(out))
-        )
-      )
-    case "snappy":
-      return Effect.promise(() => native(type)!.compress(asBuffer(bytes)))
-  }
-}
+export const compressAsync = (type: CompressionType, bytes: Uint8Array): Effect.Effect<Uint8Array> =>
+  Effect.callback((resume) => {
+    algorithms[type].compressAsync(bytes, (error, out) => resume(error ? Effect.die(error) : Effect.succeed(out)))
+  })
 
 /** The largest uncompressed size of a message from any client. Java stores the size in 31 bits. */
 export const largestUncompressedSize = 0x7fff_ffff
@@ -270,21 +300,10 @@ export const decompress = (
   const type = checked.success
   if (type === "none") return Result.succeed(bytes)
   try {
-    return sized(decompressors[type](bytes, uncompressedSize), uncompressedSize)
+    return sized(algorithms[type].decompress(bytes, uncompressedSize), uncompressedSize)
   } catch (cause) {
     return failed(type, cause, uncompressedSize)
   }
-}
-
-const decompressors: Readonly<
-  Record<Exclude<CompressionType, "none">, (bytes: Uint8Array, uncompressedSize: number) => Uint8Array>
-> = {
-  lz4: (bytes, size) =>
-    nativeWithRoom("lz4", size)?.uncompressSync(lz4WithPrefix(bytes, size)) ?? JsFallbacks.unpackLz4(bytes, size),
-  zlib: (bytes, size) => zlib.inflateSync(bytes, zlibOptions(bytes, size)),
-  zstd: (bytes, size) => zlib.zstdDecompressSync(bytes, zstdOptions(bytes, size)),
-  snappy: (bytes, size) =>
-    nativeWithRoom("snappy", size)?.uncompressSync(asBuffer(bytes)) ?? JsFallbacks.unpackSnappy(bytes, size)
 }
 
 /** {@link decompress} on a thread of libuv's pool; see {@link compressAsync}. */
@@ -300,24 +319,12 @@ export const decompressAsync = (
     const type = checked.success
     if (type === "none") return Effect.succeed(bytes)
     return Effect.callback<Uint8Array, CompressionError>((resume) => {
-      const done = (error: unknown, out: Uint8Array | undefined) =>
-        resume(
-          Effect.fromResult(
-            out === undefined ? failed(type, error, uncompressedSize) : sized(out, uncompressedSize)
-          )
-        )
-      // zlib passes an empty buffer together with an error.
-      const node = (error: Error | null, out: Uint8Array) => done(error, error ? undefined : out)
+      const done = (result: Result.Result<Uint8Array, CompressionError>) => resume(Effect.fromResult(result))
       try {
-        if (type === "zlib") return zlib.inflate(bytes, zlibOptions(bytes, uncompressedSize), node)
-        if (type === "zstd") return zlib.zstdDecompress(bytes, zstdOptions(bytes, uncompressedSize), node)
-        const codec = nativeWithRoom(type, uncompressedSize)
-        // The JavaScript fallback has no thread pool, so it decompresses on this thread.
-        if (codec === undefined) return resume(Effect.fromResult(decompress(wire, bytes, uncompressedSize, limit)))
-        codec.uncompress(type === "lz4" ? lz4WithPrefix(bytes, uncompressedSize) : asBuffer(bytes))
-          .then((out) => done(undefined, out), (error: unknown) => done(error, undefined))
+        algorithms[type].decompressAsync(bytes, uncompressedSize, (error, out) =>
+          done(error ? failed(type, error, uncompressedSize) : sized(out, uncompressedSize)))
       } catch (error) {
-        done(error, undefined)
+        done(failed(type, error, uncompressedSize))
       }
     })
   })

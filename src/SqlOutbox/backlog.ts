@@ -3,8 +3,8 @@
  */
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
-import * as Metric from "effect/Metric"
 import { metered } from "../internal/meter.ts"
+import { gauge } from "../internal/metricNames.ts"
 import * as O from "../internal/options.ts"
 import { defaultLimit, outsideTransaction, within } from "../Sql/ownWork.ts"
 import { reasonOf } from "../Sql/table.ts"
@@ -36,12 +36,8 @@ export interface MonitorOptions {
 
 const rules = O.struct<MonitorOptions>()({ interval: O.withDefault(O.positiveDuration, "5 seconds") })
 
-const rowsGauge = Metric.gauge("pulsar_outbox_waiting_rows", {
-  description: "Rows of the outbox that wait for a relay"
-})
-const ageGauge = Metric.gauge("pulsar_outbox_oldest_row_age_seconds", {
-  description: "The age of the oldest row that waits for a relay"
-})
+const rowsGauge = gauge("pulsar_outbox_waiting_rows", "Rows of the outbox that wait for a relay")
+const ageGauge = gauge("pulsar_outbox_oldest_row_age_seconds", "The age of the oldest row that waits for a relay")
 
 /** From this many deleted rows on, reading them costs a round more than sending its own rows. */
 const manyDeadRows = 50_000

@@ -13,18 +13,18 @@ import * as Metric from "effect/Metric"
 import * as Queue from "effect/Queue"
 import type * as Scope from "effect/Scope"
 import * as Stream from "effect/Stream"
-import { effectOf } from "../internal/handlerResult.ts"
-import { byConvention, updateMetric } from "../internal/metricNames.ts"
+import { byConvention, counter, updateMetric } from "../internal/metricNames.ts"
+import { handlerEffect } from "../internal/userResult.ts"
 
 export interface Limits {
   readonly bufferSize: number
   readonly drainTimeout: Duration.Duration
 }
 
-const droppedEvents = Metric.counter("pulsar_telemetry_dropped_events", {
-  description: "Events that did not reach a telemetry handler, or at which it failed",
-  incremental: true
-})
+const droppedEvents = counter(
+  "pulsar_telemetry_dropped_events",
+  "Events that did not reach a telemetry handler, or at which it failed"
+)
 
 const counterOf = (context: Context.Context<never>, reason: "buffer_full" | "closed") =>
   Metric.withAttributes(byConvention(droppedEvents, context), { reason })
@@ -47,7 +47,7 @@ export const oneByOne = <A, R>(handler: (item: A) => Effect.Effect<unknown, unkn
     }
     yield* Stream.runForEach(
       items,
-      (item) => Effect.catchCause(Effect.suspend(() => effectOf(handler(item))), onFailure)
+      (item) => Effect.catchCause(Effect.suspend(() => handlerEffect(handler(item))), onFailure)
     )
   })
 

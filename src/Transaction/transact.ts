@@ -5,7 +5,7 @@ import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Metric from "effect/Metric"
-import { byConvention, updateMetric } from "../internal/metricNames.ts"
+import { byConvention, counter, gauge, updateMetric } from "../internal/metricNames.ts"
 import { monotonicMillis } from "../internal/monotonicMillis.ts"
 import * as O from "../internal/options.ts"
 import type { Internals } from "../PulsarClient.ts"
@@ -13,13 +13,8 @@ import * as PulsarError from "../PulsarError.ts"
 import { begin } from "./commands.ts"
 import { CurrentTransaction, type Failure, OpenTransaction } from "./openTransaction.ts"
 
-const openGauge = Metric.gauge("pulsar_transactions_open", {
-  description: "Transactions that have begun and not ended"
-})
-const endedCounter = Metric.counter("pulsar_transactions", {
-  description: "Transactions that have ended, by outcome",
-  incremental: true
-})
+const openGauge = gauge("pulsar_transactions_open", "Transactions that have begun and not ended")
+const endedCounter = counter("pulsar_transactions", "Transactions that have ended, by outcome")
 const seconds = Metric.histogram("pulsar_transaction_duration_seconds", {
   description: "The time from the beginning of a transaction to its outcome",
   boundaries: [0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60]

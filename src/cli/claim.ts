@@ -34,11 +34,7 @@ const showFlags = {
     ),
     Flag.optional
   ),
-  json: Flag.Boolean("json").pipe(
-    Flag.withoutNegation,
-    Flag.withDescription("Write one JSON object a line: messageId, kind, key, stored, size, problem"),
-    Flag.withDefault(false)
-  ),
+  json: Flags.toggle("json", "Write one JSON object a line: messageId, kind, key, stored, size, problem"),
   subscriptionPrefix: Flags.subscriptionPrefix,
   ...Flags.connection
 }

@@ -55,16 +55,8 @@ const orphansFlags = {
   )),
   dryRun,
   subscriptionPrefix: Flags.subscriptionPrefix,
-  delete: Flag.Boolean("delete").pipe(
-    Flag.withoutNegation,
-    Flag.withDescription("Delete what is listed. Needs --older-than"),
-    Flag.withDefault(false)
-  ),
-  json: Flag.Boolean("json").pipe(
-    Flag.withoutNegation,
-    Flag.withDescription("Write one JSON object a line: key, size, putAt, deleted"),
-    Flag.withDefault(false)
-  ),
+  delete: Flags.toggle("delete", "Delete what is listed. Needs --older-than"),
+  json: Flags.toggle("json", "Write one JSON object a line: key, size, putAt, deleted"),
   ...Flags.connection
 }
 

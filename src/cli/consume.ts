@@ -60,13 +60,10 @@ const flags = {
     ),
     Flag.optional
   ),
-  json: Flag.Boolean("json").pipe(
-    Flag.withoutNegation,
-    Flag.withDescription(
-      "Write one JSON object a line: messageId, key, properties, publishTime, eventTime, redeliveryCount, size, chunks, " +
-        "schema, value, and text, or base64 when the message is no UTF-8; with --output file instead of those"
-    ),
-    Flag.withDefault(false)
+  json: Flags.toggle(
+    "json",
+    "Write one JSON object a line: messageId, key, properties, publishTime, eventTime, redeliveryCount, size, chunks, " +
+      "schema, value, and text, or base64 when the message is no UTF-8; with --output file instead of those"
   ),
   ...Flags.connection
 }

@@ -6,23 +6,22 @@ import * as GlobalFlag from "effect/cli/GlobalFlag"
 import * as Option from "effect/Option"
 import * as Values from "./values.ts"
 
-/** Whether anything but failures is written to standard error. */
-export const Quiet = GlobalFlag.Setting("quiet")({
-  flag: Flag.Boolean("quiet").pipe(
-    Flag.withAlias("q"),
+/** A flag without a value. */
+export const toggle = (name: string, description: string, alias?: string) =>
+  (alias === undefined ? Flag.Boolean(name) : Flag.withAlias(Flag.Boolean(name), alias)).pipe(
     Flag.withoutNegation,
-    Flag.withDescription("No progress bar, no summary, no warnings; only failures"),
+    Flag.withDescription(description),
     Flag.withDefault(false)
   )
+
+/** Whether anything but failures is written to standard error. */
+export const Quiet = GlobalFlag.Setting("quiet")({
+  flag: toggle("quiet", "No progress bar, no summary, no warnings; only failures", "q")
 })
 
 /** Whether failures show their causes. */
 export const Verbose = GlobalFlag.Setting("verbose")({
-  flag: Flag.Boolean("verbose").pipe(
-    Flag.withoutNegation,
-    Flag.withDescription("Say what happens on the way, and what a failure was caused by"),
-    Flag.withDefault(false)
-  )
+  flag: toggle("verbose", "Say what happens on the way, and what a failure was caused by")
 })
 
 /** A whole number, written with digits alone. */
@@ -43,14 +42,6 @@ export const topic = Argument.String("topic").pipe(
     "The topic: persistent://tenant/namespace/name, or just name for persistent://public/default/name"
   )
 )
-
-/** A flag without a value. */
-export const toggle = (name: string, description: string, alias?: string) =>
-  (alias === undefined ? Flag.Boolean(name) : Flag.withAlias(Flag.Boolean(name), alias)).pipe(
-    Flag.withoutNegation,
-    Flag.withDescription(description),
-    Flag.withDefault(false)
-  )
 
 const named = (name: string, metavar: string, description: string) =>
   Flag.String(name).pipe(Flag.withMetavar(metavar), Flag.withDescription(description))

@@ -4,9 +4,9 @@
 import * as Command from "effect/cli/Command"
 import * as Effect from "effect/Effect"
 import * as Stream from "effect/Stream"
+import { planDrop, splitBatches } from "./ackByIds.ts"
 import { carryOut, changeFlags } from "./change.ts"
 import * as Client from "./client.ts"
-import { planDrop, splitBatches } from "./drop.ts"
 import * as Errors from "./errors.ts"
 import * as Flags from "./flags.ts"
 import {

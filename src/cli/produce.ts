@@ -11,6 +11,7 @@ import * as Stdio from "effect/Stdio"
 import * as Stream from "effect/Stream"
 import * as Codec from "../Codec.ts"
 import * as Producer from "../Producer.ts"
+import * as Compression from "../Protocol/compression.ts"
 import { Telemetry, type TelemetryEvent } from "../Telemetry.ts"
 import * as Topic from "../Topic.ts"
 import * as TopicName from "../TopicName.ts"
@@ -46,11 +47,7 @@ const flags = {
     ),
     Flag.atLeast(0)
   ),
-  lines: Flag.Boolean("lines").pipe(
-    Flag.withoutNegation,
-    Flag.withDescription("Send each line of standard input as a message, instead of all of it as one"),
-    Flag.withDefault(false)
-  ),
+  lines: Flags.toggle("lines", "Send each line of standard input as a message, instead of all of it as one"),
   json: Flags.toggle(
     "json",
     "Send the JSON lines of read --json from standard input. With --message, --file or --lines: the same as --summary"
@@ -66,7 +63,7 @@ const flags = {
   summary: Flags.toggle("summary", "At the end write one JSON object: topic, messages, bytes, messageIds"),
   key: Flags.key("The messages' key: picks the partition, and the consumer of a key_shared subscription"),
   property: Flags.property("A property of every message. Repeatable"),
-  compression: Flag.Literals("compression", ["none", "lz4", "zlib", "zstd", "snappy"]).pipe(
+  compression: Flag.Literals("compression", Compression.types).pipe(
     Flag.withDescription("How the messages are compressed. Default: none"),
     Flag.withDefault("none")
   ),

@@ -4,10 +4,10 @@
 import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import { EncodeError } from "../PulsarError.ts"
-import { muteIfPromise } from "./handlerResult.ts"
 import * as O from "./options.ts"
 import type { Properties } from "./properties.ts"
 import { unwrapUnknown } from "./unwrapUnknown.ts"
+import { requireEffect } from "./userResult.ts"
 
 /**
  * Properties for every message: a record, or a function that gets the topic's full name. The function runs once for each call
@@ -30,19 +30,16 @@ export const messagePropertiesRule = O.or(
 )
 
 const resultRule = O.required(O.properties)
+const ownEffect = requireEffect((_, isPromise) =>
+  `the function returned no Effect${isPromise ? "; wrap its promise in Effect.tryPromise" : ""}`
+)
 
 /**
  * Evaluates `messageProperties`. Whatever the user's function does, the result is valid properties or a typed error.
  */
 export const evaluate = (option: MessageProperties, topic: string): Effect.Effect<Properties, EncodeError> => {
   if (typeof option !== "function") return Effect.succeed(option)
-  const called = Effect.suspend(() => {
-    const effect = option(topic)
-    if (Effect.isEffect(effect)) return effect
-    const cure = muteIfPromise(effect) ? "; wrap its promise in Effect.tryPromise" : ""
-    return Effect.die(new TypeError(`the function returned no Effect${cure}`))
-  })
-  return Effect.matchCauseEffect(called, {
+  return Effect.matchCauseEffect(Effect.suspend(() => ownEffect(option(topic))), {
     onFailure: (failure) => {
       const cause = Cause.squash(failure)
       // Put the cause's text into the error's message, because the outbox relay and the dead letter writer log only

@@ -22,6 +22,11 @@ export const MetricConvention: Context.Reference<"compatible" | "prometheus" | "
   { defaultValue: (): "compatible" | "prometheus" | "opentelemetry" => "compatible" }
 )
 
+export const counter = (name: string, description: string | undefined) =>
+  Metric.counter(name, { description, incremental: true })
+
+export const gauge = (name: string, description: string) => Metric.gauge(name, { description })
+
 /** Effect's exporter gives a metric without a unit the unit 1, which means a ratio. */
 const unitOf = (name: string): string => name.endsWith("_seconds") ? "s" : name.endsWith("_bytes") ? "By" : "{count}"
 
@@ -33,10 +38,7 @@ export const byConvention = <State>(
   const convention = Context.get(context, MetricConvention)
   if (convention === "opentelemetry") return Metric.withAttributes(metric, { unit: unitOf(id) })
   return convention === "prometheus" && type === "Counter"
-    ? Metric.counter(`${id}_total`, { description, incremental: true }) as Metric.Metric<
-      number,
-      unknown
-    > as typeof metric
+    ? counter(`${id}_total`, description) as Metric.Metric<number, unknown> as typeof metric
     : metric
 }
 

@@ -4,9 +4,10 @@
 import { assert, describe, it } from "@effect/vitest"
 import { BigDecimal, Schema } from "effect"
 import * as Codec from "../../src/Codec.ts"
-import { Budget } from "../../src/Codec/budget.ts"
+import { Budget } from "../../src/Codec/decodeLimit.ts"
 import { JsonNumber, parseExactly } from "../../src/Codec/json/text.ts"
 import {
+  decode as decodeHex,
   definitionText,
   encode,
   fromHex,
@@ -18,7 +19,6 @@ import {
   whyNotEncoded,
   writerOf
 } from "./golden.ts"
-import { decode as decodeHex } from "./golden.ts"
 
 const x = <S extends Schema.Codec<any, any>>(x: S) => Schema.Struct({ x })
 const decode = <A>(codec: Codec.Codec<A>, text: string, schema?: Codec.SchemaInfo) =>

@@ -37,6 +37,7 @@ export const recordingSession = () => {
     mayRepeat: () => session.epoch > 0,
     willBeRedelivered: ({ epoch }) => epoch !== session.epoch,
     isVoid: ({ epoch }) => epoch < session.movedAt,
+    isDeclined: () => false,
     isBeforeReset: () => false,
     onTaken: () => {},
     onPutBack: () => {},

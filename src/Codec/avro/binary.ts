@@ -5,7 +5,7 @@
  */
 import { Buffer } from "node:buffer"
 import { maxShortLength, readShortText, writeShortText } from "../../internal/shortText.ts"
-import type { Budget } from "../budget.ts"
+import type { Budget } from "../decodeLimit.ts"
 import { maxDepth, mismatch, tooDeep } from "../mismatch.ts"
 import { utf8 } from "../plainData.ts"
 import { SharedOutput } from "../sharedOutput.ts"

@@ -4,7 +4,7 @@
  * It follows the `parts` of the plain reader, and generates the code for records, arrays and unions. For every other value it
  * calls the plain reader's function. So `reader.ts` alone decides how the writer's type and the reader's fit together.
  */
-import { Budget, sizes } from "../budget.ts"
+import { Budget, sizes } from "../decodeLimit.ts"
 import type { Generated } from "../generated/onceUsedOften.ts"
 import { type Constant, type List, type Primitive, type Shape, type Struct, tagsOf } from "../generated/shape.ts"
 import { Source } from "../generated/source.ts"

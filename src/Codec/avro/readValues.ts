@@ -1,7 +1,7 @@
 /**
  * Readers for the values of single Avro types. `reader.ts` chooses and combines them.
  */
-import { sizes } from "../budget.ts"
+import { sizes } from "../decodeLimit.ts"
 import { inField, mismatch } from "../mismatch.ts"
 import { type PlainObject, setOwn } from "../plainData.ts"
 import { callsBeforeCompiling } from "../schemaParser.ts"

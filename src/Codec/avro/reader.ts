@@ -4,7 +4,7 @@
  * A pair of types compiles to a tree of closures, without code generation. A pair that can't be resolved fails when a
  * message reaches it, so other messages of the same version are read. Times and decimals keep the writer's meaning.
  */
-import { Budget, sizes } from "../budget.ts"
+import { Budget, sizes } from "../decodeLimit.ts"
 import type { Doubts } from "../doubts.ts"
 import { literalsOf } from "../members.ts"
 import { mismatch, pathTo } from "../mismatch.ts"

@@ -6,7 +6,7 @@
  */
 import { warnOfIgnoredTypes } from "../avro/ignoredTypes.ts"
 import { branchesOf, isDecimal, parseType, type Type } from "../avro/type.ts"
-import { type Budget, sizes } from "../budget.ts"
+import { type Budget, sizes } from "../decodeLimit.ts"
 import type { Doubts } from "../doubts.ts"
 import { inField } from "../mismatch.ts"
 import { exactNumber, isObject, isWholeNumber, setOwn } from "../plainData.ts"

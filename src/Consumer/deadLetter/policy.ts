@@ -9,7 +9,7 @@
  */
 import * as Result from "effect/Result"
 import type * as Encryption from "../../Encryption.ts"
-import { muteIfPromise } from "../../internal/handlerResult.ts"
+import { muteIfPromise } from "../../internal/userResult.ts"
 import type { Envelope } from "../../Message.ts"
 import * as Compression from "../../Protocol/compression.ts"
 import type { LetterReason } from "../../Telemetry.ts"

@@ -7,8 +7,8 @@ import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import * as Formatter from "effect/Formatter"
 import * as Result from "effect/Result"
-import { effectOf, muteIfPromise } from "../../internal/handlerResult.ts"
 import { unwrapUnknown } from "../../internal/unwrapUnknown.ts"
+import { handlerEffect, muteIfPromise } from "../../internal/userResult.ts"
 import type { Envelope, Message } from "../../Message.ts"
 import { tagOf } from "../deadLetter/failureText.ts"
 import { type LetterWriter, missingTopicFor } from "../deadLetter/writer.ts"
@@ -63,7 +63,7 @@ export class HandlerCalls<A, E> {
       const since = this.start()
       // Pass a copy, because the handler may sort or empty its array.
       return Effect.ensuring(
-        Effect.suspend(() => effectOf(handler([...messages]))),
+        Effect.suspend(() => handlerEffect(handler([...messages]))),
         Effect.sync(() => this.end(messages[0], since))
       )
     })

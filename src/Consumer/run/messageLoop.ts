@@ -2,7 +2,7 @@
 import type * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import { Buffer } from "node:buffer"
-import { effectOf } from "../../internal/handlerResult.ts"
+import { handlerEffect } from "../../internal/userResult.ts"
 import type { Envelope, Message } from "../../Message.ts"
 import type { RunOptions } from "../options.ts"
 import { raise } from "../session/deliveredEntry.ts"
@@ -43,7 +43,7 @@ export const messageJobs = <A, E, R>(
     handler: (goOn) => {
       let current: Message<A> | undefined
       let since = 0
-      const call = Effect.suspend(() => effectOf(handler(current!)))
+      const call = Effect.suspend(() => handlerEffect(handler(current!)))
       const end = (): Message<A> => {
         const message = current!
         current = undefined

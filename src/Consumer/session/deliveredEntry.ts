@@ -66,6 +66,7 @@ export interface Session {
   ackedOf(received: DeliveredEntry): Acked
   negativeAcknowledge(received: DeliveredEntry): void
   startAckTimeout(received: DeliveredEntry): void
+  isDeclined(id: MessageId): boolean
   /** Whether the entry is already acknowledged, cumulatively or through another delivery of it. */
   isCovered(received: DeliveredEntry): boolean
   /** Whether a cumulative acknowledgement has covered the entry and all before it. */
@@ -162,6 +163,8 @@ export class DeliveredEntry {
    */
   private upToDateAt = -1
   private kept: Map<number, EntryMessage> | undefined
+  /** The messages that the application has declined. Their state doesn't tell: a dead letter ends as acknowledged. */
+  private declined: Set<number> | undefined
 
   constructor(fields: {
     readonly session: Session
@@ -279,6 +282,16 @@ export class DeliveredEntry {
     if (this.cover(batchIndex) && this.acked !== undefined) (this.acked.skipped ??= []).push(batchIndex)
   }
 
+  /** Records that the application has nacked a message, dead-lettered it or sent it to the retry topic. */
+  decline(batchIndex: number): void {
+    this.declined ??= new Set()
+    this.declined.add(batchIndex)
+  }
+
+  isDeclined({ batchIndex, messageId }: EntryMessage): boolean {
+    return this.declined?.has(batchIndex) === true || this.session.isDeclined(messageId)
+  }
+
   /** Applies an expired ack timeout. Returns true if the entry must be redelivered. */
   timeOut(): boolean {
     const isLate = this.indexes.map((index) => this.transition(index, Event.timeout)).includes("redeliverNow")
@@ -336,6 +349,7 @@ export class DeliveredEntry {
     if (this.reuseBuffer !== undefined && (isClaimed(next) || (state === State.delivered && !isFinal(next)))) {
       this.reuseBuffer = undefined
     }
+    if (next === State.queued) this.declined?.delete(batchIndex)
     if (next === State.queued || !isUnsettled(next)) this.kept?.delete(batchIndex)
     if (isUnsettled(state) !== isUnsettled(next)) this.countUnsettled(isUnsettled(next) ? 1 : -1)
     return next

@@ -400,6 +400,17 @@ export class ConsumerSession implements Receiver, ReadingSession {
     } else this.redelivery.scheduleRedelivery(allOf(received), received.redeliveryCount)
   }
 
+  private readonly declinedIds = new WeakSet<MessageId.MessageId>()
+
+  declineId(id: MessageId.MessageId): void {
+    this.declinedIds.add(id)
+    this.negativeAcknowledgeId(id)
+  }
+
+  isDeclined(id: MessageId.MessageId): boolean {
+    return this.declinedIds.has(id)
+  }
+
   unfitForNack(id: MessageId.MessageId): string | undefined {
     return isHalfKnown(id) ? `${id} was deserialized: ${halfKnown}; nack the message itself` : undefined
   }

@@ -2,7 +2,6 @@
  * Resends the pending entries on a new connection. Entries are split again for a broker with a smaller size limit, and
  * a partly confirmed chunked message restarts on another cluster.
  */
-import { sentBefore } from "../../internal/sentBefore.ts"
 import type * as PulsarError from "../../PulsarError.ts"
 import { type Entry, entrySize, plainOf, refitPending } from "../entryWriter.ts"
 import type { UnbatchedMessage } from "../unbatchedMessage.ts"
@@ -95,7 +94,7 @@ export class Resending {
     )
     const why = `the broker that took over accepts ${limit} bytes only; ${size} were in flight`
     const error = this.deps.entries.tooLarge(size, limit, why)
-    sentBefore.add(error.reason)
+    markAsSent(error)
     this.state.failEntries(failed, error, also)
   }
 
@@ -123,7 +122,7 @@ export class Resending {
       this.deps.events.started(unbatched)
       return true
     }
-    sentBefore.add(error.reason)
+    markAsSent(error)
     this.state.failUnbatched(unbatched, error)
     return false
   }
@@ -141,3 +140,7 @@ export class Resending {
     return [unbatched]
   }
 }
+
+/** The mark is not enumerable, so the error prints and compares like any other. */
+const markAsSent = ({ reason }: PulsarError.PulsarError): void =>
+  void Object.defineProperty(reason, "wasSent", { value: true })
