@@ -15,12 +15,12 @@ import { type MessageIdDataInput, pulsar } from "../Protocol/PulsarApiGenerated.
 import type { PulsarError } from "../PulsarError.ts"
 import type { Outcome } from "../Transaction/commands.ts"
 import { type AckParticipant, notAllowed, type OpenTransaction } from "../Transaction/openTransaction.ts"
-import type { Returns } from "./delivery.ts"
-import { ofAnotherCluster } from "./session/clusterHistory.ts"
-import { ackSetOf, allOf, type DeliveredEntry, entriesOf, raise } from "./session/deliveredEntry.ts"
-import { Event } from "./session/messageState.ts"
+import type { Returns } from "./delivery/delivery.ts"
+import { ackSetOf, allOf, type DeliveredEntry, entriesOf, raise } from "./messages/deliveredEntry.ts"
+import { Event } from "./messages/messageState.ts"
+import { ofAnotherCluster } from "./session/position/clusterHistory.ts"
 import type { ConsumerSession } from "./session/session.ts"
-import { slices } from "./session/subscription.ts"
+import { slices } from "./session/subscription/subscription.ts"
 
 /** The messages of one entry, or one chunked message, that the transaction acknowledges. */
 interface Note {

@@ -1,6 +1,6 @@
 /** Acknowledged entries are remembered only while the broker may still redeliver them. */
 import { assert, describe, it } from "@effect/vitest"
-import { AckedDuplicates, mark } from "../../src/Consumer/session/ackedDuplicates.ts"
+import { AckedDuplicates, mark } from "../../src/Consumer/session/acknowledging/ackedDuplicates.ts"
 import type { EntryId } from "../../src/MessageId.ts"
 
 const entry = (entryId: number): EntryId => ({ ledgerId: 1n, entryId: BigInt(entryId) })

@@ -1,7 +1,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Fiber } from "effect"
 import { TestClock } from "effect/testing"
-import { Continuity, type Verdict } from "../../src/Consumer/session/continuity.ts"
+import { Continuity, type Verdict } from "../../src/Consumer/session/position/continuity.ts"
 import { Codec, Consumer, MessageId, TableView, Topic } from "../../src/index.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 

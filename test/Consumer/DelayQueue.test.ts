@@ -1,7 +1,7 @@
 /** Each message leaves the delay queue once, with all its entries, never early and at most a tenth late. */
 import { assert, describe, it } from "@effect/vitest"
 import { Schema } from "effect"
-import { DelayQueue } from "../../src/Consumer/session/delayQueue.ts"
+import { DelayQueue } from "../../src/Consumer/session/redelivering/delayQueue.ts"
 import type { EntryId } from "../../src/MessageId.ts"
 
 const entry = (entryId: number, ledgerId = 1): EntryId => ({ ledgerId: BigInt(ledgerId), entryId: BigInt(entryId) })

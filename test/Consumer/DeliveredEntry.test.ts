@@ -1,8 +1,8 @@
 /** The states of an entry's messages, and the calls that they cause on the session. */
 import { assert, describe, it } from "@effect/vitest"
 import { Schema } from "effect"
-import { DeliveredEntry } from "../../src/Consumer/session/deliveredEntry.ts"
-import { Event, State } from "../../src/Consumer/session/messageState.ts"
+import { DeliveredEntry } from "../../src/Consumer/messages/deliveredEntry.ts"
+import { Event, State } from "../../src/Consumer/messages/messageState.ts"
 import { pulsar } from "../../src/Protocol/PulsarApiGenerated.js"
 import { recordingSession } from "../support/recordingSession.ts"
 

@@ -3,7 +3,7 @@
  */
 import { assert, describe, it } from "@effect/vitest"
 import { readFileSync } from "node:fs"
-import { Event, isClaimed, isFinal, isUnsettled, State, step } from "../../src/Consumer/session/messageState.ts"
+import { Event, isClaimed, isFinal, isUnsettled, State, step } from "../../src/Consumer/messages/messageState.ts"
 
 const states = Object.keys(State) as Array<keyof typeof State>
 const events = Object.keys(Event) as Array<keyof typeof Event>

@@ -1,7 +1,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Schema } from "effect"
-import { FlowControl } from "../../src/Consumer/session/flowControl.ts"
-import { type Account, type Event, initial, step } from "../../src/Consumer/session/permits.ts"
+import { FlowControl } from "../../src/Consumer/session/flow/flowControl.ts"
+import { type Account, type Event, initial, step } from "../../src/Consumer/session/flow/permits.ts"
 
 const int = (minimum: number, maximum: number) => Schema.Int.check(Schema.isBetween({ minimum, maximum }))
 

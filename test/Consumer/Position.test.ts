@@ -2,7 +2,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Schema } from "effect"
 import * as TopicPosition from "../../src/Consumer/position.ts"
-import { Cursor } from "../../src/Consumer/session/cursor.ts"
+import { Cursor } from "../../src/Consumer/session/position/cursor.ts"
 import { compareEntries, type EntryId, MessageId } from "../../src/MessageId.ts"
 import * as Ids from "../../src/MessageId.ts"
 import * as Uint64 from "../../src/Protocol/uint64.ts"

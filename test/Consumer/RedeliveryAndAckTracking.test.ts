@@ -4,10 +4,9 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Schema } from "effect"
 import * as Duration from "effect/Duration"
-import { ackSetOf } from "../../src/Consumer/session/deliveredEntry.ts"
-import { NackedEntries } from "../../src/Consumer/session/redelivery.ts"
-import { IncompleteBackoff } from "../../src/Consumer/session/redelivery.ts"
-import { type Acks, UnconfirmedAcks } from "../../src/Consumer/session/unconfirmedAcks.ts"
+import { ackSetOf } from "../../src/Consumer/messages/deliveredEntry.ts"
+import { type Acks, UnconfirmedAcks } from "../../src/Consumer/session/acknowledging/unconfirmedAcks.ts"
+import { IncompleteBackoff, NackedEntries } from "../../src/Consumer/session/redelivering/redelivery.ts"
 import { resolveBackoff } from "../../src/Consumer/settings.ts"
 import type { EntryId } from "../../src/MessageId.ts"
 

@@ -5,7 +5,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Schema } from "effect"
 import { TestClock } from "effect/testing"
-import { StallWatch } from "../../src/Consumer/session/stalls.ts"
+import { StallWatch } from "../../src/Consumer/session/chunks/stalls.ts"
 import { assertAllAcked, assertPermits, redeliveriesOf, rest, settle, stage } from "../support/consuming.ts"
 import { topicName } from "../support/memoryClient.ts"
 

@@ -1,7 +1,7 @@
 /** The limit on the bytes that a Stream's unsettled messages keep. */
 import { assert, it } from "@effect/vitest"
-import { State } from "../../src/Consumer/session/messageState.ts"
-import { UnsettledMessages } from "../../src/Consumer/unsettledMessages.ts"
+import { UnsettledMessages } from "../../src/Consumer/delivery/unsettledMessages.ts"
+import { State } from "../../src/Consumer/messages/messageState.ts"
 import type { Delivery } from "../../src/Message.ts"
 
 const mebi = 1024 * 1024

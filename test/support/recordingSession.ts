@@ -1,9 +1,9 @@
 /**
  * A session for tests of `DeliveredEntry` alone. It writes down what it is asked for, and a test moves its epoch.
  */
-import { AckedDuplicates } from "../../src/Consumer/session/ackedDuplicates.ts"
-import { ClusterHistory } from "../../src/Consumer/session/clusterHistory.ts"
-import type { DeliveredEntry, Session } from "../../src/Consumer/session/deliveredEntry.ts"
+import type { DeliveredEntry, Session } from "../../src/Consumer/messages/deliveredEntry.ts"
+import { AckedDuplicates } from "../../src/Consumer/session/acknowledging/ackedDuplicates.ts"
+import { ClusterHistory } from "../../src/Consumer/session/position/clusterHistory.ts"
 import { ReceiveStats } from "../../src/Consumer/session/stats.ts"
 import { lastOf } from "../../src/MessageId.ts"
 

@@ -8,11 +8,11 @@ import * as Effect from "effect/Effect"
 import { before, comparePositions, type EntryId } from "../../MessageId.ts"
 import type { Internals } from "../../PulsarClient.ts"
 import { timeToLiveOf } from "../../Transaction/commands.ts"
+import type { Session } from "../messages/deliveredEntry.ts"
 import * as TopicPosition from "../position.ts"
-import { isBefore } from "../session/continuity.ts"
-import type { Session } from "../session/deliveredEntry.ts"
-import { probe } from "../session/probe.ts"
+import { isBefore } from "../session/position/continuity.ts"
 import type { ConsumerSession } from "../session/session.ts"
+import { probe } from "../session/subscription/probe.ts"
 
 /** The time between two looks grows from the shortest to the longest. A running consumer ends its commit much sooner. */
 const shortestPauseMillis = 250

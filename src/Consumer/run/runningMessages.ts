@@ -4,9 +4,9 @@
  * running message has passed its ack timeout.
  */
 import type { Envelope, Message } from "../../Message.ts"
-import { type MessageHolder, MessageIndex, messageKeyOf } from "../messageIndex.ts"
-import { raise, stateOf } from "../session/deliveredEntry.ts"
-import { Event, State } from "../session/messageState.ts"
+import { raise, stateOf } from "../messages/deliveredEntry.ts"
+import { type MessageHolder, MessageIndex, messageKeyOf } from "../messages/messageIndex.ts"
+import { Event, State } from "../messages/messageState.ts"
 
 export class RunningMessages<A> implements MessageHolder {
   private readonly index = new MessageIndex()

@@ -15,7 +15,7 @@ import { Completion } from "../../internal/completion.ts"
 import { Fifo } from "../../internal/fifo.ts"
 import type { Envelope } from "../../Message.ts"
 import type { PulsarError } from "../../PulsarError.ts"
-import type { Taking } from "../delivery.ts"
+import type { Taking } from "../delivery/delivery.ts"
 import { HandlerOrder } from "./handlerOrder.ts"
 import type { Turn } from "./turn.ts"
 

@@ -25,29 +25,36 @@ import * as EntrySet from "../../MessageId/entrySet.ts"
 import type { CompressionError } from "../../Protocol/compression.ts"
 import { type MessageMetadata, pulsar } from "../../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../../PulsarError.ts"
+import { SkipWatch } from "../../Reader/skipWatch.ts"
 import type { Emit } from "../../Telemetry.ts"
 import type { LetterWriter } from "../deadLetter/writer.ts"
+import {
+  allOf,
+  type DeliveredEntry,
+  entriesOf,
+  type EntryMessage,
+  type Receipt,
+  stateOf
+} from "../messages/deliveredEntry.ts"
+import type { MessageQueue, Undecoded } from "../messages/messageQueue.ts"
+import { isFinal } from "../messages/messageState.ts"
 import * as TopicPosition from "../position.ts"
 import type { Settings } from "../settings.ts"
-import { type Acked, covers, type Marks, newBatch } from "./ackedDuplicates.ts"
-import { Acknowledgements, halfKnown, isHalfKnown } from "./acknowledgements.ts"
-import { ClusterHistory, ofAnotherCluster } from "./clusterHistory.ts"
-import { Continuity, type Last, type Verdict } from "./continuity.ts"
-import { Cursor } from "./cursor.ts"
-import { allOf, type DeliveredEntry, entriesOf, type EntryMessage, type Receipt, stateOf } from "./deliveredEntry.ts"
-import { EntryReader, type ReadingSession } from "./entryReader.ts"
-import type { MessageQueue, Undecoded } from "./messageQueue.ts"
-import { isFinal } from "./messageState.ts"
-import { Redelivery } from "./redelivery.ts"
-import { ResumeTime } from "./resumeTime.ts"
-import { SessionBuffer } from "./sessionBuffer.ts"
-import { SilenceWatch } from "./silence.ts"
-import { SkipWatch } from "./skipWatch.ts"
+import { type Acked, covers, type Marks, newBatch } from "./acknowledging/ackedDuplicates.ts"
+import { Acknowledgements, halfKnown, isHalfKnown } from "./acknowledging/acknowledgements.ts"
+import { SessionBuffer } from "./flow/sessionBuffer.ts"
+import { SilenceWatch } from "./flow/silence.ts"
+import { ClusterHistory, ofAnotherCluster } from "./position/clusterHistory.ts"
+import { Continuity, type Last, type Verdict } from "./position/continuity.ts"
+import { Cursor } from "./position/cursor.ts"
+import { ResumeTime } from "./position/resumeTime.ts"
+import { EntryReader, type ReadingSession } from "./receiving/entryReader.ts"
+import { type SchemaSettings, WriterSchemas } from "./receiving/writerSchemas.ts"
+import { Redelivery } from "./redelivering/redelivery.ts"
 import { ReceiveStats } from "./stats.ts"
-import { type Receiver, Subscription } from "./subscription.ts"
-import { errorAtEnd, isTerminated } from "./termination.ts"
+import { type Receiver, Subscription } from "./subscription/subscription.ts"
+import { errorAtEnd, isTerminated } from "./subscription/termination.ts"
 import { type Timer, Timers } from "./timers.ts"
-import { type SchemaSettings, WriterSchemas } from "./writerSchemas.ts"
 
 interface Deps {
   readonly clock: Clock.Clock

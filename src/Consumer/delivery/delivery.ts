@@ -1,0 +1,356 @@
+/**
+ * Passes messages from the consumer's receiver queue to the application, and puts unsettled ones back.
+ *
+ * A message is first *taken* from the queue, which frees its permit and decodes it. It is then *delivered* to the
+ * application, which starts its ack timeout. In between it may wait, for example for a free handler. This file also
+ * applies the options for undecodable and incomplete messages. It knows nothing of connections.
+ */
+import * as Cause from "effect/Cause"
+import * as Effect from "effect/Effect"
+import { isTransferred } from "../../internal/bytes.ts"
+import { isEffect } from "../../internal/effectInternals.ts"
+import { undoOnFailure } from "../../internal/undoOnFailure.ts"
+import type { Delivery, Envelope, Message } from "../../Message.ts"
+import type * as PulsarError from "../../PulsarError.ts"
+import type { LetterWriter } from "../deadLetter/writer.ts"
+import { raise, stateOf } from "../messages/deliveredEntry.ts"
+import { type MessageHolder, MessageIndex } from "../messages/messageIndex.ts"
+import type { MessageQueue, Undecoded } from "../messages/messageQueue.ts"
+import { Event, State } from "../messages/messageState.ts"
+import type { Options } from "../options.ts"
+import type { ConsumerSession } from "../session/session.ts"
+import type { Checked } from "../settings.ts"
+import { type Decode, prepare, type Prepared } from "./prepareDelivery.ts"
+import type { Overflow, UnsettledMessages } from "./unsettledMessages.ts"
+
+/** An effect that takes from the receiver queue. It fails with `Done` at the end of the topic. */
+export type Taking<A> = Effect.Effect<A, PulsarError.PulsarError | Cause.Done>
+
+interface Settings extends Pick<Checked, "receiverQueueSize" | "maxUncompressedSize"> {
+  readonly onUndecodable: Options<never>["onUndecodable"]
+  readonly onIncomplete: NonNullable<Options<never>["chunks"]>["onIncomplete"]
+}
+
+interface TakeOptions {
+  /** Called with true when a message's asynchronous decoding begins, and with false when it ends. */
+  readonly onDecoding?: ((isDecoding: boolean) => void) | undefined
+  /** Whether a message must be taken from the receiver queue alone, and not together with other messages. */
+  readonly isApart?: ((message: Envelope) => boolean) | undefined
+  /** Whether an empty receiver queue means the end of the topic, so that the call ends instead of waiting. */
+  readonly isOver?: (() => boolean) | undefined
+}
+
+interface Deps<out A> {
+  readonly queue: MessageQueue
+  readonly sessions: () => ReadonlyArray<ConsumerSession>
+  readonly letters: LetterWriter | undefined
+  readonly decode: Decode<A>
+  readonly runFork: (effect: Effect.Effect<void>) => unknown
+}
+
+/** The methods of `MessageDelivery` that acknowledging and nacking need. */
+export type Returns = Pick<MessageDelivery<unknown>, "find" | "nack" | "putBack">
+
+/** The most decompressed bytes to take from the queue at once. A single message may be larger. */
+const maxTakenBytes = 8 * 1024 * 1024
+
+export class MessageDelivery<A> implements MessageHolder {
+  /** The most messages to take at once: half the receiver queue, so that the broker can refill it while they are handled. */
+  readonly most: number
+  /** Takes the next decoded message from the receiver queue, without starting its ack timeout. */
+  readonly next: Taking<Message<A>>
+  /** Takes the next decoded message from the receiver queue, and marks it as delivered, which starts its ack timeout. */
+  readonly receive: Taking<Message<A>>
+  /** The unsettled messages of each running Stream. */
+  readonly streams = new Set<UnsettledMessages>()
+  /**
+   * How many messages Streams must emit one at a time, each only after the one before is settled. Set when Streams keep
+   * ending with the same unsettled messages, so that only the message that causes this reaches the ack timeout.
+   */
+  suspects = 0
+  private takenEntries = 0
+  /** An index by id of the messages that were taken and then put back into the receiver queue. */
+  private readonly returned = new MessageIndex()
+  /**
+   * Counts of the unsettled messages that ended Streams had stopped tracking to limit memory. They can't be put back into
+   * the receiver queue, so the broker must redeliver them.
+   */
+  private overflows: ReadonlyArray<Overflow> = []
+  /**
+   * The asynchronous decoding that `poll` started and could not wait for. The next call that takes the message continues
+   * it.
+   */
+  private begun: { readonly message: Undecoded; readonly rest: Effect.Effect<Delivery<A> | undefined> } | undefined
+  /**
+   * Messages that a reader acknowledged and was interrupted before passing to the application. They are delivered again
+   * although they are acknowledged.
+   */
+  private readonly unseen = new WeakSet<Envelope>()
+  private readonly settings: Settings
+  private readonly deps: Deps<A>
+
+  constructor(settings: Settings, deps: Deps<A>) {
+    this.settings = settings
+    this.deps = deps
+    this.most = Math.max(1, settings.receiverQueueSize >> 1)
+    this.next = this.take(1, (deliveries) => this.wholeOnly(deliveries)[0])
+    this.receive = this.take(1, (deliveries) => this.deliverWhole(deliveries)[0])
+  }
+
+  // ---- taking from the receiver queue ------------------------------------------------------------------------------
+
+  /** Takes the next message if it is already queued and decodes synchronously. Leaves it queued if `accepts` returns false. */
+  poll(accepts?: (message: Envelope) => boolean): Message<A> | undefined {
+    const { queue } = this.deps
+    while (!queue.isEmpty && this.overflows.length === 0 && accepts?.(queue.peek()!) !== false) {
+      const message = queue.shift()!
+      if (!this.takeOne(message)) continue
+      const delivery = this.prepare(message)
+      if (delivery === undefined) continue
+      if (delivery !== message && isEffect(delivery)) {
+        this.begun = { message, rest: delivery }
+        raise(message, Event.putBack)
+        return void this.requeue([message])
+      }
+      if (delivery._tag === "Message") return delivery
+      this.skip(delivery)
+    }
+    return undefined
+  }
+
+  /**
+   * Takes up to `max` messages from the receiver queue, and returns what `keep` makes of them. If `keep` returns
+   * undefined, further messages are taken. An interrupted call puts its messages back.
+   */
+  take<B>(
+    max: number,
+    keep: (deliveries: Array<Delivery<A>>) => B | undefined,
+    { isApart, isOver, onDecoding }: TakeOptions = {}
+  ): Taking<B> {
+    const { queue } = this.deps
+    return Effect.suspend(() => {
+      let taken: Array<Delivery<A>> = []
+      const finish = (): Taking<B> => {
+        const kept = taken.length === 0 ? undefined : keep(taken)
+        return kept === undefined ? Effect.suspend(look) : Effect.succeed(kept)
+      }
+      const look = (): Taking<B> => {
+        if (this.overflows.length > 0) this.redeliverOverflows()
+        taken = []
+        if (queue.isEmpty) return queue.ending ?? (isOver?.() === true ? Cause.done() : this.afterChange(look))
+        const waiting = this.takeInto(taken, max, isApart)
+        if (waiting === undefined) return finish()
+        onDecoding?.(true)
+        return Effect.flatMap(waiting, (delivery) => {
+          onDecoding?.(false)
+          taken.pop()
+          if (delivery !== undefined) taken.push(delivery)
+          return finish()
+        })
+      }
+      return undoOnFailure(Effect.suspend(look), () => this.putBack(taken))
+    })
+  }
+
+  /**
+   * Moves up to `max` queued messages into `taken`, fewer if they are large. Stops at a message that decodes
+   * asynchronously, and returns the effect that decodes it. The codec may fetch a value much larger than the payload, as
+   * for a claim check.
+   */
+  private takeInto(
+    taken: Array<Delivery<A>>,
+    max: number,
+    isApart: TakeOptions["isApart"]
+  ): Effect.Effect<Delivery<A> | undefined> | undefined {
+    const { queue } = this.deps
+    let bytes = 0
+    while (taken.length < max && !queue.isEmpty) {
+      const message = queue.peek()!
+      bytes += sizeOnceTaken(message)
+      if (taken.length > 0 && (bytes > maxTakenBytes || isApart?.(taken[0]) || isApart?.(message))) break
+      if (!this.takeOne(queue.shift()!)) continue
+      const delivery = this.prepare(message)
+      if (delivery !== message && isEffect(delivery)) {
+        taken.push(message)
+        return delivery
+      }
+      if (delivery !== undefined) taken.push(delivery)
+    }
+    return undefined
+  }
+
+  /** Records that a message has left the queue. Returns false if it must not be delivered. */
+  private takeOne(message: Undecoded): boolean {
+    const { received } = message
+    // Messages that were put back leave the queue first. So once another message leaves it, their index can be cleared.
+    if (!this.returned.isEmpty && !this.returned.delete(message)) this.returned.clear()
+    received.takenAs ||= ++this.takenEntries
+    received.session.onTaken(message)
+    if (raise(message, Event.take) !== "handOut") return this.unseen.has(message)
+    if (received.streamed?.isLost === true || this.deps.letters?.attachIfInFlight(message) === true) return false
+    return !this.redeliverIfSpent(message)
+  }
+
+  private prepare(message: Undecoded): Prepared<A> {
+    const { begun } = this
+    this.begun = undefined
+    return begun?.message === message
+      ? begun.rest
+      : prepare(message, this.deps.decode, this.settings.maxUncompressedSize)
+  }
+
+  /**
+   * Waits until the receiver queue has a message or has ended. With `receiverQueueSize` 0, each waiting call grants one
+   * permit.
+   */
+  private afterChange<B>(look: () => Taking<B>): Taking<B> {
+    const { changed } = this.deps.queue
+    if (this.settings.receiverQueueSize > 0) return Effect.flatMap(changed, look)
+    return Effect.suspend(() => {
+      let isWaiting = true
+      const stop = () => {
+        if (!isWaiting) return
+        isWaiting = false
+        for (const session of this.deps.sessions()) session.buffer.permits.raise({ _tag: "Receivers", change: -1 })
+      }
+      for (const session of this.deps.sessions()) session.buffer.permits.raise({ _tag: "Receivers", change: 1 })
+      return Effect.ensuring(
+        Effect.flatMap(changed, () => {
+          stop()
+          return look()
+        }),
+        Effect.sync(stop)
+      )
+    })
+  }
+
+  // ---- delivering ----------------------------------------------------------------------------------------------
+
+  /**
+   * Marks a taken message as delivered to the application. Returns false if it was settled meanwhile, or is being
+   * redelivered.
+   */
+  readonly deliver = (message: Envelope): boolean => {
+    const { letters } = this.deps
+    if (letters?.attachIfInFlight(message) === true || raise(message, Event.deliver) === undefined) return false
+    letters?.onDelivered(message)
+    return true
+  }
+
+  /** Delivers the decoded messages, and applies `onUndecodable` or `onIncomplete` to the rest. */
+  readonly deliverWhole = (deliveries: Array<Delivery<A>>): Array<Message<A>> =>
+    this.wholeOnly(deliveries).filter(this.deliver)
+
+  /**
+   * Marks all these messages as delivered, including undecodable and incomplete ones, which the application must then
+   * settle.
+   */
+  readonly deliverEverything = (deliveries: Array<Delivery<A>>): Array<Delivery<A>> => {
+    for (const { batchIndex, received } of deliveries) received.ackGuard?.unspare(received, batchIndex)
+    return deliveries.filter(this.deliver)
+  }
+
+  /** Returns the decoded messages, and applies `onUndecodable` or `onIncomplete` to the rest. */
+  readonly wholeOnly = (deliveries: Array<Delivery<A>>): Array<Message<A>> => {
+    if (deliveries.every(isMessage)) return deliveries
+    for (const delivery of deliveries) if (delivery._tag !== "Message") this.skip(delivery)
+    return deliveries.filter(isMessage)
+  }
+
+  private skip(delivery: Exclude<Delivery<A>, Message<A>>): void {
+    const { letters, runFork } = this.deps
+    const [reason, choice, why] = delivery._tag === "Undecodable"
+      ? ["undecodable", this.settings.onUndecodable, delivery.error.message] as const
+      : ["incomplete", this.settings.onIncomplete, `incomplete: ${delivery.reason}`] as const
+    runFork(Effect.logWarning(`${delivery.topic}: message ${delivery.messageId} is skipped: ${why}`))
+    if (choice === "ack") delivery.received.ack(delivery.batchIndex)
+    else if (choice !== "deadLetter" || letters?.write(delivery, reason) !== true) this.nack(delivery)
+  }
+
+  // ---- giving back ---------------------------------------------------------------------------------------------
+
+  /** Requests the redelivery of a message, or dead-letters it if it has reached `maxRedeliverCount`. */
+  readonly nack = (message: Envelope): void => {
+    if (this.deps.letters?.deadLetterIfExhausted(message) !== true) raise(message, Event.nack)
+  }
+
+  /**
+   * Nacks a message whose payload can't be read again, because it was streamed or its buffer was transferred to another
+   * thread. Returns true if it has nacked the message.
+   */
+  redeliverIfSpent(message: Envelope): boolean {
+    const isSpent = message.received.streamed?.isBegun === true || isTransferred(message.payload)
+    if (isSpent) raise(message, Event.nack)
+    return isSpent
+  }
+
+  /**
+   * Puts the unsettled ones of these messages at the front of the queue, in the order in which they were first taken.
+   */
+  putBack(messages: ReadonlyArray<Delivery<unknown>>): void {
+    this.requeue(
+      messages
+        .filter((message) => raise(message, Event.putBack) === "requeue" || this.isUnseen(message))
+        // Queue a new message object, because the application may have kept or frozen the one that it received.
+        .map((message) =>
+          message._tag === "Incomplete" || this.unseen.has(message) ? message as Undecoded : message.undecoded()
+        )
+    )
+  }
+
+  /** Puts a message back into the receiver queue although a reader has already acknowledged it. */
+  putBackSettled(message: Message<A>): void {
+    this.unseen.add(message)
+    this.putBack([message])
+  }
+
+  private isUnseen(message: Envelope): boolean {
+    return this.unseen.has(message) && !message.received.session.willBeRedelivered(message.received)
+  }
+
+  private requeue(messages: ReadonlyArray<Undecoded>): void {
+    if (messages.length === 0) return
+    for (const message of messages.toReversed()) {
+      message.received.session.onPutBack(message)
+      this.returned.add(message)
+    }
+    this.deps.queue.putBack(messages)
+  }
+
+  /** Puts the unsettled messages of an ended Stream back into the receiver queue, for the next Stream or `receive`. */
+  onStreamEnded(unsettled: UnsettledMessages): void {
+    this.streams.delete(unsettled)
+    const messages = unsettled.all.filter((message) => !this.redeliverIfSpent(message))
+    const [oldest, ...others] = messages.filter((message) => stateOf(message) === State.delivered)
+    this.putBack(messages.filter((message) => message !== oldest))
+    if (oldest !== undefined) {
+      if (oldest.received.session.onStreamEnded(oldest, others.length === 0)) this.suspects = 1 + others.length
+      this.putBack([oldest])
+    }
+    if (unsettled.overflows.size === 0) return
+    // The broker must redeliver the messages that the Stream has stopped tracking. Request that only at the next receive,
+    // because until then the application may still acknowledge them.
+    this.overflows = [...this.overflows, ...unsettled.overflows.values()]
+    this.deps.queue.wakeTakers()
+  }
+
+  private redeliverOverflows(): void {
+    const needed = new Set(this.overflows.filter((it) => it.needsRedelivery).map(({ session }) => session))
+    this.overflows = []
+    for (const session of this.deps.sessions()) if (needed.has(session)) session.redeliverUnacknowledged()
+  }
+
+  /** Finds the messages with this `idKeyOf` key among those that a Stream has emitted, or that were put back into the queue. */
+  find(key: string): ReadonlyArray<Envelope> {
+    return [this.returned, ...this.streams].flatMap((holder) => holder.find(key))
+  }
+}
+
+const isMessage = <A>(delivery: Delivery<A>): delivery is Message<A> => delivery._tag === "Message"
+
+/**
+ * The payload size of a message after decompression. Batches are decompressed on arrival, and a streamed message has no
+ * payload yet.
+ */
+const sizeOnceTaken = ({ payload, received: { batchSize, streamed, metadata } }: Envelope): number =>
+  Math.max(payload?.length ?? 0, batchSize > 0 || streamed !== undefined ? 0 : metadata[0].uncompressedSize)

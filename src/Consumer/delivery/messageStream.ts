@@ -1,0 +1,117 @@
+/**
+ * Implements the Streams `consumer.messages` and `consumer.deliveries`. Each run of such a Stream tracks its unsettled
+ * messages, which go back to the receiver queue however the Stream ends.
+ *
+ * A broker announces the end of a terminated topic only when everything is acknowledged. An application that acknowledges
+ * after the Stream's end would wait for ever. So a Stream that has emitted the whole backlog checks for termination
+ * itself.
+ */
+import * as Arr from "effect/Array"
+import * as Effect from "effect/Effect"
+import * as Stream from "effect/Stream"
+import type { Delivery, Envelope } from "../../Message.ts"
+import { pulsar } from "../../Protocol/PulsarApiGenerated.js"
+import type { PulsarError } from "../../PulsarError.ts"
+import type { LetterWriter } from "../deadLetter/writer.ts"
+import { stateOf } from "../messages/deliveredEntry.ts"
+import type { MessageQueue } from "../messages/messageQueue.ts"
+import { State } from "../messages/messageState.ts"
+import type { Sessions } from "../sessions.ts"
+import type { Checked } from "../settings.ts"
+import type { MessageDelivery, Taking } from "./delivery.ts"
+import { UnsettledMessages } from "./unsettledMessages.ts"
+
+interface Deps {
+  readonly letters: LetterWriter | undefined
+  readonly queue: MessageQueue
+  readonly sessions: Sessions
+  readonly settings: Pick<Checked, "ackTimeoutOf" | "subscribe">
+}
+
+/** The pause between two checks for the end of the topic doubles, from the first value to the longest. */
+const firstPauseMillis = 1000
+const longestPauseMillis = 60_000
+/**
+ * How often a Stream that waits for a suspected poison message checks whether it is settled. The message's ack timeout
+ * ends the wait.
+ */
+const lookAtSuspectMillis = 10
+
+export const messageStreams =
+  <A>(messageDelivery: MessageDelivery<A>, deps: Deps) =>
+  <B extends Delivery<A>>(deliver: (deliveries: Array<Delivery<A>>) => Array<B>): Stream.Stream<B, PulsarError> => {
+    const { letters, queue, sessions, settings } = deps
+    // Emit a message alone if it has reached `maxRedeliverCount`. Otherwise it could be dead-lettered while it still waits
+    // inside the Stream, unseen by the application.
+    const isApart = letters === undefined ? undefined : (message: Envelope) => letters.isLast(message)
+    // With an ack timeout, emit messages singly. Otherwise a message's timeout would run while earlier ones are
+    // handled. On Failover too, because emitted messages can't be taken back when the consumer turns passive.
+    const isFailover = settings.subscribe.subType === pulsar.proto.CommandSubscribe.SubType.Failover
+    const most = settings.ackTimeoutOf === undefined && !isFailover ? messageDelivery.most : 1
+    const keep = (deliveries: Array<Delivery<A>>) => {
+      const delivered = deliver(deliveries)
+      return Arr.isArrayNonEmpty(delivered) ? delivered : undefined
+    }
+    return Stream.unwrap(Effect.gen(function*() {
+      let isOver = false
+      const end = Effect.sync(() => {
+        if (sessions.endError !== undefined) return queue.fail(sessions.endError)
+        isOver = true
+        queue.wakeTakers()
+      })
+      const unsettled = new UnsettledMessages()
+      yield* Effect.addFinalizer(() => Effect.sync(() => messageDelivery.onStreamEnded(unsettled)))
+      messageDelivery.streams.add(unsettled)
+      if (sessions.canEnd) yield* Effect.forkScoped(Effect.andThen(untilBacklogIsEmitted(unsettled, deps), end))
+      const options = { isApart, isOver: () => isOver }
+      let emitted = 0
+      let suspect: Envelope | undefined
+      const pull: Taking<Arr.NonEmptyArray<B>> = Effect.suspend(() => {
+        if (suspect !== undefined) {
+          if (stateOf(suspect) === State.delivered) return Effect.delay(pull, lookAtSuspectMillis)
+          // The suspected poison message has reached its ack timeout, so stop waiting for each message to be settled. An
+          // application that acknowledges in groups would otherwise time out on every message.
+          if (stateOf(suspect) === State.redelivering) messageDelivery.suspects = 0
+          suspect = undefined
+        }
+        unsettled.shrink()
+        // Each pull takes up to twice as many messages as the last, so a Stream that ends early has decoded at most twice what
+        // it used.
+        return Effect.flatMap(messageDelivery.take(Math.min(most, emitted + 1), keep, options), (delivered) => {
+          if (messageDelivery.streams.has(unsettled)) {
+            unsettled.add(delivered)
+            emitted += delivered.length
+            if (messageDelivery.suspects > 0) {
+              messageDelivery.suspects--
+              suspect = delivered[0]
+            }
+            return Effect.succeed(delivered)
+          }
+          // The Stream has already ended, and a background fiber of one of its operators is still pulling. Put the messages
+          // back.
+          messageDelivery.putBack(delivered)
+          return Effect.interrupt
+        })
+      })
+      return Stream.fromPull(Effect.succeed(pull))
+    }))
+  }
+
+/** Waits until all topics are terminated, and the Stream's unsettled messages are all that is left of them. */
+const untilBacklogIsEmitted = Effect.fnUntraced(function*(unsettled: UnsettledMessages, { queue, sessions }: Deps) {
+  const isAllEmitted = Effect.gen(function*() {
+    const counts = unsettled.countEntries()
+    if (counts.size === 0) return false
+    for (const session of sessions.all) {
+      if (!session.ended && !(yield* session.isReadToEnd(counts.get(session) ?? 0))) return false
+    }
+    return true
+  })
+  for (let pause = firstPauseMillis;;) {
+    const { pulls } = unsettled
+    yield* Effect.sleep(pause)
+    if (unsettled.pulls !== pulls) continue
+    if (queue.isEmpty && (yield* isAllEmitted)) return
+    pause = Math.min(longestPauseMillis, 2 * pause)
+  }
+})

@@ -1,0 +1,464 @@
+/**
+ * One delivery of an entry, or of all entries of a chunked message: what its messages have in common, and the state of
+ * each.
+ *
+ * Events for a message are raised here. `messageState.ts` decides, and this class takes the actions that concern the
+ * session. The session keeps no list of its messages. So an entry finds out about a reconnect, a seek or a cumulative
+ * acknowledgement when its state is read.
+ */
+import type { ChunkInfo } from "../../Chunking/chunkInfo.ts"
+import type { Completion } from "../../internal/completion.ts"
+import { before, type EntryId, lastOf, type MessageId } from "../../MessageId.ts"
+import type { CompressionError } from "../../Protocol/compression.ts"
+import type { BrokerEntryMetadata, MessageMetadata } from "../../Protocol/PulsarApiGenerated.js"
+import type { PulsarError } from "../../PulsarError.ts"
+import { type Acked, mark } from "../session/acknowledging/ackedDuplicates.ts"
+import type { CumulativeAckGuard } from "../session/acknowledging/cumulativeAck.ts"
+import type { StreamedMessage } from "../session/chunks/streamedMessage.ts"
+import type { ClusterHistory } from "../session/position/clusterHistory.ts"
+import type { SchemaSource, WriterSchemas } from "../session/receiving/writerSchemas.ts"
+import type { ReceiveStats } from "../session/stats.ts"
+import { type Action, Event, isClaimed, isFinal, isUnsettled, State, step } from "./messageState.ts"
+
+/** An ack receipt: it completes when the broker has confirmed an acknowledgement. */
+export type Receipt = Completion<void, PulsarError>
+
+/** A 64-bit word of an ack set, in its wire format. */
+export interface Word {
+  readonly low: number
+  readonly high: number
+  readonly unsigned: true
+}
+
+/** The fields of a message that its entry and session use. `Envelope` is the only implementation. */
+export interface EntryMessage {
+  readonly received: DeliveredEntry
+  readonly batchIndex: number
+  readonly messageId: MessageId
+  permits: number
+  heldBytes: number
+}
+
+/** The session's methods that a delivered entry calls. */
+export interface Session {
+  /**
+   * Counts the session's subscribes and redeliver-all requests. The broker redelivers the unacknowledged messages that
+   * were received at a lower count.
+   */
+  readonly epoch: number
+  /** Grows whenever `isVoid`, `isCovered`, `willBeRedelivered` or `mayRepeat` may have a new answer for some entry. */
+  readonly revision: number
+  readonly stats: ReceiveStats
+  readonly history: ClusterHistory
+  readonly schemas: WriterSchemas
+  /** Acknowledges an entry whose messages are all acknowledged. */
+  acknowledge(received: DeliveredEntry): Receipt | undefined
+  /** Sends the ack set of a partly acknowledged batch, with `batchIndexAck`. */
+  acknowledgePart(received: DeliveredEntry): Receipt | undefined
+  /**
+   * Sends an acknowledgement again for a message that is acknowledged twice, so that the second caller gets an ack receipt
+   * too.
+   */
+  acknowledgeAgain(received: DeliveredEntry): Receipt | undefined
+  /** Acknowledges cumulatively up to `entry`. The entries of `received` are included if all its messages are acknowledged. */
+  acknowledgeUpTo(entry: EntryId, received: DeliveredEntry): Receipt | undefined
+  /** The record of which messages of this batch are acknowledged. All deliveries of the batch share it. */
+  ackedOf(received: DeliveredEntry): Acked
+  negativeAcknowledge(received: DeliveredEntry): void
+  startAckTimeout(received: DeliveredEntry): void
+  isDeclined(id: MessageId): boolean
+  /** Whether the entry is already acknowledged, cumulatively or through another delivery of it. */
+  isCovered(received: DeliveredEntry): boolean
+  /** Whether a cumulative acknowledgement has covered the entry and all before it. */
+  isCoveredCumulatively(received: DeliveredEntry): boolean
+  /** Whether the entry may have been received before. */
+  mayRepeat(received: DeliveredEntry): boolean
+  /** Whether the broker redelivers the entry without a request. */
+  willBeRedelivered(received: DeliveredEntry): boolean
+  /** Whether a seek has moved the subscription since the entry was received. */
+  isVoid(received: DeliveredEntry): boolean
+  /** Whether someone else, such as an operator, may have reset the subscription since the entry was received. */
+  isBeforeReset(received: DeliveredEntry): boolean
+  /** Called when a message has left the receiver queue. */
+  onTaken(message: EntryMessage): void
+  /** Called when a message is put back into the receiver queue. */
+  onPutBack(message: EntryMessage): void
+  /**
+   * Called with the oldest unsettled message of a Stream that has ended. Returns true if Streams have kept ending on this
+   * message for longer than the ack timeout, but other messages were unsettled too. The poison message among them must
+   * then be found.
+   */
+  onStreamEnded(message: EntryMessage, wasAlone: boolean): boolean
+  /** Called when a chunked message is assembled and decompressed. */
+  onWhole(received: DeliveredEntry, size: number): void
+  /** Called when the entry's payload can't be decompressed. */
+  onUnread(received: DeliveredEntry, error: CompressionError): void
+}
+
+/** For a chunked message's id: the entries of chunks that were published twice. They are settled with the message. */
+const staleOf = new WeakMap<MessageId, ReadonlyArray<EntryId>>()
+
+/** All known entries of the message with this id, duplicate chunks included. */
+export const entriesOf = (id: MessageId): ReadonlyArray<EntryId> => {
+  const entries = id.chunks ?? [id]
+  const stale = staleOf.get(id)
+  return stale === undefined ? entries : [...entries, ...stale]
+}
+
+export class DeliveredEntry {
+  readonly session: Session
+  readonly topic: string
+  /** The partition index, or -1 on a topic without partitions. */
+  readonly partition: number
+  /** The session's epoch (its count of subscribes and redeliver-all requests) when the entry was received. */
+  readonly epoch: number
+  /** The entry's id, or the ids of all chunks in order. */
+  entries: ReadonlyArray<EntryId>
+  /** The entries of duplicate chunks, which are settled with the message. */
+  stale: ReadonlyArray<EntryId>
+  /** The entry's metadata, or each chunk's. */
+  metadata: ReadonlyArray<MessageMetadata>
+  readonly brokerEntryMetadata: BrokerEntryMetadata | undefined
+  /** The schema version with which the producer wrote the entry. Undefined until it is first needed. */
+  schemaSource: SchemaSource | undefined
+  redeliveryCount: number
+  chunk: ChunkInfo | undefined
+  /** The payload of a streamed message. `entries` then has only the chunks that have arrived so far. */
+  readonly streamed: StreamedMessage | undefined
+  /** The arrival time of the message's first chunk. */
+  readonly firstArrival: number
+  /** The number of messages in the batch, or 0 if the entry is no batch. */
+  readonly batchSize: number
+  /**
+   * Protects undelivered entries from a cumulative acknowledgement. Absent where the consumer has no cumulative
+   * acknowledgement.
+   */
+  readonly ackGuard: CumulativeAckGuard | undefined
+  /**
+   * Gives the payload's buffer back to the pool when the message is acknowledged. Unset if other code may still read the
+   * payload, for example a dead letter write.
+   */
+  reuseBuffer: (() => void) | undefined
+  /**
+   * The entry's sequence number among those that have left the receiver queue, from 1. It is 0 until the entry is first
+   * taken.
+   */
+  takenAs = 0
+  /** Called when the entry's last message is settled. */
+  onSettled: (() => void) | undefined
+  /**
+   * The state of each message of a batch. An unbatched message uses `state` instead. The array is allocated only at the
+   * first event, because the declared batch size may be invalid.
+   */
+  private states: Uint8Array | undefined
+  private state: State = State.queued
+  /** How many of the entry's messages were queued for the application and are not yet settled. */
+  private unsettled = 0
+  /** The acknowledged messages of a batch, for its ack set. All deliveries of the batch share this record. */
+  private acked: Acked | undefined
+  /** Whether the entry's redelivery is requested. A second request would only raise its redelivery count. */
+  private isRedeliveryRequested = false
+  /**
+   * The session's `revision` when the message states were last checked against seeks, reconnects and cumulative acks.
+   */
+  private upToDateAt = -1
+  private kept: Map<number, EntryMessage> | undefined
+  /** The messages that the application has declined. Their state doesn't tell: a dead letter ends as acknowledged. */
+  private declined: Set<number> | undefined
+
+  constructor(fields: {
+    readonly session: Session
+    readonly topic: string
+    readonly partition: number
+    readonly epoch: number
+    readonly entries: ReadonlyArray<EntryId>
+    readonly stale?: ReadonlyArray<EntryId> | undefined
+    readonly metadata: ReadonlyArray<MessageMetadata>
+    readonly brokerEntryMetadata?: BrokerEntryMetadata | undefined
+    readonly redeliveryCount: number
+    readonly chunk?: ChunkInfo | undefined
+    readonly streamed?: StreamedMessage | undefined
+    readonly firstArrival?: number | undefined
+    readonly batchSize: number
+    readonly ackGuard?: CumulativeAckGuard | undefined
+  }) {
+    this.session = fields.session
+    this.topic = fields.topic
+    this.partition = fields.partition
+    this.epoch = fields.epoch
+    this.entries = fields.entries
+    this.stale = fields.stale ?? none
+    this.metadata = fields.metadata
+    this.brokerEntryMetadata = fields.brokerEntryMetadata
+    this.redeliveryCount = fields.redeliveryCount
+    this.chunk = fields.chunk
+    this.streamed = fields.streamed
+    this.firstArrival = fields.firstArrival ?? 0
+    this.batchSize = fields.batchSize
+    this.ackGuard = fields.ackGuard
+    if (fields.batchSize > 1) this.states = noStates
+  }
+
+  /** Updates a streamed message after another chunk has arrived. */
+  arrived(
+    parts: Pick<DeliveredEntry, "entries" | "stale" | "metadata" | "redeliveryCount" | "chunk">
+  ): void {
+    Object.assign(this, parts)
+  }
+
+  /**
+   * Called when the entry's message id is created. Records the cluster and the duplicate chunks of that id, for later
+   * acknowledgements by id.
+   */
+  named(id: MessageId): void {
+    this.session.history.onNamed(id, this.epoch)
+    if (this.stale.length > 0) staleOf.set(id, this.stale)
+  }
+
+  /**
+   * The number of cluster switches before the entry arrived. Two equal ids name the same entry only if this number is
+   * equal too.
+   */
+  get switchesBefore(): number {
+    return this.session.history.switchesBefore(this.epoch)
+  }
+
+  get isOfEarlierCluster(): boolean {
+    return this.session.history.isForeign(this.epoch)
+  }
+
+  // ---- states and events ---------------------------------------------------------------------------------------
+
+  /** The state of a message, after applying any seek, reconnect or cumulative acknowledgement since the last call. */
+  stateOf(batchIndex: number): State {
+    const state = this.storedState(batchIndex)
+    if (isFinal(state)) return state
+    const event = this.missedEvent(batchIndex)
+    return event === undefined ? state : this.enter(batchIndex, state, step(state, event).next)
+  }
+
+  /**
+   * Applies an event to a message's state; acknowledgements go through `ack` instead. Starts an ack timeout or a
+   * redelivery if the transition calls for it. Returns the transition's action, because the caller carries out all other
+   * actions.
+   */
+  raise(batchIndex: number, event: Exclude<Event, AckEvent>): Action | undefined {
+    const action = this.transition(batchIndex, event)
+    if (action === "startAckTimeout") this.session.startAckTimeout(this)
+    else if (action === "redeliverLater") this.requestRedelivery()
+    return action
+  }
+
+  /** Raises an `ack` or `handled` event, and acknowledges the message if its state allows that. */
+  ack(batchIndex: number, event: AckEvent = Event.ack): Receipt | undefined {
+    const action = this.transition(batchIndex, event)
+    if (action === undefined) return undefined
+    if (action === "confirm" || !this.mark(batchIndex)) return this.session.acknowledgeAgain(this)
+    this.reuseBuffer?.()
+    this.session.stats.acknowledged++
+    return this.isWhole ? this.session.acknowledge(this) : this.session.acknowledgePart(this)
+  }
+
+  /** Acknowledges this message and all before it on its topic or partition. */
+  ackCumulative(batchIndex: number): Receipt | undefined {
+    if (this.session.isBeforeReset(this)) return void this.transition(batchIndex, Event.seek)
+    this.session.stats.acknowledged++
+    this.session.stats.unsettled = NaN
+    if (this.states === undefined) this.cover(batchIndex)
+    else this.coverUpTo(batchIndex)
+    // For a partly acknowledged batch, the cumulative acknowledgement stops at the previous entry.
+    const receipt = this.session.acknowledgeUpTo(this.isWhole ? lastOf(this.entries) : before(this.entries[0]), this)
+    return this.isWhole ? receipt : this.session.acknowledgePart(this) ?? receipt
+  }
+
+  /** Acknowledges this batch's delivered messages, because a later message was acknowledged cumulatively. */
+  ackDeliveredMessages(): void {
+    this.coverUpTo(this.batchSize - 1)
+    this.session.acknowledgePart(this)
+  }
+
+  /** Marks a message that must not be delivered, because it is already acknowledged or was compacted away. */
+  skip(batchIndex: number): void {
+    if (this.cover(batchIndex) && this.acked !== undefined) (this.acked.skipped ??= []).push(batchIndex)
+  }
+
+  /** Records that the application has nacked a message, dead-lettered it or sent it to the retry topic. */
+  decline(batchIndex: number): void {
+    this.declined ??= new Set()
+    this.declined.add(batchIndex)
+  }
+
+  isDeclined({ batchIndex, messageId }: EntryMessage): boolean {
+    return this.declined?.has(batchIndex) === true || this.session.isDeclined(messageId)
+  }
+
+  /** Applies an expired ack timeout. Returns true if the entry must be redelivered. */
+  timeOut(): boolean {
+    const isLate = this.indexes.map((index) => this.transition(index, Event.timeout)).includes("redeliverNow")
+    if (isLate) this.onRedelivered()
+    return isLate
+  }
+
+  /** Records that the broker redelivers the whole entry, as after an ack timeout or an aborted transaction. */
+  onRedelivered(): void {
+    this.isRedeliveryRequested = true
+    for (const index of this.indexes) this.transition(index, Event.entryRedelivered)
+  }
+
+  /**
+   * Whether the ack timeout must wait, because a message of the entry is with the client and not the application. It may
+   * wait for a handler, a transaction or a dead letter write.
+   */
+  get isTimeoutSuspended(): boolean {
+    return this.indexes.some((index) => this.stateOf(index) === State.held || isClaimed(this.stateOf(index)))
+  }
+
+  private get indexes(): ReadonlyArray<number> {
+    return this.batchSize === 0 ? [-1] : Array.from({ length: this.batchSize }, (_, index) => index)
+  }
+
+  private storedState(batchIndex: number): State {
+    return this.states === undefined ? this.state : (this.states[batchIndex] ?? State.queued) as State
+  }
+
+  private missedEvent(batchIndex: number): Event | undefined {
+    const { session } = this
+    const { revision } = session
+    if (revision === this.upToDateAt) return this.acked?.done[batchIndex] === 1 ? Event.covered : undefined
+    if (session.isVoid(this)) return Event.seek
+    if (this.isAcked(batchIndex) || session.isCovered(this)) return Event.covered
+    if (session.willBeRedelivered(this)) return Event.newEpoch
+    this.upToDateAt = revision
+    return undefined
+  }
+
+  private transition(batchIndex: number, event: Event): Action | undefined {
+    const state = this.stateOf(batchIndex)
+    const { action, next } = step(state, event)
+    this.enter(batchIndex, state, next)
+    return action
+  }
+
+  private enter(batchIndex: number, state: State, next: State): State {
+    if (next === state) return next
+    if (this.states === noStates) this.states = new Uint8Array(this.batchSize)
+    if (this.states === undefined) this.state = next
+    else this.states[batchIndex] = next
+    // Don't let the pool reuse this payload's buffer. A dead letter write, a retried transaction, a late handler or the next
+    // Stream may still read it.
+    if (this.reuseBuffer !== undefined && (isClaimed(next) || (state === State.delivered && !isFinal(next)))) {
+      this.reuseBuffer = undefined
+    }
+    if (next === State.queued) this.declined?.delete(batchIndex)
+    if (next === State.queued || !isUnsettled(next)) this.kept?.delete(batchIndex)
+    if (isUnsettled(state) !== isUnsettled(next)) this.countUnsettled(isUnsettled(next) ? 1 : -1)
+    return next
+  }
+
+  private requestRedelivery(): void {
+    if (this.isRedeliveryRequested) return
+    this.isRedeliveryRequested = true
+    this.session.stats.nacked++
+    this.session.negativeAcknowledge(this)
+  }
+
+  /**
+   * Adjusts the count of unsettled messages, but not below zero. Messages of a batch that were left out of the queue
+   * change state too, and were never counted.
+   */
+  countUnsettled(change: number): void {
+    if (this.unsettled + change < 0) return
+    this.unsettled += change
+    if (this.epoch === this.session.epoch) this.session.stats.unsettled += change
+    if (this.unsettled === 0) this.onSettled?.()
+  }
+
+  // ---- acknowledgement state for the broker
+  // ------------------------------------------------------------------------
+
+  /** Whether this message of a batch is individually acknowledged, in this or another delivery of the batch. */
+  isAcked(batchIndex: number): boolean {
+    if (this.states === undefined) return false
+    if (this.acked === undefined && this.session.mayRepeat(this)) this.acked = this.session.ackedOf(this)
+    return this.acked?.done[batchIndex] === 1
+  }
+
+  /** Whether every message of the entry is individually acknowledged. */
+  private get isWhole(): boolean {
+    return this.states === undefined ? this.state === State.acknowledged : this.acked?.left === 0
+  }
+
+  /** Whether the broker needs no further acknowledgement for the entry. */
+  get isDone(): boolean {
+    return this.isWhole || this.session.isCovered(this)
+  }
+
+  get hasSkipped(): boolean {
+    return this.acked?.skipped !== undefined
+  }
+
+  /** The batch's ack set, with a 1 bit for each unacknowledged message. */
+  get ackSet(): ReadonlyArray<Word> {
+    return ackSetOf(this.batchSize, (index) => !this.isAcked(index))
+  }
+
+  /** Marks a message as acknowledged in its batch's ack set. Returns false if another delivery already has. */
+  private mark(batchIndex: number): boolean {
+    return this.states === undefined || mark(this.acked ??= this.session.ackedOf(this), batchIndex)
+  }
+
+  /** Marks a message as acknowledged, without sending an acknowledgement for it. */
+  private cover(batchIndex: number): boolean {
+    this.transition(batchIndex, Event.covered)
+    return this.mark(batchIndex)
+  }
+
+  private coverUpTo(batchIndex: number): void {
+    const first = this.acked?.done.indexOf(0) ?? 0
+    for (let index = first; index >= 0 && index <= batchIndex; index++) {
+      if (this.ackGuard?.spares(this, index) !== true) this.cover(index)
+    }
+  }
+
+  // ---- last deliveries -------------------------------------------------------------------------------------------
+
+  /** Keeps a delivered message with its payload, because an ack timeout or a nack by id may have to dead-letter it. */
+  keep(message: EntryMessage): void {
+    this.kept ??= new Map()
+    this.kept.set(message.batchIndex, message)
+  }
+
+  /** The messages that are kept because they have reached `maxRedeliverCount`, by batch index. */
+  get keptMessages(): ReadonlyMap<number, EntryMessage> | undefined {
+    return this.kept
+  }
+}
+
+type AckEvent = typeof Event.ack | typeof Event.handled
+
+export const stateOf = ({ batchIndex, received }: EntryMessage): State => received.stateOf(batchIndex)
+
+export const raise = ({ batchIndex, received }: EntryMessage, event: Exclude<Event, AckEvent>): Action | undefined =>
+  received.raise(batchIndex, event)
+
+/** All entries of a message, duplicate chunks included. */
+export const allOf = ({ entries, stale }: Pick<DeliveredEntry, "entries" | "stale">): ReadonlyArray<EntryId> =>
+  stale.length > 0 ? [...entries, ...stale] : entries
+
+/** Builds a batch's ack set, with a 1 bit for each index that `isLeft` reports as unacknowledged. */
+export const ackSetOf = (size: number, isLeft: (index: number) => boolean): ReadonlyArray<Word> => {
+  const words: Array<Word> = []
+  for (let start = 0; start < size; start += 64) {
+    const word = { low: 0, high: 0, unsigned: true as const }
+    for (let i = start; i < Math.min(size, start + 64); i++) {
+      if (!isLeft(i)) continue
+      if ((i & 32) === 0) word.low |= 1 << (i & 31)
+      else word.high |= 1 << (i & 31)
+    }
+    words.push(word)
+  }
+  return words
+}
+
+const noStates = new Uint8Array(0)
+const none: ReadonlyArray<EntryId> = []

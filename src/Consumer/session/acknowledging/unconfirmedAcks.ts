@@ -1,0 +1,241 @@
+/**
+ * The acknowledgements that are unsent, or sent and unconfirmed. Mutable, one per session, without an Effect runtime or
+ * a clock. It decides the content of the next ACK command, but not its time.
+ *
+ * Each acknowledgement is kept until the broker has answered, and is resent after a lost connection.
+ */
+import { type EntryId, further, keyOf } from "../../../MessageId.ts"
+import type { Word } from "../../messages/deliveredEntry.ts"
+import { AckedDuplicates } from "./ackedDuplicates.ts"
+import { CumulativeAckGuard } from "./cumulativeAck.ts"
+
+/** A partly acknowledged batch. Its ack set is read only when the command is sent. */
+export interface Part {
+  readonly entries: ReadonlyArray<EntryId>
+  /** Whether the whole batch was acknowledged meanwhile, so that no ack set is needed. */
+  readonly isDone: boolean
+  /** The ack set, with a 1 bit for each unacknowledged message. */
+  readonly ackSet: ReadonlyArray<Word>
+}
+
+/** A group of acknowledgements that are sent together. Callers wait on a `Receipt` for the broker's confirmation. */
+export interface Acks<out Receipt> {
+  /** The position of the cumulative acknowledgement, if any. */
+  readonly upTo: EntryId | undefined
+  readonly entries: ReadonlyArray<EntryId>
+  readonly parts: ReadonlyArray<Part>
+  readonly receipts: ReadonlyArray<Waiting<Receipt>>
+}
+
+export interface Waiting<out Receipt> {
+  readonly receipt: Receipt
+  /** When the first acknowledgement for this receipt was made. The receipt's timeout counts from then. */
+  readonly since: number
+}
+
+export class UnconfirmedAcks<Receipt> {
+  /** Tracks the entries that the application has not received, which a cumulative acknowledgement must not cover. */
+  ackGuard = new CumulativeAckGuard()
+  /**
+   * The `ackGuard` from before a resubscribe. It is used for a cumulative acknowledgement of a message that has not been
+   * redelivered yet.
+   */
+  private earlier: CumulativeAckGuard | undefined
+  /** The acknowledged entries that the broker may still redeliver. */
+  readonly duplicates: AckedDuplicates
+  private readonly groupSize: number
+  private readonly makeReceipt: () => Receipt
+  private entries: Array<EntryId> = []
+  private upTo: EntryId | undefined
+  private readonly parts = new Set<Part>()
+  /** The ack receipt of the acknowledgements being collected. `again` has the receipts of those that await a resend. */
+  private current: Waiting<Receipt> | undefined
+  private again: Array<Waiting<Receipt>> = []
+  private readonly unanswered = new Set<Acks<Receipt>>()
+
+  /**
+   * Acknowledgements are sent as soon as `groupSize` are collected. `makeReceipt` creates the ack receipt that such a
+   * group shares.
+   */
+  constructor(groupSize: number, makeReceipt: () => Receipt, isPersistent = true) {
+    this.groupSize = groupSize
+    this.duplicates = new AckedDuplicates(isPersistent)
+    this.makeReceipt = makeReceipt
+  }
+
+  /**
+   * Adds the acknowledgements of all entries of a message. They are sent together, because acknowledging only some chunks
+   * would lose the message.
+   */
+  add(entries: ReadonlyArray<EntryId>): void {
+    for (const entry of entries) this.entries.push(entry)
+    this.ackGuard.settled(entries)
+    this.duplicates.onDone(entries)
+  }
+
+  /** Adds a partly acknowledged batch. */
+  addPart(part: Part): void {
+    this.parts.add(part)
+  }
+
+  /**
+   * Adds a cumulative acknowledgement of the delivered messages up to `entry`. Returns the position that is safe to
+   * acknowledge cumulatively, and the later entries to acknowledge individually.
+   *
+   * `own` has all entries of the acknowledged message. `ackGuard` knows which entries were undelivered when that message
+   * was received.
+   */
+  addUpTo(
+    entry: EntryId,
+    own: ReadonlyArray<EntryId>,
+    ackGuard = this.earlier?.reaches(entry) === true && !this.ackGuard.reaches(entry) ? this.earlier : this.ackGuard
+  ): ReturnType<CumulativeAckGuard["acknowledge"]> {
+    const taken = ackGuard.acknowledge(entry, own)
+    this.upTo = further(this.upTo, taken.upTo)
+    this.duplicates.onDoneUpTo(taken.upTo, taken.entries)
+    this.add(taken.entries)
+    return taken
+  }
+
+  /** Whether enough acknowledgements are collected to send them. Whole entries and partly acknowledged batches both count. */
+  get isFull(): boolean {
+    return this.entries.length + this.parts.size >= this.groupSize
+  }
+
+  /** Whether acknowledgements await a resend, and have no ack receipt because the earlier ones have timed out. */
+  get lacksReceipt(): boolean {
+    return this.current === undefined && this.again.length === 0 &&
+      (this.upTo !== undefined || this.entries.length + this.parts.size > 0)
+  }
+
+  /**
+   * The ack receipt of the acknowledgements being collected. For the first of a group it is created, and `begin` gives its
+   * start time.
+   */
+  receipt(begin: () => number): Receipt {
+    this.current ??= { receipt: this.makeReceipt(), since: begin() }
+    return this.current.receipt
+  }
+
+  /** Takes the acknowledgements to send, and marks them as in flight. Undefined if there are none. */
+  take(): Acks<Receipt> | undefined {
+    const { again, current, entries, upTo } = this
+    const parts: Array<Part> = []
+    for (const part of this.parts) if (!part.isDone) parts.push(part)
+    this.upTo = undefined
+    this.entries = []
+    this.parts.clear()
+    this.current = undefined
+    this.again = []
+    const receipts = current === undefined ? again : [...again, current]
+    if (upTo === undefined && entries.length === 0 && parts.length === 0 && receipts.length === 0) return undefined
+    const acks = { upTo, entries, parts, receipts }
+    this.unanswered.add(acks)
+    return acks
+  }
+
+  /** Whether this group of sent acknowledgements still awaits the broker's answer. */
+  isUnanswered(acks: Acks<Receipt>): boolean {
+    return this.unanswered.has(acks)
+  }
+
+  /** Records the broker's answer to a group of acknowledgements. Returns false if the group was already requeued or dropped. */
+  answered(acks: Acks<Receipt>): boolean {
+    return this.unanswered.delete(acks)
+  }
+
+  /** Queues the unconfirmed acknowledgements for a new subscribe, ahead of newer ones. */
+  requeue(): void {
+    this.duplicates.subscribe()
+    this.takeBack([...this.unanswered])
+    // Remember these entries as acknowledged. On a Shared subscription the broker may redeliver them before it processes their
+    // acknowledgements.
+    this.duplicates.onDone(this.entries)
+  }
+
+  private takeBack(flushes: ReadonlyArray<Acks<Receipt>>): void {
+    if (flushes.length === 0) return
+    const entries: Array<EntryId> = []
+    const again: Array<Waiting<Receipt>> = []
+    for (const acks of flushes) {
+      this.unanswered.delete(acks)
+      for (const entry of acks.entries) entries.push(entry)
+      if (acks.upTo !== undefined) this.upTo = further(this.upTo, acks.upTo)
+      for (const part of acks.parts) {
+        // Skip the ack set of a batch that is fully acknowledged by now, because its whole entry is acknowledged instead.
+        if (!part.isDone) this.parts.add(part)
+      }
+      for (const waiting of acks.receipts) again.push(waiting)
+    }
+    this.entries = entries.concat(this.entries)
+    this.again = again.concat(this.again)
+  }
+
+  /** The receipts of the acknowledgements in flight. */
+  get unconfirmed(): ReadonlyArray<Receipt> {
+    return Array.from(this.unanswered, ({ receipts }) => receipts.map(({ receipt }) => receipt)).flat()
+  }
+
+  /** The start time of the oldest pending ack receipt. */
+  get waitingSince(): number | undefined {
+    let oldest = Math.min(this.current?.since ?? Infinity, sinceOf(this.again))
+    for (const { receipts } of this.unanswered) oldest = Math.min(oldest, sinceOf(receipts))
+    return oldest === Infinity ? undefined : oldest
+  }
+
+  /**
+   * Removes and returns the receipts that have waited since `since` or longer. Their acknowledgements are queued for a
+   * resend.
+   */
+  giveUp(since: number): ReadonlyArray<Receipt> {
+    const late = (waiting: Waiting<Receipt>) => waiting.since <= since
+    this.takeBack([...this.unanswered].filter(({ receipts }) => receipts.some(late)))
+    const given = this.again.filter(late).map(({ receipt }) => receipt)
+    this.again = this.again.filter((waiting) => !late(waiting))
+    if (this.current !== undefined && late(this.current)) {
+      given.push(this.current.receipt)
+      this.current = undefined
+    }
+    return given
+  }
+
+  /** Drops all pending and unconfirmed acknowledgements after a seek. Returns their receipts. */
+  void(): ReadonlyArray<Receipt> {
+    this.requeue()
+    this.duplicates.void()
+    this.earlier = undefined
+    const acks = this.take()
+    if (acks === undefined) return []
+    this.unanswered.delete(acks)
+    return acks.receipts.map(({ receipt }) => receipt)
+  }
+
+  /**
+   * Called when someone else may have reset the subscription. Drops the pending cumulative and batch acknowledgements,
+   * because they cover other messages too and would undo the reset. With `isCertain` it drops all pending
+   * acknowledgements. No ACK may be in flight.
+   */
+  onReset(isCertain: boolean): void {
+    this.upTo = this.earlier = undefined
+    this.parts.clear()
+    // Also drop a batch that was partly acknowledged before the reset. Its acknowledgement would cover those messages, which
+    // the reset must bring back.
+    this.entries = isCertain ? [] : this.entries.filter((entry) => !this.duplicates.halfDoneAtClose.has(keyOf(entry)))
+    this.duplicates.onReset()
+    this.duplicates.onDone(this.entries)
+  }
+
+  /**
+   * Records that the broker will redeliver the unacknowledged entries up to `furthest`, as after a resubscribe. Pending
+   * acknowledgements are kept.
+   */
+  forgetEpoch(furthest: EntryId | undefined): void {
+    this.duplicates.forgetEpoch(furthest)
+    const { reach } = this.ackGuard
+    if (reach !== undefined && this.earlier?.reaches(reach) !== true) this.earlier = this.ackGuard
+    this.ackGuard = new CumulativeAckGuard()
+  }
+}
+
+const sinceOf = (receipts: ReadonlyArray<Waiting<unknown>>): number =>
+  receipts.reduce((oldest, { since }) => Math.min(oldest, since), Infinity)

@@ -1,0 +1,249 @@
+/**
+ * The payload of one streamed chunked message: a queue of chunks that the application reads as a Stream. It uses no clock
+ * and no connection.
+ *
+ * A chunk's permit and bytes are freed when the chunk is read, so the broker stops sending if the application reads
+ * slowly. A Stream that waits for a chunk gets extra permits, because that chunk may follow messages that are not being
+ * read.
+ *
+ * The Stream emits copies, or with `reuseBuffers` views that are valid until its next pull. Either way, a chunk's frame
+ * buffer is reused once the chunk is fully read.
+ */
+import * as Cause from "effect/Cause"
+import * as Effect from "effect/Effect"
+import * as Exit from "effect/Exit"
+import * as Stream from "effect/Stream"
+import { forbidTransfer } from "../../../internal/bytes.ts"
+import { Fifo } from "../../../internal/fifo.ts"
+import * as PulsarError from "../../../PulsarError.ts"
+import type * as Permits from "../flow/permits.ts"
+
+/** The permits and bytes that a read or dropped chunk frees. */
+export interface Freed {
+  readonly permits: number
+  readonly bytes: number
+}
+
+interface Item {
+  readonly chunkId: number
+  readonly payload: Uint8Array
+  permits: number
+  bytes: number
+  /** The offset of the first unread byte. */
+  at: number
+}
+
+/** The largest array that the Stream emits, in bytes. */
+const pieceBytes = 256 * 1024
+
+/** The callbacks by which a streamed message reports to its session. */
+export interface StreamEvents {
+  /** The session's flow control, which counts the bytes of unread chunks and the Streams that wait for a chunk. */
+  readonly buffer: {
+    readonly permits: {
+      hold(bytes: number): void
+      raise(event: Extract<Permits.Event, { _tag: "WaitingReaders" }>): void
+    }
+  }
+  /** Called when the application starts to read a chunk, or when the chunk is dropped. */
+  onTaken(chunkId: number): void
+  /** Called when a chunk is fully read or dropped, so that its payload buffer can be reused. */
+  onFreed(payload: Uint8Array, freed: Freed): void
+  /** Called when the read has failed or was interrupted, so that the message is nacked. */
+  onAbandoned(): void
+}
+
+export class StreamedMessage {
+  readonly id: number
+  readonly topic: string
+  readonly numChunks: number
+  private readonly events: StreamEvents
+  private readonly reuseBuffers: boolean
+  private readonly items = new Fifo<Item>()
+  private isRead = false
+  private isSkipped = false
+  private isWhole = false
+  private error: PulsarError.PulsarError | undefined
+  private wake: (() => void) | undefined
+
+  constructor(id: number, topic: string, numChunks: number, reuseBuffers: boolean, events: StreamEvents) {
+    this.id = id
+    this.reuseBuffers = reuseBuffers
+    this.topic = topic
+    this.numChunks = numChunks
+    this.events = events
+  }
+
+  /** Whether all chunks have arrived, read or not. */
+  get isComplete(): boolean {
+    return this.isWhole
+  }
+
+  /** Whether reading has begun. A payload can be read only once. */
+  get isBegun(): boolean {
+    return this.isRead
+  }
+
+  /** Whether the message failed before its last chunk arrived. */
+  get isLost(): boolean {
+    return this.error !== undefined
+  }
+
+  /** Whether all chunks have arrived, and were read or dropped. */
+  get isDrained(): boolean {
+    return this.isWhole && this.items.length === 0
+  }
+
+  /** Adds the next chunk, which counts `bytes` against `maxReceiveBytes` until it is read. */
+  push(chunkId: number, payload: Uint8Array, permits: number, bytes: number): void {
+    this.events.buffer.permits.hold(bytes)
+    this.items.push({ chunkId, payload, permits, bytes, at: 0 })
+    if (this.isSkipped) this.drop()
+    else this.wakeReader()
+  }
+
+  /** Records that the last chunk has arrived. */
+  complete(): void {
+    this.isWhole = true
+    this.wakeReader()
+  }
+
+  /** Fails the Stream and drops the unread chunks. Returns their permits and bytes, for the caller to free. */
+  fail(error: PulsarError.PulsarError): Freed {
+    this.error = error
+    const freed = this.forfeit()
+    this.items.clear()
+    this.wakeReader()
+    return freed
+  }
+
+  /**
+   * Returns the permits and bytes of the unread chunks, for the caller to free now. The chunks can still be read, and free
+   * nothing then.
+   */
+  forfeit(): Freed {
+    let permits = 0
+    let bytes = 0
+    for (const item of this.items) {
+      permits += item.permits
+      bytes += item.bytes
+      item.permits = 0
+      item.bytes = 0
+    }
+    return { permits, bytes }
+  }
+
+  /**
+   * Drops the unread and future chunks. They must still arrive, so that the whole message can be acknowledged. If the
+   * application is still reading, its Stream fails, so that a partial payload doesn't look complete.
+   */
+  skip(): void {
+    if (this.isSkipped || this.isDrained) return
+    this.isSkipped = true
+    this.drop()
+    this.wakeReader()
+  }
+
+  private get settledError(): PulsarError.PulsarError {
+    const message = "the message was acknowledged or nacked while its bytes were being read"
+    return PulsarError.make("receive", new PulsarError.IncompleteError({ message, reason: "settled" }), this.topic)
+  }
+
+  private drop(): void {
+    for (let item = this.items.peek(); item !== undefined; item = this.items.peek()) {
+      if (item.at === 0) this.events.onTaken(item.chunkId)
+      this.free(item)
+    }
+  }
+
+  private free({ bytes, payload, permits }: Item): void {
+    this.items.shift()
+    this.events.onFreed(payload, { permits, bytes })
+  }
+
+  private piece(item: Item): Uint8Array {
+    const { at, chunkId, payload } = item
+    item.at = Math.min(at + pieceBytes, payload.length)
+    if (at === 0) this.events.onTaken(chunkId)
+    if (this.reuseBuffers) {
+      forbidTransfer(payload.buffer)
+      return payload.subarray(at, item.at)
+    }
+    const piece = new Uint8Array(payload.subarray(at, item.at))
+    if (item.at === payload.length) this.free(item)
+    return piece
+  }
+
+  /**
+   * Returns the first chunk with unread bytes, for a pull of the stream. It frees the chunk that the previous pull read to
+   * its end: with `reuseBuffers` the application may use those bytes until it pulls again.
+   */
+  private next(): Item | undefined {
+    const item = this.items.peek()
+    if (item === undefined || item.at < item.payload.length || item.at === 0) return item
+    this.free(item)
+    return this.items.peek()
+  }
+
+  private wakeReader(): void {
+    const { wake } = this
+    this.wake = undefined
+    wake?.()
+  }
+
+  private readonly pull: Effect.Effect<
+    readonly [Uint8Array, ...Array<Uint8Array>],
+    PulsarError.PulsarError | Cause.Done
+  > = Effect.suspend(() => {
+    if (this.error !== undefined) return Effect.fail(this.error)
+    const item = this.next()
+    if (item !== undefined) return Effect.succeed([this.piece(item)])
+    if (this.isSkipped) return Effect.fail(this.settledError)
+    if (this.isWhole) return Cause.done()
+    return Effect.flatMap(
+      Effect.callback<void>((resume) => {
+        // Check again before waiting. A chunk may have arrived since the first check, and nothing would wake this Stream for
+        // it.
+        if (this.items.length > 0 || this.isWhole || this.isSkipped || this.error !== undefined) {
+          return resume(Effect.void)
+        }
+        this.wake = () => {
+          this.events.buffer.permits.raise({ _tag: "WaitingReaders", change: -1 })
+          // Resume in a microtask: the application may close the consumer while the session is still processing the chunk.
+          queueMicrotask(() => resume(Effect.void))
+        }
+        this.events.buffer.permits.raise({ _tag: "WaitingReaders", change: 1 })
+        return Effect.sync(() => {
+          this.wake = undefined
+          this.events.buffer.permits.raise({ _tag: "WaitingReaders", change: -1 })
+        })
+      }),
+      () => this.pull
+    )
+  })
+
+  /**
+   * The payload, which can be read once. Stopping early drops the rest, and leaves the message to be settled. A failure
+   * or an interruption nacks the message.
+   */
+  readonly stream: Stream.Stream<Uint8Array, PulsarError.PulsarError> = Stream.unwrap(Effect.suspend(() => {
+    if (this.isRead) {
+      return Effect.fail(PulsarError.make(
+        "receive",
+        new PulsarError.NotAllowedError({ message: "the bytes of a message that comes as a stream can be read once" }),
+        this.topic
+      ))
+    }
+    this.isRead = true
+    return Effect.as(
+      Effect.addFinalizer((exit) =>
+        Effect.sync(() => {
+          if (this.error !== undefined || this.isSkipped || this.isDrained) return
+          this.skip()
+          if (!Exit.isSuccess(exit)) this.events.onAbandoned()
+        })
+      ),
+      Stream.fromPull(Effect.succeed(this.pull))
+    )
+  }))
+}

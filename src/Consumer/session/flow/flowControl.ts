@@ -1,0 +1,134 @@
+/**
+ * Keeps a session's permit account (see `permits.ts`) in a Ref, and sends each grant of permits as a FLOW command.
+ *
+ * The account changes synchronously, when an entry arrives and when the application takes a message. Freed permits are
+ * only added up until they could lead to a grant, so receiving a message usually costs one addition.
+ */
+import * as Effect from "effect/Effect"
+import * as Ref from "effect/Ref"
+import { setUnsafe } from "../../../internal/effectInternals.ts"
+import type { RunFork } from "../../../internal/runFork.ts"
+import type { Emit } from "../../../Telemetry.ts"
+import type { PermitAccount } from "../../consumer.ts"
+import type { Settings } from "../../settings.ts"
+import type { Subscription } from "../subscription/subscription.ts"
+import * as Permits from "./permits.ts"
+
+export type Share = Pick<Settings, "receiverQueueSize" | "maxReceiveBytes">
+
+interface Deps {
+  readonly subscription: Pick<Subscription, "connection" | "grant">
+  readonly runFork: RunFork
+  readonly emit: Emit | undefined
+  readonly onGrant: () => void
+}
+
+export class FlowControl {
+  private readonly settings: Settings
+  private readonly deps: Deps
+  private readonly state: Ref.Ref<Permits.Account>
+  /**
+   * The permits that taken or dropped messages have freed, and that are not yet applied to the account. `returnedBytes`
+   * has their bytes.
+   */
+  private returned = 0
+  private returnedBytes = 0
+  private returnsUntilGrant = 0
+
+  constructor(settings: Settings, deps: Deps) {
+    this.settings = settings
+    this.deps = deps
+    this.state = Ref.makeUnsafe(Permits.initial(this.limitsOf(settings), settings.startPaused))
+  }
+
+  private limitsOf({ maxReceiveBytes, receiverQueueSize }: Share): Permits.Limits {
+    return { queueSize: receiverQueueSize, maxBytes: maxReceiveBytes || Infinity, spareBytes: this.settings.spareBytes }
+  }
+
+  private step(event: Permits.Event): number {
+    const [next, permits] = Permits.step(Ref.getUnsafe(this.state), event)
+    setUnsafe(this.state, next)
+    this.returnsUntilGrant = Permits.returnsUntilGrant(next)
+    if (permits > 0) this.deps.runFork(this.grant(permits, next))
+    return permits
+  }
+
+  private grant(permits: number, { available, queued, queuedBytes }: Permits.Account): Effect.Effect<void> {
+    const { deps: { emit, onGrant, subscription }, settings: { subscribe, topic } } = this
+    return Effect.sync(() => {
+      onGrant()
+      subscription.grant(permits)
+      // Report no grant without a connection: no FLOW was sent, and the next subscribe counts permits from zero.
+      if (subscription.connection === undefined) return
+      emit?.({
+        _tag: "ConsumerPermitsGranted",
+        measurements: { permits, available, queued, queued_bytes: queuedBytes },
+        attributes: { topic, subscription_name: subscribe.subscription }
+      })
+    })
+  }
+
+  /**
+   * Applies an event to the permit account, after any permits freed since the last event. Returns how many permits the
+   * event has granted to the broker.
+   */
+  raise(event: Exclude<Permits.Event, { _tag: "Spent" | "Returned" }>): number {
+    if (event._tag === "Opened" || event._tag === "Closed") this.returned = this.returnedBytes = 0
+    else if (this.returned !== 0 || this.returnedBytes !== 0) this.refill()
+    return this.step(event)
+  }
+
+  /** Subtracts the permits that the broker has used for an arrived entry. */
+  spend(permits: number, bytes: number): void {
+    this.step({ _tag: "Spent", permits, bytes })
+  }
+
+  /** Counts these bytes against `maxReceiveBytes`, until `giveBack` frees them. */
+  hold(bytes: number): void {
+    this.returnedBytes -= bytes
+  }
+
+  /** Frees the permits and bytes of messages that were taken or dropped, so that the broker may send more. */
+  giveBack(permits: number, bytes = 0): void {
+    this.returned += permits
+    this.returnedBytes += bytes
+    if (this.returned >= this.returnsUntilGrant) this.refill()
+  }
+
+  /** Applies the freed permits to the account, and sends a FLOW if enough are free. */
+  refill(): void {
+    const { returned: permits, returnedBytes: bytes } = this
+    this.returned = this.returnedBytes = 0
+    this.step({ _tag: "Returned", permits, bytes })
+  }
+
+  resize(share: Share): void {
+    this.raise({ _tag: "Resized", limits: this.limitsOf(share) })
+  }
+
+  /** Whether the broker has no permits left. */
+  get isExhausted(): boolean {
+    return Ref.getUnsafe(this.state).available <= 0
+  }
+
+  private view({ available, isPaused, limits, queued, queuedBytes }: Permits.Account): PermitAccount {
+    return {
+      topic: this.settings.topic,
+      partition: this.settings.partition,
+      available: this.deps.subscription.connection === undefined ? 0 : available,
+      queued: queued - this.returned,
+      queuedBytes: queuedBytes - this.returnedBytes,
+      receiverQueueSize: limits.queueSize,
+      isPaused
+    }
+  }
+
+  get account(): Effect.Effect<PermitAccount> {
+    return Effect.map(Ref.get(this.state), (account) => this.view(account))
+  }
+
+  /** Reads the permit account synchronously, for metric gauges, which can't run an effect. */
+  get accountUnsafe(): PermitAccount {
+    return this.view(Ref.getUnsafe(this.state))
+  }
+}

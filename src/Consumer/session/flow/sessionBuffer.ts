@@ -1,0 +1,190 @@
+/**
+ * Buffers one session's messages, and counts their permits and bytes. Both are freed when a message is taken or dropped,
+ * which lets the broker send more.
+ *
+ * Messages are collected during a socket read, and added to the consumer's receiver queue when the read ends. During a
+ * seek they are set aside.
+ */
+import type * as Clock from "effect/Clock"
+import { monotonicMillis } from "../../../internal/monotonicMillis.ts"
+import type { RunFork } from "../../../internal/runFork.ts"
+import { compareEntries } from "../../../MessageId.ts"
+import * as Uint64 from "../../../Protocol/uint64.ts"
+import type { Emit } from "../../../Telemetry.ts"
+import type { Session } from "../../messages/deliveredEntry.ts"
+import { type MessageQueue, type Queued, type Undecoded, unpack } from "../../messages/messageQueue.ts"
+import type { QueuedBatch } from "../../messages/queuedBatch.ts"
+import type { Settings } from "../../settings.ts"
+import type { Cursor } from "../position/cursor.ts"
+import type { Subscription } from "../subscription/subscription.ts"
+import type { Timers } from "../timers.ts"
+import { DeliveryClock } from "./deliveryClock.ts"
+import { FlowControl } from "./flowControl.ts"
+
+interface Deps {
+  readonly clock: Clock.Clock
+  readonly session: Session
+  readonly subscription: Subscription
+  readonly cursor: Cursor
+  readonly queue: MessageQueue
+  readonly timers: Timers
+  readonly runFork: RunFork
+  readonly emit: Emit | undefined
+  /** Called when arrived entries have been processed, even if none became a message. */
+  readonly onRead?: (() => void) | undefined
+}
+
+/**
+ * The longest time for which the client holds back a delayed message that arrives before its `deliverAt`. A broker sends
+ * it up to one timer tick early, by default a second. If it is earlier than this limit, the broker doesn't delay messages
+ * or clocks differ, and it is delivered at once.
+ */
+const maxEarlyMillis = 5000
+
+export class SessionBuffer {
+  /** The clock for the expiry of incomplete chunked messages. */
+  readonly time: DeliveryClock
+  /** Whether a seek has succeeded, and the session has not yet resubscribed. */
+  hasMoved = false
+  readonly permits: FlowControl
+  private readonly deps: Deps
+  private readonly onSchema = () => this.onReadEnd()
+  /**
+   * The messages that are not yet in the receiver queue. They wait for the end of the socket read, for their schema, or
+   * for the check of a gap in the entry ids.
+   */
+  private gathered: Array<Queued> = []
+  /** Delayed messages that arrived before their delivery time. Only Shared and Key_Shared delay messages. */
+  private early: Array<{ readonly message: Queued; readonly due: number }> = []
+  private readonly keepsDelays: boolean
+  /** The messages set aside during a seek. They are delivered if the seek fails, and dropped if it succeeds. */
+  private aside: Array<Queued> | undefined
+
+  constructor(settings: Settings, deps: Deps) {
+    this.deps = deps
+    this.keepsDelays = !settings.singleActive
+    this.time = new DeliveryClock(() => monotonicMillis(deps.clock))
+    this.permits = new FlowControl(settings, { ...deps, onGrant: () => this.time.start() })
+  }
+
+  // ---- messages ------------------------------------------------------------------------------------------------
+
+  /** Buffers a message, and counts `heldBytes` for it. It enters the receiver queue when the socket read ends. */
+  addMessage(message: Undecoded, heldBytes: number): void {
+    message.heldBytes = heldBytes
+    this.add(message, 1)
+  }
+
+  addBatch(batch: QueuedBatch): void {
+    if (batch.length > 0) this.add(batch, batch.length)
+  }
+
+  private add(queued: Queued, count: number): void {
+    const { stats } = this.deps.session
+    stats.received += count
+    queued.received.countUnsettled(count)
+    if (queued.received.redeliveryCount > 0) stats.redelivered += count
+    this.permits.hold(queued.heldBytes)
+    if (!this.keepsDelays || !this.holdIfEarly(queued)) this.gathered.push(queued)
+  }
+
+  private holdIfEarly(message: Queued): boolean {
+    const { clock, timers } = this.deps
+    const at = Uint64.toNumber(message.received.metadata[0].deliverAtTime)
+    const left = at === 0 ? 0 : at - clock.currentTimeMillisUnsafe()
+    if (left <= 0 || left > maxEarlyMillis) return false
+    const due = timers.now + left
+    this.early.push({ message, due })
+    timers.setAt("delay", due)
+    return true
+  }
+
+  /** Passes the delayed messages whose `deliverAt` has come to the receiver queue. */
+  releaseDue(now: number): void {
+    const early = this.early.sort((a, b) => a.due - b.due)
+    for (const { due, message } of early) if (due <= now) this.gathered.push(message)
+    this.early = early.filter(({ due }) => due > now)
+    this.deps.timers.setAt("delay", this.early[0]?.due)
+    this.onReadEnd()
+  }
+
+  onReadEnd(): void {
+    this.permits.refill()
+    if (this.permits.isExhausted) this.time.stop()
+    this.deps.onRead?.()
+    if (this.gathered.length === 0) return
+    const ready = Math.min(this.deps.session.schemas.countReady(this.gathered, this.onSchema), this.countBeforeGap())
+    if (ready === 0) return
+    const messages = this.gathered
+    this.gathered = messages.splice(ready)
+    if (this.aside === undefined) this.deps.queue.offer(messages)
+    else for (const message of messages) this.aside.push(message)
+  }
+
+  private countBeforeGap(): number {
+    const { gap } = this.deps.cursor
+    const count = gap === undefined
+      ? -1
+      : this.gathered.findIndex(({ received }) => compareEntries(received.entries.at(-1)!, gap.first) >= 0)
+    return count < 0 ? this.gathered.length : count
+  }
+
+  /** Whether all of the session's messages have been passed to the receiver queue. */
+  get isEmpty(): boolean {
+    return this.gathered.length === 0 && this.early.length === 0 && (this.aside ?? []).length === 0
+  }
+
+  /** Removes and returns all of the session's undelivered messages, also from the receiver queue. */
+  clear(): ReadonlyArray<Undecoded> {
+    const early = this.early.splice(0).map(({ message }) => message)
+    const all = unpack([...this.deps.queue.clear(this.deps.session), ...(this.aside ?? []), ...this.gathered, ...early])
+    this.gathered = []
+    this.deps.session.schemas.stopWaiting()
+    if (this.aside !== undefined) this.aside = []
+    let permits = 0
+    let bytes = 0
+    for (const message of all) {
+      permits += message.permits
+      bytes += message.heldBytes
+    }
+    this.permits.giveBack(permits, bytes)
+    return all
+  }
+
+  // ---- subscribing
+  // ---------------------------------------------------------------------------------------------
+
+  /** Stops granting permits, because the consumer is no longer subscribed. */
+  close(): void {
+    this.permits.raise({ _tag: "Closed" })
+  }
+
+  /** Grants the first permits after a subscribe. */
+  open(largestEntry: number): void {
+    if (this.hasMoved) this.aside = undefined
+    this.hasMoved = false
+    this.permits.raise({ _tag: "Opened", largestEntry })
+  }
+
+  // ---- seeking -------------------------------------------------------------------------------------------------
+
+  /** Holds back all messages during a seek, until the session resubscribes or {@link restoreSetAside} is called. */
+  setAside(): void {
+    this.aside ??= [...this.deps.queue.clear(this.deps.session)]
+  }
+
+  /** Puts the messages that were held back during a seek into the receiver queue again, because the seek has failed. */
+  restoreSetAside(): void {
+    const { aside } = this
+    this.aside = undefined
+    this.hasMoved = false
+    if (aside !== undefined && aside.length > 0) this.deps.queue.offer(aside)
+  }
+
+  /** Drops the messages of the old position after a successful seek, including those that still arrive. */
+  move(): void {
+    this.hasMoved = true
+    this.aside = []
+    this.gathered = []
+  }
+}

@@ -1,0 +1,257 @@
+/**
+ * Detects a broker that has a backlog and permits but sends nothing, and makes it deliver again.
+ *
+ * An idle session with permits checks for a backlog, at growing intervals. A busy session sends no request. An answer
+ * can overtake a message in flight, so the session acts only on the same answer twice in a row.
+ *
+ * A backlog alone proves nothing: it may be delayed, throttled or with other consumers. So the first remedy is a
+ * *nudge*, which is one extra permit. A silence is reported only if an old message follows the nudge. If no remedy
+ * helps, the session warns when a new subscription doesn't get the next entry either. It also warns when
+ * GET_LAST_MESSAGE_ID keeps failing.
+ */
+import * as Effect from "effect/Effect"
+import type { Connection } from "../../../Client/connection.ts"
+import * as ServerError from "../../../Client/serverError.ts"
+import type { SilenceCause } from "../../../ConnectionState.ts"
+import type { RunFork } from "../../../internal/runFork.ts"
+import { comparePositions, type EntryId, further, isEntry } from "../../../MessageId.ts"
+import type { PulsarError } from "../../../PulsarError.ts"
+import type { Settings } from "../../settings.ts"
+import { isBefore, type Last } from "../position/continuity.ts"
+import { probe } from "../subscription/probe.ts"
+import type { BrokerView, Subscription } from "../subscription/subscription.ts"
+import type { Timers } from "../timers.ts"
+import type { SessionBuffer } from "./sessionBuffer.ts"
+
+const firstWaitMillis = 1000
+const longestWaitMillis = 60_000
+/**
+ * A message that arrives within this time after an extra permit is taken as proof that the broker had stalled until that
+ * permit.
+ */
+const answerMillis = 500
+/** How many extra permits a silent broker gets before the consumer resubscribes. Reaching that takes about half a minute. */
+const nudgesToResubscribe = 5
+const probeMillis = 10_000
+/** The session warns when GET_LAST_MESSAGE_ID has failed for this long. */
+const failingMillis = 45_000
+const unreadableCure = "look in the broker's log for an entry that it can't read, such as one above its maxMessageSize"
+
+const explanations: Record<SilenceCause, string> = {
+  consumer_forgotten: "the broker had forgotten the consumer, which subscribes again",
+  permits_forgotten: "the broker had forgotten the consumer's permits, which are granted again",
+  dispatch_stopped: "the broker had stopped delivering its backlog, and was prompted to resume",
+  too_many_unacknowledged:
+    "the broker delivers no more until messages are acknowledged; acknowledge sooner, or raise maxUnackedMessagesPerConsumer"
+}
+
+interface Deps {
+  readonly subscription: Subscription
+  readonly buffer: SessionBuffer
+  readonly timers: Timers
+  readonly runFork: RunFork
+  readonly nextConsumerId: () => number
+  readonly onSilence: (cause: SilenceCause) => void
+}
+
+/** A period in which no entry has arrived. */
+interface IdlePeriod {
+  wait: number
+  /** The topic's last entry at the previous check, if there was a backlog. */
+  last?: EntryId | undefined
+  /** How many of the granted permits were missing from the broker's consumer statistics at the previous check. */
+  lacking?: number
+  nudges: number
+  nudge?: { readonly at: number; readonly last: EntryId }
+  reported?: SilenceCause
+  /**
+   * The time since which GET_LAST_MESSAGE_ID has been failing. `Infinity` once a warning is logged, so that it isn't
+   * repeated.
+   */
+  failingSince?: number | undefined
+}
+
+export class SilenceWatch {
+  private readonly settings: Settings
+  private readonly deps: Deps
+  private idle: IdlePeriod | undefined
+  private furthest: EntryId | undefined
+
+  constructor(settings: Settings, deps: Deps) {
+    this.settings = settings
+    this.deps = deps
+  }
+
+  onSubscribed(): void {
+    this.furthest = undefined
+    // A non-persistent topic has no backlog, so there is no stalled delivery to check for.
+    if (this.settings.isPersistent) this.checkIn(firstWaitMillis)
+  }
+
+  /** Records an arrived entry. `isFresh` means that it is neither a redelivery nor a delayed message. */
+  onEntry(entry: EntryId, isFresh: boolean): void {
+    this.furthest = further(this.furthest, entry)
+    const { idle } = this
+    if (idle === undefined) return
+    this.idle = undefined
+    this.checkIn(firstWaitMillis)
+    const { nudge } = idle
+    if (
+      isFresh && nudge !== undefined && this.deps.timers.now - nudge.at < answerMillis &&
+      comparePositions(entry, nudge.last) <= 0
+    ) {
+      this.report(idle, "dispatch_stopped")
+    }
+  }
+
+  private checkIn(millis: number): void {
+    this.deps.timers.setAt("silence", this.deps.timers.now + millis)
+  }
+
+  check(): void {
+    const { buffer, subscription, timers } = this.deps
+    const { connection } = subscription
+    // Without a connection, stop checking. The next subscribe starts the checks again.
+    if (connection === undefined) return
+    const { idle } = this
+    if (idle === undefined) {
+      this.idle = { wait: firstWaitMillis, nudges: 0 }
+      return this.checkIn(firstWaitMillis)
+    }
+    idle.wait = Math.min(longestWaitMillis, 2 * idle.wait)
+    if (buffer.permits.isExhausted || subscription.isSeeking || !subscription.isActive) {
+      idle.last = undefined
+      return this.checkIn(idle.wait)
+    }
+    timers.runUntilStopped(
+      this.examine(idle, connection).pipe(
+        // Act only if the broker no longer knows the consumer. Other failures of the check are temporary, or end in a
+        // reconnect.
+        Effect.catch((error) =>
+          Effect.sync(() => {
+            if (!ServerError.isOfUnknownConsumer(error) || subscription.connection !== connection) return
+            this.report(idle, "consumer_forgotten")
+            subscription.resubscribe(connection)
+          })
+        ),
+        Effect.map(() => this.checkIn(idle.wait))
+      )
+    )
+  }
+
+  private examine(idle: IdlePeriod, connection: Connection) {
+    return Effect.gen({ self: this }, function*() {
+      const { buffer, subscription } = this.deps
+      const isOver = () => this.idle !== idle || subscription.connection !== connection
+      const { lacking, last } = idle
+      idle.failingSince ??= this.deps.timers.now
+      const end = yield* Effect.tapError(
+        subscription.last(connection),
+        (error) => isOver() ? Effect.void : this.warnIfFailing(idle, error)
+      )
+      idle.failingSince = undefined
+      idle.last = this.hasBacklog(end) ? end.last : undefined
+      idle.lacking = 0
+      if (idle.last === undefined || isOver()) return
+      if (last === undefined) return void (idle.wait = firstWaitMillis)
+      const granted = Math.max(0, buffer.permits.accountUnsafe.available)
+      const view = yield* subscription.view(connection)
+      if (isOver()) return
+      if (view.isBlocked) return this.report(idle, "too_many_unacknowledged")
+      // The broker is silent with good reason: this consumer has already received the whole backlog.
+      if (this.hasReceived(end.last) && view.unacknowledged >= view.backlog) return
+      if (view.permits > 0) {
+        const holdsNothing = this.holdsNothing(end, view)
+        this.nudge(idle, last, holdsNothing, connection)
+        const isPastRemedies = idle.nudges === nudgesToResubscribe + 1 && holdsNothing
+        if (isPastRemedies && end.mark !== undefined) yield* this.warnIfStuck(end.mark, view, connection, isOver)
+        return
+      }
+      if (lacking !== granted - view.permits) return void (idle.lacking = granted - view.permits)
+      this.report(idle, "permits_forgotten")
+      if (lacking > 0) subscription.grant(lacking)
+    })
+  }
+
+  /**
+   * Whether the subscription has a backlog that this consumer may still get. Exclusive and Failover deliver in order, so
+   * there nothing is left once the last entry has arrived.
+   */
+  private hasBacklog({ last, mark }: Last): boolean {
+    if (!isEntry(last) || (this.settings.singleActive && this.hasReceived(last))) return false
+    return mark === undefined || isBefore(mark, last)
+  }
+
+  private hasReceived(entry: EntryId): boolean {
+    return this.furthest !== undefined && !isBefore(this.furthest, entry)
+  }
+
+  /**
+   * Whether all received messages are acknowledged. The broker counts unacknowledged messages only on Shared and
+   * Key_Shared.
+   */
+  private holdsNothing({ mark }: Last, { unacknowledged }: BrokerView): boolean {
+    if (!this.settings.singleActive) return unacknowledged === 0
+    return this.furthest === undefined || (mark !== undefined && !isBefore(mark, this.furthest))
+  }
+
+  /**
+   * Grants an extra permit, which makes a silent broker dispatch again. After several vain attempts it resubscribes, but
+   * only if no unacknowledged message would be delivered twice.
+   */
+  private nudge(idle: IdlePeriod, last: EntryId, holdsNothing: boolean, connection: Connection): void {
+    const { buffer, subscription, timers } = this.deps
+    const { durable, singleActive } = this.settings
+    const isGranted = buffer.permits.raise({ _tag: "Nudged" }) > 0
+    // Never resubscribe a non-durable Shared subscription: the broker would delete it, and its delayed messages would
+    // be missed.
+    const isLastResort = ++idle.nudges === nudgesToResubscribe &&
+      (singleActive || (durable && idle.nudge === undefined))
+    if (isLastResort && holdsNothing) subscription.resubscribe(connection)
+    else if (!isGranted) return
+    idle.nudge = { at: timers.now, last }
+  }
+
+  /**
+   * Warns when GET_LAST_MESSAGE_ID keeps failing. The broker reads the last entry to answer, so an unreadable entry
+   * hides the backlog.
+   */
+  private warnIfFailing(idle: IdlePeriod, error: PulsarError): Effect.Effect<void> {
+    const isFailing = this.deps.timers.now - idle.failingSince! >= failingMillis
+    if (!isFailing || !error.isRetryable || ServerError.isOfUnknownConsumer(error)) return Effect.void
+    idle.failingSince = Infinity
+    const { subscribe, topic } = this.settings
+    return Effect.logWarning(
+      `${topic}: subscription ${subscribe.subscription} may have a backlog that the broker does not deliver, because the ` +
+        `broker can't name the last entry (${error.reason.message}); ${unreadableCure}`
+    )
+  }
+
+  /**
+   * Warns that the broker can't deliver the next entry, if a temporary subscription doesn't get it either. That
+   * subscription is Exclusive, so delays, keys and other consumers don't affect it.
+   */
+  private warnIfStuck(mark: EntryId, { backlog }: BrokerView, connection: Connection, isOver: () => boolean) {
+    const { subscribe, topic } = this.settings
+    const from = { ...mark, entryId: BigInt.asUintN(64, mark.entryId + 1n) }
+    const options = { consumerId: this.deps.nextConsumerId(), purpose: "probe", from, listenFor: probeMillis }
+    return Effect.flatMap(
+      probe(connection, this.settings, options),
+      (heard) =>
+        heard !== "nothing" || isOver() ? Effect.void : Effect.logWarning(
+          `${topic}: subscription ${subscribe.subscription} has a backlog of ${backlog} entries ` +
+            `that the broker does not deliver; ${unreadableCure}, and for a dispatch rate limit or an open transaction`
+        )
+    )
+  }
+
+  private report(idle: IdlePeriod, cause: SilenceCause): void {
+    if (idle.reported === cause) return
+    idle.reported = cause
+    const { subscribe, topic } = this.settings
+    this.deps.onSilence(cause)
+    this.deps.runFork(
+      Effect.logWarning(`${topic}: subscription ${subscribe.subscription} was silent: ${explanations[cause]}`)
+    )
+  }
+}

@@ -1,0 +1,298 @@
+/**
+ * A session's position on its topic. Mutable, one per session, without an Effect runtime.
+ *
+ * For a non-durable subscription this is the only lasting cursor: all messages up to `taken` were delivered, and a
+ * reconnect resumes after them. For a durable subscription it only records which messages to drop after a seek into a
+ * batch or between chunks.
+ *
+ * On Shared and Key_Shared, redeliveries arrive from anywhere on the topic. There the delivered entries are tracked
+ * individually.
+ */
+import {
+  compareEntries,
+  comparePositions,
+  earliest,
+  type EntryId,
+  firstOf,
+  further,
+  isEntry,
+  keyOf,
+  lastOf,
+  MessageId
+} from "../../../MessageId.ts"
+import * as EntrySet from "../../../MessageId/entrySet.ts"
+import * as TopicPosition from "../../position.ts"
+
+/** A queued message that was dropped before delivery, and must be read again. */
+export interface Forgotten {
+  readonly messageId: MessageId
+  readonly received: { readonly entries: ReadonlyArray<EntryId> }
+}
+
+/** A gap in the ids of two entries that arrived one after the other. */
+export interface Gap {
+  /** The entry before the gap. Undefined if none had arrived. */
+  readonly before: EntryId | undefined
+  readonly first: EntryId
+}
+
+/** The most ranges of delivered entries to remember on a Shared or Key_Shared subscription. */
+const maxRuns = 4000
+
+export class Cursor {
+  /**
+   * A gap in the entry ids that is being checked, because the broker may have skipped messages there. Later entries are
+   * held back, and a resubscribe starts before the gap.
+   */
+  gap: Gap | undefined
+  /** Whether the session began with the first message of the topic. */
+  isFromEarliest = false
+  /** All messages up to this id were delivered, or are before the start position. */
+  private taken: MessageId | undefined
+  /** The entry at which the last subscribe asked the broker to start. */
+  private from: EntryId | undefined
+  /** The start position. Messages up to this id are never delivered. */
+  private start: MessageId | undefined
+  /**
+   * Messages up to this id were delivered before the resubscribe. They are dropped unless their redelivery was
+   * requested.
+   */
+  private dropped: MessageId | undefined
+  /** The furthest entry that has arrived since the last subscribe. */
+  private arrived: EntryId | undefined
+  /** The entries that await redelivery. Later entries may already have been delivered. */
+  private readonly wanted = new Map<string, EntryId>()
+  /** The entries that awaited redelivery when a reader last subscribed, and that have not arrived since. */
+  private readonly outstanding = new Set<string>()
+  /**
+   * The chunks that a reader received while an earlier entry awaited redelivery. They are acknowledged after a
+   * resubscribe. Otherwise the broker would resend them, and they could push the awaited message out of the chunk buffer
+   * each time.
+   */
+  private readonly deliveredAfterWanted = new Map<string, EntryId>()
+  private readonly isReader: boolean
+  private readonly isShared: boolean
+  /**
+   * The entries delivered on a Shared or Key_Shared subscription. `deliveredBefore` is their snapshot at the last
+   * resubscribe.
+   */
+  private delivered = EntrySet.empty
+  private deliveredBefore = EntrySet.empty
+
+  /**
+   * With `isReader` the position only moves forward, so no message is delivered twice. A consumer's position may move back
+   * when it requests redelivery.
+   */
+  constructor(start: TopicPosition.TopicPosition | undefined, isReader = false, isShared = false) {
+    this.isReader = isReader
+    this.isShared = isShared
+    this.moveTo(start)
+  }
+
+  /**
+   * Resets the cursor to a position. With undefined the position is unknown, until {@link pin} sets the one that the
+   * broker reports.
+   */
+  moveTo(place: TopicPosition.TopicPosition | undefined): void {
+    this.taken = place?.after
+    this.start = place?.after
+    this.dropped = place?.after
+    this.from = place?.from
+    this.isFromEarliest = place !== undefined && compareEntries(place.from, earliest) === 0
+    this.arrived = this.gap = undefined
+    this.delivered = this.deliveredBefore = EntrySet.empty
+    this.wanted.clear()
+    this.outstanding.clear()
+    this.deliveredAfterWanted.clear()
+  }
+
+  /**
+   * Resets the cursor after a seek to a publish time, for which only the broker knows the entry. If the broker forgets the
+   * subscription before it has reported that entry, the session restarts at the earliest message.
+   */
+  moveToTime(): void {
+    this.moveTo(TopicPosition.everything)
+    this.isFromEarliest = false
+  }
+
+  /** Whether the position is a real message id. `earliest` and `latest` are not, because they move over time. */
+  get isPinned(): boolean {
+    return this.taken !== undefined && !TopicPosition.isEnd(this.taken)
+  }
+
+  /** Sets the position to the mark-delete position that the broker has reported. */
+  pin({ entryId, ledgerId }: EntryId): void {
+    this.moveTo(TopicPosition.ofMessage(new MessageId(ledgerId, entryId), false))
+  }
+
+  /** Rewinds to redeliver all entries after the mark-delete position, but none before the start position. */
+  goBack(mark: EntryId): void {
+    const { start } = this
+    // Go back to the earliest message, because compacted messages may be older than the ledger of the mark-delete position.
+    if (this.isFromEarliest && !isEntry(mark)) return this.moveTo(TopicPosition.everything)
+    // Keep the position if the broker reports `earliest` or `latest` as the mark-delete position, since those name no entry.
+    if (TopicPosition.isEnd(mark)) return
+    this.pin(mark)
+    if (start === undefined || TopicPosition.isEnd(start) || compareEntries(start, this.start!) < 0) return
+    this.start = this.taken = this.dropped = start
+  }
+
+  /** Whether to drop the message in these entries, because it is before the start or was already delivered. */
+  isDropped(entries: ReadonlyArray<EntryId>, batchIndex: number): boolean {
+    const last = entries.length === 1 ? entries[0] : lastOf(entries)
+    return isUpTo(last, batchIndex, this.start) ||
+      (isUpTo(last, batchIndex, this.dropped) && !this.isWanted(entries))
+  }
+
+  /** On Shared and Key_Shared: whether an entry was delivered before the last resubscribe, and awaits no redelivery. */
+  wasDelivered(entry: EntryId): boolean {
+    return EntrySet.has(this.deliveredBefore, entry) && !this.isWanted([entry])
+  }
+
+  /**
+   * Whether any of these entries is before the start of the last subscribe. The broker can redeliver it only after a new
+   * subscribe.
+   */
+  isBeforeStart(entries: ReadonlyArray<EntryId>): boolean {
+    const { from } = this
+    return from !== undefined && !TopicPosition.isEnd(from) && entries.some((entry) => compareEntries(entry, from) < 0)
+  }
+
+  /** The entries that await redelivery and are before the current subscription's start. */
+  get wantedBeforeStart(): ReadonlyArray<EntryId> {
+    return [...this.wanted.values()].filter((entry) => this.isBeforeStart([entry]))
+  }
+
+  private isWanted(entries: ReadonlyArray<EntryId>): boolean {
+    return this.wanted.size > 0 && entries.some((entry) => this.wanted.has(keyOf(entry)))
+  }
+
+  /** Whether an entry up to this message still awaits redelivery. */
+  wantsUpTo(last: MessageId): boolean {
+    if (this.wanted.size === 0) return false
+    for (const entry of this.wanted.values()) if (compareEntries(entry, last) <= 0 && !this.isGone(entry)) return true
+    return false
+  }
+
+  /**
+   * Whether an entry that awaits redelivery no longer exists. That shows when a later entry arrives first: the broker has
+   * trimmed it, or compaction has removed it.
+   */
+  private isGone(entry: EntryId): boolean {
+    const { arrived, gap } = this
+    return gap === undefined && arrived !== undefined && compareEntries(entry, arrived) < 0 &&
+      this.outstanding.has(keyOf(entry))
+  }
+
+  /** Records that these entries await redelivery. */
+  want(entries: ReadonlyArray<EntryId>): void {
+    for (const entry of entries) {
+      this.wanted.set(keyOf(entry), entry)
+      this.deliveredAfterWanted.delete(keyOf(entry))
+    }
+  }
+
+  /** Records that these entries no longer await redelivery. */
+  done(entries: ReadonlyArray<EntryId>): void {
+    if (this.wanted.size === 0) return
+    for (const entry of entries) this.wanted.delete(keyOf(entry))
+    if (this.wanted.size === 0) this.deliveredAfterWanted.clear()
+  }
+
+  /** Records that no entry up to `end` awaits redelivery. */
+  doneUpTo(end: EntryId): void {
+    this.done([...this.wanted.values()].filter((entry) => compareEntries(entry, end) <= 0))
+  }
+
+  /** The delivered chunks to acknowledge after a resubscribe, so that the broker doesn't resend them. */
+  get settled(): ReadonlyArray<EntryId> {
+    return [...this.deliveredAfterWanted.values()]
+  }
+
+  onArrived(entry: EntryId): void {
+    this.arrived = further(this.arrived, entry)
+    if (this.outstanding.size > 0) this.outstanding.delete(keyOf(entry))
+  }
+
+  /** The furthest entry that has arrived since the last subscribe. */
+  get furthest(): EntryId | undefined {
+    return this.arrived
+  }
+
+  /** Whether the messages up to this entry were delivered, or are before the start position. */
+  hasTaken(entry: EntryId): boolean {
+    return this.taken !== undefined && comparePositions(entry, this.taken) <= 0
+  }
+
+  onTaken(id: MessageId): void {
+    if (this.isReader && this.wanted.size > 0) {
+      for (const entry of id.chunks ?? []) {
+        if (!this.wanted.has(keyOf(entry))) this.deliveredAfterWanted.set(keyOf(entry), entry)
+      }
+    }
+    if (this.isReader && isUpTo(id, id.batchIndex, this.taken)) return
+    this.taken = id
+    // Only Shared and Key_Shared track single entries, and a batch counts as delivered only with its last message.
+    if (!this.isShared || id.batchIndex + 1 < id.batchSize) return
+    this.delivered = EntrySet.atMost(EntrySet.addAll(this.delivered, id.chunks ?? [id]), maxRuns)
+  }
+
+  /**
+   * Moves the position back before a message that was put back into the receiver queue, so that a reconnect doesn't skip
+   * it.
+   */
+  onPutBack(id: MessageId): void {
+    if (this.isShared) this.delivered = EntrySet.without(this.delivered, EntrySet.fromEntries(id.chunks ?? [id]))
+    if (isUpTo(id, id.batchIndex, this.taken) && !this.isWanted(id.chunks ?? [id])) {
+      this.taken = TopicPosition.ofMessage(id, true).after
+    }
+  }
+
+  /** Whether nothing is left to deliver up to this message. `isIdle` means that no message or chunk is buffered. */
+  isPast(last: MessageId, isIdle: boolean): boolean {
+    if (this.wantsUpTo(last)) return false
+    if (!isEntry(last) || isUpTo(last, last.batchIndex, this.taken)) return true
+    return isIdle && this.gap === undefined && this.arrived !== undefined && compareEntries(last, this.arrived) <= 0
+  }
+
+  /**
+   * The entry at which a non-durable subscription resumes: after the delivered messages, but no later than any entry
+   * that is still needed. Delivered messages that arrive again are dropped. Undefined means the start position of the
+   * options.
+   */
+  resumeFrom(forgotten: ReadonlyArray<Forgotten>, held: EntryId | undefined): EntryId | undefined {
+    this.done([...this.wanted.values()].filter((entry) => this.isGone(entry)))
+    // An incomplete chunked message is queued late, when assembly gives up on it. The position may be past it by then, so
+    // record that it must be redelivered.
+    for (const { messageId, received } of this.isReader ? forgotten : []) {
+      if (isUpTo(messageId, messageId.batchIndex, this.taken)) this.want(received.entries)
+    }
+    const first = forgotten.find(({ received }) => !this.isWanted(received.entries))
+    const { gap } = this
+    if (gap !== undefined) this.arrived = gap.before
+    if (first !== undefined && (gap === undefined || compareEntries(first.messageId, gap.first) < 0)) {
+      this.taken = TopicPosition.ofMessage(first.messageId, true).after
+    }
+    const { taken } = this
+    if (this.isShared) this.deliveredBefore = this.delivered
+    else this.dropped = taken
+    const candidates = forgotten.map(({ received }) => firstOf(received.entries))
+    for (const entry of this.wanted.values()) candidates.push(entry)
+    if (held !== undefined) candidates.push(held)
+    // Resume after the last entry that arrived, and not after the last delivered message. That message may be ahead of an
+    // entry that was dropped and has not been redelivered.
+    if (this.arrived !== undefined) candidates.push(TopicPosition.next(this.arrived))
+    else if (this.from !== undefined) candidates.push(this.from)
+    this.from = candidates.sort(comparePositions)[0]
+    this.arrived = this.gap = undefined
+    this.outstanding.clear()
+    if (this.isReader) { for (const key of this.wanted.keys()) this.outstanding.add(key) }
+    return this.from
+  }
+}
+
+const isUpTo = (entry: EntryId, batchIndex: number, end: MessageId | undefined): boolean => {
+  if (end === undefined || TopicPosition.isEnd(end)) return false
+  const order = compareEntries(entry, end)
+  return order === 0 ? end.batchIndex < 0 || batchIndex <= end.batchIndex : order < 0
+}

@@ -1,0 +1,281 @@
+/**
+ * Decrypts a session's entries, in their order of arrival. Mutable, one per session.
+ *
+ * An entry whose data key is cached passes at once. Otherwise it waits, with all later entries, until the key source
+ * answers or times out. Waiting entries keep their permits, which limits how many the broker sends. A failed key
+ * request is cached briefly, so a backlog doesn't repeat it per entry, and a key added later is still found.
+ *
+ * Each chunk is decrypted separately, before assembly. If the first chunk of a message fails, its other chunks fail
+ * too, even if the key has become available.
+ */
+import * as Effect from "effect/Effect"
+import type * as Fiber from "effect/Fiber"
+import * as Result from "effect/Result"
+import { createHash } from "node:crypto"
+import * as ChunkAssembly from "../../../Chunking/reducer.ts"
+import * as Cipher from "../../../Encryption/cipher.ts"
+import * as DataKey from "../../../Encryption/dataKey.ts"
+import * as EncryptionContext from "../../../Encryption/encryptionContext.ts"
+import type { ConsumerDecryptionFailed } from "../../../Encryption/encryptionTelemetry.ts"
+import { BoundedMap } from "../../../internal/boundedMap.ts"
+import { Fifo } from "../../../internal/fifo.ts"
+import type { RunFork } from "../../../internal/runFork.ts"
+import type { EntryId } from "../../../MessageId.ts"
+import {
+  type BrokerEntryMetadata,
+  type CommandMessage,
+  type EncryptionKeys,
+  type MessageMetadata,
+  pulsar
+} from "../../../Protocol/PulsarApiGenerated.js"
+import { EncryptionError } from "../../../PulsarError.ts"
+import type { OnDecryptionFailure, Settings } from "../../settings.ts"
+import type { Acknowledgements } from "../acknowledging/acknowledgements.ts"
+import type { SessionBuffer } from "../flow/sessionBuffer.ts"
+import type { Subscription } from "../subscription/subscription.ts"
+import type { Timers } from "../timers.ts"
+
+/** An entry as it came from the broker, with the permits that it has used. It may still be encrypted. */
+export interface Arrived {
+  readonly command: CommandMessage
+  readonly entry: EntryId
+  readonly metadata: MessageMetadata
+  readonly payload: Uint8Array
+  readonly brokerEntryMetadata: BrokerEntryMetadata | undefined
+  readonly checksum: number | undefined
+  readonly cost: number
+  /** The bytes that the entry counts against `maxReceiveBytes`. */
+  readonly weight: number
+}
+
+/** The entry reader's methods that receive entries after decryption. */
+interface Reader {
+  /** Processes an entry, whether decrypted or unchanged. */
+  onEntry(arrived: Arrived): void
+  /** Requests later redelivery of an entry that could not be decrypted. */
+  redeliverLater(arrived: Arrived): void
+}
+
+interface Deps {
+  readonly timers: Timers
+  readonly runFork: RunFork
+  readonly emit: ((event: ConsumerDecryptionFailed) => void) | undefined
+  readonly reader: Reader
+  readonly acks: Acknowledgements
+  readonly subscription: Subscription
+  /** Counts the bytes of waiting entries, and queues the messages that are decrypted after their socket read. */
+  readonly buffer: SessionBuffer
+}
+
+interface Failed {
+  readonly error: EncryptionError
+  readonly until: number
+}
+
+/** The most data keys to cache. A producer uses one at a time. */
+const maxKnown = 1000
+/** How long a failed key request is cached, in milliseconds. */
+export const failureMillis = 1000
+/** The most concurrent requests for data keys. */
+const maxAsking = 16
+/** The most chunked messages to remember whose first chunk could not be decrypted. */
+const maxBroken = 1000
+
+export class Decryption {
+  private readonly settings: Settings
+  private readonly deps: Deps
+  private readonly waiting = new Fifo<Arrived>()
+  /** The decrypted data keys, by the hash of their encrypted form. */
+  private readonly known = new BoundedMap<string, EncryptionContext.Found>(maxKnown)
+  private readonly failures = new BoundedMap<string, Failed>(maxKnown)
+  private readonly asking = new Map<string, Fiber.Fiber<void>>()
+  private readonly broken = new BoundedMap<string, EncryptionError>(maxBroken)
+
+  constructor(settings: Settings, deps: Deps) {
+    this.settings = settings
+    this.deps = deps
+  }
+
+  /** Whether entries wait for a data key, so that new entries must queue after them. */
+  get isHolding(): boolean {
+    return this.waiting.length > 0
+  }
+
+  /** The first entry that waits for a data key. */
+  get first(): EntryId | undefined {
+    return this.waiting.peek()?.entry
+  }
+
+  decryptEntry(arrived: Arrived): void {
+    const action = this.isHolding ? undefined : this.actionFor(arrived)
+    if (action !== undefined) return action()
+    this.waiting.push(arrived)
+    this.deps.buffer.permits.hold(arrived.weight)
+    this.requestKey(arrived.metadata.encryptionKeys)
+  }
+
+  /**
+   * Drops and returns the entries that wait for a data key, because the broker redelivers them. Running key requests
+   * continue, as their results stay useful.
+   */
+  forgetEpoch(): ReadonlyArray<Arrived> {
+    this.broken.clear()
+    return this.waiting.clear()
+  }
+
+  stop(): void {
+    this.waiting.clear()
+    for (const fiber of this.asking.values()) fiber.interruptUnsafe()
+    this.asking.clear()
+  }
+
+  /** Returns the function that processes an entry. Undefined while the entry's data key is pending. */
+  private actionFor(arrived: Arrived): (() => void) | undefined {
+    const { deps } = this
+    const { metadata } = arrived
+    if (metadata.encryptionKeys.length === 0) return () => deps.reader.onEntry(arrived)
+    const { decryption } = this.settings
+    if (decryption === undefined) return () => this.letThrough(arrived, undefined)
+    const isTail = ChunkAssembly.isChunk(metadata) && metadata.chunkId !== 0
+    const broken = isTail ? this.broken.get(messageOf(metadata)) : undefined
+    if (broken !== undefined) return () => this.fail(arrived, broken, decryption.onFailure)
+    const found = this.find(metadata.encryptionKeys)
+    return found && (() => this.open(arrived, found, decryption.onFailure, isTail))
+  }
+
+  private open(
+    arrived: Arrived,
+    found: Result.Result<EncryptionContext.Found, EncryptionError>,
+    onFailure: OnDecryptionFailure,
+    isTail: boolean
+  ): void {
+    const { metadata, payload } = arrived
+    const plain = Result.flatMap(found, ({ dataKey }) =>
+      Result.mapError(
+        Cipher.open(dataKey, metadata.encryptionParam, payload),
+        (why) => new EncryptionError({ message: `the message can't be decrypted: ${why}`, kind: "payload" })
+      ))
+    const isHead = !isTail && ChunkAssembly.isChunk(metadata)
+    if (Result.isSuccess(plain) && Result.isSuccess(found)) {
+      if (isHead) this.broken.delete(messageOf(metadata))
+      EncryptionContext.markOpened(metadata, found.success.keys, payload.length)
+      this.deps.reader.onEntry({ ...arrived, payload: plain.success })
+      this.deps.subscription.recycle(payload)
+    } else if (Result.isFailure(plain)) {
+      if (isHead) this.broken.set(messageOf(metadata), plain.failure)
+      // Never deliver a later chunk still encrypted, even with `onFailure: "consume"`. The message's earlier chunks are
+      // decrypted, and the mix would be useless.
+      this.fail(arrived, plain.failure, isTail && onFailure === "consume" ? "fail" : onFailure)
+    }
+  }
+
+  private letThrough(arrived: Arrived, error: EncryptionError | undefined): void {
+    EncryptionContext.markSealed(arrived.metadata, arrived.payload.length, error)
+    this.deps.reader.onEntry(arrived)
+  }
+
+  private fail(arrived: Arrived, error: EncryptionError, action: OnDecryptionFailure): void {
+    const { deps } = this
+    const { command, entry, metadata, payload } = arrived
+    deps.emit?.({
+      _tag: "ConsumerDecryptionFailed",
+      measurements: { size: payload.length, redelivery_count: command.redeliveryCount },
+      attributes: {
+        topic: this.settings.topic,
+        subscription_name: this.settings.subscribe.subscription,
+        message_id: `${entry.ledgerId}:${entry.entryId}`,
+        key_names: metadata.encryptionKeys.map(({ key }) => key).join(","),
+        action,
+        error: error.message
+      }
+    })
+    // Log only a payload that fails to decrypt. A missing key is logged once by `requestKey`, and not for each entry.
+    if (error.kind === "payload") this.warn(`entry ${entry.ledgerId}:${entry.entryId}: ${error.message}`, action)
+    if (action === "consume") return this.letThrough(arrived, error)
+    if (action === "fail") return deps.reader.redeliverLater(arrived)
+    deps.acks.refuseEntries([entry], pulsar.proto.CommandAck.ValidationError.DecryptionError)
+    deps.buffer.permits.giveBack(arrived.cost)
+  }
+
+  private warn(message: string, action: OnDecryptionFailure): void {
+    this.deps.runFork(Effect.logWarning(`${this.settings.topic}: ${message}; ${outcome[action]}`))
+  }
+
+  // ---- data keys -----------------------------------------------------------------------------------------------
+
+  private find(
+    keys: ReadonlyArray<EncryptionKeys>
+  ): Result.Result<EncryptionContext.Found, EncryptionError> | undefined {
+    const id = idOf(keys)
+    const found = this.known.use(id)
+    if (found !== undefined) return Result.succeed(found)
+    const failed = this.failures.get(id)
+    return failed !== undefined && this.deps.timers.now < failed.until ? Result.fail(failed.error) : undefined
+  }
+
+  /** Requests an unknown data key, unless that request is running or `maxAsking` is reached. */
+  private requestKey(keys: ReadonlyArray<EncryptionKeys>): void {
+    const { decryption } = this.settings
+    if (decryption === undefined || keys.length === 0 || this.find(keys) !== undefined) return
+    const id = idOf(keys)
+    if (this.asking.has(id) || this.asking.size >= maxAsking) return
+    const wrapped = EncryptionContext.keysOf(keys)
+    const asked = Effect.flatMap(
+      Effect.result(DataKey.recover(wrapped, decryption.keys, decryption.timeout)),
+      (result) =>
+        Effect.sync(() => {
+          this.asking.delete(id)
+          if (result._tag === "Success") {
+            this.failures.delete(id)
+            this.known.set(id, { dataKey: result.success, keys: wrapped })
+          } else {
+            this.warn(result.failure.message, decryption.onFailure)
+            this.failures.set(id, { error: result.failure, until: this.deps.timers.now + failureMillis })
+          }
+          this.drain()
+        })
+    )
+    // Yield first, so that the key request can't finish before it is registered in `asking`.
+    this.asking.set(id, this.deps.runFork(Effect.andThen(Effect.yieldNow, asked)))
+  }
+
+  private drain(): void {
+    for (let next = this.waiting.peek(); next !== undefined; next = this.waiting.peek()) {
+      const action = this.actionFor(next)
+      if (action === undefined) {
+        this.requestKey(next.metadata.encryptionKeys)
+        break
+      }
+      this.waiting.shift()
+      this.deps.buffer.permits.hold(-next.weight)
+      action()
+    }
+    this.deps.buffer.onReadEnd()
+  }
+}
+
+const messageOf = ({ producerName, uuid }: MessageMetadata): string => `${producerName} ${uuid}`
+
+const outcome: Record<OnDecryptionFailure, string> = {
+  fail: "the affected messages will be redelivered",
+  discard: "the affected messages are acknowledged and lost",
+  consume: "the affected messages are delivered encrypted"
+}
+
+/**
+ * A fixed-length cache key for an encrypted data key and its recipients. Length prefixes keep different names from
+ * colliding.
+ */
+const idOf = (keys: ReadonlyArray<EncryptionKeys>): string => {
+  const hash = createHash("sha256")
+  const add = (text: string) => hash.update(`${text.length}:`).update(text)
+  for (const { key, metadata, value } of keys) {
+    add(key)
+    hash.update(`${value.length}:`).update(value).update(`${metadata.length}:`)
+    for (const { key, value } of metadata) {
+      add(key)
+      add(value)
+    }
+  }
+  return hash.digest("base64")
+}

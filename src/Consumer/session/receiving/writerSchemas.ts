@@ -1,0 +1,177 @@
+/**
+ * Finds the writer's schema version of each message of a session, and requests it until the broker answers.
+ *
+ * A message whose codec needs its schema stays in the session's buffer until the answer arrives, as do the later
+ * messages of its partition. So the receiver queue never waits, and other topics continue.
+ */
+import type * as Duration from "effect/Duration"
+import * as Effect from "effect/Effect"
+import type * as Fiber from "effect/Fiber"
+import * as Random from "effect/Random"
+import * as Backoff from "../../../Client/backoff.ts"
+import { versionOf } from "../../../Client/schemas.ts"
+import type { SessionState } from "../../../Client/sessionState.ts"
+import { identityOf, type SchemaInfo } from "../../../Codec/schemaInfo.ts"
+import type { RunFork } from "../../../internal/runFork.ts"
+import { withTimeLimit } from "../../../internal/withTimeLimit.ts"
+import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
+import * as PulsarError from "../../../PulsarError.ts"
+import * as TopicName from "../../../TopicName.ts"
+import { type SchemaAnswer, type SchemaCache, SchemaVersion } from "./schemaCache.ts"
+
+/**
+ * The property that names the original schema of a dead letter or retry message, if the target topic refused that schema.
+ * Its value is the schema version and the original topic, separated by a space.
+ */
+export const writerSchemaProperty = "WRITER_SCHEMA"
+
+/** Where a message's schema comes from: a version to request from the broker, or a fixed answer such as "plain bytes". */
+export type SchemaSource = SchemaVersion | { readonly answer: SchemaAnswer }
+
+/** The fields of a delivered entry that identify its schema. */
+interface Entry {
+  readonly metadata: ReadonlyArray<MessageMetadata>
+  schemaSource: SchemaSource | undefined
+  readonly isOfEarlierCluster?: boolean
+}
+
+export interface SchemaSettings {
+  readonly cache: SchemaCache
+  /** Whether a codec of this session needs the producer's schema to decode a message. */
+  readonly isNeeded: boolean
+  readonly backoff: Backoff.Backoff
+  readonly operationTimeout: Duration.Duration
+}
+
+/**
+ * The time limit for requesting a schema again after a decoding failure. It is short, because the wait blocks the
+ * receiver queue and the cached schema is nearly always right.
+ */
+const recheckLimit = "2 seconds"
+const warnEveryAttempts = 10
+
+const plainBytes: SchemaSource = { answer: {} }
+const unreadable = (message: string): SchemaSource => ({ answer: { error: new PulsarError.DecodeError({ message }) } })
+
+export class WriterSchemas {
+  private readonly topic: string
+  private readonly settings: SchemaSettings
+  private readonly sessionState: SessionState
+  private readonly runFork: RunFork
+  private waiting: Fiber.Fiber<void> | undefined
+
+  constructor(topic: string, settings: SchemaSettings, sessionState: SessionState, runFork: WriterSchemas["runFork"]) {
+    this.topic = TopicName.baseOf(topic)
+    this.settings = settings
+    this.sessionState = sessionState
+    this.runFork = runFork
+  }
+
+  sourceOf(entry: Entry): SchemaSource {
+    if (entry.schemaSource?.answer !== undefined) return entry.schemaSource
+    const source = entry.schemaSource ?? this.findSource(entry.metadata[0])
+    // After a cluster switch, don't look up the schema of an older message: on the new cluster its version number may name
+    // another schema.
+    return entry.schemaSource = source instanceof SchemaVersion && entry.isOfEarlierCluster === true
+      ? unreadable("the writer's schema is on the cluster that the client has left")
+      : source
+  }
+
+  private findSource({ properties, schemaId, schemaVersion }: MessageMetadata): SchemaSource {
+    const { cache } = this.settings
+    if (schemaId.length > 0) return unreadable("the writer's schema is kept in a registry outside Pulsar")
+    if (schemaVersion.length > 0) {
+      const version = versionOf(schemaVersion)
+      if (version !== undefined) return cache.versionOf(this.topic, version)
+      return unreadable(`the message's schema version has ${schemaVersion.length} bytes instead of 8`)
+    }
+    const named = properties.find(({ key }) => key === writerSchemaProperty)
+    const match = named && /^(\d{1,18}) (.{1,1000})$/.exec(named.value)
+    const topic = match && TopicName.parse(match[2])
+    return topic?._tag === "Success" ? cache.versionOf(TopicName.format(topic.success), BigInt(match![1])) : plainBytes
+  }
+
+  /**
+   * Counts the messages at the start of the list whose schemas are known. Requests the first unknown schema, and calls
+   * `onAnswer` when it has arrived.
+   */
+  countReady(
+    messages: ReadonlyArray<{ readonly _tag: string; readonly received: Entry }>,
+    onAnswer: () => void
+  ): number {
+    if (!this.settings.isNeeded) return messages.length
+    const count = messages.findIndex(({ _tag, received }) =>
+      _tag !== "Incomplete" && this.sourceOf(received).answer === undefined
+    )
+    if (count < 0) return messages.length
+    // Yield first, so that `onAnswer` is never called inside this call.
+    this.waiting ??= this.runFork(Effect.yieldNow.pipe(
+      Effect.andThen(this.awaitAnswer(messages[count].received)),
+      Effect.map(() => {
+        this.waiting = undefined
+        onAnswer()
+      }),
+      // Ignore a failure: waiting for the schema fails only when the session has ended, which the session reports itself.
+      Effect.catch(() => Effect.void)
+    ))
+    return count
+  }
+
+  /** Requests an entry's schema until the broker answers. Fails only when the session has ended. */
+  private awaitAnswer(entry: Entry): Effect.Effect<SchemaAnswer, PulsarError.PulsarError> {
+    const source = this.sourceOf(entry)
+    if (!(source instanceof SchemaVersion)) return Effect.succeed(source.answer)
+    return Effect.gen({ self: this }, function*() {
+      for (let attempt = 0; source.answer === undefined; attempt++) {
+        const result = yield* Effect.result(source.ask(yield* this.sessionState.ready))
+        if (result._tag === "Success") return result.success
+        if (attempt % warnEveryAttempts === 0) {
+          yield* Effect.logWarning(
+            `${source.topic}: messages wait for schema version ${source.version}: ${result.failure.reason.message}`
+          )
+        }
+        yield* Effect.sleep(Backoff.delayMillis(this.settings.backoff, attempt, yield* Random.next))
+      }
+      return source.answer
+    })
+  }
+
+  schemaOf(entry: Entry): Effect.Effect<SchemaInfo | undefined, PulsarError.PulsarError> {
+    return Effect.flatMap(
+      Effect.suspend(() => {
+        const { answer } = this.sourceOf(entry)
+        if (answer !== undefined) return Effect.succeed(answer)
+        return withTimeLimit(this.awaitAnswer(entry), this.settings.operationTimeout, "getSchema", this.topic)
+      }),
+      ({ error, schema }) =>
+        error === undefined ? Effect.succeed(schema) : Effect.fail(PulsarError.make("getSchema", error, this.topic))
+    )
+  }
+
+  /**
+   * Requests a schema version again after a message failed to decode with the cached schema `used`. Returns the broker's
+   * schema if it differs, as after the topic was recreated.
+   */
+  recheck(entry: Entry, used: SchemaInfo): Effect.Effect<SchemaInfo | undefined> {
+    const source = this.sourceOf(entry)
+    const { connection } = this.sessionState
+    const asked = source instanceof SchemaVersion && connection !== undefined && source.doubt()
+      ? Effect.ignore(Effect.timeout(source.ask(connection), recheckLimit))
+      : Effect.void
+    return Effect.mapEager(asked, () => {
+      const schema = source.answer?.schema
+      return schema === undefined || identityOf(schema) === identityOf(used) ? undefined : schema
+    })
+  }
+
+  /** Cancels the schema request, because the buffer has dropped the waiting messages. */
+  stopWaiting(): void {
+    this.waiting?.interruptUnsafe()
+    this.waiting = undefined
+  }
+
+  /** Drops the topic's cached schemas after a subscribe, because the topic may have been recreated. */
+  forgetVersions(): void {
+    this.settings.cache.forgetTopic(this.topic)
+  }
+}
