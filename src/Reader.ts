@@ -15,6 +15,7 @@ import * as Layer from "effect/Layer"
 import * as Result from "effect/Result"
 import type * as Scope from "effect/Scope"
 import * as Stream from "effect/Stream"
+import * as Struct from "effect/Struct"
 import { randomUUID } from "node:crypto"
 import * as ChunkAssembler from "./Chunking/chunkAssembler.ts"
 import * as ChunkAssembly from "./Chunking/reducer.ts"
@@ -27,17 +28,18 @@ import * as TopicPosition from "./Consumer/position.ts"
 import type { Destination } from "./Consumer/position.ts"
 import { movesOf } from "./Consumer/seek.ts"
 import type { ConsumerSession } from "./Consumer/session/session.ts"
-import { requireNotMigrated } from "./Consumer/session/subscription/termination.ts"
 import type * as Encryption from "./Encryption.ts"
 import { Completion } from "./internal/completion.ts"
 import type { Lenient } from "./internal/lenient.ts"
 import * as O from "./internal/options.ts"
+import type { RunFork } from "./internal/runFork.ts"
 import { undoOnFailure } from "./internal/undoOnFailure.ts"
 import { withInspection } from "./internal/withInspection.ts"
 import type { Delivery, Message } from "./Message.ts"
 import * as MessageId from "./MessageId.ts"
 import { PulsarClient } from "./PulsarClient.ts"
 import * as PulsarError from "./PulsarError.ts"
+import { ReaderPosition } from "./Reader/readerPosition.ts"
 import * as TopicEnds from "./Reader/topicEnds.ts"
 import type { Readable } from "./Topic.ts"
 
@@ -185,20 +187,21 @@ export const make = <A>(
 export interface Internals<out A> {
   readonly reader: Reader<A>
   readonly sessions: ReadonlyArray<ConsumerSession>
-  /** Callbacks that run whenever a session has received entries. */
-  readonly listeners: Set<() => void>
   /** Calls `use` synchronously as each message is taken, so an interruption loses no message. */
   readonly forEach: (use: (message: Message<A>) => void, toEnd: boolean) => Effect.Effect<void, PulsarError.PulsarError>
 }
 
+/** @internal Makes the reader's part of the position on a stored partition. */
+export type PositionOf = (session: ConsumerSession, runFork: RunFork) => ReaderPosition
+
 /** @internal */
 export const makeWithInternals = <A>(
   options: Lenient<Options<A>>,
-  isTableView = false
+  positionOf: PositionOf = (session, runFork) => new ReaderPosition(session, runFork)
 ): Effect.Effect<Internals<A>, PulsarError.PulsarError, PulsarClient | Scope.Scope> =>
   // Close the reader again if it can't seek to its start position.
   Effect.flatMap(PulsarClient, (client) =>
-    Supervisor.allOrNothing(Effect.provideService(open(options, isTableView), PulsarClient, client)))
+    Supervisor.allOrNothing(Effect.provideService(open(options, positionOf), PulsarClient, client)))
 
 const rules = O.struct<Options<unknown>>()({
   ...receivingRules,
@@ -212,7 +215,7 @@ const rules = O.struct<Options<unknown>>()({
 
 const open = Effect.fnUntraced(function*<A>(
   given: Lenient<Options<A>>,
-  isTableView: boolean
+  positionOf: PositionOf
 ): Effect.fn.Return<Internals<A>, PulsarError.PulsarError, PulsarClient | Scope.Scope> {
   const { internals } = yield* PulsarClient
   const clock = yield* Clock.Clock
@@ -224,27 +227,18 @@ const open = Effect.fnUntraced(function*<A>(
   /** One callback per stream that waits for the topic's end. Each checks whether the end has been reached. */
   const endChecks = new Set<() => void>()
   const { consumer, deadline, messageDelivery, queue, sessions } = yield* openConsumer<A>({
+    ...Struct.pick(options, Struct.keys(receivingRules)),
     topic: given.topic,
     subscription,
     type: "exclusive",
     durable: false,
-    createTopic: options.createTopic,
     consumerName: options.readerName ?? options.name,
-    readCompacted: options.readCompacted,
-    receiverQueueSize: options.receiverQueueSize,
-    maxReceiveBytes: options.maxReceiveBytes,
-    maxUncompressedSize: options.maxUncompressedSize,
-    encryption: options.encryption,
-    chunks: options.chunks,
-    partitionUpdateInterval: options.partitionUpdateInterval,
-    dedicatedConnection: options.dedicatedConnection,
     deliverIncomplete: true,
-    properties: options.properties,
     // Stay paused until the reader is at its start position, so that nothing arrives from another position.
     startPaused: true
   }, {
     name: options.subscription ?? subscriptionPrefix,
-    isTableView,
+    positionOf: (session) => positionOf(session, runFork),
     startOf: (partitions) => startsOf(partitions, start, inclusive, clock.currentTimeMillisUnsafe()),
     startOfNew: (partition) => {
       // Read a new partition from its beginning, unless a `start` function returns a position for it. If the function returns
@@ -264,7 +258,9 @@ const open = Effect.fnUntraced(function*<A>(
 
   const confirmEnd = Effect.suspend(() => {
     const oneOfEachTopic = new Map(sessions.map((session) => [session.settings.baseTopic, session])).values()
-    return Effect.forEach(oneOfEachTopic, (session) => requireNotMigrated(session, internals), { discard: true })
+    return Effect.forEach(oneOfEachTopic, (session) => TopicEnds.requireNotMigrated(session, internals), {
+      discard: true
+    })
   })
   const finish = Effect.andThen(confirmEnd, Cause.done())
 
@@ -401,7 +397,8 @@ const open = Effect.fnUntraced(function*<A>(
           if (TopicEnds.isForeign(end)) return false
           const { last, session } = end
           const position = emitted.get(session)
-          return (position !== undefined && MessageId.Order(last, position) <= 0 && !session.wantsUpTo(last)) ||
+          return (position !== undefined && MessageId.Order(last, position) <= 0 &&
+            !session.position.cursor.wantsUpTo(last)) ||
             (at === taken.length && TopicEnds.isReached(end, queue.isEmpty))
         })
 
@@ -441,7 +438,7 @@ const open = Effect.fnUntraced(function*<A>(
             if (at >= taken.length) break
             const delivery = taken[at++]
             const session = delivery.received.session as ConsumerSession
-            if (session.isVoid(delivery.received)) continue
+            if (session.position.isVoid(delivery.received)) continue
             emitted.set(session, delivery.messageId)
             const admitted = admit(delivery)
             if (admitted === undefined) continue
@@ -480,7 +477,7 @@ const open = Effect.fnUntraced(function*<A>(
     lastMessageIds: consumer.lastMessageIds,
     queuedBytes: consumer.queuedBytes
   }, () => ({ _id: "Reader", topic, subscription, connection }))
-  return { reader, sessions, listeners: endChecks, forEach }
+  return { reader, sessions, forEach }
 })
 
 const isLatest = (to: Destination): boolean =>

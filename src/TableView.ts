@@ -22,6 +22,7 @@ import * as PulsarError from "./PulsarError.ts"
 import * as Reader from "./Reader.ts"
 import { Follower } from "./TableView/follower.ts"
 import { type Change as TableChange, Table } from "./TableView/table.ts"
+import { ViewPosition } from "./TableView/viewPosition.ts"
 import type { Readable } from "./Topic.ts"
 
 /**
@@ -102,6 +103,7 @@ export const make = Effect.fnUntraced(function*<A>(
   const topicCheck = O.read(O.topic, options?.topic, "topic")
   if (topicCheck._tag === "Failure") return yield* PulsarError.invalidConfig("createReader", topicCheck.failure)
   const { codec, name } = options.topic
+  let follower: Follower<A> | undefined
   const source = yield* Reader.makeWithInternals<A | null>({
     ...options,
     subscriptionPrefix: options.subscriptionPrefix ?? "table-view",
@@ -119,10 +121,10 @@ export const make = Effect.fnUntraced(function*<A>(
     start: "earliest",
     readCompacted: true,
     onUndecodable: options.onUndecodable ?? "skip"
-  }, true)
+  }, (session, runFork) => new ViewPosition(session, runFork, follower !== undefined, () => follower?.onSubscribed()))
   const { connection, topic } = source.reader
   const table = new Table<A>()
-  const follower = new Follower(source, table)
+  follower = new Follower(source, table)
   yield* follower.load
   yield* Effect.forkScoped(follower.follow)
   // This finalizer runs before the follower is interrupted, so that a pending refresh fails.

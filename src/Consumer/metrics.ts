@@ -57,8 +57,8 @@ const assemblySeconds = Metric.histogram("pulsar_consumer_assembly_duration_seco
   boundaries: [0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 300]
 })
 
-const assembliesOf = ({ buffer, reader, settings }: ConsumerSession) =>
-  progressOf(reader.assembly, settings.topic, buffer.time.now())
+const assembliesOf = ({ buffer, entryReader, settings }: ConsumerSession) =>
+  progressOf(entryReader.chunks.assembly, settings.topic, buffer.time.now())
 
 const meterChunks = (meter: Meter, session: ConsumerSession): void => {
   meter.gauge(assembling, () => assembliesOf(session).length)

@@ -27,6 +27,7 @@ import { asByteStream, decoderOf } from "./delivery/decoding.ts"
 import { MessageDelivery, type Taking } from "./delivery/delivery.ts"
 import { gather, limitsOf } from "./delivery/gather.ts"
 import { messageStreams } from "./delivery/messageStream.ts"
+import { PoisonMessages } from "./delivery/poisonMessages.ts"
 import { closedError, terminatedError } from "./errors.ts"
 import { MessageQueue } from "./messages/messageQueue.ts"
 import { type Reading, sessionOpener } from "./openSession.ts"
@@ -159,7 +160,8 @@ export const open = Effect.fnUntraced(function*<A>(
     messageDelivery,
     running: runs.running
   })
-  const streamOf = messageStreams(messageDelivery, { letters, queue, sessions, settings })
+  const poison = new PoisonMessages({ clock, runFork, ackTimeoutOf: settings.ackTimeoutOf })
+  const streamOf = messageStreams(messageDelivery, { letters, poison, queue, sessions, settings })
   const failAtEnd = <B>(operation: string, taking: Taking<B>) =>
     Effect.catchIf(taking, Cause.isDone, () => Effect.fail(terminatedError(operation, topic)))
   const consumer = withInspection<Consumer<A>>({
@@ -219,7 +221,7 @@ const sessionCallsOf = (
     if (sessions.isClosed) return Effect.fail(closedError("redeliverUnacknowledged", topic))
     // Dead-letter the messages at `maxRedeliverCount` first, or they would be delivered once more.
     return Effect.map(letters?.deadLetterAllDelivered ?? Effect.void, () => {
-      for (const session of sessions.all) session.redeliverUnacknowledged()
+      for (const session of sessions.all) session.epochs.redeliverAll()
     })
   }),
   pause: Effect.sync(() => sessions.pause()),
@@ -229,7 +231,7 @@ const sessionCallsOf = (
   ),
   permits: Effect.suspend(() => Effect.forEach(sessions.all, ({ buffer }) => buffer.permits.account)),
   flushAcks: Effect.sync(() => {
-    for (const session of sessions.all) session.flushAcks()
+    for (const session of sessions.all) session.ackSender.flush()
   }),
   unsubscribe: unsubscribe(sessions, shut, topic, false),
   unsubscribeWith: (options: unknown) =>

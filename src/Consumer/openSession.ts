@@ -24,6 +24,7 @@ import * as Metrics from "./metrics.ts"
 import type { CheckedOptions } from "./optionRules.ts"
 import * as TopicPosition from "./position.ts"
 import type { Runs } from "./run/activeRuns.ts"
+import type { ReaderHooks } from "./session/position/readerHooks.ts"
 import { SchemaCache } from "./session/receiving/schemaCache.ts"
 import { ConsumerSession } from "./session/session.ts"
 import type { Opening } from "./sessions.ts"
@@ -36,7 +37,8 @@ const earliest = pulsar.proto.CommandSubscribe.InitialPosition.Earliest
 export interface Reading {
   /** The subscription name that metrics show. It is stable, whereas the name on the broker may differ for each reader. */
   readonly name: string
-  readonly isTableView: boolean
+  /** Makes the reader's part of the position, on a topic that stores messages. */
+  readonly positionOf: (session: ConsumerSession) => ReaderHooks
   /** The start position of each partition. A publish time needs a seek after subscribing. */
   readonly startOf: (
     partitions: ReadonlyArray<{ readonly topic: string; readonly partition: number }>
@@ -74,6 +76,7 @@ export const sessionOpener = Effect.fnUntraced(
     const { internals } = yield* PulsarClient
     const clock = yield* Clock.Clock
     const runFork = Effect.runForkWith(yield* Effect.context<never>())
+    const positionKind = reading !== undefined ? "forwardOnly" : options.durable ? "durable" : "nonDurable"
     const cache = new SchemaCache(clock)
     const starts = reading?.startOf(main)
     if (starts?._tag === "Failure") return yield* PulsarError.invalidConfig("createReader", starts.failure, topic)
@@ -105,11 +108,8 @@ export const sessionOpener = Effect.fnUntraced(
           ...own,
           ...part,
           ...share,
-          // A non-persistent topic has no position to resume from. Treat it as durable, so that the session doesn't track one.
-          durable: own.durable || !isPersistent,
+          positionKind: isPersistent ? positionKind : "none",
           startPaused: true,
-          isReader: reading !== undefined,
-          isTableView: reading?.isTableView === true,
           reuseBuffers: settings.streaming && options.reuseBuffers,
           // Subscribe with AUTO_CONSUME, which skips the broker's schema compatibility check, if the codec has no single
           // schema or this is the retry topic. The retry topic registers schemas as messages fail, so its latest version may
@@ -142,10 +142,11 @@ export const sessionOpener = Effect.fnUntraced(
           onSilence: (cause) => onState({ _tag: "Silent", cause }),
           onActive: isOfRetry(part) ? undefined : (isActive) => shared.activity.setActive(part.topic, isActive),
           onRead: reading?.onRead,
+          readerOf: isPersistent ? reading?.positionOf : undefined,
           onEnded
         })
-        yield* session.reader.assemble
-        yield* internals.clusters.onSwitch((change) => session.onSwitch(change))
+        yield* session.entryReader.chunks.assemble
+        yield* internals.clusters.onSwitch((change) => session.moves.onSwitch(change))
         const supervise = (isLate: boolean) =>
           Supervisor.run({
             clusters: internals.clusters,

@@ -29,7 +29,7 @@ import * as Topics from "./topics.ts"
 
 /** The fields of a session that `movesOf` reads. */
 interface Partition {
-  readonly history?: ConsumerSession["history"]
+  readonly position?: ConsumerSession["position"]
   readonly settings: { readonly topic: string; readonly partition: number }
 }
 
@@ -85,7 +85,7 @@ export const movesOf = <S extends Partition>(
     if (MessageId.isMessageId(position) && isOther(position, partition)) {
       return Result.fail(`message id ${position} belongs to another partition than ${topic}`)
     }
-    if (MessageId.isMessageId(position) && sessions[i].history?.isForeignId(position) === true) {
+    if (MessageId.isMessageId(position) && sessions[i].position?.history.isForeignId(position) === true) {
       return Result.fail(
         `message id ${position} names a message of another cluster; seek to the message's publish time`
       )
@@ -180,14 +180,14 @@ export const seek = (
   limit: Duration.Duration
 ): Effect.Effect<void, PulsarError.PulsarError> =>
   Effect.gen(function*() {
-    const { history, subscription } = session
+    const { position: { history }, subscription } = session
     const { switches } = history
     const send = (connection: Connection) =>
       history.switches !== switches && to._tag === "Place" && !TopicPosition.isEnd(to.after)
         ? Effect.fail(PulsarError.make("seek", new PulsarError.NotAllowedError({ message: ofAnotherCluster })))
-        : session.seek(connection, to)
+        : session.moves.seek(connection, to)
     const move = Effect.andThen(ask(session, send), subscription.sessionState.ready)
-    session.flushAcks()
+    session.ackSender.flush()
     const before = yield* Effect.option(ask(session, (connection) => subscription.last(connection)))
     yield* move
     if (before._tag === "None" || !mayHaveLostSeek(to, before.value, subscription.markAtStart)) return

@@ -171,16 +171,16 @@ export class Sessions implements Parts.Listener {
     if (endError === undefined) return this.isOver ? this.options.queue.end() : undefined
     // Report a migrated topic's error only when all its partitions are read to their end. The consumer's other topics
     // continue.
-    const unread = new Set(ofTopics.flatMap(({ ended, settings }) => ended ? [] : [settings.baseTopic]))
-    for (const { endError, settings, subscription } of ofTopics) {
-      if (endError !== undefined && !unread.has(settings.baseTopic)) subscription.sessionState.fail(endError)
+    const unread = new Set(ofTopics.flatMap(({ end, settings }) => end.isReached ? [] : [settings.baseTopic]))
+    for (const { end, settings, subscription } of ofTopics) {
+      if (end.error !== undefined && !unread.has(settings.baseTopic)) subscription.sessionState.fail(end.error)
     }
     if (this.canEnd && unread.size === 0) this.options.queue.fail(endError)
   }
 
   /** The error with which a terminated topic has ended, for example after a migration. */
   get endError(): PulsarError.PulsarError | undefined {
-    return this.all.find(({ endError }) => endError !== undefined)?.endError
+    return this.all.find(({ end }) => end.error !== undefined)?.end.error
   }
 
   /** Whether the consumer ends when all its topics have ended. */
@@ -189,7 +189,7 @@ export class Sessions implements Parts.Listener {
   }
 
   get isOver(): boolean {
-    return this.canEnd && this.all.length > 0 && this.all.every(({ ended }) => ended)
+    return this.canEnd && this.all.length > 0 && this.all.every(({ end }) => end.isReached)
   }
 
   private share(): void {

@@ -19,6 +19,7 @@ import * as DeadLetter from "./deadLetter/policy.ts"
 import * as KeyShared from "./keyShared.ts"
 import type { CheckedOptions } from "./optionRules.ts"
 import * as TopicPosition from "./position.ts"
+import type { PositionKind } from "./session/position/cursor.ts"
 import type * as Topics from "./topics.ts"
 
 /** The delay in milliseconds for a redelivery count. */
@@ -58,14 +59,7 @@ export interface Settings extends Part {
   readonly startPaused: boolean
   /** Whether the subscription is Exclusive or Failover. There the broker can only redeliver all messages at once. */
   readonly singleActive: boolean
-  readonly durable: boolean
-  /** Whether the session belongs to a reader, whose delivered messages count as acknowledged and are never repeated. */
-  readonly isReader: boolean
-  /**
-   * Whether that reader feeds a table view. The view chooses the position on another cluster or topic itself, and must learn
-   * that its topic was deleted.
-   */
-  readonly isTableView: boolean
+  readonly positionKind: PositionKind
   /** Where a non-durable subscription starts. Undefined: at `initialPosition`. */
   readonly start: TopicPosition.TopicPosition | undefined
   /** The fields of the SUBSCRIBE command that never change. */
@@ -126,8 +120,7 @@ export interface Checked extends
     Settings,
     | keyof Part
     | "consumerId"
-    | "isReader"
-    | "isTableView"
+    | "positionKind"
     | "receiptMillis"
     | "awaitReceipts"
     | "reuseBuffers"
@@ -219,7 +212,6 @@ export const settingsOf = <A>(
     startPaused: options.startPaused,
     streaming,
     singleActive,
-    durable,
     start: options.startAfter === undefined ? undefined : TopicPosition.ofMessage(options.startAfter, false),
     subscribe: {
       subscription: options.subscription,

@@ -11,7 +11,6 @@ import { recordOf } from "../internal/properties.ts"
 import type { Envelope } from "../Message.ts"
 import * as MessageId from "../MessageId.ts"
 import * as PulsarError from "../PulsarError.ts"
-import * as TopicName from "../TopicName.ts"
 import { CurrentTransaction, type OpenTransaction, useOutside } from "../Transaction/openTransaction.ts"
 import { type LetterWriter, missingTopicFor, wholeMillis } from "./deadLetter/writer.ts"
 import type { Returns } from "./delivery/delivery.ts"
@@ -70,8 +69,8 @@ export class Settlement {
       "ack",
       messages,
       (message) => message.received.ack(message.batchIndex),
-      (session, id) => session.acknowledgeId(id),
-      (session, id) => session.unfitForAck(id)
+      (session, id) => session.acks.acknowledgeId(id),
+      (session, id) => session.acks.unfitForAck(id)
     )
 
   readonly ack = (message: Named): Settled =>
@@ -98,7 +97,7 @@ export class Settlement {
         "ackCumulative",
         [message],
         ({ batchIndex, received }) => received.ackCumulative(batchIndex),
-        (session, id) => session.acknowledgeUpToId(id),
+        (session, id) => session.acks.acknowledgeUpToId(id),
         () => undefined
       )
     })
@@ -111,8 +110,8 @@ export class Settlement {
         message.received.decline(message.batchIndex)
         this.deps.messageDelivery.nack(message)
       },
-      (session, id) => session.declineId(id),
-      (session, id) => session.unfitForNack(id)
+      (session, id) => session.redelivery.declineId(id),
+      (session, id) => session.redelivery.unfitForNack(id)
     )
 
   readonly deadLetter = (message: Envelope, properties?: Readonly<Record<string, string>>): Settled =>
@@ -172,7 +171,7 @@ export class Settlement {
       return "messages that come as streams end in another order than they begin; acknowledge them one by one"
     }
     if (!singleActive) return `a ${type} subscription spreads messages over its consumers; acknowledge them one by one`
-    return isMessage(message) && isOfRetry({ baseTopic: TopicName.baseOf(message.topic) })
+    return isMessage(message) && isOfRetry(message.received.session.settings)
       ? "the messages of a retry topic are spread over its consumers; acknowledge them one by one"
       : undefined
   }
@@ -246,10 +245,10 @@ export class Settlement {
   private messagesOf(session: ConsumerSession, id: MessageId.MessageId): ReadonlyArray<Envelope> {
     const { letters, messageDelivery, running } = this.deps
     const { isPersistent, topic } = session.settings
-    if (!isPersistent || session.history.isForeignId(id)) return []
+    if (!isPersistent || session.position.history.isForeignId(id)) return []
     const key = idKeyOf(topic, id)
     const held = [...running.find(key), ...messageDelivery.find(key)]
-    const kept = held.length === 0 ? letters?.find(topic, id) : undefined
+    const kept = held.length === 0 ? letters?.last.find(topic, id) : undefined
     return (kept === undefined ? held : [kept])
       .filter((message) => message.received.session === session && stateOf(message) !== State.void)
   }
@@ -288,12 +287,14 @@ const isMessage = (named: Named): named is Envelope => (named as Envelope | unde
 
 const idOf = (named: Named): MessageId.MessageId => MessageId.isMessageId(named) ? named : named.messageId
 
-const isForeign = ({ history }: ConsumerSession, named: Named): boolean =>
+const isForeign = ({ position: { history } }: ConsumerSession, named: Named): boolean =>
   isMessage(named) ? history.isForeign(named.received.epoch) : history.isForeignId(idOf(named))
 
 const unfitForTransaction = (session: ConsumerSession, named: Named): string | undefined => {
-  if (!session.settings.durable) return `only a durable subscription can take part in a transaction; ${useOutside}`
-  if (!isMessage(named)) return session.unfitForAck(idOf(named))
+  if (session.settings.positionKind !== "durable") {
+    return `only a durable subscription can take part in a transaction; ${useOutside}`
+  }
+  if (!isMessage(named)) return session.acks.unfitForAck(idOf(named))
   return named.received.streamed?.isComplete === false
     ? "chunks of this message are still to come; in a transaction read its stream to the end first"
     : undefined

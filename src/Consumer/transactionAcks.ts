@@ -71,8 +71,8 @@ export class TransactionAcks implements AckParticipant {
 
   noteMessage(message: Envelope): void {
     const { batchIndex, received } = message
-    if (this.session.history.isForeign(received.epoch)) return this.doomForConflict(ofAnotherCluster)
-    if (this.session.isVoid(received)) return this.doomForConflict(movedBySeek)
+    if (this.session.position.history.isForeign(received.epoch)) return this.doomForConflict(ofAnotherCluster)
+    if (this.session.position.isVoid(received)) return this.doomForConflict(movedBySeek)
     const note = this.lastNote?.received === received ? this.lastNote : this.noteOf(message.messageId)
     const known = note.messages.get(batchIndex)
     if (known !== undefined && !MessageId.isMessageId(known) && known.received !== received) {
@@ -88,7 +88,7 @@ export class TransactionAcks implements AckParticipant {
   }
 
   noteId(id: MessageId.MessageId): void {
-    if (this.session.history.isForeignId(id)) return this.doomForConflict(ofAnotherCluster)
+    if (this.session.position.history.isForeignId(id)) return this.doomForConflict(ofAnotherCluster)
     const { messages } = this.noteOf(id)
     if (!messages.has(id.batchIndex)) messages.set(id.batchIndex, id)
   }
@@ -102,7 +102,9 @@ export class TransactionAcks implements AckParticipant {
 
   /** The acknowledgements that no seek has invalidated. */
   private get valid(): ReadonlyArray<Note> {
-    return [...this.notes.values()].filter(({ received }) => received === undefined || !this.session.isVoid(received))
+    return [...this.notes.values()].filter(({ received }) =>
+      received === undefined || !this.session.position.isVoid(received)
+    )
   }
 
   readonly check: Effect.Effect<void, PulsarError> = Effect.suspend(() => {
@@ -132,7 +134,7 @@ export class TransactionAcks implements AckParticipant {
     if (this.valid.length < this.notes.size) return Effect.sync(() => this.doomForConflict(movedBySeek))
     if (!this.transaction.mayWrite) return Effect.sync(() => this.transaction.doom("timeout", "its time is over"))
     // Send the pending non-transactional acknowledgements first, or the broker can't detect a conflict with them.
-    this.session.flushAcks()
+    this.session.ackSender.flush()
     return this.answers = this.send(connection)
   })
 
@@ -210,7 +212,7 @@ export class TransactionAcks implements AckParticipant {
   }
 
   end(outcome: Outcome): void {
-    if (outcome === "committed") return this.session.onCommitted(() => this.acknowledge())
+    if (outcome === "committed") return this.session.ackSender.applyCommitted(() => this.acknowledge())
     if (this.answers !== undefined && !this.transaction.abandoned.isDone) this.giveBack()
     const ofEndedStreams: Array<Envelope> = []
     for (const { messages } of this.notes.values()) {
@@ -227,7 +229,7 @@ export class TransactionAcks implements AckParticipant {
   private acknowledge(): void {
     for (const { messages } of this.notes.values()) {
       for (const named of messages.values()) {
-        if (MessageId.isMessageId(named)) this.session.acknowledgeId(named)
+        if (MessageId.isMessageId(named)) this.session.acks.acknowledgeId(named)
         else named.received.ack(named.batchIndex)
       }
     }
@@ -242,9 +244,9 @@ export class TransactionAcks implements AckParticipant {
     for (const note of answered) {
       // After a conflict, nack the entry: the conflict may concern only a part of a batch, and the rest must be redelivered.
       // The broker ignores the nack if the entry is acknowledged or in an open transaction.
-      if (note.answer === "conflict") this.session.negativeAcknowledgeId(note.id)
+      if (note.answer === "conflict") this.session.redelivery.nackId(note.id)
       note.received?.onRedelivered()
     }
-    this.session.onAborted(answered.map(entriesOfNote))
+    this.session.redelivery.onAborted(answered.map(entriesOfNote))
   }
 }

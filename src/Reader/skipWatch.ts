@@ -9,24 +9,11 @@
  */
 import * as Effect from "effect/Effect"
 import { isEnd } from "../Consumer/position.ts"
-import type { SessionBuffer } from "../Consumer/session/flow/sessionBuffer.ts"
 import { isBefore, type Last } from "../Consumer/session/position/continuity.ts"
-import type { Cursor, Gap } from "../Consumer/session/position/cursor.ts"
-import type { Subscription } from "../Consumer/session/subscription/subscription.ts"
-import type { Timers } from "../Consumer/session/timers.ts"
+import type { Gap } from "../Consumer/session/position/cursor.ts"
+import type { ConsumerSession } from "../Consumer/session/session.ts"
 import type { RunFork } from "../internal/runFork.ts"
 import { before, comparePositions, type EntryId, isEntry, keyOf } from "../MessageId.ts"
-
-interface Deps {
-  readonly topic: string
-  readonly subscription: Subscription
-  readonly cursor: Cursor
-  readonly buffer: SessionBuffer
-  readonly timers: Timers
-  readonly runFork: RunFork
-  /** Resubscribes the reader before the gap, to get the messages that the broker has skipped. */
-  readonly goBack: () => void
-}
 
 interface SuspectGap extends Gap {
   /** The furthest mark-delete position that the reader's own acknowledgements can explain. */
@@ -52,7 +39,8 @@ const recheckMillis = 30_000
 const nameOf = (previous: EntryId, entry: EntryId): string => `${keyOf(previous)} ${keyOf(entry)}`
 
 export class SkipWatch {
-  private readonly deps: Deps
+  private readonly session: ConsumerSession
+  private readonly runFork: RunFork
   /**
    * The last entry that arrived, or the mark-delete position at the subscribe. Undefined if the broker reports none.
    */
@@ -65,8 +53,9 @@ export class SkipWatch {
   private leaving: { readonly mark: EntryId; returns: number } | undefined
   private hasOwnGaps = false
 
-  constructor(deps: Deps) {
-    this.deps = deps
+  constructor(session: ConsumerSession, runFork: RunFork) {
+    this.session = session
+    this.runFork = runFork
   }
 
   /**
@@ -82,8 +71,8 @@ export class SkipWatch {
     const { leaving } = this
     if (leaving !== undefined && mark !== undefined && !isBefore(mark, leaving.mark)) {
       if (comparePositions(mark, leaving.mark) === 0 && ++leaving.returns < maxReturns) return false
-      this.deps.runFork(Effect.logWarning(
-        `${this.deps.topic}: the broker has deleted messages that the reader may not have read; raise the retention`
+      this.runFork(Effect.logWarning(
+        `${this.session.settings.topic}: the broker has deleted messages that the reader may not have read; raise the retention`
       ))
     }
     // After an operator's reset the mark-delete position is behind the reader's start. Expect the next entry at the reader's
@@ -105,7 +94,7 @@ export class SkipWatch {
     if (!isNext && !isBefore(previous, entry)) return
     this.previous = entry
     if (isNext || this.isOwnGap(previous, entry)) return
-    const { cursor } = this.deps
+    const { cursor } = this.session.position
     const suspect = { before: cursor.furthest, first: entry, markLimit: previous, wasTaken: cursor.hasTaken(previous) }
     if (cursor.gap === undefined) this.ask(suspect)
     else this.next ??= suspect
@@ -117,7 +106,7 @@ export class SkipWatch {
    */
   onAnswer({ last, mark }: Last): void {
     const { previous } = this
-    if (previous === undefined || mark === undefined || this.deps.cursor.gap !== undefined) return
+    if (previous === undefined || mark === undefined || this.session.position.cursor.gap !== undefined) return
     // A wholly trimmed topic has no last message, but the mark-delete position shows where it ended.
     const end = isEntry(last) ? last : mark
     if (isEntry(end) && isBefore(previous, end) && !isBefore(mark, end) && !this.isOwnGap(previous, end)) {
@@ -127,14 +116,14 @@ export class SkipWatch {
 
   private isOwnGap(previous: EntryId, entry: EntryId): boolean {
     const { checked } = this
-    if (checked?.gap === nameOf(previous, entry) && this.deps.timers.now - checked.at < recheckMillis) {
+    if (checked?.gap === nameOf(previous, entry) && this.session.timers.now - checked.at < recheckMillis) {
       return this.hasOwnGaps = true
     }
-    return this.hasOwnGaps && this.deps.cursor.hasTaken(previous)
+    return this.hasOwnGaps && this.session.position.cursor.hasTaken(previous)
   }
 
   private ask(suspect: SuspectGap): void {
-    const { buffer, cursor, subscription, timers } = this.deps
+    const { buffer, position: { cursor }, subscription, timers } = this.session
     const { connection } = subscription
     cursor.gap = suspect
     if (connection === undefined) return
@@ -161,9 +150,10 @@ export class SkipWatch {
     )
   }
 
+  /** Resubscribes the reader before the gap, to get the messages that the broker has skipped. */
   private goBack(previous: EntryId, entry: EntryId, mark: EntryId | undefined): void {
-    this.checked = { gap: nameOf(previous, entry), at: this.deps.timers.now }
+    this.checked = { gap: nameOf(previous, entry), at: this.session.timers.now }
     this.leaving = mark && { mark, returns: 0 }
-    this.deps.goBack()
+    this.session.epochs.resubscribe()
   }
 }

@@ -8,10 +8,14 @@ import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Schedule from "effect/Schedule"
 import * as BrokerVersion from "../Client/brokerVersion.ts"
+import type { Connection } from "../Client/connection.ts"
+import { findMigration, mayBeScalable } from "../Client/scalableTopics.ts"
 import * as TopicPosition from "../Consumer/position.ts"
 import * as Seek from "../Consumer/seek.ts"
 import type { Last } from "../Consumer/session/position/continuity.ts"
 import type { ConsumerSession } from "../Consumer/session/session.ts"
+import { inDoubt, isTerminated, migrationRetries } from "../Consumer/session/subscription/termination.ts"
+import { withTimeLimit } from "../internal/withTimeLimit.ts"
 import * as MessageId from "../MessageId.ts"
 import type { PulsarError } from "../PulsarError.ts"
 
@@ -27,7 +31,7 @@ export interface TopicEnd extends Last {
 }
 
 /** Whether this last message id came from a cluster that the client has since left. */
-export const isForeign = ({ session, switches }: TopicEnd): boolean => switches !== session.history.switches
+export const isForeign = ({ session, switches }: TopicEnd): boolean => switches !== session.position.history.switches
 
 export const mayEndInMarker = ({ subscription }: ConsumerSession): boolean =>
   !BrokerVersion.hidesMarkers(subscription.connection?.serverVersion ?? "")
@@ -41,14 +45,25 @@ export const askForEnds = (
     Effect.map((ends) => ends.filter(({ last }) => MessageId.isEntry(last)))
   )
 
+/**
+ * Advances the mark-delete position. Compacted-away entries never arrive, so only a cumulative acknowledgement moves past
+ * them. The reader loses nothing, because it resumes from its own cursor.
+ */
+const advanceMark = ({ ackSender, entryReader, position, subscription }: ConsumerSession): void => {
+  ackSender.flush()
+  const { cursor, cursor: { furthest }, readsCompacted } = position
+  if (furthest === undefined || !readsCompacted || subscription.isSeeking) return
+  if (entryReader.isIdle && !cursor.wantsUpTo(MessageId.latest)) subscription.moveMark(furthest)
+}
+
 const askForEnd = (session: ConsumerSession, limit: Duration.Duration): Effect.Effect<TopicEnd, PulsarError> => {
-  if (mayEndInMarker(session)) session.advanceMark()
+  if (mayEndInMarker(session)) advanceMark(session)
   return Effect.flatMap(Seek.last(session, limit), (end) => {
     // The broker's answer revealed skipped entries, and the reader is resubscribing for them. Ask again on the new
     // subscription.
     if (session.subscription.connection === undefined) return askForEnd(session, limit)
-    const epoch = session.hasGap ? undefined : session.epoch
-    return Effect.succeed({ ...end, session, switches: session.history.switches, epoch })
+    const epoch = session.position.cursor.gap === undefined ? session.epoch : undefined
+    return Effect.succeed({ ...end, session, switches: session.position.history.switches, epoch })
   })
 }
 
@@ -61,16 +76,16 @@ const isAhead = ({ epoch, last, mark, session }: TopicEnd): boolean =>
   MessageId.compareEntries({ ...mark, entryId: BigInt.asIntN(64, mark.entryId) }, last) < 0 ||
   // A mark-delete position at a ledger's start proves nothing for a compacted read, whose messages may be older than that
   // ledger.
-  (!MessageId.isEntry(mark) && session.subscription.readsCompacted)
+  (!MessageId.isEntry(mark) && session.position.readsCompacted)
 
 /**
  * Whether the reader has delivered everything up to the partition's last message. The mark-delete position alone doesn't
  * prove that, because after a reconnect it may be past queued messages.
  */
 export const isReached = (end: TopicEnd, isQueueEmpty: boolean): boolean => {
-  const { last, session } = end
-  return session.isPast(last, isQueueEmpty) ||
-    (isQueueEmpty && !isAhead(end) && session.buffer.isEmpty && session.reader.isIdle && !session.wantsUpTo(last))
+  const { last, session, session: { position: { cursor } } } = end
+  const isIdle = isQueueEmpty && session.isDrained
+  return cursor.isPast(last, isIdle) || (isIdle && !isAhead(end) && !cursor.wantsUpTo(last))
 }
 
 /**
@@ -95,3 +110,29 @@ const soon = Schedule.min([Schedule.exponential("20 millis"), slowly])
 /** The schedule on which a waiting reader requests the last message id again. */
 export const askAgain = (sessions: ReadonlyArray<ConsumerSession>): Schedule.Schedule<unknown> =>
   sessions.some(mayEndInMarker) ? soon : slowly
+
+/** Fails if the topic was migrated to a scalable topic, where newer messages may exist. */
+export const requireNotMigrated = (
+  session: ConsumerSession,
+  client: { readonly nextConsumerId: () => number; readonly operationTimeout: Duration.Duration }
+): Effect.Effect<void, PulsarError> => {
+  const { settings, settings: { topic }, subscription: { lastConnection, sessionState } } = session
+  if (lastConnection === undefined || !mayBeScalable(lastConnection, topic)) return Effect.void
+  const askOn = (connection: Connection) =>
+    !mayBeScalable(connection, topic) ? Effect.undefined : Effect.catchIf(
+      findMigration(connection, topic, false),
+      (refusal) => !refusal.isRetryable,
+      // The broker refuses to say whether the topic was migrated. That is an error only for a terminated topic, because a
+      // migration always terminates it.
+      (refusal) =>
+        Effect.map(
+          isTerminated(connection, client.nextConsumerId(), settings),
+          (isSo) => isSo ? inDoubt(refusal, topic) : undefined
+        )
+    )
+  const asked = Effect.retry(Effect.flatMap(sessionState.ready, askOn), {
+    ...migrationRetries,
+    while: (error) => error.isRetryable
+  })
+  return Effect.flatMap(withTimeLimit(asked, client.operationTimeout, "read", topic), (error) => error ?? Effect.void)
+}

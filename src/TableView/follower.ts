@@ -10,13 +10,13 @@
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Latch from "effect/Latch"
-import type { ConsumerSession } from "../Consumer/session/session.ts"
 import { Completion } from "../internal/completion.ts"
 import type { Message } from "../Message.ts"
 import { comparePositions, type EntryId } from "../MessageId.ts"
 import type * as PulsarError from "../PulsarError.ts"
 import type * as Reader from "../Reader.ts"
 import type { Table } from "./table.ts"
+import { ViewPosition } from "./viewPosition.ts"
 
 export class Follower<A> {
   private readonly source: Reader.Internals<A | null>
@@ -43,43 +43,25 @@ export class Follower<A> {
   /** Whether a reload is due or running. The reader's position then doesn't match the table. */
   private isReloading = false
   private isOver = false
-  private watched = 0
 
   constructor(source: Reader.Internals<A | null>, table: Table<A>) {
     this.source = source
     this.table = table
-    source.listeners.add(() => this.watchNewSessions())
-    this.watchNewSessions()
   }
 
-  private watchNewSessions(): void {
-    const { sessions } = this.source
-    if (sessions.length === this.watched) return
-    for (const session of sessions) {
-      if (session.afterSubscribe !== undefined) continue
-      session.afterSubscribe = () => {
-        this.isReloading = this.isOutdated
-        this.wakeUp.openUnsafe()
-      }
-      // A newly added partition has no compacted data yet.
-      if (this.watched > 0) session.subscription.readsCompacted = false
-    }
-    this.watched = sessions.length
+  /** Called when a session has subscribed again, and may have found the table outdated. */
+  onSubscribed(): void {
+    this.isReloading = this.isOutdated
+    this.wakeUp.openUnsafe()
   }
 
-  private get stored(): ReadonlyArray<ConsumerSession> {
-    return this.source.sessions.filter(({ settings }) => settings.isPersistent)
+  private get stored(): ReadonlyArray<ViewPosition> {
+    return this.source.sessions.map(({ position }) => position.reader).filter((it) => it instanceof ViewPosition)
   }
 
   private get counts(): Follower<A>["known"] {
-    const sum = (count: (session: ConsumerSession) => number) => this.stored.reduce((sum, it) => sum + count(it), 0)
-    return {
-      trims: sum(({ trims }) => trims),
-      // A broker deletes an idle partition of a topic that goes on. A session fails if its partitioned topic is deleted.
-      replacements: sum(({ deletions, history, settings }) =>
-        history.switches + (settings.partition < 0 ? deletions : 0)
-      )
-    }
+    const sum = (count: keyof Follower<A>["known"]) => this.stored.reduce((sum, it) => sum + it[count], 0)
+    return { trims: sum("trims"), replacements: sum("replacements") }
   }
 
   private get isOutdated(): boolean {
@@ -119,14 +101,14 @@ export class Follower<A> {
       const afterFirstPass = count
       yield* this.source.forEach(note, true)
       const wasQuiet = count === afterFirstPass
-      for (const session of this.stored) session.stopReadingCompacted()
+      for (const position of this.stored) position.stopReadingCompacted()
       // Read on without compaction: the tombstones of deleted keys may come after the last compacted message.
       yield* this.source.forEach(note, true)
       // Start over on another topic. Do the same if the read position was trimmed while messages were arriving,
       // because some may have been missed. Without new messages, that trim may be long past and hides nothing.
       if (replacements !== this.counts.replacements || (!wasQuiet && trims !== this.counts.trims)) continue
-      this.isCompacted ||= this.stored.some(({ settings, trimmedUpTo }) => {
-        const first = oldest.get(settings.topic)
+      this.isCompacted ||= this.stored.some(({ session, trimmedUpTo }) => {
+        const first = oldest.get(session.settings.topic)
         return first !== undefined && trimmedUpTo !== undefined && comparePositions(first, trimmedUpTo) <= 0
       })
       const isInterrupted = (yield* state) !== before && this.stored.length > 0
@@ -157,7 +139,7 @@ export class Follower<A> {
 
   /** The only seek of a view. Its sessions don't resume by themselves on another cluster. */
   private readonly rewind = Effect.gen({ self: this }, function*() {
-    for (const { subscription } of this.stored) subscription.readsCompacted = true
+    for (const position of this.stored) position.readCompacted()
     yield* this.source.reader.seek("earliest")
   })
 

@@ -25,14 +25,10 @@ const policyOf = (options: DeadLetter.DeadLetterOptions, of: Partial<DeadLetter.
   return policy.success
 }
 
-const { session } = recordingSession()
+const { session } = recordingSession(`${topicName}-partition-3`)
 
 const receivedOf = (metadata: ReadonlyArray<Partial<MessageMetadataInput>>, more: object = {}) =>
-  new DeliveredEntry({
-    session,
-    topic: `${topicName}-partition-3`,
-    partition: 3,
-    epoch: 0,
+  new DeliveredEntry(session, {
     entries: metadata.map((_, i) => ({ ledgerId: 7n, entryId: BigInt(i) })),
     metadata: metadata.map((one) =>
       pulsar.proto.MessageMetadata.decode(
@@ -250,10 +246,10 @@ describe("dead letters in flight", () => {
       const messages = Array.from({ length: 1000 }, () => sized(1))
       for (const message of messages) {
         letters.onDelivered(message)
-        assert.strictEqual(letters.find(message.topic, message.messageId), message)
+        assert.strictEqual(letters.last.find(message.topic, message.messageId), message)
         message.received.ack(-1)
-        assert.isUndefined(letters.find(message.topic, message.messageId))
+        assert.isUndefined(letters.last.find(message.topic, message.messageId))
       }
-      assert.isAtMost(letters.held, 64)
+      assert.isAtMost(letters.last.entries.size, 64)
     }))
 })

@@ -14,11 +14,7 @@ const recording = () => {
   const { calls, session } = recordingSession()
   /** Creates an entry whose first `count` messages are delivered. */
   const delivered = (entries: ReadonlyArray<number>, batchSize = 0, count = batchSize || 1) => {
-    const received = new DeliveredEntry({
-      session,
-      topic: "t",
-      partition: -1,
-      epoch: session.epoch,
+    const received = new DeliveredEntry(session, {
       entries: entries.map((entryId) => ({ ledgerId: 1n, entryId: BigInt(entryId) })),
       metadata: entries.map(() => metadata),
       redeliveryCount: 0,

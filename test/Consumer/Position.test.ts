@@ -73,7 +73,7 @@ describe("TopicPosition", () => {
       const at = pick % items.length
       const target = items[at]
       const place = TopicPosition.ofMessage(bytes ? fromBytes(target.id) : target.id, inclusive)
-      const cursor = new Cursor(place)
+      const cursor = new Cursor(place, "nonDurable")
       const got = items.filter(({ entries, id }) =>
         entries.every((entry) => compareEntries(entry, place.from) >= 0) &&
         !cursor.isDropped(entries, id.batchIndex)
@@ -134,7 +134,7 @@ describe("Cursor", () => {
       const { entries, items } = build(recipe)
       const from = items.length === 0 ? undefined : items[start % items.length]
       const place = from === undefined ? TopicPosition.everything : TopicPosition.ofMessage(from.id, true)
-      const cursor = new Cursor(place, true)
+      const cursor = new Cursor(place, "forwardOnly")
       const seen: Array<Item> = []
       let queue: Array<Item> = []
       let pending = new Map<Item, Array<EntryId>>()

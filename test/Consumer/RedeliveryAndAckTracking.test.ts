@@ -6,7 +6,7 @@ import { Schema } from "effect"
 import * as Duration from "effect/Duration"
 import { ackSetOf } from "../../src/Consumer/messages/deliveredEntry.ts"
 import { type Acks, UnconfirmedAcks } from "../../src/Consumer/session/acknowledging/unconfirmedAcks.ts"
-import { IncompleteBackoff, NackedEntries } from "../../src/Consumer/session/redelivering/redelivery.ts"
+import { IncompleteBackoff, NackedEntries } from "../../src/Consumer/session/redelivering/nackedEntries.ts"
 import { resolveBackoff } from "../../src/Consumer/settings.ts"
 import type { EntryId } from "../../src/MessageId.ts"
 

@@ -5,6 +5,7 @@ import { assert, describe, it } from "@effect/vitest"
 import { Duration, Effect, Exit, Fiber, Option } from "effect"
 import { TestClock } from "effect/testing"
 import { MemoryBudget } from "../../src/Client/memoryBudget.ts"
+import { partOf } from "../../src/Client/parts.ts"
 import type { Settings } from "../../src/Producer/options.ts"
 import type { Item, SendReceipt } from "../../src/Producer/pipeline/pendingSend.ts"
 import { pulsar } from "../../src/Protocol/PulsarApiGenerated.js"
@@ -35,7 +36,7 @@ const outcomes = (batching: Settings["batching"] = undefined, topic = bytesTopic
   const heard: Array<string> = []
   const errors: Array<PulsarError> = []
   const budget = new MemoryBudget(0)
-  const made = makeSession(budget, { batching, topic })
+  const made = makeSession(budget, { batching, ...partOf(topic) })
   const send = (...items: ReadonlyArray<Item>) => {
     const at = heard.push("waiting") - 1
     submit(made.session, items, (effect: Effect.Effect<ReadonlyArray<SendReceipt>, PulsarError>) => {

@@ -1,13 +1,14 @@
 /**
  * A session for tests of `DeliveredEntry` alone. It writes down what it is asked for, and a test moves its epoch.
  */
+import { partOf } from "../../src/Client/parts.ts"
 import type { DeliveredEntry, Session } from "../../src/Consumer/messages/deliveredEntry.ts"
 import { AckedDuplicates } from "../../src/Consumer/session/acknowledging/ackedDuplicates.ts"
 import { ClusterHistory } from "../../src/Consumer/session/position/clusterHistory.ts"
 import { ReceiveStats } from "../../src/Consumer/session/stats.ts"
 import { lastOf } from "../../src/MessageId.ts"
 
-export const recordingSession = () => {
+export const recordingSession = (topic = "persistent://public/default/t") => {
   const calls: Array<string> = []
   const duplicates = new AckedDuplicates(true)
   const record = (call: string) => (received: DeliveredEntry) =>
@@ -20,30 +21,32 @@ export const recordingSession = () => {
       return this.epoch + this.movedAt + duplicates.revision
     },
     stats: new ReceiveStats(),
-    history: new ClusterHistory(),
+    settings: partOf(topic),
     schemas: { sourceOf: () => ({ answer: {} }) } as never,
-    acknowledge: record("ack"),
-    acknowledgePart: ({ ackSet }) => void calls.push(`left ${(ackSet[0].low >>> 0).toString(2)}`),
-    acknowledgeAgain: record("confirm"),
-    acknowledgeUpTo: (entry) => {
-      duplicates.onDoneUpTo(entry, [])
-      return void calls.push(`upTo ${entry.entryId}`)
+    acks: {
+      ackGuard: undefined,
+      acknowledge: record("ack"),
+      acknowledgePart: ({ ackSet }) => void calls.push(`left ${(ackSet[0].low >>> 0).toString(2)}`),
+      acknowledgeAgain: record("confirm"),
+      acknowledgeUpTo: (entry) => {
+        duplicates.onDoneUpTo(entry, [])
+        return void calls.push(`upTo ${entry.entryId}`)
+      },
+      ackedOf: ({ batchSize, entries }) => duplicates.batchOf(entries[0], batchSize),
+      isCovered,
+      isCoveredCumulatively: isCovered,
+      mayRepeat: () => session.epoch > 0
     },
-    ackedOf: ({ batchSize, entries }) => duplicates.batchOf(entries[0], batchSize),
-    negativeAcknowledge: record("nack"),
-    startAckTimeout: record("timer"),
-    isCovered,
-    isCoveredCumulatively: isCovered,
-    mayRepeat: () => session.epoch > 0,
-    willBeRedelivered: ({ epoch }) => epoch !== session.epoch,
-    isVoid: ({ epoch }) => epoch < session.movedAt,
-    isDeclined: () => false,
-    isBeforeReset: () => false,
-    onTaken: () => {},
-    onPutBack: () => {},
-    onStreamEnded: () => false,
-    onWhole: () => {},
-    onUnread: () => {}
+    redelivery: { nack: record("nack"), startAckTimeout: record("timer"), timeOut: () => {}, isDeclined: () => false },
+    position: {
+      history: new ClusterHistory(),
+      willBeRedelivered: ({ epoch }) => epoch !== session.epoch,
+      isVoid: ({ epoch }) => epoch < session.movedAt,
+      isBeforeReset: () => false,
+      onPutBack: () => {}
+    },
+    entryReader: { chunks: { onWhole: () => {} }, onUnread: () => {} },
+    onTaken: () => {}
   }
   return { calls, session }
 }

@@ -9,200 +9,39 @@
  * also counts redeliveries after a lost connection, so the application may never have seen the message.
  *
  * **Memory.** At most {@link maxLetters} letters with {@link maxLetterBytes} are in flight, and further messages are
- * redelivered instead. A message at `maxRedeliverCount` is kept until it is settled, because an ack timeout or a nack by
- * id needs its payload for the dead letter.
+ * redelivered instead.
  */
 import * as Clock from "effect/Clock"
-import * as Deferred from "effect/Deferred"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Fiber from "effect/Fiber"
-import * as Random from "effect/Random"
 import * as Scope from "effect/Scope"
 import { randomUUID } from "node:crypto"
-import * as Backoff from "../../Client/backoff.ts"
 import type * as Codec from "../../Codec.ts"
 import type { SchemaInfo } from "../../Codec/schemaInfo.ts"
 import { Completion } from "../../internal/completion.ts"
-import { monotonicMillis } from "../../internal/monotonicMillis.ts"
 import * as O from "../../internal/options.ts"
 import type { RunFork } from "../../internal/runFork.ts"
 import type { Envelope, UndecodableMessage } from "../../Message.ts"
-import { type EntryId, lastOf, type MessageId } from "../../MessageId.ts"
 import * as Producer from "../../Producer.ts"
-import { wasOverTopicLimit } from "../../Producer/failures.ts"
 import { PulsarClient } from "../../PulsarClient.ts"
 import * as PulsarError from "../../PulsarError.ts"
-import type { Reason } from "../../PulsarError.ts"
 import type { LetterReason, TelemetryEvent } from "../../Telemetry.ts"
 import * as Topic from "../../Topic.ts"
-import * as TopicName from "../../TopicName.ts"
 import * as Transaction from "../../Transaction.ts"
 import { CurrentTransaction } from "../../Transaction/openTransaction.ts"
 import { type DeliveredEntry, raise, type Receipt, stateOf } from "../messages/deliveredEntry.ts"
+import { copiesKeyOf } from "../messages/messageIndex.ts"
 import { Event, State, step } from "../messages/messageState.ts"
 import type { CheckedOptions } from "../optionRules.ts"
 import type { ReceiveStats } from "../session/stats.ts"
 import * as Topics from "../topics.ts"
-import { type Packing, sendFitting } from "./packing.ts"
+import { keptOf, LastDeliveries } from "./lastDeliveries.ts"
+import { LetterTopic, type LetterTopicDeps, type OutgoingLetter } from "./letterTopic.ts"
+import type { Packing } from "./packing.ts"
 import * as DeadLetter from "./policy.ts"
-import type { Letter } from "./policy.ts"
-import { type LetterSchema, produceWithSchema, schemaOfLetter } from "./schemas.ts"
-
-/** The send options of a dead letter or retry message. */
-export interface OutgoingLetter extends Letter {
-  /** The delivery time of a retry message, in milliseconds since 1970. */
-  readonly deliverAt?: number | undefined
-}
-
-/** The part of a producer that writing dead letters needs. */
-export interface LetterProducer {
-  readonly send: (payload: Uint8Array | null, letter: OutgoingLetter) => Effect.Effect<unknown, PulsarError.PulsarError>
-}
-
-export interface LetterTopicDeps {
-  readonly clock: Clock.Clock
-  readonly backoff: Backoff.Backoff
-  /** The scope of the topic's producers. */
-  readonly scope: Scope.Scope
-  readonly produce: (
-    schema: SchemaInfo | undefined,
-    reference: string | undefined,
-    packing: Packing
-  ) => Effect.Effect<LetterProducer, PulsarError.PulsarError, Scope.Scope>
-}
-
-/** A producer for a dead letter or retry topic, which may still be connecting. */
-interface Attempt {
-  readonly key: string
-  readonly producer: Deferred.Deferred<LetterProducer, PulsarError.PulsarError>
-  readonly scope: Scope.Closeable
-}
-
-/** The most producers per dead letter or retry topic, one per schema. Beyond that the least recently used is closed. */
-const maxProducers = 8
-/** The longest backoff after a producer has failed. */
-const maxPauseMillis = 5_000
-
-/** The send errors that are caused by the message and not by the producer, so the producer stays in use. */
-const ofTheMessage: ReadonlySet<Reason["_tag"]> = new Set(["MessageTooLargeError", "InvalidConfigError", "EncodeError"])
-
-/**
- * A dead letter or retry topic, with one producer per schema and packing. A producer is created on first use, and again after it
- * has failed for good. During the backoff after such a failure, a send that needs a new producer fails at once with the
- * same error.
- */
-export class LetterTopic {
-  readonly topic: string
-  private readonly deps: LetterTopicDeps
-  /** The producers by schema and packing, least recently used first. */
-  private readonly attempts = new Map<string, Attempt>()
-  private failure: PulsarError.PulsarError | undefined
-  private failures = 0
-  private pausedUntil = 0
-
-  constructor(topic: string, deps: LetterTopicDeps) {
-    this.topic = topic
-    this.deps = deps
-  }
-
-  /** The milliseconds until a producer may be created again after one has failed. */
-  get pause(): number {
-    return Math.max(0, this.pausedUntil - monotonicMillis(this.deps.clock))
-  }
-
-  /** Sends a dead letter or retry message, and waits for the broker's send receipt. */
-  send(
-    payload: Uint8Array | null,
-    letter: OutgoingLetter,
-    schema: LetterSchema
-  ): Effect.Effect<void, PulsarError.PulsarError> {
-    return sendFitting(payload, (packing) => this.sendPacked(payload, letter, schema, packing))
-  }
-
-  private sendPacked(
-    payload: Uint8Array | null,
-    letter: OutgoingLetter,
-    schema: LetterSchema,
-    packing: Packing
-  ): Effect.Effect<void, PulsarError.PulsarError> {
-    return Effect.suspend(() => {
-      const key = `${Object.values(packing)} ${schema.key}`
-      if (!this.attempts.has(key) && this.failure !== undefined && this.pause > 0) {
-        return Effect.fail(this.failure)
-      }
-      return Effect.flatMap(
-        this.open(key, schema, packing),
-        (attempt) =>
-          Effect.flatMap(
-            Deferred.await(attempt.producer),
-            (producer) =>
-              Effect.matchEffect(producer.send(payload, letter), {
-                onSuccess: () => {
-                  this.failures = 0
-                  return Effect.void
-                },
-                onFailure: (error) =>
-                  error.isRetryable || ofTheMessage.has(error.reason._tag) || wasOverTopicLimit(error)
-                    ? Effect.fail(error)
-                    : Effect.andThen(this.drop(attempt, Exit.fail(error)), Effect.fail(error))
-              })
-          )
-      )
-    })
-  }
-
-  /**
-   * Gets or creates the producer for a schema. It is created in its own fiber, because the first caller may be
-   * interrupted while others wait.
-   */
-  private readonly open = Effect.fnUntraced(
-    { self: this },
-    function*(this: LetterTopic, key: string, { info, reference }: LetterSchema, packing: Packing) {
-      const current = this.attempts.get(key)
-      if (current !== undefined) {
-        this.attempts.delete(key)
-        this.attempts.set(key, current)
-        return current
-      }
-      const { produce, scope } = this.deps
-      const attempt: Attempt = { key, producer: Deferred.makeUnsafe(), scope: Scope.forkUnsafe(scope) }
-      this.attempts.set(key, attempt)
-      for (const oldest of this.attempts.values()) {
-        if (this.attempts.size > maxProducers) yield* this.drop(oldest, Exit.void)
-      }
-      const make = Scope.provide(Effect.flatMap(info, (schema) => produce(schema, reference, packing)), attempt.scope)
-        .pipe(
-          Effect.onExit((exit) =>
-            Effect.andThen(
-              Exit.isFailure(exit) ? this.drop(attempt, exit) : Effect.void,
-              Deferred.done(attempt.producer, exit)
-            )
-          )
-        )
-      yield* Effect.forkIn(Effect.ignore(make), scope, { startImmediately: true })
-      return attempt
-    }
-  )
-
-  /** Discards a producer, and closes it in the background. A failure starts the backoff. */
-  private drop(attempt: Attempt, exit: Exit.Exit<unknown, PulsarError.PulsarError>): Effect.Effect<void> {
-    return Effect.gen({ self: this }, function*() {
-      if (this.attempts.get(attempt.key) !== attempt) return
-      this.attempts.delete(attempt.key)
-      const error = Exit.findErrorOption(exit)
-      if (error._tag === "Some") {
-        const { backoff, clock } = this.deps
-        const step = { ...backoff, maxMillis: Math.min(backoff.maxMillis, maxPauseMillis) }
-        this.failure = error.value
-        this.pausedUntil = monotonicMillis(clock) +
-          Backoff.delayMillis(step, this.failures++, yield* Random.next)
-      }
-      yield* Effect.forkIn(Scope.close(attempt.scope, exit), this.deps.scope, { startImmediately: true })
-    })
-  }
-}
+import { produceWithSchema, schemaOfLetter } from "./schemas.ts"
 
 /** The most dead letters and retry messages that the consumer writes in the background at the same time. */
 export const maxLetters = 10_000
@@ -210,8 +49,6 @@ export const maxLetters = 10_000
 export const maxLetterBytes = 64 * 1024 * 1024
 /** How long closing the consumer waits for dead letters in flight, and then again for their producers. */
 const closeMillis = 5_000
-/** The size at which the map of messages on their last allowed delivery is first cleared of the settled ones. */
-const sweepFrom = 64
 
 export interface Deps extends Omit<LetterTopicDeps, "produce" | "scope"> {
   /** The scope of the dead letter and retry producers. `close` closes it. */
@@ -253,6 +90,7 @@ interface InFlight {
 }
 
 export class LetterWriter {
+  readonly last = new LastDeliveries()
   private readonly deps: Deps
   /** The dead letter topics, by name. */
   private readonly dead = new Map<string, LetterTopic>()
@@ -265,14 +103,8 @@ export class LetterWriter {
   private readonly writing = new Set<Fiber.Fiber<void>>()
   /** The fibers that nack a message after a failed write, once the target topic's backoff is over. */
   private readonly pausing = new Set<Fiber.Fiber<void>>()
-  /**
-   * The entries with messages that have reached `maxRedeliverCount`, so that a nack dead-letters them. Keyed by topic and
-   * entry id.
-   */
-  private readonly last = new Map<string, DeliveredEntry>()
   /** The last error of each message whose handler has failed. */
   private readonly errors = new WeakMap<Envelope, unknown>()
-  private sweepAt = sweepFrom
   private isClosed = false
 
   constructor(deps: Deps) {
@@ -309,23 +141,7 @@ export class LetterWriter {
   }
 
   onDelivered(message: Envelope): void {
-    const { received } = message
-    if (!this.isLast(message)) return
-    received.keep(message)
-    this.last.set(keyOf(received.topic, lastOf(received.entries)), received)
-    if (this.last.size < this.sweepAt) return
-    for (const [key, one] of this.last) if (one.isDone || one.epoch !== one.session.epoch) this.last.delete(key)
-    this.sweepAt = Math.max(sweepFrom, 2 * this.last.size)
-  }
-
-  /** The number of entries that are kept in memory because their messages have reached `maxRedeliverCount`. */
-  get held(): number {
-    return this.last.size
-  }
-
-  /** The message with this id, if it is kept in memory because it has reached `maxRedeliverCount`. */
-  find(topic: string, id: MessageId): Envelope | undefined {
-    return keptOf(this.last.get(keyOf(topic, id)))?.get(id.batchIndex)
+    if (this.isLast(message)) this.last.add(message)
   }
 
   /** Dead-letters a nacked message if it has reached `maxRedeliverCount`. Returns false if it must be redelivered instead. */
@@ -348,7 +164,7 @@ export class LetterWriter {
    * each write has ended.
    */
   readonly deadLetterAllDelivered: Effect.Effect<void> = Effect.suspend(() => {
-    for (const received of this.last.values()) this.deadLetterDelivered(received)
+    for (const received of this.last.entries.values()) this.deadLetterDelivered(received)
     return Effect.forEach([...this.writing], Fiber.await, { discard: true })
   })
 
@@ -644,13 +460,6 @@ export class LetterWriter {
 
 const delayed = (effect: Effect.Effect<void>, millis: number) => millis > 0 ? Effect.delay(effect, millis) : effect
 
-/** The messages of an entry that are kept in memory because they have reached `maxRedeliverCount`. */
-const keptOf = (received: DeliveredEntry | undefined) =>
-  received?.keptMessages as ReadonlyMap<number, Envelope> | undefined
-
-const keyOf = (topic: string, { entryId, ledgerId }: EntryId, batchIndex?: number): string =>
-  `${topic} ${ledgerId}:${entryId}${batchIndex === undefined ? "" : `:${batchIndex}`}`
-
 /** Rounds a delay up to whole milliseconds. */
 export const wholeMillis = (duration: Duration.Duration): number => Math.max(0, Math.ceil(Duration.toMillis(duration)))
 
@@ -714,13 +523,3 @@ export const openLetterWriter = Effect.fnUntraced(function*(
       )
   })
 })
-
-/** A map key that is the same for all deliveries of one message. */
-const copiesKeyOf = ({ batchIndex, received }: Envelope): string => {
-  const { entries, switchesBefore, topic } = received
-  // On a non-persistent topic all ids are equal and nothing is redelivered, so identify a message by the order in which it was
-  // taken.
-  return !TopicName.isPersistent(topic)
-    ? `${received.takenAs} ${batchIndex}`
-    : `${switchesBefore} ${keyOf(topic, lastOf(entries), batchIndex)}`
-}

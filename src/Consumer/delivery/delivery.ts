@@ -20,6 +20,7 @@ import { Event, State } from "../messages/messageState.ts"
 import type { Options } from "../options.ts"
 import type { ConsumerSession } from "../session/session.ts"
 import type { Checked } from "../settings.ts"
+import type { PoisonMessages } from "./poisonMessages.ts"
 import { type Decode, prepare, type Prepared } from "./prepareDelivery.ts"
 import type { Overflow, UnsettledMessages } from "./unsettledMessages.ts"
 
@@ -63,11 +64,6 @@ export class MessageDelivery<A> implements MessageHolder {
   readonly receive: Taking<Message<A>>
   /** The unsettled messages of each running Stream. */
   readonly streams = new Set<UnsettledMessages>()
-  /**
-   * How many messages Streams must emit one at a time, each only after the one before is settled. Set when Streams keep
-   * ending with the same unsettled messages, so that only the message that causes this reaches the ack timeout.
-   */
-  suspects = 0
   private takenEntries = 0
   /** An index by id of the messages that were taken and then put back into the receiver queue. */
   private readonly returned = new MessageIndex()
@@ -305,26 +301,26 @@ export class MessageDelivery<A> implements MessageHolder {
   }
 
   private isUnseen(message: Envelope): boolean {
-    return this.unseen.has(message) && !message.received.session.willBeRedelivered(message.received)
+    return this.unseen.has(message) && !message.received.session.position.willBeRedelivered(message.received)
   }
 
   private requeue(messages: ReadonlyArray<Undecoded>): void {
     if (messages.length === 0) return
     for (const message of messages.toReversed()) {
-      message.received.session.onPutBack(message)
+      message.received.session.position.onPutBack(message)
       this.returned.add(message)
     }
     this.deps.queue.putBack(messages)
   }
 
   /** Puts the unsettled messages of an ended Stream back into the receiver queue, for the next Stream or `receive`. */
-  onStreamEnded(unsettled: UnsettledMessages): void {
+  onStreamEnded(unsettled: UnsettledMessages, poison: PoisonMessages): void {
     this.streams.delete(unsettled)
     const messages = unsettled.all.filter((message) => !this.redeliverIfSpent(message))
     const [oldest, ...others] = messages.filter((message) => stateOf(message) === State.delivered)
     this.putBack(messages.filter((message) => message !== oldest))
     if (oldest !== undefined) {
-      if (oldest.received.session.onStreamEnded(oldest, others.length === 0)) this.suspects = 1 + others.length
+      poison.onStreamEnded(oldest, others.length)
       this.putBack([oldest])
     }
     if (unsettled.overflows.size === 0) return
@@ -337,7 +333,7 @@ export class MessageDelivery<A> implements MessageHolder {
   private redeliverOverflows(): void {
     const needed = new Set(this.overflows.filter((it) => it.needsRedelivery).map(({ session }) => session))
     this.overflows = []
-    for (const session of this.deps.sessions()) if (needed.has(session)) session.redeliverUnacknowledged()
+    for (const session of this.deps.sessions()) if (needed.has(session)) session.epochs.redeliverAll()
   }
 
   /** Finds the messages with this `idKeyOf` key among those that a Stream has emitted, or that were put back into the queue. */

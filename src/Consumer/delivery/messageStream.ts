@@ -13,16 +13,16 @@ import type { Delivery, Envelope } from "../../Message.ts"
 import { pulsar } from "../../Protocol/PulsarApiGenerated.js"
 import type { PulsarError } from "../../PulsarError.ts"
 import type { LetterWriter } from "../deadLetter/writer.ts"
-import { stateOf } from "../messages/deliveredEntry.ts"
 import type { MessageQueue } from "../messages/messageQueue.ts"
-import { State } from "../messages/messageState.ts"
 import type { Sessions } from "../sessions.ts"
 import type { Checked } from "../settings.ts"
 import type { MessageDelivery, Taking } from "./delivery.ts"
+import type { PoisonMessages } from "./poisonMessages.ts"
 import { UnsettledMessages } from "./unsettledMessages.ts"
 
 interface Deps {
   readonly letters: LetterWriter | undefined
+  readonly poison: PoisonMessages
   readonly queue: MessageQueue
   readonly sessions: Sessions
   readonly settings: Pick<Checked, "ackTimeoutOf" | "subscribe">
@@ -40,7 +40,7 @@ const lookAtSuspectMillis = 10
 export const messageStreams =
   <A>(messageDelivery: MessageDelivery<A>, deps: Deps) =>
   <B extends Delivery<A>>(deliver: (deliveries: Array<Delivery<A>>) => Array<B>): Stream.Stream<B, PulsarError> => {
-    const { letters, queue, sessions, settings } = deps
+    const { letters, poison, queue, sessions, settings } = deps
     // Emit a message alone if it has reached `maxRedeliverCount`. Otherwise it could be dead-lettered while it still waits
     // inside the Stream, unseen by the application.
     const isApart = letters === undefined ? undefined : (message: Envelope) => letters.isLast(message)
@@ -60,20 +60,15 @@ export const messageStreams =
         queue.wakeTakers()
       })
       const unsettled = new UnsettledMessages()
-      yield* Effect.addFinalizer(() => Effect.sync(() => messageDelivery.onStreamEnded(unsettled)))
+      yield* Effect.addFinalizer(() => Effect.sync(() => messageDelivery.onStreamEnded(unsettled, poison)))
       messageDelivery.streams.add(unsettled)
       if (sessions.canEnd) yield* Effect.forkScoped(Effect.andThen(untilBacklogIsEmitted(unsettled, deps), end))
       const options = { isApart, isOver: () => isOver }
       let emitted = 0
       let suspect: Envelope | undefined
       const pull: Taking<Arr.NonEmptyArray<B>> = Effect.suspend(() => {
-        if (suspect !== undefined) {
-          if (stateOf(suspect) === State.delivered) return Effect.delay(pull, lookAtSuspectMillis)
-          // The suspected poison message has reached its ack timeout, so stop waiting for each message to be settled. An
-          // application that acknowledges in groups would otherwise time out on every message.
-          if (stateOf(suspect) === State.redelivering) messageDelivery.suspects = 0
-          suspect = undefined
-        }
+        if (suspect !== undefined && poison.isPending(suspect)) return Effect.delay(pull, lookAtSuspectMillis)
+        suspect = undefined
         unsettled.shrink()
         // Each pull takes up to twice as many messages as the last, so a Stream that ends early has decoded at most twice what
         // it used.
@@ -81,10 +76,7 @@ export const messageStreams =
           if (messageDelivery.streams.has(unsettled)) {
             unsettled.add(delivered)
             emitted += delivered.length
-            if (messageDelivery.suspects > 0) {
-              messageDelivery.suspects--
-              suspect = delivered[0]
-            }
+            if (poison.takeSuspect()) suspect = delivered[0]
             return Effect.succeed(delivered)
           }
           // The Stream has already ended, and a background fiber of one of its operators is still pulling. Put the messages
@@ -103,7 +95,7 @@ const untilBacklogIsEmitted = Effect.fnUntraced(function*(unsettled: UnsettledMe
     const counts = unsettled.countEntries()
     if (counts.size === 0) return false
     for (const session of sessions.all) {
-      if (!session.ended && !(yield* session.isReadToEnd(counts.get(session) ?? 0))) return false
+      if (!session.end.isReached && !(yield* session.end.isReadToEnd(counts.get(session) ?? 0))) return false
     }
     return true
   })

@@ -39,7 +39,8 @@ export class Overflow {
   /** Whether one of the untracked messages may still be unsettled, so that the broker must be asked to redeliver it. */
   get needsRedelivery(): boolean {
     const { last, session } = this
-    return this.unsettledEntries > 0 && !session.willBeRedelivered(last) && !session.isCoveredCumulatively(last)
+    return this.unsettledEntries > 0 && !session.position.willBeRedelivered(last) &&
+      !session.acks.isCoveredCumulatively(last)
   }
 }
 

@@ -7,6 +7,7 @@
  * acknowledgement when its state is read.
  */
 import type { ChunkInfo } from "../../Chunking/chunkInfo.ts"
+import type { Part } from "../../Client/parts.ts"
 import type { Completion } from "../../internal/completion.ts"
 import { before, type EntryId, lastOf, type MessageId } from "../../MessageId.ts"
 import type { CompressionError } from "../../Protocol/compression.ts"
@@ -39,18 +40,10 @@ export interface EntryMessage {
   heldBytes: number
 }
 
-/** The session's methods that a delivered entry calls. */
-export interface Session {
-  /**
-   * Counts the session's subscribes and redeliver-all requests. The broker redelivers the unacknowledged messages that
-   * were received at a lower count.
-   */
-  readonly epoch: number
-  /** Grows whenever `isVoid`, `isCovered`, `willBeRedelivered` or `mayRepeat` may have a new answer for some entry. */
-  readonly revision: number
-  readonly stats: ReceiveStats
-  readonly history: ClusterHistory
-  readonly schemas: WriterSchemas
+/** What a delivered entry asks of its session's acknowledgements. */
+export interface Acknowledging {
+  /** Protects undelivered entries from a cumulative acknowledgement. Absent where the consumer has none. */
+  readonly ackGuard: CumulativeAckGuard | undefined
   /** Acknowledges an entry whose messages are all acknowledged. */
   acknowledge(received: DeliveredEntry): Receipt | undefined
   /** Sends the ack set of a partly acknowledged batch, with `batchIndexAck`. */
@@ -64,36 +57,65 @@ export interface Session {
   acknowledgeUpTo(entry: EntryId, received: DeliveredEntry): Receipt | undefined
   /** The record of which messages of this batch are acknowledged. All deliveries of the batch share it. */
   ackedOf(received: DeliveredEntry): Acked
-  negativeAcknowledge(received: DeliveredEntry): void
-  startAckTimeout(received: DeliveredEntry): void
-  isDeclined(id: MessageId): boolean
   /** Whether the entry is already acknowledged, cumulatively or through another delivery of it. */
   isCovered(received: DeliveredEntry): boolean
   /** Whether a cumulative acknowledgement has covered the entry and all before it. */
   isCoveredCumulatively(received: DeliveredEntry): boolean
   /** Whether the entry may have been received before. */
   mayRepeat(received: DeliveredEntry): boolean
+}
+
+/** What a delivered entry asks of its session's redelivery. */
+export interface Redelivering {
+  nack(received: DeliveredEntry): void
+  startAckTimeout(received: DeliveredEntry): void
+  /** Ends the ack timeout: dead-letters the messages that have reached `maxRedeliverCount`, and redelivers the others. */
+  timeOut(entries: ReadonlyArray<DeliveredEntry>): void
+  /** Whether the application has nacked a message by this id object. */
+  isDeclined(id: MessageId): boolean
+}
+
+/** What a delivered entry asks of its session's position. */
+interface Placing {
+  readonly history: ClusterHistory
   /** Whether the broker redelivers the entry without a request. */
   willBeRedelivered(received: DeliveredEntry): boolean
   /** Whether a seek has moved the subscription since the entry was received. */
   isVoid(received: DeliveredEntry): boolean
   /** Whether someone else, such as an operator, may have reset the subscription since the entry was received. */
   isBeforeReset(received: DeliveredEntry): boolean
-  /** Called when a message has left the receiver queue. */
-  onTaken(message: EntryMessage): void
   /** Called when a message is put back into the receiver queue. */
   onPutBack(message: EntryMessage): void
-  /**
-   * Called with the oldest unsettled message of a Stream that has ended. Returns true if Streams have kept ending on this
-   * message for longer than the ack timeout, but other messages were unsettled too. The poison message among them must
-   * then be found.
-   */
-  onStreamEnded(message: EntryMessage, wasAlone: boolean): boolean
-  /** Called when a chunked message is assembled and decompressed. */
-  onWhole(received: DeliveredEntry, size: number): void
-  /** Called when the entry's payload can't be decompressed. */
-  onUnread(received: DeliveredEntry, error: CompressionError): void
 }
+
+/** A session, as its messages see it. */
+export interface Session {
+  readonly settings: Part
+  /**
+   * Counts the session's subscribes and redeliver-all requests. The broker redelivers the unacknowledged messages that
+   * were received at a lower count.
+   */
+  readonly epoch: number
+  /** Grows whenever `isVoid`, `isCovered`, `willBeRedelivered` or `mayRepeat` may have a new answer for some entry. */
+  readonly revision: number
+  readonly stats: ReceiveStats
+  readonly schemas: WriterSchemas
+  readonly position: Placing
+  readonly acks: Acknowledging
+  readonly redelivery: Redelivering
+  readonly entryReader: {
+    /** `onWhole` is called when a chunked message is assembled and decompressed. */
+    readonly chunks: { onWhole(received: DeliveredEntry, size: number): void }
+    /** Called when the entry's payload can't be decompressed. */
+    onUnread(received: DeliveredEntry, error: CompressionError): void
+  }
+  /** Called when a message has left the receiver queue. */
+  onTaken(message: EntryMessage): void
+}
+
+export const halfKnown = "it names only the first and the last chunk of its message"
+export const isHalfKnown = ({ chunks, firstChunk }: MessageId): boolean =>
+  firstChunk !== undefined && chunks === undefined
 
 /** For a chunked message's id: the entries of chunks that were published twice. They are settled with the message. */
 const staleOf = new WeakMap<MessageId, ReadonlyArray<EntryId>>()
@@ -129,10 +151,7 @@ export class DeliveredEntry {
   readonly firstArrival: number
   /** The number of messages in the batch, or 0 if the entry is no batch. */
   readonly batchSize: number
-  /**
-   * Protects undelivered entries from a cumulative acknowledgement. Absent where the consumer has no cumulative
-   * acknowledgement.
-   */
+  /** The session's guard when the entry was received. */
   readonly ackGuard: CumulativeAckGuard | undefined
   /**
    * Gives the payload's buffer back to the pool when the message is acknowledged. Unset if other code may still read the
@@ -166,26 +185,16 @@ export class DeliveredEntry {
   /** The messages that the application has declined. Their state doesn't tell: a dead letter ends as acknowledged. */
   private declined: Set<number> | undefined
 
-  constructor(fields: {
-    readonly session: Session
-    readonly topic: string
-    readonly partition: number
-    readonly epoch: number
-    readonly entries: ReadonlyArray<EntryId>
-    readonly stale?: ReadonlyArray<EntryId> | undefined
-    readonly metadata: ReadonlyArray<MessageMetadata>
-    readonly brokerEntryMetadata?: BrokerEntryMetadata | undefined
-    readonly redeliveryCount: number
-    readonly chunk?: ChunkInfo | undefined
-    readonly streamed?: StreamedMessage | undefined
-    readonly firstArrival?: number | undefined
-    readonly batchSize: number
-    readonly ackGuard?: CumulativeAckGuard | undefined
-  }) {
-    this.session = fields.session
-    this.topic = fields.topic
-    this.partition = fields.partition
-    this.epoch = fields.epoch
+  constructor(
+    session: Session,
+    fields:
+      & Pick<DeliveredEntry, "entries" | "metadata" | "redeliveryCount" | "batchSize">
+      & Partial<Pick<DeliveredEntry, "stale" | "brokerEntryMetadata" | "chunk" | "streamed" | "firstArrival">>
+  ) {
+    this.session = session
+    this.topic = session.settings.topic
+    this.partition = session.settings.partition
+    this.epoch = session.epoch
     this.entries = fields.entries
     this.stale = fields.stale ?? none
     this.metadata = fields.metadata
@@ -195,7 +204,7 @@ export class DeliveredEntry {
     this.streamed = fields.streamed
     this.firstArrival = fields.firstArrival ?? 0
     this.batchSize = fields.batchSize
-    this.ackGuard = fields.ackGuard
+    this.ackGuard = session.acks.ackGuard
     if (fields.batchSize > 1) this.states = noStates
   }
 
@@ -211,7 +220,7 @@ export class DeliveredEntry {
    * acknowledgements by id.
    */
   named(id: MessageId): void {
-    this.session.history.onNamed(id, this.epoch)
+    this.session.position.history.onNamed(id, this.epoch)
     if (this.stale.length > 0) staleOf.set(id, this.stale)
   }
 
@@ -220,11 +229,11 @@ export class DeliveredEntry {
    * equal too.
    */
   get switchesBefore(): number {
-    return this.session.history.switchesBefore(this.epoch)
+    return this.session.position.history.switchesBefore(this.epoch)
   }
 
   get isOfEarlierCluster(): boolean {
-    return this.session.history.isForeign(this.epoch)
+    return this.session.position.history.isForeign(this.epoch)
   }
 
   // ---- states and events ---------------------------------------------------------------------------------------
@@ -244,7 +253,7 @@ export class DeliveredEntry {
    */
   raise(batchIndex: number, event: Exclude<Event, AckEvent>): Action | undefined {
     const action = this.transition(batchIndex, event)
-    if (action === "startAckTimeout") this.session.startAckTimeout(this)
+    if (action === "startAckTimeout") this.session.redelivery.startAckTimeout(this)
     else if (action === "redeliverLater") this.requestRedelivery()
     return action
   }
@@ -253,28 +262,31 @@ export class DeliveredEntry {
   ack(batchIndex: number, event: AckEvent = Event.ack): Receipt | undefined {
     const action = this.transition(batchIndex, event)
     if (action === undefined) return undefined
-    if (action === "confirm" || !this.mark(batchIndex)) return this.session.acknowledgeAgain(this)
+    if (action === "confirm" || !this.mark(batchIndex)) return this.session.acks.acknowledgeAgain(this)
     this.reuseBuffer?.()
     this.session.stats.acknowledged++
-    return this.isWhole ? this.session.acknowledge(this) : this.session.acknowledgePart(this)
+    return this.isWhole ? this.session.acks.acknowledge(this) : this.session.acks.acknowledgePart(this)
   }
 
   /** Acknowledges this message and all before it on its topic or partition. */
   ackCumulative(batchIndex: number): Receipt | undefined {
-    if (this.session.isBeforeReset(this)) return void this.transition(batchIndex, Event.seek)
+    if (this.session.position.isBeforeReset(this)) return void this.transition(batchIndex, Event.seek)
     this.session.stats.acknowledged++
     this.session.stats.unsettled = NaN
     if (this.states === undefined) this.cover(batchIndex)
     else this.coverUpTo(batchIndex)
     // For a partly acknowledged batch, the cumulative acknowledgement stops at the previous entry.
-    const receipt = this.session.acknowledgeUpTo(this.isWhole ? lastOf(this.entries) : before(this.entries[0]), this)
-    return this.isWhole ? receipt : this.session.acknowledgePart(this) ?? receipt
+    const receipt = this.session.acks.acknowledgeUpTo(
+      this.isWhole ? lastOf(this.entries) : before(this.entries[0]),
+      this
+    )
+    return this.isWhole ? receipt : this.session.acks.acknowledgePart(this) ?? receipt
   }
 
   /** Acknowledges this batch's delivered messages, because a later message was acknowledged cumulatively. */
   ackDeliveredMessages(): void {
     this.coverUpTo(this.batchSize - 1)
-    this.session.acknowledgePart(this)
+    this.session.acks.acknowledgePart(this)
   }
 
   /** Marks a message that must not be delivered, because it is already acknowledged or was compacted away. */
@@ -289,7 +301,7 @@ export class DeliveredEntry {
   }
 
   isDeclined({ batchIndex, messageId }: EntryMessage): boolean {
-    return this.declined?.has(batchIndex) === true || this.session.isDeclined(messageId)
+    return this.declined?.has(batchIndex) === true || this.session.redelivery.isDeclined(messageId)
   }
 
   /** Applies an expired ack timeout. Returns true if the entry must be redelivered. */
@@ -325,9 +337,9 @@ export class DeliveredEntry {
     const { session } = this
     const { revision } = session
     if (revision === this.upToDateAt) return this.acked?.done[batchIndex] === 1 ? Event.covered : undefined
-    if (session.isVoid(this)) return Event.seek
-    if (this.isAcked(batchIndex) || session.isCovered(this)) return Event.covered
-    if (session.willBeRedelivered(this)) return Event.newEpoch
+    if (session.position.isVoid(this)) return Event.seek
+    if (this.isAcked(batchIndex) || session.acks.isCovered(this)) return Event.covered
+    if (session.position.willBeRedelivered(this)) return Event.newEpoch
     this.upToDateAt = revision
     return undefined
   }
@@ -359,7 +371,7 @@ export class DeliveredEntry {
     if (this.isRedeliveryRequested) return
     this.isRedeliveryRequested = true
     this.session.stats.nacked++
-    this.session.negativeAcknowledge(this)
+    this.session.redelivery.nack(this)
   }
 
   /**
@@ -379,7 +391,7 @@ export class DeliveredEntry {
   /** Whether this message of a batch is individually acknowledged, in this or another delivery of the batch. */
   isAcked(batchIndex: number): boolean {
     if (this.states === undefined) return false
-    if (this.acked === undefined && this.session.mayRepeat(this)) this.acked = this.session.ackedOf(this)
+    if (this.acked === undefined && this.session.acks.mayRepeat(this)) this.acked = this.session.acks.ackedOf(this)
     return this.acked?.done[batchIndex] === 1
   }
 
@@ -390,7 +402,7 @@ export class DeliveredEntry {
 
   /** Whether the broker needs no further acknowledgement for the entry. */
   get isDone(): boolean {
-    return this.isWhole || this.session.isCovered(this)
+    return this.isWhole || this.session.acks.isCovered(this)
   }
 
   get hasSkipped(): boolean {
@@ -404,7 +416,7 @@ export class DeliveredEntry {
 
   /** Marks a message as acknowledged in its batch's ack set. Returns false if another delivery already has. */
   private mark(batchIndex: number): boolean {
-    return this.states === undefined || mark(this.acked ??= this.session.ackedOf(this), batchIndex)
+    return this.states === undefined || mark(this.acked ??= this.session.acks.ackedOf(this), batchIndex)
   }
 
   /** Marks a message as acknowledged, without sending an acknowledgement for it. */

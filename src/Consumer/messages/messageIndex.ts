@@ -5,15 +5,27 @@
  * was added. Adding and removing a single message costs one assignment each.
  */
 import type { Envelope } from "../../Message.ts"
-import { keyOf, type MessageId } from "../../MessageId.ts"
+import { type EntryId, keyOf, lastOf, type MessageId } from "../../MessageId.ts"
+
+/** Identifies an entry, over all its deliveries. */
+export const entryKeyOf = (topic: string, entry: EntryId): string => `${topic} ${keyOf(entry)}`
 
 /** The lookup key of a message id. A chunked message uses its first chunk, which is known before the others arrive. */
 export const idKeyOf = (topic: string, id: MessageId): string =>
-  `${topic} ${keyOf(id.firstChunk ?? id)}:${Math.max(0, id.batchIndex)}`
+  `${entryKeyOf(topic, id.firstChunk ?? id)}:${Math.max(0, id.batchIndex)}`
 
 /** The lookup key of a message. It derives from the message id, so all deliveries of the message share it. */
 export const messageKeyOf = ({ batchIndex, received }: Envelope): string =>
-  `${received.topic} ${keyOf(received.entries[0])}:${Math.max(0, batchIndex)}`
+  `${entryKeyOf(received.topic, received.entries[0])}:${Math.max(0, batchIndex)}`
+
+/**
+ * Identifies a message that is written to another topic, over all its deliveries from one cluster. On a non-persistent topic
+ * all ids are equal and nothing is redelivered, so the order in which it was taken serves there.
+ */
+export const copiesKeyOf = ({ batchIndex, received }: Envelope): string =>
+  received.session.settings.isPersistent
+    ? `${received.switchesBefore} ${entryKeyOf(received.topic, lastOf(received.entries))}:${batchIndex}`
+    : `${received.takenAs} ${batchIndex}`
 
 /** A part of a consumer that holds messages. Settling by id searches these holders for the message. */
 export interface MessageHolder {

@@ -58,13 +58,13 @@ export class InputOrder {
   }
 
   private readonly check = Effect.fnUntraced({ self: this }, function*(this: InputOrder, session: ConsumerSession) {
-    const { epoch, reader: { firstArrived }, settings, subscription } = session
+    const { epoch, entryReader: { firstArrived }, settings, subscription } = session
     if (firstArrived === undefined || !settings.singleActive) return
     const waited = yield* this.waitedFor(session, firstArrived)
     if (session.epoch !== epoch) return
     if (waited !== undefined) {
-      session.redeliverAfter(Math.min(longestPauseMillis, Math.max(shortestPauseMillis, waited / 4)))
-    } else if (subscription.connection === undefined) session.redeliverAfter(0)
+      session.epochs.redeliverAfter(Math.min(longestPauseMillis, Math.max(shortestPauseMillis, waited / 4)))
+    } else if (subscription.connection === undefined) session.epochs.redeliverAfter(0)
     else this.cleared.set(session, epoch)
   })
 
@@ -103,8 +103,12 @@ export class InputOrder {
  * unacknowledged, or the position would have moved past it. Undefined if nothing is left out, or the broker can't tell.
  */
 const markBeforeWithheld = Effect.fnUntraced(
-  function*({ settings, subscription }: ConsumerSession, first: EntryId, internals: Internals) {
-    const { connection, markAtStart, readsCompacted } = subscription
+  function*(
+    { position: { readsCompacted }, settings, subscription }: ConsumerSession,
+    first: EntryId,
+    internals: Internals
+  ) {
+    const { connection, markAtStart } = subscription
     const adjoins = (mark: EntryId) => !isBefore(mark, before(first))
     if (connection === undefined || (markAtStart !== undefined && adjoins(markAtStart))) return undefined
     // Ask again, because the broker acknowledges markers and aborted messages when it passes them.

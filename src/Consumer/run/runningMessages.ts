@@ -16,7 +16,7 @@ export class RunningMessages<A> implements MessageHolder {
   /** Registers a message as running. Returns false for a redelivered copy that must wait for the running handler. */
   start(message: Message<A>): boolean {
     const { received } = message
-    const twin = received.session.mayRepeat(received) ? this.twinOf(message) : undefined
+    const twin = received.session.acks.mayRepeat(received) ? this.twinOf(message) : undefined
     if (twin === undefined) {
       this.index.add(message)
       return true

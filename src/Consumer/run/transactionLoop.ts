@@ -8,13 +8,13 @@ import * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import { BoundedMap } from "../../internal/boundedMap.ts"
 import type { Envelope, Message } from "../../Message.ts"
-import { keyOf } from "../../MessageId.ts"
 import type { Internals } from "../../PulsarClient.ts"
 import { isPulsarError, isTransactionError, type PulsarError } from "../../PulsarError.ts"
 import { CurrentTransaction } from "../../Transaction/openTransaction.ts"
 import { transact } from "../../Transaction/transact.ts"
 import type { Limits } from "../delivery/gather.ts"
 import { type DeliveredEntry, raise, stateOf } from "../messages/deliveredEntry.ts"
+import { entryKeyOf } from "../messages/messageIndex.ts"
 import { Event, State } from "../messages/messageState.ts"
 import type { Settlement } from "../settlement.ts"
 import { type Group, type GroupDeps, type GroupJob, groupJobs, halve, hold } from "./groupLoop.ts"
@@ -83,7 +83,8 @@ class TransactionLoop<A, R> {
    * so that another failure doesn't affect other entries.
    */
   hasFailedBefore({ received }: Envelope): boolean {
-    return received.redeliveryCount > 0 || (this.suspects.size > 0 && this.suspects.has(entryKeyOf(received)))
+    return received.redeliveryCount > 0 ||
+      (this.suspects.size > 0 && this.suspects.has(entryKeyOf(received.topic, received.entries.at(-1)!)))
   }
 
   readonly handle = Effect.fnUntraced({ self: this }, function*(this: TransactionLoop<A, R>, group: Group<A>) {
@@ -250,7 +251,7 @@ class TransactionLoop<A, R> {
 
   /** Nacks messages whose handler has failed, and never dead-letters them. */
   private redeliver(messages: Group<A>, cause: Cause.Cause<unknown>): Effect.Effect<void> {
-    for (const { received } of messages) this.suspects.set(entryKeyOf(received), true)
+    for (const { received } of messages) this.suspects.set(entryKeyOf(received.topic, received.entries.at(-1)!), true)
     for (const message of messages) raise(message, Event.nack)
     const { batchSize } = messages[0].received
     const isBatchTooSlow = kindOf(Cause.squash(cause)) === "timeout" && batchSize > 1 && !this.deps.batchIndexAck
@@ -274,9 +275,6 @@ class TransactionLoop<A, R> {
 
 const trialPassed = "the trial has passed"
 const noLongerHeld = "a message was settled or outdated before the handler began"
-
-/** A key that all deliveries of an entry share. */
-const entryKeyOf = ({ entries, topic }: DeliveredEntry): string => `${topic} ${keyOf(entries.at(-1)!)}`
 
 const countUnacknowledged = (received: DeliveredEntry): number => {
   let count = 0

@@ -26,7 +26,7 @@ export type Timer =
   | "delay"
   /** Checks for a broker that has a backlog and sends nothing: after a second, and then at growing intervals. */
   | "silence"
-  /** Grants the first permits after a subscribe, when the pause of `redeliverAfter` is over. */
+  /** Grants the first permits after a subscribe, when the pause of `Epochs.redeliverAfter` is over. */
   | "firstPermits"
 
 interface Listener {

@@ -1,118 +1,102 @@
 /**
- * Sends a session's acknowledgements in groups, and keeps them until the broker has confirmed them. Unconfirmed ones
- * are resent after a lost connection or a topic unload, with or without `ackReceipt`.
- *
- * The session decides whether a message may still be acknowledged, and requests redeliveries.
+ * Decides what to acknowledge for a message or an id, and knows which messages are acknowledged already. `ackSender.ts`
+ * sends the result.
  */
-import * as Effect from "effect/Effect"
-import * as Exit from "effect/Exit"
-import * as Option from "effect/Option"
-import type { Connection } from "../../../Client/connection.ts"
-import type { Request } from "../../../Client/requests.ts"
-import { Completion } from "../../../internal/completion.ts"
-import type { RunFork } from "../../../internal/runFork.ts"
 import * as MessageId from "../../../MessageId.ts"
 import type { EntryId } from "../../../MessageId.ts"
-import * as Frame from "../../../Protocol/frame.ts"
-import { type MessageIdDataInput, pulsar } from "../../../Protocol/PulsarApiGenerated.js"
-import * as PulsarError from "../../../PulsarError.ts"
-import { ackSetOf, entriesOf, type Receipt } from "../../messages/deliveredEntry.ts"
+import * as EntrySet from "../../../MessageId/entrySet.ts"
+import {
+  type Acknowledging,
+  ackSetOf,
+  allOf,
+  type DeliveredEntry,
+  entriesOf,
+  halfKnown,
+  isHalfKnown,
+  type Receipt
+} from "../../messages/deliveredEntry.ts"
 import type { Settings } from "../../settings.ts"
-import type { Continuity } from "../position/continuity.ts"
-import type { Cursor } from "../position/cursor.ts"
+import type { SessionPosition } from "../position/sessionPosition.ts"
 import type { Redelivery } from "../redelivering/redelivery.ts"
-import { slices, type Subscription } from "../subscription/subscription.ts"
-import type { Timers } from "../timers.ts"
-import { AckedDuplicates, mark } from "./ackedDuplicates.ts"
+import type { ReceiveStats } from "../stats.ts"
+import { type Acked, AckedDuplicates, covers, mark, type Marks, newBatch } from "./ackedDuplicates.ts"
+import type { AckSender } from "./ackSender.ts"
 import { CumulativeAckGuard } from "./cumulativeAck.ts"
-import { type Acks, type Part, UnconfirmedAcks } from "./unconfirmedAcks.ts"
 
 interface Deps {
-  readonly timers: Timers
-  readonly runFork: RunFork
-  /**
-   * Provides the connection, and tells whether a seek is in flight. An acknowledgement sent during a seek would apply to
-   * the new position, so it waits until the seek has ended.
-   */
-  readonly subscription: Subscription
-  readonly redelivery: Redelivery
-  readonly cursor: Cursor
-  readonly continuity: Continuity
+  readonly position: SessionPosition
+  readonly ackSender: AckSender
+  readonly redelivery: Pick<Redelivery, "cancel" | "cancelUpTo">
+  readonly chunks: { onAcknowledged(received: DeliveredEntry): void; dropCopies(): void }
+  readonly stats: ReceiveStats
 }
 
-const ackType = pulsar.proto.CommandAck.AckType
-
-export class Acknowledgements {
+export class Acknowledgements implements Acknowledging {
+  /** The acknowledged entries that the broker may still redeliver. */
+  readonly duplicates: AckedDuplicates
   private readonly settings: Settings
   private readonly deps: Deps
-  private readonly unconfirmed: UnconfirmedAcks<Receipt>
-  private isStopped = false
-  /** Whether the acknowledgements being added belong to a committed transaction, and so need no ACK command. */
-  private isCommitted = false
-  /** Whether a warning about unconfirmed acknowledgements was logged since the broker last confirmed any. */
-  private hasWarned = false
-  /** The groups of acknowledgements that await the broker's answer, each with a function that cancels its pending requests. */
-  private readonly asked = new Map<Acks<Receipt>, () => void>()
+  /**
+   * What was acknowledged before the last resubscribe, if that included a cumulative acknowledgement. It applies only to
+   * messages received before `beforeEpoch`, not to their redeliveries.
+   */
+  private earlierMarks: (Marks & { readonly beforeEpoch: number }) | undefined
 
   constructor(settings: Settings, deps: Deps) {
     this.settings = settings
     this.deps = deps
-    this.unconfirmed = new UnconfirmedAcks(settings.ackGroupSize, () => new Completion(), settings.isPersistent)
+    this.duplicates = deps.ackSender.unconfirmed.duplicates
   }
 
-  /** Tracks the entries that the application has not received, which a cumulative acknowledgement must not cover. */
-  get ackGuard(): CumulativeAckGuard {
-    return this.unconfirmed.ackGuard
+  get ackGuard(): CumulativeAckGuard | undefined {
+    return this.settings.singleActive && !this.settings.streaming ? this.deps.ackSender.unconfirmed.ackGuard : undefined
   }
 
-  /** The acknowledged entries that the broker may still redeliver. */
-  get duplicates(): AckedDuplicates {
-    return this.unconfirmed.duplicates
+  // ---- by message ----------------------------------------------------------------------------------------------
+
+  acknowledge(received: DeliveredEntry): Receipt | undefined {
+    const { ackSender, chunks, position, redelivery } = this.deps
+    if (position.isVoid(received)) return undefined
+    const { entries, streamed } = received
+    streamed?.skip()
+    // A streamed message is acknowledged only when its last chunk has arrived, so that no chunk is left out.
+    if (streamed?.isComplete === false) return undefined
+    redelivery.cancel(entries)
+    if (received.batchSize > 1) this.duplicates.onBatchDone(entries[0])
+    const receipt = ackSender.addEntries(allOf(received), received.hasSkipped)
+    chunks.onAcknowledged(received)
+    return receipt
   }
 
-  /**
-   * The ack receipts of the sent and unconfirmed acknowledgements. Empty without the option `ackReceipt`, because nobody
-   * waits for them.
-   */
-  get awaited(): ReadonlyArray<Receipt> {
-    return this.settings.awaitReceipts ? this.unconfirmed.unconfirmed : []
+  acknowledgePart(received: DeliveredEntry): Receipt | undefined {
+    if (this.deps.position.isVoid(received) || !this.settings.batchIndexAck) return undefined
+    return this.deps.ackSender.addPart(received)
   }
 
-  /** Records that the broker will redeliver the unacknowledged entries up to `furthest`, as after a resubscribe. */
-  forgetEpoch(furthest: MessageId.EntryId | undefined): void {
-    this.unconfirmed.forgetEpoch(furthest)
+  acknowledgeAgain(received: DeliveredEntry): Receipt | undefined {
+    if (this.deps.position.isVoid(received) || !this.settings.awaitReceipts) return undefined
+    return received.isDone ? this.deps.ackSender.addEntries(allOf(received)) : this.acknowledgePart(received)
   }
 
-  /** Queues the unconfirmed acknowledgements again, for a new subscribe. */
-  requeue(): void {
-    this.unconfirmed.requeue()
-    this.forgetAnswers()
+  acknowledgeUpTo(entry: EntryId, received: DeliveredEntry): Receipt | undefined {
+    const { chunks, position } = this.deps
+    if (position.isVoid(received)) return undefined
+    const receipt = this.addUpTo(entry, received.isDone ? allOf(received) : [], received.ackGuard)
+    chunks.onAcknowledged(received)
+    if (received.epoch !== position.epoch) chunks.dropCopies()
+    return receipt
   }
 
-  /** Drops the pending acknowledgements that would undo a subscription reset. */
-  onReset(isCertain: boolean): void {
-    this.unconfirmed.onReset(isCertain)
+  /** Acknowledges cumulatively up to an entry, but leaves out earlier entries that the application has not received. */
+  private addUpTo(entry: EntryId, own: ReadonlyArray<EntryId>, ackGuard?: CumulativeAckGuard): Receipt | undefined {
+    const { ackSender, redelivery } = this.deps
+    const { entries, upTo } = ackSender.unconfirmed.addUpTo(entry, own, ackGuard)
+    redelivery.cancelUpTo(upTo)
+    for (const one of entries) redelivery.cancel([one])
+    return ackSender.schedule()
   }
 
-  /**
-   * Drops the pending acknowledgements after a seek or a cluster switch, and completes their receipts with `outcome`.
-   */
-  void(outcome: Exit.Exit<void, PulsarError.PulsarError> = Exit.void): void {
-    for (const receipt of this.unconfirmed.void()) receipt.resolve(outcome)
-    this.forgetAnswers()
-  }
-
-  /** Stops sending because the consumer is closed. Pending receipts fail with `AlreadyClosedError`. */
-  stop(): void {
-    this.isStopped = true
-    const error = PulsarError.make(
-      "ack",
-      new PulsarError.AlreadyClosedError({ message: "the consumer was closed before the broker confirmed" }),
-      this.settings.topic
-    )
-    for (const receipt of this.unconfirmed.giveUp(Infinity)) receipt.resolve(Effect.fail(error))
-    this.void()
-  }
+  // ---- by id ---------------------------------------------------------------------------------------------------
 
   /**
    * The error text if a message can't be acknowledged by this id. An id that lacks some chunks would acknowledge only a
@@ -130,21 +114,20 @@ export class Acknowledgements {
   /** Acknowledges the message with this id, which may be one message of a batch. */
   acknowledgeId(id: MessageId.MessageId): Receipt | undefined {
     const { batchIndex, batchSize, chunks } = id
-    if (batchIndex >= 0 && batchSize > 1) return this.acknowledgeInBatch(id, batchIndex)
-    const entries = entriesOf(id)
-    this.cancelRedelivery(chunks ?? entries)
-    return this.addEntries(entries)
+    if (batchIndex >= 0 && batchSize > 1) return this.afterId(id, this.acknowledgeInBatch(id, batchIndex))
+    this.deps.redelivery.cancel(chunks ?? entriesOf(id))
+    return this.afterId(id, this.deps.ackSender.addEntries(entriesOf(id)))
   }
 
-  /**
-   * Acknowledges cumulatively up to an id. For a chunked message that means up to its last chunk, which even a
-   * deserialized id names.
-   */
+  /** Acknowledges cumulatively up to an id. For a chunked message that is its last chunk, which even a deserialized id names. */
   acknowledgeUpToId(id: MessageId.MessageId): Receipt | undefined {
-    const { batchIndex, batchSize } = id
-    const isWhole = batchIndex < 0 || batchIndex + 1 >= batchSize
+    const { ackSender, position } = this.deps
+    // After a subscription reset, ignore a cumulative acknowledgement by id until that message is delivered again. It would
+    // undo the reset.
+    if (position.arrivedBeforeReset(id) && !ackSender.unconfirmed.ackGuard.reaches(id)) return undefined
+    const isWhole = id.batchIndex < 0 || id.batchIndex + 1 >= id.batchSize
     const receipt = this.addUpTo(isWhole ? id : MessageId.before(id), isWhole ? entriesOf(id) : [])
-    return isWhole ? receipt : this.acknowledgeInBatch(id, 0) ?? receipt
+    return this.afterId(id, isWhole ? receipt : this.acknowledgeInBatch(id, 0) ?? receipt)
   }
 
   /** Acknowledges the messages of a batch from the index `from` up to and including the message with this id. */
@@ -154,196 +137,61 @@ export class Acknowledgements {
     for (let i = from; i <= batchIndex; i++) mark(acked, i)
     if (acked.left > 0) {
       return this.settings.batchIndexAck
-        ? this.addPart({ entries: [id], isDone: false, ackSet: ackSetOf(batchSize, (i) => acked.done[i] === 0) })
+        ? this.deps.ackSender.addPart({
+          entries: [id],
+          isDone: false,
+          ackSet: ackSetOf(batchSize, (i) => acked.done[i] === 0)
+        })
         : undefined
     }
     this.duplicates.onBatchDone(id)
-    this.cancelRedelivery([id])
-    return this.addEntries([id])
+    this.deps.redelivery.cancel([id])
+    return this.deps.ackSender.addEntries([id])
   }
 
-  /** Cancels the pending redelivery and the ack timeout of an acknowledged message. */
-  cancelRedelivery(entries: ReadonlyArray<EntryId>): void {
-    this.deps.redelivery.onAcknowledged(entries)
-    this.deps.cursor.done(entries)
+  private afterId(id: MessageId.MessageId, receipt: Receipt | undefined): Receipt | undefined {
+    this.deps.stats.countById("acknowledged")
+    if (this.duplicates.mayRepeat(id)) this.deps.chunks.dropCopies()
+    return receipt
   }
 
-  /** Applies the acknowledgements of a committed transaction locally. The broker already has them. */
-  applyCommitted(acknowledge: () => void): void {
-    this.isCommitted = true
-    acknowledge()
-    this.isCommitted = false
+  // ---- what is acknowledged already ----------------------------------------------------------------------------
+
+  isCovered({ entries, epoch }: DeliveredEntry): boolean {
+    const last = entries.length === 1 ? entries[0] : MessageId.lastOf(entries)
+    if (this.duplicates.isDone(last)) return true
+    const { earlierMarks: marks } = this
+    return marks !== undefined && epoch < marks.beforeEpoch &&
+      (covers(marks.upTo, last) || EntrySet.has(marks.done, last))
   }
 
-  /**
-   * Acknowledges all entries of a message together. `hasSkipped` means that the entry is a batch, and that the broker left
-   * some of its messages out of this delivery.
-   */
-  addEntries(entries: ReadonlyArray<MessageId.EntryId>, hasSkipped = false): Receipt | undefined {
-    if (this.isCommitted) {
-      this.ackGuard.settled(entries)
-      if (!hasSkipped) this.duplicates.onDone(entries)
-      return undefined
-    }
-    this.unconfirmed.add(entries)
-    return this.schedule()
+  isCoveredCumulatively({ entries, epoch }: DeliveredEntry): boolean {
+    const last = MessageId.lastOf(entries)
+    const { earlierMarks: marks } = this
+    return covers(this.duplicates.marks.upTo, last) ||
+      (marks !== undefined && epoch < marks.beforeEpoch && covers(marks.upTo, last))
   }
 
-  /** Acknowledges some messages of a batch. */
-  addPart(part: Part): Receipt | undefined {
-    if (this.isCommitted) return undefined
-    this.unconfirmed.addPart(part)
-    return this.schedule()
+  ackedOf(received: DeliveredEntry): Acked {
+    const { batchSize, entries } = received
+    return this.deps.position.isVoid(received) ? newBatch(batchSize) : this.duplicates.batchOf(entries[0], batchSize)
   }
 
-  /** Acknowledges cumulatively up to an entry, but leaves out earlier entries that the application has not received. */
-  addUpTo(
-    entry: MessageId.EntryId,
-    own: ReadonlyArray<MessageId.EntryId>,
-    ackGuard?: CumulativeAckGuard | undefined
-  ): Receipt | undefined {
-    const { entries, upTo } = this.unconfirmed.addUpTo(entry, own, ackGuard)
-    this.deps.redelivery.onAcknowledgedUpTo(upTo)
-    this.deps.cursor.doneUpTo(upTo)
-    for (const one of entries) this.cancelRedelivery([one])
-    return this.schedule()
+  mayRepeat({ entries }: DeliveredEntry): boolean {
+    return this.duplicates.mayRepeat(entries[0])
   }
 
-  /** Acknowledges unreadable entries at once, with a validation error. */
-  refuseEntries(entries: ReadonlyArray<MessageId.EntryId>, validationError: number): void {
-    const { connection } = this.deps.subscription
-    if (connection === undefined) return
-    const ids = entries.map((entry) => MessageId.entryToProto(entry, this.settings.partition))
-    for (const slice of slices(connection, ids)) {
-      connection.send(this.ackCommand(ackType.Individual, slice, { validationError }))
-    }
+  /** Prepares for a new subscribe, which sends the unconfirmed acknowledgements again and forgets the confirmed ones. */
+  beforeSubscribe(): void {
+    const { marks } = this.duplicates
+    if (marks.upTo !== undefined) this.earlierMarks = { ...marks, beforeEpoch: this.deps.position.epoch }
+    this.deps.ackSender.requeue()
   }
 
-  private schedule(): Receipt | undefined {
-    if (this.isStopped) return undefined
-    const { ackGroupMillis, awaitReceipts } = this.settings
-    const receipt = this.unconfirmed.receipt(this.beginGroup)
-    if (this.unconfirmed.isFull || ackGroupMillis === 0) this.flush()
-    else this.deps.timers.startIn("ackGroup", ackGroupMillis)
-    return awaitReceipts ? receipt : undefined
-  }
-
-  private readonly beginGroup = (): number => {
-    const { now } = this.deps.timers
-    this.deps.timers.setAt("ackReceipt", now + this.settings.ackGroupMillis + this.settings.receiptMillis)
-    return now
-  }
-
-  /**
-   * Sends the pending acknowledgements. Without a connection they wait, and are sent before the next connection's first
-   * FLOW.
-   */
-  flush(): void {
-    const { connection, isSeeking } = this.deps.subscription
-    if (connection === undefined || isSeeking) return
-    // Acknowledgements that are resent need a new ack receipt even if nobody waits for it, because its timeout triggers the
-    // next resend.
-    if (this.unconfirmed.lacksReceipt) this.unconfirmed.receipt(this.beginGroup)
-    const acks = this.unconfirmed.take()
-    if (acks === undefined) return
-    const commands = this.ackCommands(connection, acks)
-    if (!connection.confirmsAcks || commands.length === 0) {
-      for (const command of commands) connection.send(command())
-      this.onAnswered(acks, Exit.void)
-      return
-    }
-    let unanswered = commands.length
-    let exit: Exit.Exit<void, PulsarError.PulsarError> = Exit.void
-    const onAnswer = (answer: Exit.Exit<unknown, PulsarError.PulsarError>) => {
-      if (Exit.isFailure(answer)) exit = answer
-      // After a lost connection the acknowledgements stay unconfirmed, and are resent on the next one.
-      if (--unanswered > 0 || connection.lost !== undefined) return
-      if (Exit.isSuccess(exit)) this.deps.continuity.onConfirmed(acks.upTo, acks.entries)
-      this.onAnswered(acks, exit)
-    }
-    const ids = commands.map((command) => connection.ask("ack", this.settings.topic, command, onAnswer))
-    this.asked.set(acks, () => ids.forEach((id) => connection.forget(id)))
-  }
-
-  /**
-   * Cancels the pending ACK requests of acknowledgements that were requeued or dropped, so that the connection doesn't
-   * keep them.
-   */
-  private forgetAnswers(): void {
-    for (const [acks, forget] of this.asked) {
-      if (this.unconfirmed.isUnanswered(acks)) continue
-      this.asked.delete(acks)
-      forget()
-    }
-  }
-
-  private onAnswered(acks: Acks<Receipt>, exit: Exit.Exit<void, PulsarError.PulsarError>): void {
-    this.asked.delete(acks)
-    if (!this.unconfirmed.isUnanswered(acks)) return
-    const error = Option.getOrUndefined(Exit.findErrorOption(exit))
-    // Only a success or a `NotAllowedError` is final. Other errors may be temporary, as during a topic unload, so those
-    // acknowledgements are resent after their timeout or a reconnect.
-    if (error === undefined || error.reason._tag === "NotAllowedError") this.unconfirmed.answered(acks)
-    if (error === undefined) this.hasWarned = false
-    else this.warnUnconfirmed(error)
-    for (const { receipt } of acks.receipts) receipt.resolve(exit)
-  }
-
-  private warnUnconfirmed({ reason }: PulsarError.PulsarError): void {
-    if (this.hasWarned) return
-    this.hasWarned = true
-    this.deps.runFork(
-      Effect.logWarning(`${this.settings.topic}: acknowledgements were not confirmed: ${reason.message}`)
-    )
-  }
-
-  /** Fails the ack receipts that the broker has not confirmed in time, and sends their acknowledgements again. */
-  giveUpReceipts(now: number): void {
-    const { ackGroupMillis, receiptMillis, topic } = this.settings
-    const limit = ackGroupMillis + receiptMillis
-    const late = this.unconfirmed.giveUp(now - limit)
-    this.forgetAnswers()
-    if (late.length > 0) {
-      const message = this.deps.subscription.connection === undefined
-        ? "not connected; the acknowledgements are sent after the reconnect"
-        : "the broker did not confirm the acknowledgements; they are sent again until it does"
-      const error = PulsarError.make("ack", new PulsarError.TimeoutError({ message, afterMillis: limit }), topic)
-      this.warnUnconfirmed(error)
-      this.flush()
-      for (const receipt of late) receipt.resolve(Effect.fail(error))
-    }
-    const since = this.unconfirmed.waitingSince
-    if (since !== undefined) this.deps.timers.setAt("ackReceipt", since + limit)
-  }
-
-  /**
-   * Builds the ACK commands for a group of acknowledgements. Each is a function that takes the request id, if the broker
-   * is to confirm it.
-   */
-  private ackCommands(
-    connection: Connection,
-    { entries, parts, upTo }: Acks<Receipt>
-  ): ReadonlyArray<(requestId?: number) => Request> {
-    const { partition } = this.settings
-    const command = (ackType: number, messageId: ReadonlyArray<MessageIdDataInput>) => (requestId?: number) =>
-      this.ackCommand(ackType, messageId, requestId === undefined ? undefined : { requestId })
-    const ids = entries.map((entry) => MessageId.entryToProto(entry, partition))
-    for (const { ackSet, entries } of parts) ids.push({ ...MessageId.entryToProto(entries[0], partition), ackSet })
-    const commands = slices(connection, ids).map((slice) => command(ackType.Individual, slice))
-    if (upTo === undefined) return commands
-    return [command(ackType.Cumulative, [MessageId.entryToProto(upTo, partition)]), ...commands]
-  }
-
-  private ackCommand(
-    ackType: number,
-    messageId: ReadonlyArray<MessageIdDataInput>,
-    more: { readonly requestId?: number; readonly validationError?: number } | undefined
-  ): Request {
-    const { consumerId } = this.settings
-    return { type: Frame.CommandType.ACK, ack: { consumerId, ackType, messageId, ...more } }
+  /** Forgets the acknowledgements that would suppress redelivery after a subscription reset. Call it before the position's. */
+  onReset(isCertain: boolean): void {
+    const { ackSender, position } = this.deps
+    this.earlierMarks = undefined
+    if (position.cursor.furthest !== undefined || isCertain) ackSender.unconfirmed.onReset(isCertain)
   }
 }
-
-export const halfKnown = "it names only the first and the last chunk of its message"
-export const isHalfKnown = ({ chunks, firstChunk }: MessageId.MessageId): boolean =>
-  firstChunk !== undefined && chunks === undefined

@@ -16,18 +16,15 @@ import type { SessionBuffer } from "../flow/sessionBuffer.ts"
 import type { Subscription } from "../subscription/subscription.ts"
 import { type Freed, StreamedMessage, type StreamEvents } from "./streamedMessage.ts"
 
-/** The entry reader's methods that streamed messages call. */
-interface Reader {
-  stepOutsideRead(event: ChunkAssembly.Event<MessageMetadata>): void
-  onStreamedWhole(received: DeliveredEntry, size: number): void
-}
-
 interface Deps {
   readonly settings: Settings
   readonly session: Session
   readonly subscription: Subscription
   readonly buffer: SessionBuffer
-  readonly reader: Reader
+  readonly chunks: {
+    stepOutsideRead(event: ChunkAssembly.Event<MessageMetadata>): void
+    onStreamedWhole(received: DeliveredEntry, size: number): void
+  }
 }
 
 /**
@@ -46,17 +43,13 @@ class OpenMessage implements StreamEvents {
   private readonly owner: StreamedMessages
 
   constructor(owner: StreamedMessages, { chunk, firstArrival, flow: id }: ChunkAssembly.Flow<MessageMetadata>) {
-    const { buffer, session, settings: { partition, reuseBuffers, topic } } = owner.deps
+    const { buffer, session, settings: { reuseBuffers, topic } } = owner.deps
     this.owner = owner
     this.buffer = buffer
     this.uuid = chunk.uuid
     this.producerName = chunk.producerName
     this.streamed = new StreamedMessage(id, topic, chunk.numChunks, reuseBuffers, this)
-    this.received = new DeliveredEntry({
-      session,
-      topic,
-      partition,
-      epoch: session.epoch,
+    this.received = new DeliveredEntry(session, {
       entries: [chunk.entry],
       metadata: [chunk.metadata],
       redeliveryCount: chunk.redeliveryCount,
@@ -68,7 +61,7 @@ class OpenMessage implements StreamEvents {
 
   onTaken(chunkId: number): void {
     const { buffer, streamed: { id, topic }, owner, producerName, uuid } = this
-    owner.deps.reader.stepOutsideRead({
+    owner.deps.chunks.stepOutsideRead({
       _tag: "Taken",
       topic,
       producerName,
@@ -138,7 +131,7 @@ export class StreamedMessages {
     })
     open.streamed.complete()
     this.forgetIfDrained(end.flow)
-    this.deps.reader.onStreamedWhole(open.received, open.size)
+    this.deps.chunks.onStreamedWhole(open.received, open.size)
   }
 
   /** Fails the Stream of a chunked message that can't be completed. `why` becomes part of the error text. */

@@ -6,6 +6,7 @@
  * seek they are set aside.
  */
 import type * as Clock from "effect/Clock"
+import type { Connection } from "../../../Client/connection.ts"
 import { monotonicMillis } from "../../../internal/monotonicMillis.ts"
 import type { RunFork } from "../../../internal/runFork.ts"
 import { compareEntries } from "../../../MessageId.ts"
@@ -25,7 +26,7 @@ interface Deps {
   readonly clock: Clock.Clock
   readonly session: Session
   readonly subscription: Subscription
-  readonly cursor: Cursor
+  readonly position: { readonly cursor: Cursor }
   readonly queue: MessageQueue
   readonly timers: Timers
   readonly runFork: RunFork
@@ -46,7 +47,12 @@ export class SessionBuffer {
   readonly time: DeliveryClock
   /** Whether a seek has succeeded, and the session has not yet resubscribed. */
   hasMoved = false
+  /** The time before which a new subscribe gets no permits. */
+  pausedUntil = -Infinity
   readonly permits: FlowControl
+  /** The connection of a subscribe whose first permits wait for `pausedUntil`. */
+  private awaitsPermitsOn: Connection | undefined
+  private readonly settings: Settings
   private readonly deps: Deps
   private readonly onSchema = () => this.onReadEnd()
   /**
@@ -56,13 +62,12 @@ export class SessionBuffer {
   private gathered: Array<Queued> = []
   /** Delayed messages that arrived before their delivery time. Only Shared and Key_Shared delay messages. */
   private early: Array<{ readonly message: Queued; readonly due: number }> = []
-  private readonly keepsDelays: boolean
   /** The messages set aside during a seek. They are delivered if the seek fails, and dropped if it succeeds. */
   private aside: Array<Queued> | undefined
 
   constructor(settings: Settings, deps: Deps) {
+    this.settings = settings
     this.deps = deps
-    this.keepsDelays = !settings.singleActive
     this.time = new DeliveryClock(() => monotonicMillis(deps.clock))
     this.permits = new FlowControl(settings, { ...deps, onGrant: () => this.time.start() })
   }
@@ -85,7 +90,7 @@ export class SessionBuffer {
     queued.received.countUnsettled(count)
     if (queued.received.redeliveryCount > 0) stats.redelivered += count
     this.permits.hold(queued.heldBytes)
-    if (!this.keepsDelays || !this.holdIfEarly(queued)) this.gathered.push(queued)
+    if (this.settings.singleActive || !this.holdIfEarly(queued)) this.gathered.push(queued)
   }
 
   private holdIfEarly(message: Queued): boolean {
@@ -122,7 +127,7 @@ export class SessionBuffer {
   }
 
   private countBeforeGap(): number {
-    const { gap } = this.deps.cursor
+    const { gap } = this.deps.position.cursor
     const count = gap === undefined
       ? -1
       : this.gathered.findIndex(({ received }) => compareEntries(received.entries.at(-1)!, gap.first) >= 0)
@@ -159,11 +164,18 @@ export class SessionBuffer {
     this.permits.raise({ _tag: "Closed" })
   }
 
-  /** Grants the first permits after a subscribe. */
-  open(largestEntry: number): void {
+  /** Grants the first permits after a subscribe on this connection, unless the session is paused. */
+  open(connection = this.awaitsPermitsOn): void {
+    const { subscription, timers } = this.deps
+    this.awaitsPermitsOn = connection
+    if (connection === undefined || connection !== subscription.connection) return
+    if (timers.now < this.pausedUntil) return timers.setAt("firstPermits", this.pausedUntil)
+    this.awaitsPermitsOn = undefined
     if (this.hasMoved) this.aside = undefined
     this.hasMoved = false
-    this.permits.raise({ _tag: "Opened", largestEntry })
+    // The first permits normally assume messages of the maximum size, and so are few. Not on a non-persistent topic, where the
+    // broker drops the messages for which it has no permit.
+    this.permits.raise({ _tag: "Opened", largestEntry: this.settings.isPersistent ? connection.maxMessageSize : 1 })
   }
 
   // ---- seeking -------------------------------------------------------------------------------------------------

@@ -201,12 +201,12 @@ export class SilenceWatch {
    */
   private nudge(idle: IdlePeriod, last: EntryId, holdsNothing: boolean, connection: Connection): void {
     const { buffer, subscription, timers } = this.deps
-    const { durable, singleActive } = this.settings
+    const { singleActive, subscribe } = this.settings
     const isGranted = buffer.permits.raise({ _tag: "Nudged" }) > 0
     // Never resubscribe a non-durable Shared subscription: the broker would delete it, and its delayed messages would
     // be missed.
     const isLastResort = ++idle.nudges === nudgesToResubscribe &&
-      (singleActive || (durable && idle.nudge === undefined))
+      (singleActive || (subscribe.durable === true && idle.nudge === undefined))
     if (isLastResort && holdsNothing) subscription.resubscribe(connection)
     else if (!isGranted) return
     idle.nudge = { at: timers.now, last }

@@ -4,11 +4,12 @@
  *
  * A session remembers its position, its acknowledgements and the application's messages by id. These ids are valid only
  * for the same topic and the same cursor, and a broker identifies neither. So after each subscribe the session first
- * requests the last message id and the mark-delete position ("mark"). This file judges the answer, and `session.ts`
+ * requests the last message id and the mark-delete position ("mark"). This file judges the answer, and `moves.ts`
  * acts on the verdict. docs/architecture.md has the table.
  */
 import { before, comparePositions, type EntryId, isEntry, type MessageId } from "../../../MessageId.ts"
 import { isEnd } from "../../position.ts"
+import type { PositionKind } from "./cursor.ts"
 
 /**
  * The broker's answer to GET_LAST_MESSAGE_ID: the topic's last message, and the subscription's mark-delete position.
@@ -29,8 +30,6 @@ export type Verdict =
   | "reset"
   /** The broker may have deleted the entries at which a non-durable session wanted to resume. */
   | "trimmed"
-  /** The same on a broker that can't show it. It is no evidence of where the stored entries begin. */
-  | "maybeTrimmed"
   /** The topic lacks entries that it had, so it is another topic of the same name, and remembered ids name other messages. */
   | "otherTopic"
 
@@ -57,8 +56,7 @@ const startsBeyond = (end: EntryId, from: EntryId | undefined): boolean =>
   from !== undefined && !isEnd(from) && from.entryId > 0n && !isEnd(end) && end.ledgerId < from.ledgerId
 
 export class Continuity {
-  private readonly durable: boolean
-  private readonly isReader: boolean
+  private readonly kind: PositionKind
   /** The furthest entry that the topic is known to have had. */
   private reach: EntryId | undefined
   /**
@@ -78,18 +76,18 @@ export class Continuity {
   private unreached: { readonly end: EntryId; readonly ledgerId: bigint } | undefined
   private isContradicted = false
 
-  constructor({ durable, isReader }: { readonly durable: boolean; readonly isReader: boolean }) {
-    this.durable = durable
-    this.isReader = isReader
+  constructor(kind: PositionKind) {
+    this.kind = kind
+  }
+
+  private get durable(): boolean {
+    return this.kind === "durable"
   }
 
   /** Forgets the known positions, because the session itself seeks or switches clusters. */
   forget(): void {
-    this.reach =
-      this.mark =
-      this.closedOn =
-      this.unreached =
-        undefined
+    this.reach = this.mark = undefined
+    this.closedOn = this.unreached = undefined
     this.isContradicted = false
   }
 
@@ -178,7 +176,9 @@ export class Continuity {
 
   /** Whether the broker has put a reader into an earlier ledger than the one that it was reading. */
   private lacksPosition(mark: EntryId, from: EntryId | undefined): boolean {
-    if (!this.isReader || this.closedOn !== undefined || this.mark === undefined || from === undefined) return false
+    if (this.kind !== "forwardOnly" || this.closedOn !== undefined || this.mark === undefined || from === undefined) {
+      return false
+    }
     return !isEnd(from) && from.entryId > 0n && mark.ledgerId < from.ledgerId && isBefore(mark, this.mark)
   }
 }

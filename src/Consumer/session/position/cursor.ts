@@ -3,7 +3,7 @@
  *
  * For a non-durable subscription this is the only lasting cursor: all messages up to `taken` were delivered, and a
  * reconnect resumes after them. For a durable subscription it only records which messages to drop after a seek into a
- * batch or between chunks.
+ * batch or between chunks, and ignores what is taken, put back or wanted.
  *
  * On Shared and Key_Shared, redeliveries arrive from anywhere on the topic. There the delivered entries are tracked
  * individually.
@@ -23,6 +23,17 @@ import {
 import * as EntrySet from "../../../MessageId/entrySet.ts"
 import * as TopicPosition from "../../position.ts"
 
+/** Who keeps a session's position. */
+export type PositionKind =
+  /** The broker does. */
+  | "durable"
+  /** The session does. It may move back when redelivery is requested. */
+  | "nonDurable"
+  /** The session does, and only moves it forward, so no message is delivered twice. */
+  | "forwardOnly"
+  /** Nobody does, because the topic stores no messages. */
+  | "none"
+
 /** A queued message that was dropped before delivery, and must be read again. */
 export interface Forgotten {
   readonly messageId: MessageId
@@ -40,6 +51,8 @@ export interface Gap {
 const maxRuns = 4000
 
 export class Cursor {
+  /** Whether the session keeps the position, because the broker forgets it at a disconnect. */
+  readonly isLocal: boolean
   /**
    * A gap in the entry ids that is being checked, because the broker may have skipped messages there. Later entries are
    * held back, and a resubscribe starts before the gap.
@@ -70,7 +83,7 @@ export class Cursor {
    * each time.
    */
   private readonly deliveredAfterWanted = new Map<string, EntryId>()
-  private readonly isReader: boolean
+  private readonly isForwardOnly: boolean
   private readonly isShared: boolean
   /**
    * The entries delivered on a Shared or Key_Shared subscription. `deliveredBefore` is their snapshot at the last
@@ -79,12 +92,9 @@ export class Cursor {
   private delivered = EntrySet.empty
   private deliveredBefore = EntrySet.empty
 
-  /**
-   * With `isReader` the position only moves forward, so no message is delivered twice. A consumer's position may move back
-   * when it requests redelivery.
-   */
-  constructor(start: TopicPosition.TopicPosition | undefined, isReader = false, isShared = false) {
-    this.isReader = isReader
+  constructor(start: TopicPosition.TopicPosition | undefined, kind: PositionKind, isShared = false) {
+    this.isForwardOnly = kind === "forwardOnly"
+    this.isLocal = kind === "nonDurable" || this.isForwardOnly
     this.isShared = isShared
     this.moveTo(start)
   }
@@ -111,6 +121,7 @@ export class Cursor {
    * subscription before it has reported that entry, the session restarts at the earliest message.
    */
   moveToTime(): void {
+    if (!this.isLocal) return this.moveTo(undefined)
     this.moveTo(TopicPosition.everything)
     this.isFromEarliest = false
   }
@@ -155,7 +166,8 @@ export class Cursor {
    */
   isBeforeStart(entries: ReadonlyArray<EntryId>): boolean {
     const { from } = this
-    return from !== undefined && !TopicPosition.isEnd(from) && entries.some((entry) => compareEntries(entry, from) < 0)
+    return this.isLocal && from !== undefined && !TopicPosition.isEnd(from) &&
+      entries.some((entry) => compareEntries(entry, from) < 0)
   }
 
   /** The entries that await redelivery and are before the current subscription's start. */
@@ -186,6 +198,7 @@ export class Cursor {
 
   /** Records that these entries await redelivery. */
   want(entries: ReadonlyArray<EntryId>): void {
+    if (!this.isLocal) return
     for (const entry of entries) {
       this.wanted.set(keyOf(entry), entry)
       this.deliveredAfterWanted.delete(keyOf(entry))
@@ -225,12 +238,12 @@ export class Cursor {
   }
 
   onTaken(id: MessageId): void {
-    if (this.isReader && this.wanted.size > 0) {
+    if (this.isForwardOnly && this.wanted.size > 0) {
       for (const entry of id.chunks ?? []) {
         if (!this.wanted.has(keyOf(entry))) this.deliveredAfterWanted.set(keyOf(entry), entry)
       }
     }
-    if (this.isReader && isUpTo(id, id.batchIndex, this.taken)) return
+    if (this.isForwardOnly && isUpTo(id, id.batchIndex, this.taken)) return
     this.taken = id
     // Only Shared and Key_Shared track single entries, and a batch counts as delivered only with its last message.
     if (!this.isShared || id.batchIndex + 1 < id.batchSize) return
@@ -241,7 +254,10 @@ export class Cursor {
    * Moves the position back before a message that was put back into the receiver queue, so that a reconnect doesn't skip
    * it.
    */
-  onPutBack(id: MessageId): void {
+  onPutBack(id: MessageId, isIncomplete = false): void {
+    if (!this.isLocal) return
+    // An incomplete chunked message is delivered out of order, so don't rewind to it. Mark only its chunks as needed again.
+    if (this.isForwardOnly && isIncomplete) return this.want(id.chunks!)
     if (this.isShared) this.delivered = EntrySet.without(this.delivered, EntrySet.fromEntries(id.chunks ?? [id]))
     if (isUpTo(id, id.batchIndex, this.taken) && !this.isWanted(id.chunks ?? [id])) {
       this.taken = TopicPosition.ofMessage(id, true).after
@@ -257,14 +273,15 @@ export class Cursor {
 
   /**
    * The entry at which a non-durable subscription resumes: after the delivered messages, but no later than any entry
-   * that is still needed. Delivered messages that arrive again are dropped. Undefined means the start position of the
-   * options.
+   * that is still needed. Delivered messages that arrive again are dropped. Undefined leaves the start to the broker and
+   * the options.
    */
   resumeFrom(forgotten: ReadonlyArray<Forgotten>, held: EntryId | undefined): EntryId | undefined {
+    if (!this.isLocal) return undefined
     this.done([...this.wanted.values()].filter((entry) => this.isGone(entry)))
     // An incomplete chunked message is queued late, when assembly gives up on it. The position may be past it by then, so
     // record that it must be redelivered.
-    for (const { messageId, received } of this.isReader ? forgotten : []) {
+    for (const { messageId, received } of this.isForwardOnly ? forgotten : []) {
       if (isUpTo(messageId, messageId.batchIndex, this.taken)) this.want(received.entries)
     }
     const first = forgotten.find(({ received }) => !this.isWanted(received.entries))
@@ -286,7 +303,7 @@ export class Cursor {
     this.from = candidates.sort(comparePositions)[0]
     this.arrived = this.gap = undefined
     this.outstanding.clear()
-    if (this.isReader) { for (const key of this.wanted.keys()) this.outstanding.add(key) }
+    if (this.isForwardOnly) { for (const key of this.wanted.keys()) this.outstanding.add(key) }
     return this.from
   }
 }

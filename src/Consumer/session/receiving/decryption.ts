@@ -30,7 +30,7 @@ import {
 } from "../../../Protocol/PulsarApiGenerated.js"
 import { EncryptionError } from "../../../PulsarError.ts"
 import type { OnDecryptionFailure, Settings } from "../../settings.ts"
-import type { Acknowledgements } from "../acknowledging/acknowledgements.ts"
+import type { AckSender } from "../acknowledging/ackSender.ts"
 import type { SessionBuffer } from "../flow/sessionBuffer.ts"
 import type { Subscription } from "../subscription/subscription.ts"
 import type { Timers } from "../timers.ts"
@@ -61,7 +61,7 @@ interface Deps {
   readonly runFork: RunFork
   readonly emit: ((event: ConsumerDecryptionFailed) => void) | undefined
   readonly reader: Reader
-  readonly acks: Acknowledgements
+  readonly ackSender: AckSender
   readonly subscription: Subscription
   /** Counts the bytes of waiting entries, and queues the messages that are decrypted after their socket read. */
   readonly buffer: SessionBuffer
@@ -193,7 +193,7 @@ export class Decryption {
     if (error.kind === "payload") this.warn(`entry ${entry.ledgerId}:${entry.entryId}: ${error.message}`, action)
     if (action === "consume") return this.letThrough(arrived, error)
     if (action === "fail") return deps.reader.redeliverLater(arrived)
-    deps.acks.refuseEntries([entry], pulsar.proto.CommandAck.ValidationError.DecryptionError)
+    deps.ackSender.refuseEntries([entry], pulsar.proto.CommandAck.ValidationError.DecryptionError)
     deps.buffer.permits.giveBack(arrived.cost)
   }
 

@@ -60,8 +60,13 @@ export class WriterSchemas {
   private readonly runFork: RunFork
   private waiting: Fiber.Fiber<void> | undefined
 
-  constructor(topic: string, settings: SchemaSettings, sessionState: SessionState, runFork: WriterSchemas["runFork"]) {
-    this.topic = TopicName.baseOf(topic)
+  constructor(
+    baseTopic: string,
+    settings: SchemaSettings,
+    sessionState: SessionState,
+    runFork: WriterSchemas["runFork"]
+  ) {
+    this.topic = baseTopic
     this.settings = settings
     this.sessionState = sessionState
     this.runFork = runFork

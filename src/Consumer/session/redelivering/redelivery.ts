@@ -1,146 +1,36 @@
 /**
- * Schedules a session's redeliveries: of nacked messages, of messages past their ack timeout, and of the chunks of
- * incomplete messages.
- *
- * The session sends the redelivery requests when they are due.
+ * Gets single messages redelivered: nacked ones, those past their ack timeout, and the chunks of incomplete ones.
+ * `epochs.ts` redelivers everything at once.
  */
 import * as Effect from "effect/Effect"
-import { BoundedMap } from "../../../internal/boundedMap.ts"
 import type { RunFork } from "../../../internal/runFork.ts"
-import { compareEntries, type EntryId, firstOf, keyOf, lastOf } from "../../../MessageId.ts"
+import { type EntryId, lastOf, type MessageId } from "../../../MessageId.ts"
 import type { LetterWriter } from "../../deadLetter/writer.ts"
-import { allOf, type DeliveredEntry, type EntryMessage } from "../../messages/deliveredEntry.ts"
-import type { DelayOf, Settings } from "../../settings.ts"
+import {
+  allOf,
+  type DeliveredEntry,
+  entriesOf,
+  halfKnown,
+  isHalfKnown,
+  type Redelivering
+} from "../../messages/deliveredEntry.ts"
+import type { Settings } from "../../settings.ts"
+import type { AckSender } from "../acknowledging/ackSender.ts"
+import type { SessionPosition } from "../position/sessionPosition.ts"
 import type { ReceiveStats } from "../stats.ts"
+import type { Subscription } from "../subscription/subscription.ts"
 import type { Timers } from "../timers.ts"
 import { DelayQueue } from "./delayQueue.ts"
-
-const minute = 60_000
-const longest = 60 * minute
-/** The most incomplete chunked messages whose redeliveries are counted. The least recently requested is forgotten first. */
-const maxCounted = 1000
-
-/**
- * The backoff before the chunks of an incomplete message are redelivered. Mutable, one per session, without an Effect
- * runtime or a clock.
- *
- * Redelivery helps if the message was evicted, or if the missing chunks were published meanwhile. They may never be, so
- * the delay doubles.
- *
- * On Shared and Key_Shared the parts of a message may be redelivered separately, so the delay never exceeds the time
- * for which a part is kept. On Exclusive and Failover a redelivery repeats all unacknowledged messages, and the broker
- * keeps no count. There the delay grows from minutes to an hour, and restarts when more chunks have arrived than last
- * time.
- */
-export class IncompleteBackoff {
-  private readonly first: number
-  private readonly limit: number
-  /**
-   * For each incomplete chunked message, by its first entry: how many chunks were last requested for redelivery, and how
-   * often in a row. Undefined on Shared and Key_Shared, where the broker counts redeliveries.
-   */
-  private readonly counts: Map<string, { readonly size: number; readonly times: number }> | undefined
-
-  /**
-   * `nackDelay` is the delay after a first delivery. `holdMillis` is how long chunks wait for the rest of their
-   * message.
-   */
-  constructor(options: { readonly isCounted: boolean; readonly nackDelay: number; readonly holdMillis: number }) {
-    const { holdMillis, isCounted, nackDelay } = options
-    this.first = isCounted ? Math.max(100, nackDelay) : minute
-    this.limit = isCounted ? Math.min(longest, holdMillis) : longest
-    this.counts = isCounted ? undefined : new BoundedMap(maxCounted)
-  }
-
-  /**
-   * The least delay in milliseconds before these chunks are redelivered, which is 0 the first time. `redeliveryCount` is
-   * the broker's count.
-   */
-  next(entries: ReadonlyArray<EntryId>, redeliveryCount: number): number {
-    const times = this.counts === undefined ? redeliveryCount : this.count(this.counts, entries)
-    return times === 0 ? 0 : Math.min(this.limit, this.first * 2 ** times)
-  }
-
-  private count(counts: NonNullable<typeof this.counts>, entries: ReadonlyArray<EntryId>): number {
-    const key = keyOf(firstOf(entries))
-    const before = counts.get(key)
-    const size = entries.length
-    const times = before === undefined || size > before.size ? 0 : before.times + 1
-    counts.set(key, { size, times })
-    return times
-  }
-}
+import { IncompleteBackoff, NackedEntries } from "./nackedEntries.ts"
 
 /** The most by which an ack timeout is rounded up, so that redeliveries share a request. */
 const timeoutRoundingMillis = 1000
 
-/** Warn after this many Streams have ended on the same unsettled message, because it blocks the later ones. */
-const returnsToWarn = 10
-
-/** The most by which a nack delay is rounded up, so that redeliveries share a request. */
-const nackRoundingMillis = 100
-
-/**
- * The nacked messages, each with the time of its redelivery. Mutable, one per session, without an Effect runtime or a
- * clock.
- *
- * A message is stored and requested with all its entries, because the broker redelivers only the entries that a request
- * lists. A second nack doesn't change the time.
- */
-export class NackedEntries {
-  private readonly delayOf: DelayOf
-  private readonly asked = new DelayQueue<undefined>(nackRoundingMillis)
-
-  constructor(delayOf: DelayOf) {
-    this.delayOf = delayOf
-  }
-
-  /** Schedules the redelivery of a message, after no less than `atLeast` milliseconds. */
-  add(entries: ReadonlyArray<EntryId>, redeliveryCount: number, now: number, atLeast = 0): void {
-    const known = this.asked.get(lastOf(entries))?.entries
-    const delay = Math.max(atLeast, this.delayOf(redeliveryCount))
-    if (known === undefined) return void this.asked.add(entries, now, delay, undefined)
-    if (known.length >= entries.length) return
-    // An earlier nack of this message listed only some of its chunks. Schedule the redelivery of the remaining chunks too.
-    for (const entry of entries) {
-      if (!known.some((one) => compareEntries(one, entry) === 0)) this.asked.add([entry], now, delay, undefined)
-    }
-  }
-
-  /** Cancels the redelivery of an acknowledged message, given by its last entry. */
-  remove(key: EntryId): void {
-    if (this.asked.size > 0) this.asked.remove(key)
-  }
-
-  /** Cancels the redelivery of all messages up to this entry. */
-  removeUpTo(entry: EntryId): void {
-    this.asked.removeUpTo(entry)
-  }
-
-  get size(): number {
-    return this.asked.size
-  }
-
-  /** The time of the next redelivery. Undefined if none is pending. */
-  get nextDue(): number | undefined {
-    return this.asked.nextDue
-  }
-
-  /**
-   * Removes and returns the entries that are due. Never send an empty result: the broker would redeliver everything.
-   */
-  takeDue(now: number): ReadonlyArray<EntryId> {
-    return this.asked.takeDue(now).flatMap(({ entries }) => entries)
-  }
-
-  /** Cancels all pending redeliveries, because a resubscribe or redeliver-all request brings all messages again. */
-  clear(): void {
-    this.asked.clear()
-  }
-}
-
 interface Deps {
-  readonly topic: string
+  readonly position: SessionPosition
+  readonly subscription: Subscription
+  readonly ackSender: AckSender
+  readonly session: { readonly epochs: { redeliverAll(): void; resubscribe(): void } }
   readonly timers: Timers
   readonly runFork: RunFork
   /** How long the chunks of an incomplete message wait for the remaining chunks, in milliseconds. */
@@ -149,26 +39,21 @@ interface Deps {
   readonly letters: LetterWriter | undefined
 }
 
-export class Redelivery {
+export class Redelivery implements Redelivering {
+  private readonly settings: Settings
   private readonly deps: Deps
   private readonly nacks: NackedEntries
   private readonly incompleteBackoff: IncompleteBackoff
-  private readonly ackTimeoutOf: DelayOf | undefined
   /**
    * The entries whose ack timeout is running. A batch has one timeout, which restarts whenever one of its messages is
    * delivered.
    */
   private readonly unacked = new DelayQueue<DeliveredEntry>(timeoutRoundingMillis)
-  /**
-   * Detects poison messages. For each entry: which of its messages was the oldest unsettled one when a Stream ended, since
-   * when, and how many times.
-   */
-  private readonly returned = new WeakMap<DeliveredEntry, { batchIndex: number; since: number; times: number }>()
+  /** The id objects by which the application has nacked messages that the client doesn't hold. */
+  private readonly declined = new WeakSet<MessageId>()
 
-  constructor(
-    { ackTimeoutOf, nackDelayOf, singleActive }: Pick<Settings, "ackTimeoutOf" | "nackDelayOf" | "singleActive">,
-    deps: Deps
-  ) {
+  constructor(settings: Settings, deps: Deps) {
+    const { nackDelayOf, singleActive } = this.settings = settings
     this.deps = deps
     this.nacks = new NackedEntries(nackDelayOf)
     this.incompleteBackoff = new IncompleteBackoff({
@@ -176,7 +61,43 @@ export class Redelivery {
       nackDelay: nackDelayOf(0),
       holdMillis: deps.holdMillis
     })
-    this.ackTimeoutOf = ackTimeoutOf
+  }
+
+  // ---- nacks ---------------------------------------------------------------------------------------------------
+
+  nack(received: DeliveredEntry): void {
+    const { position } = this.deps
+    if (position.willBeRedelivered(received)) return
+    received.streamed?.skip()
+    // Nack a streamed message only when its last chunk has arrived. If redelivery is requested sooner, the broker of a Shared
+    // subscription may never send the remaining chunks.
+    if (received.streamed?.isComplete === false) return
+    this.stopAckTimeout(received.entries)
+    position.cursor.want(received.entries)
+    if (received.chunk?.complete === false) this.scheduleIncomplete(allOf(received), received.redeliveryCount)
+    else this.scheduleRedelivery(allOf(received), received.redeliveryCount)
+  }
+
+  unfitForNack(id: MessageId): string | undefined {
+    return isHalfKnown(id) ? `${id} was deserialized: ${halfKnown}; nack the message itself` : undefined
+  }
+
+  /** Nacks a message of which only the id is known. Its redelivery count is unknown, so the delay is that of a first nack. */
+  nackId(id: MessageId): void {
+    this.deps.stats.countById("nacked")
+    this.stopAckTimeout(id.chunks ?? [id])
+    this.deps.position.cursor.want(entriesOf(id))
+    this.scheduleRedelivery(entriesOf(id), 0)
+  }
+
+  /** Like `nackId`, for a nack by the application. */
+  declineId(id: MessageId): void {
+    this.declined.add(id)
+    this.nackId(id)
+  }
+
+  isDeclined(id: MessageId): boolean {
+    return this.declined.has(id)
   }
 
   /** Schedules the redelivery of all entries of a message, after no less than `atLeast` milliseconds. */
@@ -195,64 +116,46 @@ export class Redelivery {
     this.scheduleRedelivery(entries, 0, this.incompleteBackoff.next(entries, redeliveryCount))
   }
 
-  /** Removes and returns all entries of the messages whose nack delay is over. The result may be empty. */
-  takeNacked(now: number): ReadonlyArray<EntryId> {
+  /** Redelivers the messages whose nack delay is over. */
+  redeliverNacked(now: number): void {
     const due = this.nacks.takeDue(now)
     this.deps.timers.setAt("nack", this.nacks.nextDue)
-    return due
+    this.redeliver(due)
   }
 
-  /** Starts the ack timeout of an entry, or starts it again. */
+  // ---- ack timeouts --------------------------------------------------------------------------------------------
+
   startAckTimeout(received: DeliveredEntry): void {
-    if (this.ackTimeoutOf === undefined) return
+    if (this.settings.ackTimeoutOf === undefined) return
+    // Start no ack timeout on a non-persistent topic, which can't redeliver, or for a message that is redelivered anyway. For
+    // a streamed message it starts at the last chunk.
+    if (!this.settings.isPersistent || this.deps.position.willBeRedelivered(received)) return
+    if (received.streamed?.isComplete !== false) this.restartAckTimeout(received)
+  }
+
+  private restartAckTimeout(received: DeliveredEntry): void {
     const { timers } = this.deps
-    const timeout = this.ackTimeoutOf(received.redeliveryCount)
+    const timeout = this.settings.ackTimeoutOf!(received.redeliveryCount)
     timers.setAt("ackTimeout", this.unacked.add(received.entries, timers.now, timeout, received))
   }
 
-  stopAckTimeout(entries: ReadonlyArray<EntryId>): void {
+  private stopAckTimeout(entries: ReadonlyArray<EntryId>): void {
     if (this.unacked.size > 0) this.unacked.remove(lastOf(entries))
   }
 
-  /** Returns the entries to redeliver because their ack timeout is over. There may be none. */
-  takeLate(now: number): ReadonlyArray<EntryId> {
+  /** Redelivers the entries whose ack timeout is over. */
+  redeliverLate(now: number): void {
     const late: Array<DeliveredEntry> = []
     for (const { value: received } of this.unacked.takeDue(now)) {
-      if (received.isTimeoutSuspended) this.startAckTimeout(received)
+      if (received.isTimeoutSuspended) this.restartAckTimeout(received)
       else late.push(received)
     }
     this.deps.timers.setAt("ackTimeout", this.unacked.nextDue)
-    return this.timeOut(late)
+    this.timeOut(late)
   }
 
-  /**
-   * Records that a Stream has ended with this message as its oldest unsettled one. Returns true if that first happened
-   * longer ago than the ack timeout.
-   *
-   * The ack timeout itself restarts with each delivery. So without this check, a poison message would block a retried
-   * Stream for ever.
-   */
-  onStreamEnded({ batchIndex, messageId, received }: EntryMessage): boolean {
-    const { runFork, timers: { now }, topic } = this.deps
-    const known = this.returned.get(received)
-    const record = known?.batchIndex === batchIndex ? known : { batchIndex, since: now, times: 0 }
-    this.returned.set(received, record)
-    if (this.ackTimeoutOf !== undefined) return now - record.since >= this.ackTimeoutOf(received.redeliveryCount)
-    if (++record.times === returnsToWarn) {
-      runFork(Effect.logWarning(
-        `${topic}: ${returnsToWarn} Streams have ended without settling message ${messageId}, which holds up the messages ` +
-          "after it; nack a message that fails, or set ackTimeout"
-      ))
-    }
-    return false
-  }
-
-  /**
-   * Handles entries whose ack timeout has expired: dead-letters the messages that have reached `maxRedeliverCount`, and
-   * returns the entries to redeliver.
-   */
-  timeOut(entries: ReadonlyArray<DeliveredEntry>): ReadonlyArray<EntryId> {
-    const { letters, runFork, stats, topic } = this.deps
+  timeOut(entries: ReadonlyArray<DeliveredEntry>): void {
+    const { letters, runFork, stats } = this.deps
     const late = entries.filter((received) => {
       letters?.deadLetterDelivered(received, {
         _tag: "AckTimeout",
@@ -260,27 +163,57 @@ export class Redelivery {
       })
       return received.timeOut()
     })
-    if (late.length === 0) return []
+    if (late.length === 0) return
     for (const { streamed } of late) streamed?.skip()
     stats.timedOut += late.length
     stats.onIncident?.("messages reached the ack timeout")
     runFork(
       Effect.logWarning(
-        `${topic}: messages not acknowledged within the ack timeout, and to be redelivered: ${late.length}`
+        `${this.settings.topic}: messages not acknowledged within the ack timeout, and to be redelivered: ${late.length}`
       )
     )
-    return late.flatMap(allOf)
+    this.redeliver(late.flatMap(allOf))
+  }
+
+  // ---- requests ------------------------------------------------------------------------------------------------
+
+  /** Requests redelivery of these entries, which must be all entries of each message. Exclusive and Failover redeliver everything. */
+  redeliver(entries: ReadonlyArray<EntryId>): void {
+    const { ackSender, position: { cursor }, session, subscription, subscription: { connection } } = this.deps
+    // The broker takes an empty list as a request for all messages.
+    if (entries.length === 0 || !this.settings.isPersistent) return
+    cursor.want(entries)
+    // Without a connection, send nothing: the broker redelivers the entries after the next subscribe.
+    if (connection === undefined) return
+    // Resubscribe if the broker can't redeliver single entries: on Exclusive and Failover, or if they are before the position
+    // at which a non-durable subscription was recreated.
+    if (this.settings.singleActive || cursor.isBeforeStart(entries)) return session.epochs.resubscribe()
+    // Send the pending acknowledgements first, so that acknowledged messages are not redelivered too.
+    ackSender.flush()
+    ackSender.unconfirmed.duplicates.onAsked(entries)
+    subscription.redeliver(connection, entries)
+  }
+
+  /** Called when a transaction has sent acknowledgements for these messages, and has then not committed. */
+  onAborted(messages: ReadonlyArray<ReadonlyArray<EntryId>>): void {
+    // On Exclusive and Failover an abort makes the broker redeliver everything unacknowledged. Drop the queued messages too,
+    // or they would arrive twice.
+    if (this.settings.singleActive) return this.deps.session.epochs.redeliverAll()
+    for (const entries of messages) this.stopAckTimeout(entries)
+    this.deps.ackSender.unconfirmed.duplicates.onAsked(messages.flat())
   }
 
   /** Cancels the pending redelivery and the ack timeout of an acknowledged message. */
-  onAcknowledged(entries: ReadonlyArray<EntryId>): void {
+  cancel(entries: ReadonlyArray<EntryId>): void {
     this.nacks.remove(lastOf(entries))
     this.stopAckTimeout(entries)
+    this.deps.position.cursor.done(entries)
   }
 
-  onAcknowledgedUpTo(entry: EntryId): void {
+  cancelUpTo(entry: EntryId): void {
     this.nacks.removeUpTo(entry)
     this.unacked.removeUpTo(entry)
+    this.deps.position.cursor.doneUpTo(entry)
   }
 
   /**

@@ -1,8 +1,8 @@
 /**
  * A consumer's registration on its broker, across reconnects. This file sends the commands to subscribe, grant permits,
- * redeliver, seek and close. `acknowledgements.ts` sends the acknowledgements.
+ * redeliver, seek and close. `ackSender.ts` sends the acknowledgements.
  *
- * The session handles the messages, and chooses the start position of each subscribe.
+ * `moves.ts` chooses the start position of each subscribe.
  */
 import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
@@ -34,8 +34,9 @@ import * as Uint64 from "../../../Protocol/uint64.ts"
 import * as PulsarError from "../../../PulsarError.ts"
 import * as TopicPosition from "../../position.ts"
 import type { Settings } from "../../settings.ts"
-import type { Continuity, Last, Verdict } from "../position/continuity.ts"
-import type { Cursor } from "../position/cursor.ts"
+import type { Last } from "../position/continuity.ts"
+import type { Located } from "../position/readerHooks.ts"
+import type { SessionPosition } from "../position/sessionPosition.ts"
 
 /**
  * Upper bounds in bytes, for fitting a command into a frame: of a message id, a 64-bit word of its ack set, and the rest
@@ -76,33 +77,33 @@ export interface BrokerView {
   readonly isBlocked: boolean
 }
 
-/** The session's callbacks for the messages and notifications that the broker sends. */
-export interface Receiver extends Pick<ConsumerHandler, "reader" | "buffer" | "onEndOfTopic"> {
+/** What a session does when it subscribes, and when the broker takes it off its position. */
+export interface Listener {
   /** Called before each subscribe. Returns the start entry, or undefined to leave it to the broker and the options. */
   begin(): MessageId.EntryId | undefined
   /**
    * Called after a subscribe, with the verdict on whether the remembered message ids are still valid. Returns false if the
    * consumer must resubscribe.
    */
-  onLocated(verdict: Verdict, from: MessageId.EntryId | undefined): boolean
+  onLocated(located: Located): boolean
   /** Called when the broker at this address has closed the consumer without naming another broker to go to. */
   onClosed(broker: string): void
-  /** Called when a table view's resubscribe has found no topic. */
-  onDeleted(): void
   /** Called when another consumer of the Failover subscription is active, or may have become active. */
   onPassive(): void
-  /** Called with each GET_LAST_MESSAGE_ID answer while the consumer is subscribed. */
-  onAnswer(answer: Last): void
   /** Called when the consumer is subscribed. No message arrives until the session grants permits. */
   onSubscribed(connection: Connection): void
 }
 
 interface Deps {
   readonly lookup: Lookup
-  /** The position of a non-durable subscription. */
-  readonly cursor: Cursor
-  readonly continuity: Continuity
-  readonly receiver: Receiver
+  readonly position: SessionPosition
+  readonly session: {
+    readonly entryReader: ConsumerHandler["reader"]
+    readonly buffer: ConsumerHandler["buffer"]
+    readonly end: { onAnnounced(): void }
+    readonly moves: Listener
+  }
+  /** Called when the consumer becomes active or inactive on this partition. */
   readonly onActive: ((isActive: boolean) => void) | undefined
 }
 
@@ -125,8 +126,6 @@ export class Subscription implements ConsumerHandler {
   private isChosen = false
   /** The mark-delete position that the broker reported right after the last subscribe. */
   markAtStart: MessageId.EntryId | undefined
-  /** Whether the next subscribe reads the compacted topic. */
-  readsCompacted: boolean
   /**
    * The connection of the latest subscribe, even while that is unanswered. A broker may announce the topic's end before it
    * answers the subscribe.
@@ -153,7 +152,6 @@ export class Subscription implements ConsumerHandler {
   constructor(settings: Settings, deps: Deps) {
     this.settings = settings
     this.deps = deps
-    this.readsCompacted = settings.subscribe.readCompacted === true
     const { consumerId } = settings
     this.sessionState = new SessionState({
       add: (connection) => connection.handlers.addConsumer(consumerId, this),
@@ -189,12 +187,12 @@ export class Subscription implements ConsumerHandler {
   // ---- commands from the broker
   // --------------------------------------------------------------------------------
 
-  get reader(): Receiver["reader"] {
-    return this.deps.receiver.reader
+  get reader(): ConsumerHandler["reader"] {
+    return this.deps.session.entryReader
   }
 
-  get buffer(): Receiver["buffer"] {
-    return this.deps.receiver.buffer
+  get buffer(): ConsumerHandler["buffer"] {
+    return this.deps.session.buffer
   }
 
   /**
@@ -213,7 +211,7 @@ export class Subscription implements ConsumerHandler {
   }
 
   onEndOfTopic(): void {
-    this.deps.receiver.onEndOfTopic()
+    this.deps.session.end.onAnnounced()
   }
 
   onActiveChange(command: CommandActiveConsumerChange): void {
@@ -232,7 +230,7 @@ export class Subscription implements ConsumerHandler {
 
   /** Call it before the application can learn that the consumer is passive. */
   private stepDown(): void {
-    if (this.isFailover && this.connection !== undefined) this.deps.receiver.onPassive()
+    if (this.isFailover && this.connection !== undefined) this.deps.session.moves.onPassive()
   }
 
   private lose(how: Lost): void {
@@ -246,7 +244,7 @@ export class Subscription implements ConsumerHandler {
   onClosed({ assignedBrokerServiceUrl, assignedBrokerServiceUrlTls }: CommandCloseConsumer): void {
     const assigned = this.deps.lookup.assigned(assignedBrokerServiceUrl, assignedBrokerServiceUrlTls)
     if (assigned === undefined && this.connection !== undefined) {
-      this.deps.receiver.onClosed(brokerOf(this.connection))
+      this.deps.session.moves.onClosed(brokerOf(this.connection))
     }
     // A broker closes the consumer during every seek. The topic has not moved, so resubscribe on the same connection.
     const onPurpose = this.isSeeking
@@ -273,13 +271,13 @@ export class Subscription implements ConsumerHandler {
       Effect.suspend(() => this.subscribe(connection, schema, mustExist)).pipe(
         Effect.retry({ while: ServerError.isOfEarlierAttempt, times: 3 })
       )
-    // A topic that the subscribe creates again looks like a trimmed one. So a table view first asks for the existing topic.
+    const { reader } = this.deps.position
     const subscribeWith = (schema: Schema | undefined) =>
-      !this.settings.isTableView || this.subscribedOn === undefined ? attempt(schema, false) : Effect.catchIf(
+      reader?.onDeleted === undefined || this.subscribedOn === undefined ? attempt(schema, false) : Effect.catchIf(
         attempt(schema, true),
         ({ reason }) => reason._tag === "TopicNotFoundError",
         () => {
-          this.deps.receiver.onDeleted()
+          reader.onDeleted!()
           return attempt(schema, false)
         }
       )
@@ -306,10 +304,10 @@ export class Subscription implements ConsumerHandler {
     schema: Schema | undefined,
     mustExist: boolean
   ): Effect.Effect<boolean, PulsarError.PulsarError> {
-    const { receiver } = this.deps
+    const { position, session: { moves } } = this.deps
     const { consumerId, subscribe, topic } = this.settings
     const isNewConnection = this.subscribedOn !== undefined && this.subscribedOn !== connection
-    const from = receiver.begin()
+    const from = moves.begin()
     const startMessageId = from && TopicPosition.toStart(from)
     const subscribed = connection.request("subscribe", topic, (requestId) => ({
       type: Frame.CommandType.SUBSCRIBE,
@@ -321,10 +319,10 @@ export class Subscription implements ConsumerHandler {
         requestId,
         consumerEpoch: this.epoch,
         ...(mustExist ? { forceTopicCreation: false } : undefined),
-        ...(subscribe.readCompacted === true ? { readCompacted: this.readsCompacted } : undefined),
+        ...(subscribe.readCompacted === true ? { readCompacted: position.readsCompacted } : undefined),
         // A new connection may lead to another cluster, where the subscription doesn't exist yet. Create it at the earliest
         // message, or it would skip what producers have already sent there.
-        ...(isNewConnection && this.settings.durable ? { initialPosition: earliestPosition } : undefined),
+        ...(isNewConnection && subscribe.durable === true ? { initialPosition: earliestPosition } : undefined),
         // With a start id, always send Latest as the initial position. The broker falls back to it if the id is past the
         // topic's end, and Earliest would replay the topic.
         ...(startMessageId === undefined ? undefined : { startMessageId, initialPosition: latestPosition })
@@ -333,7 +331,7 @@ export class Subscription implements ConsumerHandler {
     const located = Effect.andThen(subscribed, () => this.locate(connection, from))
     return this.sessionState.open(connection, located, () => {
       this.subscribedOn = connection
-      receiver.onSubscribed(connection)
+      moves.onSubscribed(connection)
       this.reportActive()
     })
   }
@@ -343,13 +341,8 @@ export class Subscription implements ConsumerHandler {
     connection: Connection,
     from: MessageId.EntryId | undefined
   ): Effect.Effect<void, PulsarError.PulsarError> {
-    const { continuity, cursor, receiver } = this.deps
-    const { durable, isPersistent } = this.settings
-    if (!isPersistent) return Effect.void
-    const { readsCompacted } = this
-    // A non-durable session adopts the reported mark-delete position as its own. Not when it reads the compacted topic from
-    // the start, because compacted messages may be older than that position.
-    const needsPin = !durable && !cursor.isPinned && !(readsCompacted && cursor.isFromEarliest)
+    if (!this.settings.isPersistent) return Effect.void
+    const { position: { continuity, cursor, needsPin, readsCompacted }, session: { moves } } = this.deps
     const needsAnswer = needsPin || this.isMoved
     const asked = this.askForLast(connection)
     return (needsAnswer
@@ -370,11 +363,9 @@ export class Subscription implements ConsumerHandler {
           // `readCompacted`.
           const isLastCompacted = readsCompacted || BrokerVersion.isBefore(connection.serverVersion, "3.2")
           const verdict = continuity.onSubscribed({ answer, from, isLastCompacted, broker: brokerOf(connection) })
-          // A table view would lack the keys that were compacted and trimmed meanwhile, so it rereads in doubt.
-          const mayBeTrimmed = verdict === "same" && this.wasCutOff && this.settings.isTableView &&
-            !BrokerVersion.showsTrimming(connection.serverVersion)
+          const { wasCutOff } = this
           this.wasCutOff = false
-          if (receiver.onLocated(mayBeTrimmed ? "maybeTrimmed" : verdict, from)) return
+          if (moves.onLocated({ verdict, from, wasCutOff, serverVersion: connection.serverVersion })) return
           this.leave()
           this.subscribeAfterLeave(connection)
         }),
@@ -532,7 +523,7 @@ export class Subscription implements ConsumerHandler {
   /** Requests the topic's last message id and the subscription's mark-delete position. */
   last(connection: Connection): Effect.Effect<Last, PulsarError.PulsarError> {
     return Effect.map(this.askForLast(connection), (answer) => {
-      if (this.connection === connection && !this.isSeeking) this.deps.receiver.onAnswer(answer)
+      if (this.connection === connection && !this.isSeeking) this.deps.position.onAnswer(answer)
       return answer
     })
   }

@@ -2,14 +2,14 @@
  * Finds out whether a topic is terminated, and whether that is a regular end. A migration to a scalable topic
  * terminates the old topic too, while new messages go on elsewhere.
  */
-import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Schedule from "effect/Schedule"
 import type { Connection } from "../../../Client/connection.ts"
 import { findMigration, mayBeScalable } from "../../../Client/scalableTopics.ts"
-import { withTimeLimit } from "../../../internal/withTimeLimit.ts"
 import { make, NotAllowedError, type PulsarError } from "../../../PulsarError.ts"
 import type { Settings } from "../../settings.ts"
+import type { SessionPosition } from "../position/sessionPosition.ts"
+import type { Timers } from "../timers.ts"
 import { probe } from "./probe.ts"
 import type { Subscription } from "./subscription.ts"
 
@@ -27,9 +27,9 @@ export const isTerminated = (
     (heard) => heard === "endOfTopic"
   )
 
-const askAgain = { times: 5, schedule: Schedule.spaced("1 second") }
+export const migrationRetries = { times: 5, schedule: Schedule.spaced("1 second") }
 
-const inDoubt = (refusal: PulsarError, topic: string): PulsarError => {
+export const inDoubt = (refusal: PulsarError, topic: string): PulsarError => {
   const cure = refusal.reason._tag === "AuthorizationError"
     ? "; grant the role the whole topic, not only a partition"
     : ""
@@ -43,37 +43,77 @@ const inDoubt = (refusal: PulsarError, topic: string): PulsarError => {
  * also returns an error if the broker refuses to say, because a normal end could hide newer messages. The effect fails
  * only when the connection is lost.
  */
-export const errorAtEnd = (
+const errorAtEnd = (
   connection: Connection,
   topic: string
 ): Effect.Effect<PulsarError | undefined, PulsarError> =>
   !mayBeScalable(connection, topic) ? Effect.undefined : findMigration(connection, topic, true).pipe(
-    Effect.retry({ ...askAgain, while: (error) => error.isRetryable && connection.lost === undefined }),
+    Effect.retry({ ...migrationRetries, while: (error) => error.isRetryable && connection.lost === undefined }),
     Effect.catchIf(() => connection.lost === undefined, (refusal) => Effect.succeed(inDoubt(refusal, topic)))
   )
 
-/** Fails if the topic was migrated to a scalable topic, where newer messages may exist. */
-export const requireNotMigrated = (
-  session: { readonly settings: Settings; readonly subscription: Subscription },
-  client: { readonly nextConsumerId: () => number; readonly operationTimeout: Duration.Duration }
-): Effect.Effect<void, PulsarError> => {
-  const { settings, settings: { topic }, subscription: { lastConnection, sessionState } } = session
-  if (lastConnection === undefined || !mayBeScalable(lastConnection, topic)) return Effect.void
-  const askOn = (connection: Connection) =>
-    !mayBeScalable(connection, topic) ? Effect.undefined : Effect.catchIf(
-      findMigration(connection, topic, false),
-      (refusal) => !refusal.isRetryable,
-      // The broker refuses to say whether the topic was migrated. That is an error only for a terminated topic, because a
-      // migration always terminates it.
-      (refusal) =>
-        Effect.map(
-          isTerminated(connection, client.nextConsumerId(), settings),
-          (isSo) => isSo ? inDoubt(refusal, topic) : undefined
-        )
-    )
-  const asked = Effect.retry(Effect.flatMap(sessionState.ready, askOn), {
-    ...askAgain,
-    while: (error) => error.isRetryable
-  })
-  return Effect.flatMap(withTimeLimit(asked, client.operationTimeout, "read", topic), (error) => error ?? Effect.void)
+interface Deps {
+  readonly subscription: Subscription
+  readonly position: SessionPosition
+  readonly timers: Timers
+  readonly redelivery: { readonly hasNacks: boolean }
+  readonly buffer: { onReadEnd(): void }
+  readonly session: { readonly isDrained: boolean }
+  readonly nextConsumerId: () => number
+  /** Called when the session has reached the end of its terminated topic. */
+  readonly onEnded: () => void
+}
+
+/** The end of a session's topic. */
+export class Termination {
+  /** The error with which the terminated topic has ended, for example after a migration. */
+  error: PulsarError | undefined
+  /** The position's `movedAt` when the end was reached. A later seek or cluster switch leaves the end. */
+  private reachedAt: number | undefined
+  private readonly settings: Settings
+  private readonly deps: Deps
+
+  constructor(settings: Settings, deps: Deps) {
+    this.settings = settings
+    this.deps = deps
+  }
+
+  /** Whether the broker has reported that the topic is terminated, and that all its messages are acknowledged. */
+  get isReached(): boolean {
+    return this.reachedAt === this.deps.position.movedAt
+  }
+
+  onAnnounced(): void {
+    if (this.isReached) return
+    const { buffer, onEnded, position, subscription, timers } = this.deps
+    const { movedAt } = position
+    const end = Effect.map(errorAtEnd(subscription.lastConnection!, this.settings.topic), (error) => {
+      if (movedAt !== position.movedAt) return
+      this.reachedAt = movedAt
+      this.error = error
+      buffer.onReadEnd()
+      onEnded()
+    })
+    // Ignore a lost connection here, because the broker announces the end of the topic again after the reconnect.
+    timers.runUntilStopped(Effect.ignore(end))
+  }
+
+  /** Whether the topic is terminated, and the application already holds every entry of the remaining backlog. */
+  isReadToEnd(heldEntries: number | "uncounted"): Effect.Effect<boolean> {
+    return Effect.gen({ self: this }, function*() {
+      const { position, position: { epoch }, redelivery, session, subscription, subscription: { connection } } =
+        this.deps
+      if (connection === undefined || !this.settings.isPersistent) return false
+      const hasAll = Effect.flatMap(subscription.last(connection), ({ last }) =>
+        heldEntries === "uncounted"
+          ? Effect.succeed(position.cursor.isPast(last, session.isDrained))
+          : Effect.map(subscription.view(connection), ({ backlog }) => backlog <= heldEntries))
+      // Check the backlog twice: a last message may have been published just before the topic was terminated.
+      if (!(yield* hasAll) || !(yield* isTerminated(connection, this.deps.nextConsumerId(), this.settings))) {
+        return false
+      }
+      this.error = yield* errorAtEnd(connection, this.settings.topic)
+      return (yield* hasAll) && epoch === position.epoch && !redelivery.hasNacks
+    }).pipe(Effect.orElseSucceed(() => false))
+  }
 }

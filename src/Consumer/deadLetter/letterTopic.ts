@@ -1,0 +1,170 @@
+/** The producers of one dead letter or retry topic. */
+import * as Clock from "effect/Clock"
+import * as Deferred from "effect/Deferred"
+import * as Effect from "effect/Effect"
+import * as Exit from "effect/Exit"
+import * as Random from "effect/Random"
+import * as Scope from "effect/Scope"
+import * as Backoff from "../../Client/backoff.ts"
+import type { SchemaInfo } from "../../Codec/schemaInfo.ts"
+import { monotonicMillis } from "../../internal/monotonicMillis.ts"
+import { wasOverTopicLimit } from "../../Producer/failures.ts"
+import * as PulsarError from "../../PulsarError.ts"
+import type { Reason } from "../../PulsarError.ts"
+import { type Packing, sendFitting } from "./packing.ts"
+import type { Letter } from "./policy.ts"
+import type { LetterSchema } from "./schemas.ts"
+
+/** The send options of a dead letter or retry message. */
+export interface OutgoingLetter extends Letter {
+  /** The delivery time of a retry message, in milliseconds since 1970. */
+  readonly deliverAt?: number | undefined
+}
+
+/** The part of a producer that writing dead letters needs. */
+export interface LetterProducer {
+  readonly send: (payload: Uint8Array | null, letter: OutgoingLetter) => Effect.Effect<unknown, PulsarError.PulsarError>
+}
+
+export interface LetterTopicDeps {
+  readonly clock: Clock.Clock
+  readonly backoff: Backoff.Backoff
+  /** The scope of the topic's producers. */
+  readonly scope: Scope.Scope
+  readonly produce: (
+    schema: SchemaInfo | undefined,
+    reference: string | undefined,
+    packing: Packing
+  ) => Effect.Effect<LetterProducer, PulsarError.PulsarError, Scope.Scope>
+}
+
+/** A producer for a dead letter or retry topic, which may still be connecting. */
+interface Attempt {
+  readonly key: string
+  readonly producer: Deferred.Deferred<LetterProducer, PulsarError.PulsarError>
+  readonly scope: Scope.Closeable
+}
+
+/** The most producers per dead letter or retry topic, one per schema. Beyond that the least recently used is closed. */
+const maxProducers = 8
+/** The longest backoff after a producer has failed. */
+const maxPauseMillis = 5_000
+
+/** The send errors that are caused by the message and not by the producer, so the producer stays in use. */
+const ofTheMessage: ReadonlySet<Reason["_tag"]> = new Set(["MessageTooLargeError", "InvalidConfigError", "EncodeError"])
+
+/**
+ * A dead letter or retry topic, with one producer per schema and packing. A producer is created on first use, and again after it
+ * has failed for good. During the backoff after such a failure, a send that needs a new producer fails at once with the
+ * same error.
+ */
+export class LetterTopic {
+  readonly topic: string
+  private readonly deps: LetterTopicDeps
+  /** The producers by schema and packing, least recently used first. */
+  private readonly attempts = new Map<string, Attempt>()
+  private failure: PulsarError.PulsarError | undefined
+  private failures = 0
+  private pausedUntil = 0
+
+  constructor(topic: string, deps: LetterTopicDeps) {
+    this.topic = topic
+    this.deps = deps
+  }
+
+  /** The milliseconds until a producer may be created again after one has failed. */
+  get pause(): number {
+    return Math.max(0, this.pausedUntil - monotonicMillis(this.deps.clock))
+  }
+
+  /** Sends a dead letter or retry message, and waits for the broker's send receipt. */
+  send(
+    payload: Uint8Array | null,
+    letter: OutgoingLetter,
+    schema: LetterSchema
+  ): Effect.Effect<void, PulsarError.PulsarError> {
+    return sendFitting(payload, (packing) => this.sendPacked(payload, letter, schema, packing))
+  }
+
+  private sendPacked(
+    payload: Uint8Array | null,
+    letter: OutgoingLetter,
+    schema: LetterSchema,
+    packing: Packing
+  ): Effect.Effect<void, PulsarError.PulsarError> {
+    return Effect.suspend(() => {
+      const key = `${Object.values(packing)} ${schema.key}`
+      if (!this.attempts.has(key) && this.failure !== undefined && this.pause > 0) {
+        return Effect.fail(this.failure)
+      }
+      return Effect.flatMap(
+        this.open(key, schema, packing),
+        (attempt) =>
+          Effect.flatMap(
+            Deferred.await(attempt.producer),
+            (producer) =>
+              Effect.matchEffect(producer.send(payload, letter), {
+                onSuccess: () => {
+                  this.failures = 0
+                  return Effect.void
+                },
+                onFailure: (error) =>
+                  error.isRetryable || ofTheMessage.has(error.reason._tag) || wasOverTopicLimit(error)
+                    ? Effect.fail(error)
+                    : Effect.andThen(this.drop(attempt, Exit.fail(error)), Effect.fail(error))
+              })
+          )
+      )
+    })
+  }
+
+  /**
+   * Gets or creates the producer for a schema. It is created in its own fiber, because the first caller may be
+   * interrupted while others wait.
+   */
+  private readonly open = Effect.fnUntraced(
+    { self: this },
+    function*(this: LetterTopic, key: string, { info, reference }: LetterSchema, packing: Packing) {
+      const current = this.attempts.get(key)
+      if (current !== undefined) {
+        this.attempts.delete(key)
+        this.attempts.set(key, current)
+        return current
+      }
+      const { produce, scope } = this.deps
+      const attempt: Attempt = { key, producer: Deferred.makeUnsafe(), scope: Scope.forkUnsafe(scope) }
+      this.attempts.set(key, attempt)
+      for (const oldest of this.attempts.values()) {
+        if (this.attempts.size > maxProducers) yield* this.drop(oldest, Exit.void)
+      }
+      const make = Scope.provide(Effect.flatMap(info, (schema) => produce(schema, reference, packing)), attempt.scope)
+        .pipe(
+          Effect.onExit((exit) =>
+            Effect.andThen(
+              Exit.isFailure(exit) ? this.drop(attempt, exit) : Effect.void,
+              Deferred.done(attempt.producer, exit)
+            )
+          )
+        )
+      yield* Effect.forkIn(Effect.ignore(make), scope, { startImmediately: true })
+      return attempt
+    }
+  )
+
+  /** Discards a producer, and closes it in the background. A failure starts the backoff. */
+  private drop(attempt: Attempt, exit: Exit.Exit<unknown, PulsarError.PulsarError>): Effect.Effect<void> {
+    return Effect.gen({ self: this }, function*() {
+      if (this.attempts.get(attempt.key) !== attempt) return
+      this.attempts.delete(attempt.key)
+      const error = Exit.findErrorOption(exit)
+      if (error._tag === "Some") {
+        const { backoff, clock } = this.deps
+        const step = { ...backoff, maxMillis: Math.min(backoff.maxMillis, maxPauseMillis) }
+        this.failure = error.value
+        this.pausedUntil = monotonicMillis(clock) +
+          Backoff.delayMillis(step, this.failures++, yield* Random.next)
+      }
+      yield* Effect.forkIn(Scope.close(attempt.scope, exit), this.deps.scope, { startImmediately: true })
+    })
+  }
+}

@@ -1,0 +1,254 @@
+/**
+ * Sends a session's acknowledgements in groups, and keeps them until the broker has confirmed them. Unconfirmed ones
+ * are resent after a lost connection or a topic unload, with or without `ackReceipt`.
+ *
+ * `acknowledgements.ts` decides what to acknowledge for a message.
+ */
+import * as Effect from "effect/Effect"
+import * as Exit from "effect/Exit"
+import * as Option from "effect/Option"
+import type { Connection } from "../../../Client/connection.ts"
+import type { Request } from "../../../Client/requests.ts"
+import { Completion } from "../../../internal/completion.ts"
+import type { RunFork } from "../../../internal/runFork.ts"
+import * as MessageId from "../../../MessageId.ts"
+import * as Frame from "../../../Protocol/frame.ts"
+import { type MessageIdDataInput, pulsar } from "../../../Protocol/PulsarApiGenerated.js"
+import * as PulsarError from "../../../PulsarError.ts"
+import type { Receipt } from "../../messages/deliveredEntry.ts"
+import type { Settings } from "../../settings.ts"
+import type { Continuity } from "../position/continuity.ts"
+import { slices, type Subscription } from "../subscription/subscription.ts"
+import type { Timers } from "../timers.ts"
+import { type Acks, type Part, UnconfirmedAcks } from "./unconfirmedAcks.ts"
+
+interface Deps {
+  readonly timers: Timers
+  readonly runFork: RunFork
+  /**
+   * Provides the connection, and tells whether a seek is in flight. An acknowledgement sent during a seek would apply to
+   * the new position, so it waits until the seek has ended.
+   */
+  readonly subscription: Subscription
+  readonly position: { readonly continuity: Continuity }
+}
+
+const ackType = pulsar.proto.CommandAck.AckType
+
+export class AckSender {
+  readonly unconfirmed: UnconfirmedAcks<Receipt>
+  private readonly settings: Settings
+  private readonly deps: Deps
+  private isStopped = false
+  /** Whether the acknowledgements being added belong to a committed transaction, and so need no ACK command. */
+  private isCommitted = false
+  /** Whether a warning about unconfirmed acknowledgements was logged since the broker last confirmed any. */
+  private hasWarned = false
+  /** The groups of acknowledgements that await the broker's answer, each with a function that cancels its pending requests. */
+  private readonly asked = new Map<Acks<Receipt>, () => void>()
+
+  constructor(settings: Settings, deps: Deps) {
+    this.settings = settings
+    this.deps = deps
+    this.unconfirmed = new UnconfirmedAcks(settings.ackGroupSize, () => new Completion(), settings.isPersistent)
+  }
+
+  /** Sends the pending acknowledgements. With `ackReceipt` and a connection it waits for the receipts, so that their callers get them. */
+  get drain(): Effect.Effect<void> {
+    return Effect.suspend(() => {
+      this.flush()
+      const isAwaited = this.settings.awaitReceipts && this.deps.subscription.connection !== undefined
+      const receipts = isAwaited ? this.unconfirmed.unconfirmed : []
+      return Effect.forEach(receipts, (receipt) => Effect.ignore(receipt.await), { discard: true })
+    })
+  }
+
+  /** Queues the unconfirmed acknowledgements again, for a new subscribe. */
+  requeue(): void {
+    this.unconfirmed.requeue()
+    this.forgetAnswers()
+  }
+
+  /**
+   * Drops the pending acknowledgements after a seek or a cluster switch, and completes their receipts with `outcome`.
+   */
+  void(outcome: Exit.Exit<void, PulsarError.PulsarError> = Exit.void): void {
+    for (const receipt of this.unconfirmed.void()) receipt.resolve(outcome)
+    this.forgetAnswers()
+  }
+
+  /** Stops sending because the consumer is closed. Pending receipts fail with `AlreadyClosedError`. */
+  stop(): void {
+    this.isStopped = true
+    const error = PulsarError.make(
+      "ack",
+      new PulsarError.AlreadyClosedError({ message: "the consumer was closed before the broker confirmed" }),
+      this.settings.topic
+    )
+    for (const receipt of this.unconfirmed.giveUp(Infinity)) receipt.resolve(Effect.fail(error))
+    this.void()
+  }
+
+  /** Applies the acknowledgements of a committed transaction locally. The broker already has them. */
+  applyCommitted(acknowledge: () => void): void {
+    this.isCommitted = true
+    acknowledge()
+    this.isCommitted = false
+  }
+
+  /**
+   * Acknowledges all entries of a message together. `hasSkipped` means that the entry is a batch, and that the broker left
+   * some of its messages out of this delivery.
+   */
+  addEntries(entries: ReadonlyArray<MessageId.EntryId>, hasSkipped = false): Receipt | undefined {
+    if (this.isCommitted) {
+      this.unconfirmed.ackGuard.settled(entries)
+      if (!hasSkipped) this.unconfirmed.duplicates.onDone(entries)
+      return undefined
+    }
+    this.unconfirmed.add(entries)
+    return this.schedule()
+  }
+
+  /** Acknowledges some messages of a batch. */
+  addPart(part: Part): Receipt | undefined {
+    if (this.isCommitted) return undefined
+    this.unconfirmed.addPart(part)
+    return this.schedule()
+  }
+
+  /** Acknowledges unreadable entries at once, with a validation error. */
+  refuseEntries(entries: ReadonlyArray<MessageId.EntryId>, validationError: number): void {
+    const { connection } = this.deps.subscription
+    if (connection === undefined) return
+    const ids = entries.map((entry) => MessageId.entryToProto(entry, this.settings.partition))
+    for (const slice of slices(connection, ids)) {
+      connection.send(this.ackCommand(ackType.Individual, slice, { validationError }))
+    }
+  }
+
+  /** Sends what was added to `unconfirmed`, now or with its group. */
+  schedule(): Receipt | undefined {
+    if (this.isStopped) return undefined
+    const { ackGroupMillis, awaitReceipts } = this.settings
+    const receipt = this.unconfirmed.receipt(this.beginGroup)
+    if (this.unconfirmed.isFull || ackGroupMillis === 0) this.flush()
+    else this.deps.timers.startIn("ackGroup", ackGroupMillis)
+    return awaitReceipts ? receipt : undefined
+  }
+
+  private readonly beginGroup = (): number => {
+    const { now } = this.deps.timers
+    this.deps.timers.setAt("ackReceipt", now + this.settings.ackGroupMillis + this.settings.receiptMillis)
+    return now
+  }
+
+  /**
+   * Sends the pending acknowledgements. Without a connection they wait, and are sent before the next connection's first
+   * FLOW.
+   */
+  flush(): void {
+    const { connection, isSeeking } = this.deps.subscription
+    if (connection === undefined || isSeeking) return
+    // Acknowledgements that are resent need a new ack receipt even if nobody waits for it, because its timeout triggers the
+    // next resend.
+    if (this.unconfirmed.lacksReceipt) this.unconfirmed.receipt(this.beginGroup)
+    const acks = this.unconfirmed.take()
+    if (acks === undefined) return
+    const commands = this.ackCommands(connection, acks)
+    if (!connection.confirmsAcks || commands.length === 0) {
+      for (const command of commands) connection.send(command())
+      this.onAnswered(acks, Exit.void)
+      return
+    }
+    let unanswered = commands.length
+    let exit: Exit.Exit<void, PulsarError.PulsarError> = Exit.void
+    const onAnswer = (answer: Exit.Exit<unknown, PulsarError.PulsarError>) => {
+      if (Exit.isFailure(answer)) exit = answer
+      // After a lost connection the acknowledgements stay unconfirmed, and are resent on the next one.
+      if (--unanswered > 0 || connection.lost !== undefined) return
+      if (Exit.isSuccess(exit)) this.deps.position.continuity.onConfirmed(acks.upTo, acks.entries)
+      this.onAnswered(acks, exit)
+    }
+    const ids = commands.map((command) => connection.ask("ack", this.settings.topic, command, onAnswer))
+    this.asked.set(acks, () => ids.forEach((id) => connection.forget(id)))
+  }
+
+  /**
+   * Cancels the pending ACK requests of acknowledgements that were requeued or dropped, so that the connection doesn't
+   * keep them.
+   */
+  private forgetAnswers(): void {
+    for (const [acks, forget] of this.asked) {
+      if (this.unconfirmed.isUnanswered(acks)) continue
+      this.asked.delete(acks)
+      forget()
+    }
+  }
+
+  private onAnswered(acks: Acks<Receipt>, exit: Exit.Exit<void, PulsarError.PulsarError>): void {
+    this.asked.delete(acks)
+    if (!this.unconfirmed.isUnanswered(acks)) return
+    const error = Option.getOrUndefined(Exit.findErrorOption(exit))
+    // Only a success or a `NotAllowedError` is final. Other errors may be temporary, as during a topic unload, so those
+    // acknowledgements are resent after their timeout or a reconnect.
+    if (error === undefined || error.reason._tag === "NotAllowedError") this.unconfirmed.answered(acks)
+    if (error === undefined) this.hasWarned = false
+    else this.warnUnconfirmed(error)
+    for (const { receipt } of acks.receipts) receipt.resolve(exit)
+  }
+
+  private warnUnconfirmed({ reason }: PulsarError.PulsarError): void {
+    if (this.hasWarned) return
+    this.hasWarned = true
+    this.deps.runFork(
+      Effect.logWarning(`${this.settings.topic}: acknowledgements were not confirmed: ${reason.message}`)
+    )
+  }
+
+  /** Fails the ack receipts that the broker has not confirmed in time, and sends their acknowledgements again. */
+  giveUpReceipts(now: number): void {
+    const { ackGroupMillis, receiptMillis, topic } = this.settings
+    const limit = ackGroupMillis + receiptMillis
+    const late = this.unconfirmed.giveUp(now - limit)
+    this.forgetAnswers()
+    if (late.length > 0) {
+      const message = this.deps.subscription.connection === undefined
+        ? "not connected; the acknowledgements are sent after the reconnect"
+        : "the broker did not confirm the acknowledgements; they are sent again until it does"
+      const error = PulsarError.make("ack", new PulsarError.TimeoutError({ message, afterMillis: limit }), topic)
+      this.warnUnconfirmed(error)
+      this.flush()
+      for (const receipt of late) receipt.resolve(Effect.fail(error))
+    }
+    const since = this.unconfirmed.waitingSince
+    if (since !== undefined) this.deps.timers.setAt("ackReceipt", since + limit)
+  }
+
+  /**
+   * Builds the ACK commands for a group of acknowledgements. Each is a function that takes the request id, if the broker
+   * is to confirm it.
+   */
+  private ackCommands(
+    connection: Connection,
+    { entries, parts, upTo }: Acks<Receipt>
+  ): ReadonlyArray<(requestId?: number) => Request> {
+    const { partition } = this.settings
+    const command = (ackType: number, messageId: ReadonlyArray<MessageIdDataInput>) => (requestId?: number) =>
+      this.ackCommand(ackType, messageId, requestId === undefined ? undefined : { requestId })
+    const ids = entries.map((entry) => MessageId.entryToProto(entry, partition))
+    for (const { ackSet, entries } of parts) ids.push({ ...MessageId.entryToProto(entries[0], partition), ackSet })
+    const commands = slices(connection, ids).map((slice) => command(ackType.Individual, slice))
+    if (upTo === undefined) return commands
+    return [command(ackType.Cumulative, [MessageId.entryToProto(upTo, partition)]), ...commands]
+  }
+
+  private ackCommand(
+    ackType: number,
+    messageId: ReadonlyArray<MessageIdDataInput>,
+    more: { readonly requestId?: number; readonly validationError?: number } | undefined
+  ): Request {
+    const { consumerId } = this.settings
+    return { type: Frame.CommandType.ACK, ack: { consumerId, ackType, messageId, ...more } }
+  }
+}

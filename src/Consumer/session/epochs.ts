@@ -1,0 +1,146 @@
+/**
+ * Begins a session's epochs. In a new epoch the broker redelivers everything unacknowledged, so the session drops its queued
+ * messages, its chunks and its nacks.
+ */
+import * as Effect from "effect/Effect"
+import type { Connection } from "../../Client/connection.ts"
+import type { RunFork } from "../../internal/runFork.ts"
+import * as MessageId from "../../MessageId.ts"
+import { stateOf } from "../messages/deliveredEntry.ts"
+import type { Undecoded } from "../messages/messageQueue.ts"
+import { isFinal } from "../messages/messageState.ts"
+import type { Settings } from "../settings.ts"
+import type { AckSender } from "./acknowledging/ackSender.ts"
+import { SessionBuffer } from "./flow/sessionBuffer.ts"
+import type { SessionPosition } from "./position/sessionPosition.ts"
+import { EntryReader } from "./receiving/entryReader.ts"
+import { Redelivery } from "./redelivering/redelivery.ts"
+import { ReceiveStats } from "./stats.ts"
+import { Subscription } from "./subscription/subscription.ts"
+import { Timers } from "./timers.ts"
+
+export interface Deps {
+  readonly position: SessionPosition
+  readonly subscription: Subscription
+  readonly ackSender: AckSender
+  readonly redelivery: Redelivery
+  readonly buffer: SessionBuffer
+  readonly entryReader: Pick<EntryReader, "firstHeld" | "forgetEpoch">
+  readonly stats: ReceiveStats
+  readonly timers: Timers
+  readonly runFork: RunFork
+}
+
+export class Epochs {
+  private readonly settings: Settings
+  private readonly deps: Deps
+  /** Whether a redelivery of all messages was requested while a SEEK was in flight. */
+  private isRedeliveryDeferred = false
+
+  constructor(settings: Settings, deps: Deps) {
+    this.settings = settings
+    this.deps = deps
+  }
+
+  /** Starts a new epoch. Drops and returns the undelivered messages, and frees their permits. */
+  begin(): ReadonlyArray<Undecoded> {
+    const { ackSender, buffer, entryReader, position, redelivery, stats } = this.deps
+    position.epoch++
+    stats.unsettled = 0
+    const forgotten = buffer.clear()
+    // On a non-durable subscription a resubscribe doesn't bring back the messages that the application holds, so their ack
+    // timeouts keep running.
+    redelivery.forgetEpoch(!position.cursor.isLocal || buffer.hasMoved)
+    ackSender.unconfirmed.forgetEpoch(position.cursor.furthest)
+    entryReader.forgetEpoch()
+    return forgotten
+  }
+
+  /** Drops the undelivered messages before a resubscribe. Returns the entry at which a non-durable subscription must start. */
+  startOver(earlier?: MessageId.EntryId): MessageId.EntryId | undefined {
+    const { entryReader: { firstHeld }, position: { continuity, cursor } } = this.deps
+    const held = earlier === undefined ? firstHeld : MessageId.firstOf([earlier, firstHeld ?? earlier])
+    continuity.onReached(cursor.furthest)
+    // Don't resume at queued messages that are already acknowledged. The application may have acknowledged them after a Stream
+    // put them back. Nor at void ones, which would undo the seek.
+    return cursor.resumeFrom(this.begin().filter((message) => !isFinal(stateOf(message))), held)
+  }
+
+  /** Requests redelivery of all unacknowledged messages, queued ones included. */
+  redeliverAll(): void {
+    const { ackSender, entryReader, position, position: { cursor }, redelivery, subscription } = this.deps
+    const { connection } = subscription
+    if (connection === undefined || !this.settings.isPersistent) return
+    if (this.settings.singleActive) return position.passesUnsettled ? this.goBack(connection) : this.resubscribe()
+    ackSender.flush()
+    // Send the redelivery request before `begin` grants new permits. Otherwise messages sent for those permits would be
+    // redelivered too.
+    subscription.redeliverAll(connection)
+    const held = entryReader.firstHeld
+    const forgotten = this.begin()
+    // Remember the dropped entries. If the connection is lost before they are redelivered, the broker forgets the non-durable
+    // subscription, and the next subscribe must start at them.
+    cursor.want(forgotten.flatMap(({ received }) => received.entries))
+    if (held !== undefined) cursor.want([held])
+    // The broker can't redeliver entries before the start of the last subscribe. Schedule them separately, which resubscribes
+    // further back.
+    const { wantedBeforeStart } = cursor
+    if (wantedBeforeStart.length > 0) redelivery.scheduleRedelivery(wantedBeforeStart, 0)
+  }
+
+  /**
+   * Drops the undelivered messages of a durable Exclusive or Failover subscription now, also without a connection, and gets
+   * them again after a pause.
+   */
+  redeliverAfter(millis: number): void {
+    const { buffer, subscription, timers } = this.deps
+    buffer.pausedUntil = timers.now + millis
+    if (subscription.connection === undefined) this.startOver()
+    else this.resubscribe()
+  }
+
+  /** Redelivers everything on a non-durable subscription, by resubscribing at the mark-delete position. */
+  private goBack(connection: Connection): void {
+    const { ackSender, runFork, subscription } = this.deps
+    ackSender.flush()
+    runFork(Effect.matchEffect(subscription.last(connection), {
+      onSuccess: ({ mark }) => Effect.sync(() => subscription.connection === connection && this.resubscribe({ mark })),
+      onFailure: (error) =>
+        Effect.logWarning(`${this.settings.topic}: could not request redelivery of the unacknowledged messages`, error)
+    }))
+  }
+
+  /**
+   * Redelivers everything by closing the consumer and subscribing again, as Exclusive and Failover need. With
+   * REDELIVER_UNACKNOWLEDGED_MESSAGES the broker continues a read in flight, and so reorders or skips messages (seen on
+   * 4.0.8; docs/broker-issues.md). It discards a read for a closed consumer.
+   */
+  resubscribe({ earlier, mark }: { earlier?: MessageId.EntryId; mark?: MessageId.EntryId | undefined } = {}): void {
+    const { ackSender, position: { cursor }, redelivery, subscription, subscription: { connection } } = this.deps
+    if (connection === undefined) return
+    // Postpone the redelivery during a seek. A successful seek makes it unnecessary, and after a failed seek it is requested
+    // again.
+    if (subscription.isSeeking) {
+      this.isRedeliveryDeferred = true
+      return
+    }
+    ackSender.flush()
+    // An inactive Failover consumer need not resubscribe, because the active consumer gets all messages.
+    if (!subscription.isActive) return void this.begin()
+    subscription.leave()
+    this.startOver(earlier)
+    // The reader goes back for the first chunks of a message. Drop the pending acknowledgements, because they may cover those
+    // chunks.
+    if (earlier !== undefined) ackSender.void()
+    if (mark !== undefined) {
+      cursor.goBack(mark)
+      redelivery.forgetEpoch(true)
+    }
+    subscription.subscribeAfterLeave(connection)
+  }
+
+  onSeekEnded(hasFailed: boolean): void {
+    if (this.isRedeliveryDeferred && hasFailed) this.redeliverAll()
+    this.isRedeliveryDeferred = false
+  }
+}

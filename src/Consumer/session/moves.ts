@@ -1,0 +1,160 @@
+/**
+ * Takes a session to its position: at each subscribe, at a seek, and on another cluster or topic. `position/` knows where
+ * that is, and this class makes the other parts follow.
+ */
+import type * as Clock from "effect/Clock"
+import * as Effect from "effect/Effect"
+import * as Exit from "effect/Exit"
+import type { ClusterSwitch } from "../../Client/activeCluster.ts"
+import type { Connection } from "../../Client/connection.ts"
+import type { RunFork } from "../../internal/runFork.ts"
+import * as MessageId from "../../MessageId.ts"
+import * as PulsarError from "../../PulsarError.ts"
+import * as TopicPosition from "../position.ts"
+import type { Settings } from "../settings.ts"
+import { Acknowledgements } from "./acknowledging/acknowledgements.ts"
+import type { AckSender } from "./acknowledging/ackSender.ts"
+import type { Epochs } from "./epochs.ts"
+import { SessionBuffer } from "./flow/sessionBuffer.ts"
+import { SilenceWatch } from "./flow/silence.ts"
+import { ofAnotherCluster } from "./position/clusterHistory.ts"
+import type { Located } from "./position/readerHooks.ts"
+import type { SessionPosition } from "./position/sessionPosition.ts"
+import { WriterSchemas } from "./receiving/writerSchemas.ts"
+import { Redelivery } from "./redelivering/redelivery.ts"
+import { type Listener, Subscription } from "./subscription/subscription.ts"
+import { Timers } from "./timers.ts"
+
+interface Deps {
+  readonly clock: Clock.Clock
+  readonly position: SessionPosition
+  readonly subscription: Subscription
+  readonly epochs: Epochs
+  readonly acks: Acknowledgements
+  readonly ackSender: AckSender
+  readonly redelivery: Pick<Redelivery, "forgetEpoch">
+  readonly buffer: SessionBuffer
+  readonly silence: Pick<SilenceWatch, "onSubscribed">
+  readonly schemas: Pick<WriterSchemas, "forgetVersions">
+  readonly timers: Timers
+  readonly runFork: RunFork
+}
+
+type Destination = TopicPosition.TopicPosition | TopicPosition.PublishTime
+
+export class Moves implements Listener {
+  private readonly settings: Settings
+  private readonly deps: Deps
+  private wasSubscribed = false
+
+  constructor(settings: Settings, deps: Deps) {
+    this.settings = settings
+    this.deps = deps
+  }
+
+  // ---- subscribing ---------------------------------------------------------------------------------------------
+
+  begin(): MessageId.EntryId | undefined {
+    const from = this.deps.epochs.startOver()
+    this.deps.acks.beforeSubscribe()
+    this.deps.buffer.close()
+    return from
+  }
+
+  onLocated(located: Located): boolean {
+    const { acks, position, runFork } = this.deps
+    const { verdict } = located
+    if (verdict === "reset" || verdict === "maybeReset") {
+      acks.onReset(verdict === "reset")
+      position.onReset(verdict === "reset")
+    }
+    if (verdict !== "otherTopic") return position.reader?.onLocated(located) ?? true
+    const { switches } = position.history
+    this.forgetIds(`before change ${switches}`, `after change ${switches}`, true)
+    runFork(Effect.logWarning(
+      `${this.settings.topic}: the broker lacks messages that this topic had, so the address may lead to another cluster now; ` +
+        "going on as after a switch of clusters"
+    ))
+    // A non-durable subscribe has begun at an id of the old topic.
+    return !position.cursor.isLocal
+  }
+
+  onSubscribed(connection: Connection): void {
+    const { acks, ackSender, buffer, position, schemas, silence } = this.deps
+    this.wasSubscribed = true
+    acks.duplicates.halfDoneAtClose.clear()
+    if (position.resumeAt !== undefined) return this.resume(connection, position.resumeAt)
+    if (position.cursor.settled.length > 0) ackSender.addEntries(position.cursor.settled)
+    ackSender.flush()
+    schemas.forgetVersions()
+    buffer.open(connection)
+    silence.onSubscribed()
+    position.reader?.onSubscribed?.()
+  }
+
+  onClosed(broker: string): void {
+    this.deps.position.continuity.onClosed(broker)
+    this.deps.acks.duplicates.onClosed()
+  }
+
+  /**
+   * Drops the undelivered messages, because the active consumer gets them too. Handling them here later would overwrite its
+   * newer results. A non-persistent topic gives each message to one consumer only.
+   */
+  onPassive(): void {
+    if (this.settings.isPersistent) this.deps.epochs.startOver()
+  }
+
+  // ---- seeking -------------------------------------------------------------------------------------------------
+
+  /** Sends SEEK. After a success, acknowledging or nacking a message that was received earlier does nothing. */
+  seek(connection: Connection, to: Destination): Effect.Effect<void, PulsarError.PulsarError> {
+    const { ackSender, buffer, clock, epochs, position, subscription } = this.deps
+    return Effect.suspend(() => {
+      ackSender.flush()
+      return subscription.seek(connection, to, () => {
+        ackSender.void()
+        position.onSeek(to, clock.currentTimeMillisUnsafe())
+        buffer.move()
+      })
+    }).pipe(Effect.onExit((exit) =>
+      Effect.sync(() => {
+        ackSender.flush()
+        epochs.onSeekEnded(Exit.isFailure(exit))
+      })
+    ))
+  }
+
+  // ---- another cluster -----------------------------------------------------------------------------------------
+
+  /** Called when the client has switched clusters. The session is disconnected at this point. */
+  onSwitch({ from, to }: ClusterSwitch): void {
+    const { start } = this.settings
+    // A session that has never subscribed keeps its start position, unless that is a message id of the old cluster.
+    if (this.wasSubscribed || (start !== undefined && !TopicPosition.isEnd(start.after))) {
+      this.forgetIds(from.key, to.key, false)
+    }
+  }
+
+  /** Forgets everything that names an entry of the old cluster, or of an earlier topic of the same name. */
+  private forgetIds(from: string, to: string, isOtherTopic: boolean): void {
+    const { ackSender, epochs, position, redelivery, subscription } = this.deps
+    position.onSwitch(from, to, isOtherTopic)
+    subscription.onSwitch()
+    epochs.begin()
+    redelivery.forgetEpoch(true)
+    const reason = new PulsarError.NotAllowedError({ message: ofAnotherCluster })
+    ackSender.void(Exit.fail(PulsarError.make("ack", reason, this.settings.topic)))
+  }
+
+  /** Seeks to the session's position on the new cluster. After a failure the supervisor resubscribes. */
+  private resume(connection: Connection, at: Destination): void {
+    const { subscription, timers } = this.deps
+    timers.runUntilStopped(Effect.catch(this.seek(connection, at), (error) =>
+      Effect.sync(() => {
+        if (subscription.connection !== connection) return
+        subscription.sessionState.leave()
+        subscription.sessionState.lose({ error })
+      })))
+  }
+}

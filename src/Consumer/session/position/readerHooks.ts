@@ -1,0 +1,36 @@
+/** What a session tells and asks the reader that it belongs to. `Reader/readerPosition.ts` implements it. */
+import type { EntryId } from "../../../MessageId.ts"
+import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
+import type { PublishTime, TopicPosition } from "../../position.ts"
+import type { Last, Verdict } from "./continuity.ts"
+
+/** Where a subscribe has put the session. */
+export interface Located {
+  readonly verdict: Verdict
+  /** The entry that the session asked to begin with. */
+  readonly from: EntryId | undefined
+  /** Whether the broker or the network had ended the subscribe before, and not the session itself. */
+  readonly wasCutOff: boolean
+  readonly serverVersion: string
+}
+
+export interface ReaderHooks {
+  /** Whether the next subscribe reads the compacted topic. */
+  readonly readsCompacted: boolean
+  /** Whether the reader chooses the position on another cluster or topic, so that the session must not. */
+  readonly seeksItself?: boolean
+  /** If present, a resubscribe first refuses to create the topic, and calls this if it is missing. */
+  onDeleted?(): void
+  /** Returns false if the session must subscribe again. */
+  onLocated(located: Located): boolean
+  /** Called when the session has subscribed and is at its position. */
+  onSubscribed?(): void
+  /** Called with each GET_LAST_MESSAGE_ID answer. */
+  onAnswer(answer: Last): void
+  /** Called for each entry, before `Cursor.onArrived`. */
+  onArrived(entry: EntryId): void
+  /** What to do with a chunk. An entry id means: resubscribe from there, for the message's first chunks. */
+  admitChunk(entry: EntryId, metadata: MessageMetadata): "read" | "drop" | EntryId
+  /** Called after a seek, and without a position after a cluster switch. */
+  onMoved(to: TopicPosition | PublishTime | undefined): void
+}

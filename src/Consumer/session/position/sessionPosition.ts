@@ -1,0 +1,153 @@
+/**
+ * Where a session is on its topic, and what that means for the messages that it has received. It sends nothing.
+ *
+ * Each subscribe or redeliver-all request starts a new *epoch*. After a seek or a cluster switch, the messages of earlier
+ * epochs are *void*: settling them does nothing.
+ */
+import * as MessageId from "../../../MessageId.ts"
+import { pulsar } from "../../../Protocol/PulsarApiGenerated.js"
+import type { DeliveredEntry, EntryMessage } from "../../messages/deliveredEntry.ts"
+import * as TopicPosition from "../../position.ts"
+import type { Settings } from "../../settings.ts"
+import { ClusterHistory } from "./clusterHistory.ts"
+import { Continuity, type Last } from "./continuity.ts"
+import { Cursor } from "./cursor.ts"
+import type { ReaderHooks } from "./readerHooks.ts"
+import { ResumeTime } from "./resumeTime.ts"
+
+export class SessionPosition {
+  /** Only `epochs.ts` raises it. */
+  epoch = 0
+  /**
+   * The value of `epoch` right after the last seek or cluster switch. A message with a lower epoch was received before
+   * that, and can't be acknowledged.
+   */
+  movedAt = 0
+  /** After a cluster switch: the position to seek to before any permit is granted. */
+  resumeAt: TopicPosition.TopicPosition | TopicPosition.PublishTime | undefined
+  /** Absent for a consumer. */
+  reader: ReaderHooks | undefined
+  readonly cursor: Cursor
+  readonly continuity: Continuity
+  readonly history = new ClusterHistory()
+  private readonly settings: Settings
+  private readonly resumeTime = new ResumeTime()
+  /**
+   * Set when someone else may have reset the subscription. It holds the first epoch after the reset, and the furthest
+   * entry that had arrived before it.
+   */
+  private reset: { readonly epoch: number; readonly furthest: MessageId.EntryId } | undefined
+
+  constructor(settings: Settings, now: number) {
+    this.settings = settings
+    const { positionKind: kind, singleActive, subscribe } = settings
+    const isFromLatest = subscribe.initialPosition !== pulsar.proto.CommandSubscribe.InitialPosition.Earliest
+    const start = settings.start ?? TopicPosition.ofMessage(isFromLatest ? MessageId.latest : MessageId.earliest, false)
+    // A broker sends compacted messages that are older than its first stored ledger only if SUBSCRIBE has the earliest id as
+    // its start.
+    const namesStart = kind === "nonDurable" && subscribe.readCompacted === true && !isFromLatest
+    this.cursor = new Cursor(namesStart ? start : settings.start, kind, !singleActive)
+    this.continuity = new Continuity(kind)
+    this.resumeTime.moveTo(start, now)
+  }
+
+  get readsCompacted(): boolean {
+    return this.reader?.readsCompacted ?? this.settings.subscribe.readCompacted === true
+  }
+
+  /**
+   * Whether the position runs ahead of the acknowledgements, as a non-durable consumer's does. The application may then
+   * still hold and nack a message that lies before it.
+   */
+  get passesUnsettled(): boolean {
+    return this.settings.positionKind === "nonDurable"
+  }
+
+  /**
+   * Whether the session must adopt the mark-delete position that the broker reports. Not when it reads the compacted topic
+   * from the start, because compacted messages may be older than that position.
+   */
+  get needsPin(): boolean {
+    const { isFromEarliest, isLocal, isPinned } = this.cursor
+    return isLocal && !isPinned && !(this.readsCompacted && isFromEarliest)
+  }
+
+  /** Whether the session finds its place on another cluster or topic by the publish time. */
+  private get resumesByTime(): boolean {
+    return this.cursor.isLocal && this.reader?.seeksItself !== true
+  }
+
+  isVoid({ epoch }: DeliveredEntry): boolean {
+    return epoch < this.movedAt
+  }
+
+  willBeRedelivered(received: DeliveredEntry): boolean {
+    return received.epoch !== this.epoch && (!this.cursor.isLocal || this.isVoid(received))
+  }
+
+  isBeforeReset({ epoch }: DeliveredEntry): boolean {
+    return this.reset !== undefined && epoch < this.reset.epoch
+  }
+
+  /** Whether this entry had arrived when the subscription may have been reset. */
+  arrivedBeforeReset(entry: MessageId.EntryId): boolean {
+    return this.reset !== undefined && MessageId.compareEntries(entry, this.reset.furthest) <= 0
+  }
+
+  onTaken(message: EntryMessage): void {
+    const { received } = message
+    // Advance the cursor even for a message from before a reconnect: it may have been put back and delivered only now.
+    if (this.cursor.isLocal && !this.isVoid(received)) {
+      this.cursor.onTaken(message.messageId)
+      this.resumeTime.onTaken(received)
+    }
+    if (received.epoch === this.epoch) this.history.onTaken(received.entries[0].ledgerId)
+  }
+
+  onPutBack({ messageId, received }: EntryMessage): void {
+    this.cursor.onPutBack(messageId, received.chunk?.complete === false)
+  }
+
+  /** Learns from a GET_LAST_MESSAGE_ID answer that came while the consumer was subscribed. */
+  onAnswer(answer: Last): void {
+    this.continuity.onReached(this.cursor.furthest)
+    this.continuity.onAnswer(answer)
+    this.reader?.onAnswer(answer)
+  }
+
+  /** Notes a possible reset of the subscription. A certain one also ends the effect of the last seek. */
+  onReset(isCertain: boolean): void {
+    const { furthest } = this.cursor
+    if (furthest !== undefined) {
+      this.reset = { epoch: this.epoch, furthest: MessageId.further(this.reset?.furthest, furthest) }
+    }
+    if (isCertain) this.cursor.moveTo(undefined)
+  }
+
+  onSeek(to: TopicPosition.TopicPosition | TopicPosition.PublishTime, now: number): void {
+    if (to !== this.resumeAt) this.resumeTime.moveTo(to, now)
+    this.resumeAt = undefined
+    this.forget(to)
+    if (to._tag === "Time") this.cursor.moveToTime()
+    else this.cursor.moveTo(to)
+  }
+
+  /** Forgets the ids of the old cluster or topic. On another topic the session must seek, if only to its beginning. */
+  onSwitch(from: string, to: string, isOtherTopic: boolean): void {
+    const time = this.resumesByTime ? this.resumeTime.onSwitch() : undefined
+    // A seek to a publish time skips compacted messages. So a session that reads the whole compacted topic starts again at its
+    // beginning instead.
+    this.resumeAt = this.readsCompacted && this.cursor.isFromEarliest ? undefined : time
+    if (isOtherTopic && this.resumesByTime) this.resumeAt ??= TopicPosition.everything
+    this.forget(undefined)
+    this.history.onSwitch(from, to, this.movedAt)
+    this.cursor.moveTo(this.cursor.isLocal ? TopicPosition.everything : undefined)
+  }
+
+  private forget(to: TopicPosition.TopicPosition | TopicPosition.PublishTime | undefined): void {
+    this.movedAt = this.epoch + 1
+    this.reset = undefined
+    this.continuity.forget()
+    this.reader?.onMoved(to)
+  }
+}
