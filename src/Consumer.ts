@@ -195,9 +195,4 @@ export const layerConfig = <I, A, S extends "whole" | "stream" = "whole">(
   service: Context.Key<I, Made<A, S>>,
   options: Config.Config<AnyOptions<A, S>>
 ): Layer.Layer<I, PulsarError.PulsarError | Config.ConfigError, PulsarClient> =>
-  Layer.effect(
-    service,
-    Effect.gen(function*() {
-      return yield* make(yield* options)
-    })
-  )
+  Layer.effect(service, Effect.flatMap(options, (options) => make(options)))

@@ -160,9 +160,4 @@ export const layerConfig = <I, A>(
   service: Context.Key<I, Producer<A>>,
   options: Config.Config<Lenient<Options<A>>>
 ): Layer.Layer<I, PulsarError.PulsarError | Config.ConfigError, PulsarClient> =>
-  Layer.effect(
-    service,
-    Effect.gen(function*() {
-      return yield* make(yield* options)
-    })
-  )
+  Layer.effect(service, Effect.flatMap(options, (options) => make(options)))

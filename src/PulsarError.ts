@@ -622,3 +622,11 @@ export const make = (operation: string, reason: Reason, topic?: string): PulsarE
 /** @internal */
 export const invalidConfig = (operation: string, message: string, topic?: string): PulsarError =>
   make(operation, new InvalidConfigError({ message }), topic)
+
+/** @internal */
+export const notAllowed = (operation: string, message: string, topic?: string): PulsarError =>
+  make(operation, new NotAllowedError({ message }), topic)
+
+/** @internal */
+export const alreadyClosed = (operation: string, message: string, topic?: string): PulsarError =>
+  make(operation, new AlreadyClosedError({ message }), topic)

@@ -197,7 +197,7 @@ export type PositionOf = (session: ConsumerSession, runFork: RunFork) => ReaderP
 /** @internal */
 export const makeWithInternals = <A>(
   options: Lenient<Options<A>>,
-  positionOf: PositionOf = (session, runFork) => new ReaderPosition(session, runFork)
+  positionOf: PositionOf = (session, runFork) => new ReaderPosition(session.settings, { session, runFork })
 ): Effect.Effect<Internals<A>, PulsarError.PulsarError, PulsarClient | Scope.Scope> =>
   // Close the reader again if it can't seek to its start position.
   Effect.flatMap(PulsarClient, (client) =>
@@ -552,9 +552,4 @@ export const layerConfig = <I, A>(
   service: Context.Key<I, Reader<A>>,
   options: Config.Config<Lenient<Options<A>>>
 ): Layer.Layer<I, PulsarError.PulsarError | Config.ConfigError, PulsarClient> =>
-  Layer.effect(
-    service,
-    Effect.gen(function*() {
-      return yield* make(yield* options)
-    })
-  )
+  Layer.effect(service, Effect.flatMap(options, (options) => make(options)))

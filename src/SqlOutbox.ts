@@ -172,7 +172,7 @@ export const make = Effect.fnUntraced(function*<A>(
   const sendAll: SqlOutbox<A>["sendAll"] = Effect.fnUntraced(function*(values, sendOptions) {
     if (Option.isNone(yield* Effect.serviceOption(sql.transactionService))) {
       const message = "the outbox needs an SQL transaction; call send inside withTransaction of the same SqlClient"
-      return yield* PulsarError.make("send", new PulsarError.NotAllowedError({ message }), topic)
+      return yield* PulsarError.notAllowed("send", message, topic)
     }
     const messages = yield* encodeAll(values, sendOptions)
     if (messages.some(({ options }) => options.sequenceId !== undefined)) {

@@ -20,7 +20,7 @@ const rowsOf = (section: string) =>
 
 describe("docs/observing.md", () => {
   it("docs/observing.md lists every metric", () => {
-    const metrics = [...source.matchAll(/Metric\.\w+\("(pulsar_\w+)"/g)].map(([, name]) => name)
+    const metrics = [...source.matchAll(/\b(?:counter|gauge|histogram)\(\s*"(pulsar_\w+)"/g)].map(([, name]) => name)
     assert.deepStrictEqual(rowsOf("Metrics").sort(), metrics.sort())
   })
 

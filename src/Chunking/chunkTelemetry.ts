@@ -226,85 +226,30 @@ const chunkAttributes = (source: TopicSource, uuid: string): ChunkAttributes =>
     ? { uuid, topic: source.topic, base_topic: source.baseTopic }
     : { uuid, topic: source.topic, base_topic: source.baseTopic, partition: source.partition }
 
-const consumerAttributes = (source: ConsumerSource, uuid: string): ConsumerChunkAttributes => ({
-  ...chunkAttributes(source, uuid),
-  subscription_name: source.subscriptionName,
-  consumer_id: source.consumerId
-})
+export const topicSourceOf = ({ baseTopic, partition = -1, topic }: TopicSource): TopicSource =>
+  partition >= 0 ? { topic, baseTopic, partition } : { topic, baseTopic }
 
-const producerAttributes = (source: ProducerSource, uuid: string): ProducerChunkAttributes => ({
-  ...chunkAttributes(source, uuid),
-  producer_id: source.producerId,
-  producer_name: source.producerName
-})
+export type EventOf<Tag> = Extract<ChunkEvent, { readonly _tag: Tag }>
 
-export const consumerChunkReceived = (
+/** Builds a consumer's event. Only a discarded or expired message has a `reason`. */
+export const consumerEvent = <Tag extends ConsumerChunkEvent["_tag"]>(
+  _tag: Tag,
   source: ConsumerSource,
   uuid: string,
-  measurements: ConsumerChunkReceived["measurements"]
-): ConsumerChunkReceived => ({
-  _tag: "ConsumerChunkReceived",
-  measurements,
-  attributes: consumerAttributes(source, uuid)
-})
+  measurements: EventOf<Tag>["measurements"],
+  ...[reason]: EventOf<Tag>["attributes"] extends { readonly reason: infer Reason } ? [Reason] : []
+) => {
+  const own = { subscription_name: source.subscriptionName, consumer_id: source.consumerId }
+  const attributes = { ...chunkAttributes(source, uuid), ...own, ...(reason === undefined ? undefined : { reason }) }
+  return { _tag, measurements, attributes } as EventOf<Tag>
+}
 
-export const consumerChunkComplete = (
-  source: ConsumerSource,
-  uuid: string,
-  measurements: ConsumerChunkComplete["measurements"]
-): ConsumerChunkComplete => ({
-  _tag: "ConsumerChunkComplete",
-  measurements,
-  attributes: consumerAttributes(source, uuid)
-})
-
-export const consumerChunkDiscarded = (
-  source: ConsumerSource,
-  uuid: string,
-  reason: DiscardReason,
-  measurements: ConsumerChunkDiscarded["measurements"]
-): ConsumerChunkDiscarded => ({
-  _tag: "ConsumerChunkDiscarded",
-  measurements,
-  attributes: { ...consumerAttributes(source, uuid), reason }
-})
-
-export const consumerChunkExpired = (
-  source: ConsumerSource,
-  uuid: string,
-  measurements: ConsumerChunkExpired["measurements"]
-): ConsumerChunkExpired => ({
-  _tag: "ConsumerChunkExpired",
-  measurements,
-  attributes: { ...consumerAttributes(source, uuid), reason: "expired" }
-})
-
-export const producerChunkStart = (
+export const producerEvent = <Tag extends ProducerChunkEvent["_tag"]>(
+  _tag: Tag,
   source: ProducerSource,
   uuid: string,
-  measurements: ProducerChunkStart["measurements"]
-): ProducerChunkStart => ({
-  _tag: "ProducerChunkStart",
-  measurements,
-  attributes: producerAttributes(source, uuid)
-})
-
-export const producerChunkSent = (
-  source: ProducerSource,
-  uuid: string,
-  measurements: ProducerChunkSent["measurements"]
-): ProducerChunkSent => ({
-  _tag: "ProducerChunkSent",
-  measurements,
-  attributes: producerAttributes(source, uuid)
-})
-
-export const producerChunkComplete = (
-  source: ProducerSource,
-  uuid: string,
-  measurements: ProducerChunkComplete["measurements"]
-): ProducerChunkComplete => ({
-  _tag: "ProducerChunkComplete",
-  measurements,
-  attributes: producerAttributes(source, uuid)
-})
+  measurements: EventOf<Tag>["measurements"]
+) => {
+  const own = { producer_id: source.producerId, producer_name: source.producerName }
+  return { _tag, measurements, attributes: { ...chunkAttributes(source, uuid), ...own } } as EventOf<Tag>
+}

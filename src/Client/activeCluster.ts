@@ -92,10 +92,7 @@ export const make = Effect.fnUntraced(function*(
 
   const switchTo = Effect.fnUntraced(function*(to: CheckedCluster, reason: ClusterInUse["reason"], why: string) {
     if (isClosed) {
-      return yield* PulsarError.make(
-        "switchTo",
-        new PulsarError.AlreadyClosedError({ message: "the client is closed" })
-      )
+      return yield* PulsarError.alreadyClosed("switchTo", "the client is closed")
     }
     const { link, scope } = current
     const from = link.cluster

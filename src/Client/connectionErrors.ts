@@ -16,10 +16,7 @@ export const lost = (name: string, what: string, cause?: unknown): PulsarError.P
   )
 
 export const closed = (name: string): PulsarError.PulsarError =>
-  PulsarError.make(
-    "connection",
-    new PulsarError.AlreadyClosedError({ message: `this client closed its connection to ${name}` })
-  )
+  PulsarError.alreadyClosed("connection", `this client closed its connection to ${name}`)
 
 export const nonsense = (name: string, what: string): PulsarError.PulsarError =>
   PulsarError.make(

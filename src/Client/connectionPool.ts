@@ -146,7 +146,7 @@ export const make = Effect.fnUntraced(function*(
   )
   const closedError = () =>
     Effect.fail(
-      abandoned ?? PulsarError.make("connect", new PulsarError.AlreadyClosedError({ message: "the client is closed" }))
+      abandoned ?? PulsarError.alreadyClosed("connect", "the client is closed")
     )
   return {
     nextConnection: () => made.await,

@@ -36,16 +36,13 @@ const turnMillis = 1000
 const leaveMillis = 2000
 
 const noTransactions = () =>
-  PulsarError.make(
+  PulsarError.notAllowed(
     "transaction",
-    new PulsarError.NotAllowedError({
-      message: "this cluster has no transactions; set transactionCoordinatorEnabled=true on the brokers, and run " +
-        "`pulsar initialize-transaction-coordinator-metadata` once (a standalone broker needs the setting only)"
-    })
+    "this cluster has no transactions; set transactionCoordinatorEnabled=true on the brokers, and run " +
+      "`pulsar initialize-transaction-coordinator-metadata` once (a standalone broker needs the setting only)"
   )
 
-export const clientClosed = () =>
-  PulsarError.make("transaction", new PulsarError.AlreadyClosedError({ message: "the client is closed" }))
+export const clientClosed = () => PulsarError.alreadyClosed("transaction", "the client is closed")
 
 export class Coordinators {
   readonly transactions = new Set<Closable>()
@@ -158,7 +155,7 @@ export class Coordinators {
    * Drops all sessions after a cluster switch. The coordinators abort the remaining transactions when those time out.
    */
   abandon(message: string): void {
-    this.closed = PulsarError.make("transaction", new PulsarError.AlreadyClosedError({ message }))
+    this.closed = PulsarError.alreadyClosed("transaction", message)
     for (const transaction of this.transactions) transaction.abandon(message)
     this.transactions.clear()
     for (const session of this.sessions.values()) this.end(session, this.closed)

@@ -71,7 +71,7 @@ export interface Found {
   readonly follow: (listener: Listener, interval: Duration.Duration) => Effect.Effect<void, never, Scope.Scope>
 }
 
-type Client = Parameters<typeof Supervisor.retryCreate>[3] & Pick<TopicList.Options, "lookup" | "outages">
+type Client = Pick<Supervisor.Options, "backoff" | "clusters" | "lookup" | "operationTimeout" | "outages" | "pool">
 
 /** The validation rule for the option `partitionUpdateInterval`. An infinite interval turns updates off. */
 export const updateIntervalRule = O.withDefault(O.positiveDuration, "1 minute")
@@ -176,6 +176,17 @@ const countUnlessDeleted = (
       return PulsarError.make("partitions", new PulsarError.TopicNotFoundError({ message }), topic)
     })
   )
+
+/** Opens the session of a part, and keeps it open. See `Supervisor.run`. */
+export const supervise = (
+  part: Part,
+  client: Client,
+  own: Omit<Supervisor.Options, keyof Client | "topic" | "verify">
+) => {
+  const { backoff, clusters, lookup, operationTimeout, outages, pool } = client
+  const [topic, verify] = [part.topic, guardOf(lookup, part)]
+  return Supervisor.run({ backoff, clusters, lookup, operationTimeout, outages, pool, topic, verify, ...own })
+}
 
 /** How long a partition must stay missing, while its topic still exists, before the session may recreate it. */
 const deletionMillis = 10_000

@@ -4,7 +4,7 @@
 import * as PulsarError from "../PulsarError.ts"
 
 export const closedError = (operation: string, topic: string): PulsarError.PulsarError =>
-  PulsarError.make(operation, new PulsarError.AlreadyClosedError({ message: "the consumer is closed" }), topic)
+  PulsarError.alreadyClosed(operation, "the consumer is closed", topic)
 
 export const terminatedError = (operation: string, topic: string): PulsarError.PulsarError =>
   PulsarError.make(

@@ -8,7 +8,7 @@ import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import type * as Result from "effect/Result"
 import * as ChunkAssembler from "../Chunking/chunkAssembler.ts"
-import { guardOf, type Part } from "../Client/parts.ts"
+import * as Parts from "../Client/parts.ts"
 import { autoConsume } from "../Client/schemas.ts"
 import * as Supervisor from "../Client/supervisor.ts"
 import * as SchemaInfo from "../Codec/schemaInfo.ts"
@@ -56,8 +56,8 @@ interface Shared {
   readonly settings: Checked
   readonly selection: Topics.Selection<unknown>
   /** The partitions that the consumer starts with, without those of the retry topic. */
-  readonly main: ReadonlyArray<Part>
-  readonly isOfRetry: (part: Part) => boolean
+  readonly main: ReadonlyArray<Parts.Part>
+  readonly isOfRetry: (part: Parts.Part) => boolean
   readonly deadline: Supervisor.Deadline
   readonly assembler: ChunkAssembler.ChunkAssembler<MessageMetadata>
   readonly activity: Activity
@@ -83,15 +83,16 @@ export const sessionOpener = Effect.fnUntraced(
     const owner = options.dedicatedConnection ? yield* internals.clusters.newOwner : undefined
     // Whether subscribing may create the topic. A broker deletes the idle partitions of a topic that still exists, so a
     // partition of a named topic may always be created again.
-    const mayCreate = (part: Part) => options.createTopic || !selection.named.some(({ topic }) => topic === part.topic)
-    const startOf = (part: Part, isLate: boolean): TopicPosition.TopicPosition | undefined => {
+    const mayCreate = (part: Parts.Part) =>
+      options.createTopic || !selection.named.some(({ topic }) => topic === part.topic)
+    const startOf = (part: Parts.Part, isLate: boolean): TopicPosition.TopicPosition | undefined => {
       if (reading === undefined) return settings.start
       if (isLate) return reading.startOfNew(part)
       const start = starts!.success[main.indexOf(part)]
       // A subscribe can't start at a publish time. So the session starts at the earliest message, and the reader then seeks.
       return start._tag === "Place" ? start : TopicPosition.everything
     }
-    return (part: Part, { isLate, onEnded, ...share }: Opening) =>
+    return (part: Parts.Part, { isLate, onEnded, ...share }: Opening) =>
       Effect.gen(function*() {
         const onState = yield* ConnectionState.entry([board, internals.board], part.topic, {
           kind: "consumer",
@@ -148,23 +149,15 @@ export const sessionOpener = Effect.fnUntraced(
         yield* session.entryReader.chunks.assemble
         yield* internals.clusters.onSwitch((change) => session.moves.onSwitch(change))
         const supervise = (isLate: boolean) =>
-          Supervisor.run({
-            clusters: internals.clusters,
-            topic: part.topic,
+          Parts.supervise(part, internals, {
             subscription: options.subscription,
-            lookup: internals.lookup,
-            outages: internals.outages,
-            pool: internals.pool,
             owner,
-            backoff: internals.backoff,
             deadline: isLate ? undefined : deadline,
-            operationTimeout: internals.operationTimeout,
             // Keep retrying while the other topics continue. The consumer's `connection` reports the failure.
             isFinal: hasSeveral || isLate ? ({ reason }) => reason._tag === "AlreadyClosedError" : undefined,
             sessionState: session.subscription.sessionState,
             open: (connection, time) => session.subscription.attach(connection, time),
             onState,
-            verify: guardOf(internals.lookup, part),
             fail: (error) => session.fail(error)
           })
         yield* Effect.catchIf(

@@ -184,7 +184,7 @@ export const seek = (
     const { switches } = history
     const send = (connection: Connection) =>
       history.switches !== switches && to._tag === "Place" && !TopicPosition.isEnd(to.after)
-        ? Effect.fail(PulsarError.make("seek", new PulsarError.NotAllowedError({ message: ofAnotherCluster })))
+        ? Effect.fail(PulsarError.notAllowed("seek", ofAnotherCluster))
         : session.moves.seek(connection, to)
     const move = Effect.andThen(ask(session, send), subscription.sessionState.ready)
     session.ackSender.flush()

@@ -13,8 +13,8 @@ import type { Deadline } from "../Client/supervisor.ts"
 import type { Internals } from "../PulsarClient.ts"
 import type * as PulsarError from "../PulsarError.ts"
 import type { MessageQueue } from "./messages/messageQueue.ts"
+import type { Share } from "./session/flow/flowControl.ts"
 import type { ConsumerSession } from "./session/session.ts"
-import type { Settings } from "./settings.ts"
 import type { Selection } from "./topics.ts"
 
 /** Finds the parts of the named topics, and of those that match the pattern. Fails if any lookup fails. */
@@ -32,9 +32,6 @@ export const find = Effect.fnUntraced(function*(
     follow: (listener, interval) => Effect.forEach(all, ({ follow }) => follow(listener, interval), { discard: true })
   }
 })
-
-/** A session's share of the receiver queue's capacity. */
-export type Share = Pick<Settings, "receiverQueueSize" | "maxReceiveBytes">
 
 export interface Opening extends Share {
   /** Whether the session is added to a running consumer. It then subscribes in the background, without a deadline. */

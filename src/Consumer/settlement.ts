@@ -277,9 +277,7 @@ export class Settlement {
   }
 
   private notAllowed(operation: string, message: string): Settled {
-    return Effect.fail(
-      PulsarError.make(operation, new PulsarError.NotAllowedError({ message }), this.settings.topic)
-    )
+    return Effect.fail(PulsarError.notAllowed(operation, message, this.settings.topic))
   }
 }
 

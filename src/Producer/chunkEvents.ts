@@ -17,38 +17,28 @@ export class ChunkEvents {
 
   /** Reports that a message was split into chunks. It is called again if the message is split again for a resend. */
   started(unbatched: UnbatchedMessage): void {
-    if (this.emit === undefined || !unbatched.isChunked) return
-    this.emit(ChunkTelemetry.producerChunkStart(this.source(), unbatched.uuid, {
-      total_size: unbatched.size,
-      num_chunks: unbatched.numChunks,
-      chunk_size: unbatched.chunkSize
-    }))
+    const { chunkSize, numChunks, size } = unbatched
+    this.report("ProducerChunkStart", unbatched, { total_size: size, num_chunks: numChunks, chunk_size: chunkSize })
   }
 
   sent(unbatched: UnbatchedMessage, chunkId: number, bytes: number): void {
-    if (this.emit === undefined || !unbatched.isChunked) return
-    this.emit(
-      ChunkTelemetry.producerChunkSent(this.source(), unbatched.uuid, { chunk_id: chunkId, chunk_size: bytes })
-    )
+    this.report("ProducerChunkSent", unbatched, { chunk_id: chunkId, chunk_size: bytes })
   }
 
   completed(unbatched: UnbatchedMessage, now: number): void {
-    if (this.emit === undefined || !unbatched.isChunked) return
-    this.emit(ChunkTelemetry.producerChunkComplete(this.source(), unbatched.uuid, {
-      total_size: unbatched.size,
-      num_chunks: unbatched.numChunks,
-      duration_ms: now - unbatched.group.since
-    }))
+    const { group, numChunks, size } = unbatched
+    const measurements = { total_size: size, num_chunks: numChunks, duration_ms: now - group.since }
+    this.report("ProducerChunkComplete", unbatched, measurements)
   }
 
-  private source(): ChunkTelemetry.ProducerSource {
-    const { baseTopic, partition, producerId, topic } = this.settings
-    return {
-      topic,
-      baseTopic,
-      ...(partition >= 0 ? { partition } : undefined),
-      producerId,
-      producerName: this.name()
-    }
+  private report<Tag extends ChunkTelemetry.ProducerChunkEvent["_tag"]>(
+    tag: Tag,
+    unbatched: UnbatchedMessage,
+    measurements: ChunkTelemetry.EventOf<Tag>["measurements"]
+  ): void {
+    if (this.emit === undefined || !unbatched.isChunked) return
+    const { settings, settings: { producerId } } = this
+    const source = { ...ChunkTelemetry.topicSourceOf(settings), producerId, producerName: this.name() }
+    this.emit(ChunkTelemetry.producerEvent(tag, source, unbatched.uuid, measurements))
   }
 }

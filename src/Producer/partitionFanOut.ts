@@ -13,7 +13,7 @@ import * as Exit from "effect/Exit"
 import type * as Fiber from "effect/Fiber"
 import { immediateExit, isEffect } from "../internal/effectInternals.ts"
 import * as PulsarError from "../PulsarError.ts"
-import { notAllowed, type OpenTransaction } from "../Transaction/openTransaction.ts"
+import type { OpenTransaction } from "../Transaction/openTransaction.ts"
 import { protect } from "./payloadGuard.ts"
 import type { Item, SendGroup, SendReceipt } from "./pipeline/pendingSend.ts"
 import type { SendPipeline } from "./pipeline/pipeline.ts"
@@ -145,7 +145,7 @@ class SendCall {
    */
   interrupt(): void {
     const cut = this.parts.find(({ group }) => !group.settled && (group.waiting > 0 || isStreaming(group)))
-    cut?.group.transaction?.doomBy(notAllowed("send", interruptedSend, cut.pipeline.topic))
+    cut?.group.transaction?.doomBy(PulsarError.notAllowed("send", interruptedSend, cut.pipeline.topic))
     this.abandon()
   }
 

@@ -23,7 +23,7 @@ import * as O from "../internal/options.ts"
 import * as Compression from "../Protocol/compression.ts"
 import { PulsarClient } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
-import { CurrentTransaction, notAllowed, type OpenTransaction } from "../Transaction/openTransaction.ts"
+import { CurrentTransaction, type OpenTransaction } from "../Transaction/openTransaction.ts"
 import { type AddedProperties, addProperties, withAddedProperties } from "./addedProperties.ts"
 import { ByteStreamSource, exactly, whileReading } from "./byteStream.ts"
 import {
@@ -84,7 +84,7 @@ export const makeSender = Effect.fnUntraced(
     const refusalIn = (transaction: OpenTransaction, fields: Fields | undefined) =>
       fields?.sequenceId === undefined
         ? transaction.refusal("send", internals, settings.topic)
-        : notAllowed("send", noOwnSequenceId, settings.topic)
+        : PulsarError.notAllowed("send", noOwnSequenceId, settings.topic)
 
     const sessionFor = (
       fields: Fields | undefined,
@@ -229,14 +229,10 @@ export const makeSender = Effect.fnUntraced(
     ): Effect.Effect<SendReceipt, PulsarError.PulsarError | E, R> =>
       Effect.withFiber((fiber) => {
         const transaction = fiber.getRef(CurrentTransaction)
-        const refuse = (reason: PulsarError.Reason) => Effect.fail(fail(reason))
         const { length } = sendOptions
         if (!settings.isPersistent) {
-          return refuse(
-            new PulsarError.NotAllowedError({
-              message: "a stream can't be sent to a non-persistent topic, which may lose single chunks; use send"
-            })
-          )
+          const message = "a stream can't be sent to a non-persistent topic, which may lose single chunks; use send"
+          return PulsarError.notAllowed("send", message, settings.topic)
         }
         const checked = O.read(wholeNumber, length, "length")
         if (checked._tag === "Failure") return invalid(checked.failure)
@@ -250,7 +246,7 @@ export const makeSender = Effect.fnUntraced(
           )
         }
         if (length > ChunkSplitter.maxTotalSize) {
-          return refuse(
+          return fail(
             new PulsarError.MessageTooLargeError({
               message:
                 `a message of ${length} bytes is longer than the protocol can say, ${ChunkSplitter.maxTotalSize}; ` +

@@ -56,7 +56,7 @@ const unknownAccessMode = ({ serverVersion }: Connection, topic: string): Pulsar
   const message =
     `the broker (${serverVersion}) doesn't know this accessMode, and would let other producers write too; ` +
     `"exclusiveWithFencing" needs Pulsar 2.11, so upgrade the broker or choose "exclusive"`
-  return PulsarError.make("createProducer", new PulsarError.NotAllowedError({ message }), topic)
+  return PulsarError.notAllowed("createProducer", message, topic)
 }
 
 export class ProducerSession implements ProducerHandler {

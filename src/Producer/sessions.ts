@@ -78,16 +78,9 @@ export const openSessions = Effect.fnUntraced(
           () => Effect.andThen(session.close, Effect.sync(() => begun.delete(session)))
         )
         yield* internals.clusters.onSwitch(() => session.onSwitch())
-        yield* Supervisor.run({
-          clusters: internals.clusters,
-          topic,
-          lookup: internals.lookup,
-          outages: internals.outages,
-          pool: internals.pool,
+        yield* Parts.supervise(part, internals, {
           owner,
-          backoff: internals.backoff,
           deadline,
-          operationTimeout: internals.operationTimeout,
           sessionState: session.sessionState,
           open: (connection, time) => session.attach(connection, time),
           untilWanted: (failure) => session.untilWanted(failure),
@@ -95,7 +88,6 @@ export const openSessions = Effect.fnUntraced(
             session.onState(change)
             onState(change)
           },
-          verify: Parts.guardOf(internals.lookup, part),
           fail: (error) => error.reason._tag === "TopicNotFoundError" ? onDeleted(error) : session.fail(error)
         })
         const lastSequenceId = session.pipeline.sequenceIds.last

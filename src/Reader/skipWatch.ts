@@ -9,10 +9,10 @@
  */
 import * as Effect from "effect/Effect"
 import { isEnd } from "../Consumer/position.ts"
+import { Component } from "../Consumer/session/component.ts"
 import { isBefore, type Last } from "../Consumer/session/position/continuity.ts"
 import type { Gap } from "../Consumer/session/position/cursor.ts"
 import type { ConsumerSession } from "../Consumer/session/session.ts"
-import type { RunFork } from "../internal/runFork.ts"
 import { before, comparePositions, type EntryId, isEntry, keyOf } from "../MessageId.ts"
 
 interface SuspectGap extends Gap {
@@ -38,9 +38,7 @@ const recheckMillis = 30_000
 
 const nameOf = (previous: EntryId, entry: EntryId): string => `${keyOf(previous)} ${keyOf(entry)}`
 
-export class SkipWatch {
-  private readonly session: ConsumerSession
-  private readonly runFork: RunFork
+export class SkipWatch extends Component<{ readonly session: ConsumerSession }> {
   /**
    * The last entry that arrived, or the mark-delete position at the subscribe. Undefined if the broker reports none.
    */
@@ -52,11 +50,6 @@ export class SkipWatch {
   /** The mark-delete position to which the broker has skipped the reader, and how many resubscribes have found it unchanged. */
   private leaving: { readonly mark: EntryId; returns: number } | undefined
   private hasOwnGaps = false
-
-  constructor(session: ConsumerSession, runFork: RunFork) {
-    this.session = session
-    this.runFork = runFork
-  }
 
   /**
    * Checks the position after a subscribe. Returns false if the subscription is still where the broker had skipped it to,
@@ -71,9 +64,7 @@ export class SkipWatch {
     const { leaving } = this
     if (leaving !== undefined && mark !== undefined && !isBefore(mark, leaving.mark)) {
       if (comparePositions(mark, leaving.mark) === 0 && ++leaving.returns < maxReturns) return false
-      this.runFork(Effect.logWarning(
-        `${this.session.settings.topic}: the broker has deleted messages that the reader may not have read; raise the retention`
-      ))
+      this.warn(`the broker has deleted messages that the reader may not have read; raise the retention`)
     }
     // After an operator's reset the mark-delete position is behind the reader's start. Expect the next entry at the reader's
     // start, because its acknowledgements move the position there.
@@ -94,7 +85,7 @@ export class SkipWatch {
     if (!isNext && !isBefore(previous, entry)) return
     this.previous = entry
     if (isNext || this.isOwnGap(previous, entry)) return
-    const { cursor } = this.session.position
+    const { cursor } = this.deps.session.position
     const suspect = { before: cursor.furthest, first: entry, markLimit: previous, wasTaken: cursor.hasTaken(previous) }
     if (cursor.gap === undefined) this.ask(suspect)
     else this.next ??= suspect
@@ -106,7 +97,7 @@ export class SkipWatch {
    */
   onAnswer({ last, mark }: Last): void {
     const { previous } = this
-    if (previous === undefined || mark === undefined || this.session.position.cursor.gap !== undefined) return
+    if (previous === undefined || mark === undefined || this.deps.session.position.cursor.gap !== undefined) return
     // A wholly trimmed topic has no last message, but the mark-delete position shows where it ended.
     const end = isEntry(last) ? last : mark
     if (isEntry(end) && isBefore(previous, end) && !isBefore(mark, end) && !this.isOwnGap(previous, end)) {
@@ -116,14 +107,14 @@ export class SkipWatch {
 
   private isOwnGap(previous: EntryId, entry: EntryId): boolean {
     const { checked } = this
-    if (checked?.gap === nameOf(previous, entry) && this.session.timers.now - checked.at < recheckMillis) {
+    if (checked?.gap === nameOf(previous, entry) && this.deps.session.timers.now - checked.at < recheckMillis) {
       return this.hasOwnGaps = true
     }
-    return this.hasOwnGaps && this.session.position.cursor.hasTaken(previous)
+    return this.hasOwnGaps && this.deps.session.position.cursor.hasTaken(previous)
   }
 
   private ask(suspect: SuspectGap): void {
-    const { buffer, position: { cursor }, subscription, timers } = this.session
+    const { buffer, position: { cursor }, subscription, timers } = this.deps.session
     const { connection } = subscription
     cursor.gap = suspect
     if (connection === undefined) return
@@ -152,8 +143,8 @@ export class SkipWatch {
 
   /** Resubscribes the reader before the gap, to get the messages that the broker has skipped. */
   private goBack(previous: EntryId, entry: EntryId, mark: EntryId | undefined): void {
-    this.checked = { gap: nameOf(previous, entry), at: this.session.timers.now }
+    this.checked = { gap: nameOf(previous, entry), at: this.deps.session.timers.now }
     this.leaving = mark && { mark, returns: 0 }
-    this.session.epochs.resubscribe()
+    this.deps.session.epochs.resubscribe()
   }
 }

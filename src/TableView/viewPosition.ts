@@ -18,7 +18,7 @@ export class ViewPosition extends ReaderPosition {
   private isNew: boolean
 
   constructor(session: ConsumerSession, runFork: RunFork, isNew: boolean, onSubscribed: () => void) {
-    super(session, runFork)
+    super(session.settings, { session, runFork })
     this.isNew = isNew
     this.onSubscribed = onSubscribed
   }

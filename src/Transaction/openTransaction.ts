@@ -115,12 +115,12 @@ export class OpenTransaction implements Closable {
       : topic !== undefined && !TopicName.isPersistent(topic)
       ? "a non-persistent topic can't take part in a transaction"
       : undefined
-    return message === undefined ? undefined : notAllowed(operation, `${message}; ${useOutside}`, topic)
+    return message === undefined ? undefined : PulsarError.notAllowed(operation, `${message}; ${useOutside}`, topic)
   }
 
   endedError(operation: string, topic?: string): PulsarError.PulsarError {
     const message = `transaction ${this.name} has ended; wait for this fiber inside the transaction, or ${useOutside}`
-    return PulsarError.make(operation, new PulsarError.AlreadyClosedError({ message }), topic)
+    return PulsarError.alreadyClosed(operation, message, topic)
   }
 
   abortedError(kind: Kind, why: string): PulsarError.TransactionError {
@@ -267,6 +267,3 @@ export class OpenTransaction implements Closable {
 }
 
 export const useOutside = "wrap the call in Transaction.outside"
-
-export const notAllowed = (operation: string, message: string, topic?: string): PulsarError.PulsarError =>
-  PulsarError.make(operation, new PulsarError.NotAllowedError({ message }), topic)

@@ -226,9 +226,17 @@ describe("telemetry", () => {
     const producer = { topic: "t", baseTopic: "t", producerId: 3, producerName: "p" }
     const attributes = { uuid: "u", topic: "t", base_topic: "t", producer_id: 3, producer_name: "p" }
     assert.deepStrictEqual([
-      ChunkTelemetry.producerChunkStart(producer, "u", { total_size: 9, num_chunks: 3, chunk_size: 4 }),
-      ChunkTelemetry.producerChunkSent(producer, "u", { chunk_id: 2, chunk_size: 1 }),
-      ChunkTelemetry.producerChunkComplete(producer, "u", { total_size: 9, num_chunks: 3, duration_ms: 7 })
+      ChunkTelemetry.producerEvent("ProducerChunkStart", producer, "u", {
+        total_size: 9,
+        num_chunks: 3,
+        chunk_size: 4
+      }),
+      ChunkTelemetry.producerEvent("ProducerChunkSent", producer, "u", { chunk_id: 2, chunk_size: 1 }),
+      ChunkTelemetry.producerEvent("ProducerChunkComplete", producer, "u", {
+        total_size: 9,
+        num_chunks: 3,
+        duration_ms: 7
+      })
     ], [
       { _tag: "ProducerChunkStart", measurements: { total_size: 9, num_chunks: 3, chunk_size: 4 }, attributes },
       { _tag: "ProducerChunkSent", measurements: { chunk_id: 2, chunk_size: 1 }, attributes },
@@ -238,7 +246,7 @@ describe("telemetry", () => {
 
   it("ConsumerChunkComplete carries its measurements and the consumer's attributes", () => {
     assert.deepStrictEqual(
-      ChunkTelemetry.consumerChunkComplete(source, "u", { num_chunks: 3, total_size: 99, age_ms: 5 }),
+      ChunkTelemetry.consumerEvent("ConsumerChunkComplete", source, "u", { num_chunks: 3, total_size: 99, age_ms: 5 }),
       {
         _tag: "ConsumerChunkComplete",
         measurements: { num_chunks: 3, total_size: 99, age_ms: 5 },

@@ -31,30 +31,30 @@ describe("Backoff", () => {
 describe("NackedEntries", () => {
   it("the nack delay follows the redelivery count, and a second nack doesn't change it", () => {
     const tracker = new NackedEntries((count) => 10 * 2 ** count)
-    tracker.add([entry(3)], 1, 0)
-    tracker.add([entry(3)], 0, 5)
-    tracker.add([entry(4)], 0, 5)
+    tracker.schedule([entry(3)], 1, 0)
+    tracker.schedule([entry(3)], 0, 5)
+    tracker.schedule([entry(4)], 0, 5)
     assert.strictEqual(tracker.size, 2)
-    assert.deepStrictEqual(numbers(tracker.takeDue(15)), [4])
-    assert.deepStrictEqual(numbers(tracker.takeDue(20)), [3])
-    assert.deepStrictEqual(tracker.takeDue(1e9), [])
+    assert.deepStrictEqual(numbers(tracker.takeEntries(15)), [4])
+    assert.deepStrictEqual(numbers(tracker.takeEntries(20)), [3])
+    assert.deepStrictEqual(tracker.takeEntries(1e9), [])
   })
 
   it("a second nack with more chunks adds them to the redelivery", () => {
     const tracker = new NackedEntries(() => 10)
-    tracker.add([entry(5)], 0, 0)
-    tracker.add([entry(1), entry(3), entry(5)], 0, 0)
-    assert.deepStrictEqual(numbers(tracker.takeDue(10)).sort(), [1, 3, 5])
+    tracker.schedule([entry(5)], 0, 0)
+    tracker.schedule([entry(1), entry(3), entry(5)], 0, 0)
+    assert.deepStrictEqual(numbers(tracker.takeEntries(10)).sort(), [1, 3, 5])
     assert.strictEqual(tracker.size, 0)
   })
 
   it("an acknowledged entry is not redelivered", () => {
     const tracker = new NackedEntries(() => 10)
-    tracker.add([entry(1), entry(2)], 0, 0)
-    tracker.add([entry(4)], 0, 0)
+    tracker.schedule([entry(1), entry(2)], 0, 0)
+    tracker.schedule([entry(4)], 0, 0)
     tracker.remove(entry(2))
     tracker.removeUpTo(entry(3))
-    assert.deepStrictEqual(numbers(tracker.takeDue(10)), [4])
+    assert.deepStrictEqual(numbers(tracker.takeEntries(10)), [4])
   })
 })
 

@@ -606,7 +606,7 @@ export class AssemblyStep<M> {
     if (!this.config.telemetry) return
     this.outputs.push({
       _tag: "Emit",
-      event: ChunkTelemetry.consumerChunkReceived(chunk.source, chunk.uuid, {
+      event: ChunkTelemetry.consumerEvent("ConsumerChunkReceived", chunk.source, chunk.uuid, {
         chunk_id: chunk.chunkId,
         num_chunks: chunk.numChunks
       })
@@ -621,11 +621,11 @@ export class AssemblyStep<M> {
     if (!this.config.telemetry) return
     this.outputs.push({
       _tag: "Emit",
-      event: ChunkTelemetry.consumerChunkExpired(assembly.source, assembly.uuid, {
+      event: ChunkTelemetry.consumerEvent("ConsumerChunkExpired", assembly.source, assembly.uuid, {
         age_ms: ageOf(assembly, now),
         received_chunks: assembly.slots.count,
         num_chunks: assembly.numChunks
-      })
+      }, "expired")
     })
   }
 
@@ -633,7 +633,10 @@ export class AssemblyStep<M> {
     if (!this.config.telemetry) return
     this.outputs.push({
       _tag: "Emit",
-      event: ChunkTelemetry.consumerChunkDiscarded(source, uuid, reason, { received_chunks: received, num_chunks: num })
+      event: ChunkTelemetry.consumerEvent("ConsumerChunkDiscarded", source, uuid, {
+        received_chunks: received,
+        num_chunks: num
+      }, reason)
     })
   }
 }

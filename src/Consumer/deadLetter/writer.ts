@@ -35,7 +35,6 @@ import { type DeliveredEntry, raise, type Receipt, stateOf } from "../messages/d
 import { copiesKeyOf } from "../messages/messageIndex.ts"
 import { Event, State, step } from "../messages/messageState.ts"
 import type { CheckedOptions } from "../optionRules.ts"
-import type { ReceiveStats } from "../session/stats.ts"
 import * as Topics from "../topics.ts"
 import { keptOf, LastDeliveries } from "./lastDeliveries.ts"
 import { LetterTopic, type LetterTopicDeps, type OutgoingLetter } from "./letterTopic.ts"
@@ -229,8 +228,9 @@ export class LetterWriter {
     if (step(stateOf(message), Event.giveUp).action === "writeLetter") {
       const obstacle = DeadLetter.obstacle(this.deps.policy, message, addressed.kind) ?? this.whyFull(size)
       if (obstacle !== undefined) {
-        const reason = new PulsarError.NotAllowedError({ message: obstacle })
-        this.deps.runFork(this.failed(message, addressed, PulsarError.make("send", reason, addressed.target.topic)))
+        this.deps.runFork(
+          this.failed(message, addressed, PulsarError.notAllowed("send", obstacle, addressed.target.topic))
+        )
         return false
       }
     }
@@ -384,10 +384,11 @@ export class LetterWriter {
                 attributes: { ...attributes, reason: kind }
               }
           )
-          if (kind !== "later") message.received.session.stats.onIncident?.(`a message became a dead letter (${kind})`)
-          return kind === "later"
-            ? this.count(message, "reconsumed_later")
-            : Effect.andThen(this.count(message, "dead_lettered"), this.warnOfLoss(target.topic))
+          const { stats } = message.received.session
+          stats.letters[kind === "later" ? "reconsumed_later" : "dead_lettered"]++
+          if (kind === "later") return Effect.void
+          stats.onIncident?.(`a message became a dead letter (${kind})`)
+          return this.warnOfLoss(target.topic)
         }).pipe(Transaction.afterCommit),
       onFailure: (error) => Effect.andThen(this.failed(message, addressed, error), Effect.fail(error))
     })
@@ -412,20 +413,17 @@ export class LetterWriter {
     error: PulsarError.PulsarError
   ): Effect.Effect<void> {
     return Effect.suspend(() => {
-      message.received.session.stats.onIncident?.(
-        `a dead letter or retry message was not written: ${error.reason._tag}`
-      )
+      const { stats } = message.received.session
+      stats.letters.failed++
+      stats.onIncident?.(`a dead letter or retry message was not written: ${error.reason._tag}`)
       this.deps.emit?.({
         _tag: "ConsumerLetterFailed",
         measurements: { size: sizeOf(message), redelivery_count: message.redeliveryCount },
         attributes: { ...this.attributesOf(message, target), reason: kind, error: error.message }
       })
-      return Effect.andThen(
-        this.count(message, "failed"),
-        Effect.logError(
-          `${message.topic}: message ${message.messageId} could not be written to ${target.topic}; ` +
-            `it stays unacknowledged: ${error.message}`
-        )
+      return Effect.logError(
+        `${message.topic}: message ${message.messageId} could not be written to ${target.topic}; ` +
+          `it stays unacknowledged: ${error.message}`
       )
     })
   }
@@ -437,10 +435,6 @@ export class LetterWriter {
       message_id: message.messageId.toString(),
       letter_topic: target.topic
     }
-  }
-
-  private count({ received }: Envelope, outcome: keyof ReceiveStats["letters"]): Effect.Effect<void> {
-    return Effect.sync(() => received.session.stats.letters[outcome]++)
   }
 
   /** Waits up to `closeMillis` for the writes in flight, and interrupts the rest. Their messages are redelivered. */
@@ -466,7 +460,7 @@ export const wholeMillis = (duration: Duration.Duration): number => Math.max(0, 
 const sizeOf = (message: Envelope): number => message.payload?.length ?? 0
 
 const refused = (operation: string, message: string, { topic }: Envelope) =>
-  Effect.fail(PulsarError.make(operation, new PulsarError.NotAllowedError({ message }), topic))
+  Effect.fail(PulsarError.notAllowed(operation, message, topic))
 
 /** Creates a consumer's writer of dead letters and retry messages. */
 export const openLetterWriter = Effect.fnUntraced(function*(

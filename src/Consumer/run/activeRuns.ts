@@ -12,7 +12,7 @@ import * as O from "../../internal/options.ts"
 import { isAsyncFunction } from "../../internal/userResult.ts"
 import type { Internals } from "../../PulsarClient.ts"
 import * as PulsarError from "../../PulsarError.ts"
-import { CurrentTransaction, notAllowed, useOutside } from "../../Transaction/openTransaction.ts"
+import { CurrentTransaction, useOutside } from "../../Transaction/openTransaction.ts"
 import type { Consumer } from "../consumer.ts"
 import type { LetterWriter } from "../deadLetter/writer.ts"
 import type { MessageDelivery } from "../delivery/delivery.ts"
@@ -133,7 +133,7 @@ export class Runs<A> {
     return Effect.withFiber((fiber) => {
       if (fiber.getRef(CurrentTransaction) !== undefined) {
         return Effect.fail(
-          notAllowed(operation, `a consumer's loop can't be a part of a transaction; ${useOutside}`, topic)
+          PulsarError.notAllowed(operation, `a consumer's loop can't be a part of a transaction; ${useOutside}`, topic)
         )
       }
       const turn = new Turn(fiber.getRef(Scheduler.Scheduler).makeDispatcher())

@@ -4,13 +4,12 @@
  */
 import * as Effect from "effect/Effect"
 import type { Connection } from "../../Client/connection.ts"
-import type { RunFork } from "../../internal/runFork.ts"
 import * as MessageId from "../../MessageId.ts"
 import { stateOf } from "../messages/deliveredEntry.ts"
 import type { Undecoded } from "../messages/messageQueue.ts"
 import { isFinal } from "../messages/messageState.ts"
-import type { Settings } from "../settings.ts"
 import type { AckSender } from "./acknowledging/ackSender.ts"
+import { Component } from "./component.ts"
 import { SessionBuffer } from "./flow/sessionBuffer.ts"
 import type { SessionPosition } from "./position/sessionPosition.ts"
 import { EntryReader } from "./receiving/entryReader.ts"
@@ -28,19 +27,11 @@ export interface Deps {
   readonly entryReader: Pick<EntryReader, "firstHeld" | "forgetEpoch">
   readonly stats: ReceiveStats
   readonly timers: Timers
-  readonly runFork: RunFork
 }
 
-export class Epochs {
-  private readonly settings: Settings
-  private readonly deps: Deps
+export class Epochs extends Component<Deps> {
   /** Whether a redelivery of all messages was requested while a SEEK was in flight. */
   private isRedeliveryDeferred = false
-
-  constructor(settings: Settings, deps: Deps) {
-    this.settings = settings
-    this.deps = deps
-  }
 
   /** Starts a new epoch. Drops and returns the undelivered messages, and frees their permits. */
   begin(): ReadonlyArray<Undecoded> {

@@ -7,50 +7,30 @@ import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import type { ClusterSwitch } from "../../Client/activeCluster.ts"
 import type { Connection } from "../../Client/connection.ts"
-import type { RunFork } from "../../internal/runFork.ts"
 import * as MessageId from "../../MessageId.ts"
 import * as PulsarError from "../../PulsarError.ts"
 import * as TopicPosition from "../position.ts"
-import type { Settings } from "../settings.ts"
 import { Acknowledgements } from "./acknowledging/acknowledgements.ts"
-import type { AckSender } from "./acknowledging/ackSender.ts"
-import type { Epochs } from "./epochs.ts"
-import { SessionBuffer } from "./flow/sessionBuffer.ts"
+import { Component } from "./component.ts"
+import type { Deps as EpochDeps, Epochs } from "./epochs.ts"
 import { SilenceWatch } from "./flow/silence.ts"
 import { ofAnotherCluster } from "./position/clusterHistory.ts"
 import type { Located } from "./position/readerHooks.ts"
-import type { SessionPosition } from "./position/sessionPosition.ts"
 import { WriterSchemas } from "./receiving/writerSchemas.ts"
-import { Redelivery } from "./redelivering/redelivery.ts"
-import { type Listener, Subscription } from "./subscription/subscription.ts"
-import { Timers } from "./timers.ts"
+import type { Listener } from "./subscription/subscription.ts"
 
-interface Deps {
+interface Deps extends EpochDeps {
   readonly clock: Clock.Clock
-  readonly position: SessionPosition
-  readonly subscription: Subscription
   readonly epochs: Epochs
   readonly acks: Acknowledgements
-  readonly ackSender: AckSender
-  readonly redelivery: Pick<Redelivery, "forgetEpoch">
-  readonly buffer: SessionBuffer
   readonly silence: Pick<SilenceWatch, "onSubscribed">
   readonly schemas: Pick<WriterSchemas, "forgetVersions">
-  readonly timers: Timers
-  readonly runFork: RunFork
 }
 
 type Destination = TopicPosition.TopicPosition | TopicPosition.PublishTime
 
-export class Moves implements Listener {
-  private readonly settings: Settings
-  private readonly deps: Deps
+export class Moves extends Component<Deps> implements Listener {
   private wasSubscribed = false
-
-  constructor(settings: Settings, deps: Deps) {
-    this.settings = settings
-    this.deps = deps
-  }
 
   // ---- subscribing ---------------------------------------------------------------------------------------------
 
@@ -62,7 +42,7 @@ export class Moves implements Listener {
   }
 
   onLocated(located: Located): boolean {
-    const { acks, position, runFork } = this.deps
+    const { acks, position } = this.deps
     const { verdict } = located
     if (verdict === "reset" || verdict === "maybeReset") {
       acks.onReset(verdict === "reset")
@@ -71,10 +51,10 @@ export class Moves implements Listener {
     if (verdict !== "otherTopic") return position.reader?.onLocated(located) ?? true
     const { switches } = position.history
     this.forgetIds(`before change ${switches}`, `after change ${switches}`, true)
-    runFork(Effect.logWarning(
-      `${this.settings.topic}: the broker lacks messages that this topic had, so the address may lead to another cluster now; ` +
+    this.warn(
+      `the broker lacks messages that this topic had, so the address may lead to another cluster now; ` +
         "going on as after a switch of clusters"
-    ))
+    )
     // A non-durable subscribe has begun at an id of the old topic.
     return !position.cursor.isLocal
   }
@@ -143,8 +123,7 @@ export class Moves implements Listener {
     subscription.onSwitch()
     epochs.begin()
     redelivery.forgetEpoch(true)
-    const reason = new PulsarError.NotAllowedError({ message: ofAnotherCluster })
-    ackSender.void(Exit.fail(PulsarError.make("ack", reason, this.settings.topic)))
+    ackSender.void(Exit.fail(PulsarError.notAllowed("ack", ofAnotherCluster, this.settings.topic)))
   }
 
   /** Seeks to the session's position on the new cluster. After a failure the supervisor resubscribes. */

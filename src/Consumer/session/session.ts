@@ -12,6 +12,7 @@ import type { MessageMetadata } from "../../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../../PulsarError.ts"
 import type { Emit } from "../../Telemetry.ts"
 import type { LetterWriter } from "../deadLetter/writer.ts"
+import { closedError } from "../errors.ts"
 import { allOf, type EntryMessage, type Session } from "../messages/deliveredEntry.ts"
 import type { MessageQueue } from "../messages/messageQueue.ts"
 import type { Settings } from "../settings.ts"
@@ -87,7 +88,13 @@ export class ConsumerSession implements Session {
     // Each part gets parts that were built before it. It reaches a later one only through a narrow view of `session`.
     const timers = this.timers = new Timers(clock, runFork, this)
     const position = this.position = new SessionPosition(settings, clock.currentTimeMillisUnsafe())
-    const subscription = this.subscription = new Subscription(settings, { lookup, onActive, position, session: this })
+    const subscription = this.subscription = new Subscription(settings, {
+      lookup,
+      onActive,
+      position,
+      runFork,
+      session: this
+    })
     const base = { session: this, stats: this.stats, position, runFork, subscription, timers }
     const schemas = this.schemas = new WriterSchemas(
       settings.baseTopic,
@@ -104,7 +111,7 @@ export class ConsumerSession implements Session {
     const entryReader = this.entryReader = new EntryReader(settings, { ...parts, assembler, emit, letters, silence })
     const acks = this.acks = new Acknowledgements(settings, { ...parts, chunks: entryReader.chunks })
     const epochs = this.epochs = new Epochs(settings, { ...parts, entryReader })
-    this.moves = new Moves(settings, { ...parts, acks, clock, epochs, schemas, silence })
+    this.moves = new Moves(settings, { ...parts, acks, clock, entryReader, epochs, schemas, silence })
     this.end = new Termination(settings, { ...parts, nextConsumerId, onEnded })
     position.reader = deps.readerOf?.(this)
   }
@@ -177,8 +184,7 @@ export class ConsumerSession implements Session {
     this.schemas.stopWaiting()
     this.ackSender.stop()
     this.entryReader.stop()
-    const reason = new PulsarError.AlreadyClosedError({ message: "the consumer is closed" })
-    return this.subscription.sessionState.close(PulsarError.make("session", reason, this.settings.topic))
+    return this.subscription.sessionState.close(closedError("session", this.settings.topic))
   }
 
   /**

@@ -10,13 +10,12 @@ import * as Option from "effect/Option"
 import type { Connection } from "../../../Client/connection.ts"
 import type { Request } from "../../../Client/requests.ts"
 import { Completion } from "../../../internal/completion.ts"
-import type { RunFork } from "../../../internal/runFork.ts"
 import * as MessageId from "../../../MessageId.ts"
 import * as Frame from "../../../Protocol/frame.ts"
 import { type MessageIdDataInput, pulsar } from "../../../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../../../PulsarError.ts"
 import type { Receipt } from "../../messages/deliveredEntry.ts"
-import type { Settings } from "../../settings.ts"
+import { Component } from "../component.ts"
 import type { Continuity } from "../position/continuity.ts"
 import { slices, type Subscription } from "../subscription/subscription.ts"
 import type { Timers } from "../timers.ts"
@@ -24,7 +23,6 @@ import { type Acks, type Part, UnconfirmedAcks } from "./unconfirmedAcks.ts"
 
 interface Deps {
   readonly timers: Timers
-  readonly runFork: RunFork
   /**
    * Provides the connection, and tells whether a seek is in flight. An acknowledgement sent during a seek would apply to
    * the new position, so it waits until the seek has ended.
@@ -35,10 +33,12 @@ interface Deps {
 
 const ackType = pulsar.proto.CommandAck.AckType
 
-export class AckSender {
-  readonly unconfirmed: UnconfirmedAcks<Receipt>
-  private readonly settings: Settings
-  private readonly deps: Deps
+export class AckSender extends Component<Deps> {
+  readonly unconfirmed = new UnconfirmedAcks<Receipt>(
+    this.settings.ackGroupSize,
+    () => new Completion(),
+    this.settings.isPersistent
+  )
   private isStopped = false
   /** Whether the acknowledgements being added belong to a committed transaction, and so need no ACK command. */
   private isCommitted = false
@@ -46,12 +46,6 @@ export class AckSender {
   private hasWarned = false
   /** The groups of acknowledgements that await the broker's answer, each with a function that cancels its pending requests. */
   private readonly asked = new Map<Acks<Receipt>, () => void>()
-
-  constructor(settings: Settings, deps: Deps) {
-    this.settings = settings
-    this.deps = deps
-    this.unconfirmed = new UnconfirmedAcks(settings.ackGroupSize, () => new Completion(), settings.isPersistent)
-  }
 
   /** Sends the pending acknowledgements. With `ackReceipt` and a connection it waits for the receipts, so that their callers get them. */
   get drain(): Effect.Effect<void> {
@@ -80,9 +74,9 @@ export class AckSender {
   /** Stops sending because the consumer is closed. Pending receipts fail with `AlreadyClosedError`. */
   stop(): void {
     this.isStopped = true
-    const error = PulsarError.make(
+    const error = PulsarError.alreadyClosed(
       "ack",
-      new PulsarError.AlreadyClosedError({ message: "the consumer was closed before the broker confirmed" }),
+      "the consumer was closed before the broker confirmed",
       this.settings.topic
     )
     for (const receipt of this.unconfirmed.giveUp(Infinity)) receipt.resolve(Effect.fail(error))
@@ -201,9 +195,7 @@ export class AckSender {
   private warnUnconfirmed({ reason }: PulsarError.PulsarError): void {
     if (this.hasWarned) return
     this.hasWarned = true
-    this.deps.runFork(
-      Effect.logWarning(`${this.settings.topic}: acknowledgements were not confirmed: ${reason.message}`)
-    )
+    this.warn(`acknowledgements were not confirmed: ${reason.message}`)
   }
 
   /** Fails the ack receipts that the broker has not confirmed in time, and sends their acknowledgements again. */

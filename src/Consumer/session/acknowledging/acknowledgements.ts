@@ -15,11 +15,11 @@ import {
   isHalfKnown,
   type Receipt
 } from "../../messages/deliveredEntry.ts"
-import type { Settings } from "../../settings.ts"
+import { Component } from "../component.ts"
 import type { SessionPosition } from "../position/sessionPosition.ts"
 import type { Redelivery } from "../redelivering/redelivery.ts"
 import type { ReceiveStats } from "../stats.ts"
-import { type Acked, AckedDuplicates, covers, mark, type Marks, newBatch } from "./ackedDuplicates.ts"
+import { type Acked, covers, mark, type Marks, newBatch } from "./ackedDuplicates.ts"
 import type { AckSender } from "./ackSender.ts"
 import { CumulativeAckGuard } from "./cumulativeAck.ts"
 
@@ -31,22 +31,14 @@ interface Deps {
   readonly stats: ReceiveStats
 }
 
-export class Acknowledgements implements Acknowledging {
+export class Acknowledgements extends Component<Deps> implements Acknowledging {
   /** The acknowledged entries that the broker may still redeliver. */
-  readonly duplicates: AckedDuplicates
-  private readonly settings: Settings
-  private readonly deps: Deps
+  readonly duplicates = this.deps.ackSender.unconfirmed.duplicates
   /**
    * What was acknowledged before the last resubscribe, if that included a cumulative acknowledgement. It applies only to
    * messages received before `beforeEpoch`, not to their redeliveries.
    */
   private earlierMarks: (Marks & { readonly beforeEpoch: number }) | undefined
-
-  constructor(settings: Settings, deps: Deps) {
-    this.settings = settings
-    this.deps = deps
-    this.duplicates = deps.ackSender.unconfirmed.duplicates
-  }
 
   get ackGuard(): CumulativeAckGuard | undefined {
     return this.settings.singleActive && !this.settings.streaming ? this.deps.ackSender.unconfirmed.ackGuard : undefined

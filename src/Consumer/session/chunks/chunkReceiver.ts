@@ -8,12 +8,10 @@ import type * as Scope from "effect/Scope"
 import * as ChunkAssembler from "../../../Chunking/chunkAssembler.ts"
 import * as ChunkPlacement from "../../../Chunking/chunkPlacement.ts"
 import * as ChunkTelemetry from "../../../Chunking/chunkTelemetry.ts"
-import type { ConsumerSource } from "../../../Chunking/chunkTelemetry.ts"
 import * as ChunkAssembly from "../../../Chunking/reducer.ts"
 import { SpareBuffers } from "../../../Chunking/spareBuffers.ts"
 import * as BrokerVersion from "../../../Client/brokerVersion.ts"
 import { pinsMore } from "../../../internal/bytes.ts"
-import type { RunFork } from "../../../internal/runFork.ts"
 import { IncompleteMessage, Message } from "../../../Message.ts"
 import * as MessageId from "../../../MessageId.ts"
 import { type MessageMetadata, pulsar } from "../../../Protocol/PulsarApiGenerated.js"
@@ -21,8 +19,8 @@ import type { Emit } from "../../../Telemetry.ts"
 import type { LetterWriter } from "../../deadLetter/writer.ts"
 import { allOf, DeliveredEntry, type Session } from "../../messages/deliveredEntry.ts"
 import { Event, State } from "../../messages/messageState.ts"
-import type { Settings } from "../../settings.ts"
 import type { AckSender } from "../acknowledging/ackSender.ts"
+import { Component } from "../component.ts"
 import type { SessionBuffer } from "../flow/sessionBuffer.ts"
 import type { SessionPosition } from "../position/sessionPosition.ts"
 import type { Arrived } from "../receiving/decryption.ts"
@@ -41,7 +39,6 @@ export interface Deps {
   readonly buffer: SessionBuffer
   readonly assembler: ChunkAssembler.ChunkAssembler<MessageMetadata>
   readonly timers: Timers
-  readonly runFork: RunFork
   readonly emit: Emit | undefined
   readonly letters: LetterWriter | undefined
   readonly reader: {
@@ -55,41 +52,31 @@ export interface Deps {
  * and the next message's buffer would be in memory beside it. Yielding more often would slow the connection in a busy process.
  */
 const yieldAfterBytes = 4 * 1024 * 1024
-const shared = pulsar.proto.CommandSubscribe.SubType.Shared
 
-export class ChunkReceiver {
-  private readonly settings: Settings
-  private readonly deps: Deps
+export class ChunkReceiver extends Component<Deps> {
+  private readonly isShared = this.settings.subscribe.subType === pulsar.proto.CommandSubscribe.SubType.Shared
   /** The chunked messages that the application reads as streams. */
-  private readonly streamed: StreamedMessages
-  private readonly source: ConsumerSource
+  private readonly streamed: StreamedMessages = new StreamedMessages({
+    ...this.deps,
+    settings: this.settings,
+    chunks: this
+  })
+  private readonly source: ChunkTelemetry.ConsumerSource = {
+    ...ChunkTelemetry.topicSourceOf(this.settings),
+    subscriptionName: this.settings.subscribe.subscription,
+    consumerId: this.settings.consumerId
+  }
   private stepUnsafe: ChunkAssembler.Step<MessageMetadata> = () => []
   /** Detects a broker that stalls within a chunked message. Only on Shared subscriptions. */
-  readonly stalls: StallWatch | undefined
+  readonly stalls = this.isShared ? new StallWatch(this.deps.assembler.options.stallTimeout) : undefined
   /**
    * The earliest entry that waits for chunk assembly or redelivery. A non-durable resubscribe must not start after it.
    */
   heldFrom: MessageId.EntryId | undefined
   /** Whether chunks or unreadable entries await redelivery. If so, `heldFrom` is kept until the next resubscribe. */
   private isWaitingForChunks = false
-  private readonly spare: SpareBuffers | undefined
+  private readonly spare = this.settings.poolMessages ? new SpareBuffers() : undefined
   private hasSeenChunk = false
-
-  constructor(settings: Settings, deps: Deps) {
-    this.settings = settings
-    this.deps = deps
-    const { baseTopic, partition, topic } = settings
-    this.streamed = new StreamedMessages({ ...deps, settings, chunks: this })
-    this.source = {
-      topic,
-      baseTopic,
-      ...(partition >= 0 ? { partition } : undefined),
-      subscriptionName: settings.subscribe.subscription,
-      consumerId: settings.consumerId
-    }
-    if (settings.poolMessages) this.spare = new SpareBuffers()
-    if (settings.subscribe.subType === shared) this.stalls = new StallWatch(deps.assembler.options.stallTimeout)
-  }
 
   /** Registers the session with the chunk assembler and its expiry sweep, until the scope closes. */
   readonly assemble: Effect.Effect<void, never, Scope.Scope> = Effect.suspend(() =>
@@ -109,11 +96,11 @@ export class ChunkReceiver {
   private onFirstChunk(): void {
     this.hasSeenChunk = true
     const version = this.deps.subscription.connection?.serverVersion ?? ""
-    if (this.settings.subscribe.subType !== shared || BrokerVersion.keepsChunksTogether(version)) return
-    this.deps.runFork(Effect.logWarning(
-      `${this.settings.topic}: the broker (${version}) spreads the chunks of a message over the consumers of a Shared ` +
+    if (!this.isShared || BrokerVersion.keepsChunksTogether(version)) return
+    this.warn(
+      `the broker (${version}) spreads the chunks of a message over the consumers of a Shared ` +
         "subscription; use one consumer, the type failover, or Pulsar 3.0"
-    ))
+    )
   }
 
   onChunk({ checksum, command, cost, entry, metadata, payload, weight }: Arrived): void {
@@ -252,12 +239,12 @@ export class ChunkReceiver {
 
   private onIncomplete(parts: ChunkAssembly.Incomplete<MessageMetadata>): void {
     const { entries, heldBytes, numChunks, payloads, reason, settledBy, totalSize, uuid } = parts
-    const { assembler, buffer, letters, runFork } = this.deps
+    const { assembler, buffer, letters } = this.deps
     if (assembler.options.config.onIncomplete !== "handOver") {
-      runFork(Effect.logWarning(
-        `${this.settings.topic}: chunked message ${uuid} is incomplete (${reason}), ${entries.length} of ` +
+      this.warn(
+        `chunked message ${uuid} is incomplete (${reason}), ${entries.length} of ` +
           `${numChunks} chunks arrived: ${this.why(reason, totalSize)}`
-      ))
+      )
     }
     if (settledBy === "policy") return
     const received = this.receivedParts(parts, reason)
@@ -322,7 +309,7 @@ export class ChunkReceiver {
   onWhole({ chunk, firstArrival }: DeliveredEntry, size: number): void {
     const { emit, buffer } = this.deps
     if (emit === undefined || chunk === undefined) return
-    emit(ChunkTelemetry.consumerChunkComplete(this.source, chunk.uuid, {
+    emit(ChunkTelemetry.consumerEvent("ConsumerChunkComplete", this.source, chunk.uuid, {
       num_chunks: chunk.numChunks,
       total_size: size,
       age_ms: Math.max(0, buffer.time.now() - firstArrival)
@@ -333,7 +320,9 @@ export class ChunkReceiver {
   onUndecodable({ chunk }: DeliveredEntry): void {
     if (chunk === undefined) return
     const measurements = { received_chunks: chunk.receivedChunks, num_chunks: chunk.numChunks }
-    this.deps.emit?.(ChunkTelemetry.consumerChunkDiscarded(this.source, chunk.uuid, "undecodable", measurements))
+    this.deps.emit?.(
+      ChunkTelemetry.consumerEvent("ConsumerChunkDiscarded", this.source, chunk.uuid, measurements, "undecodable")
+    )
   }
 
   /**

@@ -228,11 +228,9 @@ export class StreamedMessage {
    */
   readonly stream: Stream.Stream<Uint8Array, PulsarError.PulsarError> = Stream.unwrap(Effect.suspend(() => {
     if (this.isRead) {
-      return Effect.fail(PulsarError.make(
-        "receive",
-        new PulsarError.NotAllowedError({ message: "the bytes of a message that comes as a stream can be read once" }),
-        this.topic
-      ))
+      return Effect.fail(
+        PulsarError.notAllowed("receive", "the bytes of a message that comes as a stream can be read once", this.topic)
+      )
     }
     this.isRead = true
     return Effect.as(

@@ -7,26 +7,24 @@
 import * as Effect from "effect/Effect"
 import * as Ref from "effect/Ref"
 import { setUnsafe } from "../../../internal/effectInternals.ts"
-import type { RunFork } from "../../../internal/runFork.ts"
 import type { Emit } from "../../../Telemetry.ts"
 import type { PermitAccount } from "../../consumer.ts"
 import type { Settings } from "../../settings.ts"
+import { Component } from "../component.ts"
 import type { Subscription } from "../subscription/subscription.ts"
 import * as Permits from "./permits.ts"
 
+/** A session's share of the receiver queue's capacity. */
 export type Share = Pick<Settings, "receiverQueueSize" | "maxReceiveBytes">
 
 interface Deps {
   readonly subscription: Pick<Subscription, "connection" | "grant">
-  readonly runFork: RunFork
   readonly emit: Emit | undefined
   readonly onGrant: () => void
 }
 
-export class FlowControl {
-  private readonly settings: Settings
-  private readonly deps: Deps
-  private readonly state: Ref.Ref<Permits.Account>
+export class FlowControl extends Component<Deps> {
+  private readonly state = Ref.makeUnsafe(Permits.initial(this.limitsOf(this.settings), this.settings.startPaused))
   /**
    * The permits that taken or dropped messages have freed, and that are not yet applied to the account. `returnedBytes`
    * has their bytes.
@@ -34,12 +32,6 @@ export class FlowControl {
   private returned = 0
   private returnedBytes = 0
   private returnsUntilGrant = 0
-
-  constructor(settings: Settings, deps: Deps) {
-    this.settings = settings
-    this.deps = deps
-    this.state = Ref.makeUnsafe(Permits.initial(this.limitsOf(settings), settings.startPaused))
-  }
 
   private limitsOf({ maxReceiveBytes, receiverQueueSize }: Share): Permits.Limits {
     return { queueSize: receiverQueueSize, maxBytes: maxReceiveBytes || Infinity, spareBytes: this.settings.spareBytes }

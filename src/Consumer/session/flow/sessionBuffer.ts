@@ -8,14 +8,13 @@
 import type * as Clock from "effect/Clock"
 import type { Connection } from "../../../Client/connection.ts"
 import { monotonicMillis } from "../../../internal/monotonicMillis.ts"
-import type { RunFork } from "../../../internal/runFork.ts"
 import { compareEntries } from "../../../MessageId.ts"
 import * as Uint64 from "../../../Protocol/uint64.ts"
 import type { Emit } from "../../../Telemetry.ts"
 import type { Session } from "../../messages/deliveredEntry.ts"
 import { type MessageQueue, type Queued, type Undecoded, unpack } from "../../messages/messageQueue.ts"
 import type { QueuedBatch } from "../../messages/queuedBatch.ts"
-import type { Settings } from "../../settings.ts"
+import { Component } from "../component.ts"
 import type { Cursor } from "../position/cursor.ts"
 import type { Subscription } from "../subscription/subscription.ts"
 import type { Timers } from "../timers.ts"
@@ -29,7 +28,6 @@ interface Deps {
   readonly position: { readonly cursor: Cursor }
   readonly queue: MessageQueue
   readonly timers: Timers
-  readonly runFork: RunFork
   readonly emit: Emit | undefined
   /** Called when arrived entries have been processed, even if none became a message. */
   readonly onRead?: (() => void) | undefined
@@ -42,18 +40,16 @@ interface Deps {
  */
 const maxEarlyMillis = 5000
 
-export class SessionBuffer {
+export class SessionBuffer extends Component<Deps> {
   /** The clock for the expiry of incomplete chunked messages. */
-  readonly time: DeliveryClock
+  readonly time = new DeliveryClock(() => monotonicMillis(this.deps.clock))
   /** Whether a seek has succeeded, and the session has not yet resubscribed. */
   hasMoved = false
   /** The time before which a new subscribe gets no permits. */
   pausedUntil = -Infinity
-  readonly permits: FlowControl
+  readonly permits = new FlowControl(this.settings, { ...this.deps, onGrant: () => this.time.start() })
   /** The connection of a subscribe whose first permits wait for `pausedUntil`. */
   private awaitsPermitsOn: Connection | undefined
-  private readonly settings: Settings
-  private readonly deps: Deps
   private readonly onSchema = () => this.onReadEnd()
   /**
    * The messages that are not yet in the receiver queue. They wait for the end of the socket read, for their schema, or
@@ -64,13 +60,6 @@ export class SessionBuffer {
   private early: Array<{ readonly message: Queued; readonly due: number }> = []
   /** The messages set aside during a seek. They are delivered if the seek fails, and dropped if it succeeds. */
   private aside: Array<Queued> | undefined
-
-  constructor(settings: Settings, deps: Deps) {
-    this.settings = settings
-    this.deps = deps
-    this.time = new DeliveryClock(() => monotonicMillis(deps.clock))
-    this.permits = new FlowControl(settings, { ...deps, onGrant: () => this.time.start() })
-  }
 
   // ---- messages ------------------------------------------------------------------------------------------------
 

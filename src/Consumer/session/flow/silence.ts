@@ -13,10 +13,9 @@ import * as Effect from "effect/Effect"
 import type { Connection } from "../../../Client/connection.ts"
 import * as ServerError from "../../../Client/serverError.ts"
 import type { SilenceCause } from "../../../ConnectionState.ts"
-import type { RunFork } from "../../../internal/runFork.ts"
 import { comparePositions, type EntryId, further, isEntry } from "../../../MessageId.ts"
 import type { PulsarError } from "../../../PulsarError.ts"
-import type { Settings } from "../../settings.ts"
+import { Component } from "../component.ts"
 import { isBefore, type Last } from "../position/continuity.ts"
 import { probe } from "../subscription/probe.ts"
 import type { BrokerView, Subscription } from "../subscription/subscription.ts"
@@ -49,7 +48,6 @@ interface Deps {
   readonly subscription: Subscription
   readonly buffer: SessionBuffer
   readonly timers: Timers
-  readonly runFork: RunFork
   readonly nextConsumerId: () => number
   readonly onSilence: (cause: SilenceCause) => void
 }
@@ -71,16 +69,9 @@ interface IdlePeriod {
   failingSince?: number | undefined
 }
 
-export class SilenceWatch {
-  private readonly settings: Settings
-  private readonly deps: Deps
+export class SilenceWatch extends Component<Deps> {
   private idle: IdlePeriod | undefined
   private furthest: EntryId | undefined
-
-  constructor(settings: Settings, deps: Deps) {
-    this.settings = settings
-    this.deps = deps
-  }
 
   onSubscribed(): void {
     this.furthest = undefined
@@ -248,10 +239,7 @@ export class SilenceWatch {
   private report(idle: IdlePeriod, cause: SilenceCause): void {
     if (idle.reported === cause) return
     idle.reported = cause
-    const { subscribe, topic } = this.settings
     this.deps.onSilence(cause)
-    this.deps.runFork(
-      Effect.logWarning(`${topic}: subscription ${subscribe.subscription} was silent: ${explanations[cause]}`)
-    )
+    this.warn(`subscription ${this.settings.subscribe.subscription} was silent: ${explanations[cause]}`)
   }
 }

@@ -19,7 +19,6 @@ import * as EncryptionContext from "../../../Encryption/encryptionContext.ts"
 import type { ConsumerDecryptionFailed } from "../../../Encryption/encryptionTelemetry.ts"
 import { BoundedMap } from "../../../internal/boundedMap.ts"
 import { Fifo } from "../../../internal/fifo.ts"
-import type { RunFork } from "../../../internal/runFork.ts"
 import type { EntryId } from "../../../MessageId.ts"
 import {
   type BrokerEntryMetadata,
@@ -29,8 +28,9 @@ import {
   pulsar
 } from "../../../Protocol/PulsarApiGenerated.js"
 import { EncryptionError } from "../../../PulsarError.ts"
-import type { OnDecryptionFailure, Settings } from "../../settings.ts"
+import type { OnDecryptionFailure } from "../../settings.ts"
 import type { AckSender } from "../acknowledging/ackSender.ts"
+import { Component } from "../component.ts"
 import type { SessionBuffer } from "../flow/sessionBuffer.ts"
 import type { Subscription } from "../subscription/subscription.ts"
 import type { Timers } from "../timers.ts"
@@ -58,7 +58,6 @@ interface Reader {
 
 interface Deps {
   readonly timers: Timers
-  readonly runFork: RunFork
   readonly emit: ((event: ConsumerDecryptionFailed) => void) | undefined
   readonly reader: Reader
   readonly ackSender: AckSender
@@ -81,20 +80,13 @@ const maxAsking = 16
 /** The most chunked messages to remember whose first chunk could not be decrypted. */
 const maxBroken = 1000
 
-export class Decryption {
-  private readonly settings: Settings
-  private readonly deps: Deps
+export class Decryption extends Component<Deps> {
   private readonly waiting = new Fifo<Arrived>()
   /** The decrypted data keys, by the hash of their encrypted form. */
   private readonly known = new BoundedMap<string, EncryptionContext.Found>(maxKnown)
   private readonly failures = new BoundedMap<string, Failed>(maxKnown)
   private readonly asking = new Map<string, Fiber.Fiber<void>>()
   private readonly broken = new BoundedMap<string, EncryptionError>(maxBroken)
-
-  constructor(settings: Settings, deps: Deps) {
-    this.settings = settings
-    this.deps = deps
-  }
 
   /** Whether entries wait for a data key, so that new entries must queue after them. */
   get isHolding(): boolean {
@@ -190,15 +182,13 @@ export class Decryption {
       }
     })
     // Log only a payload that fails to decrypt. A missing key is logged once by `requestKey`, and not for each entry.
-    if (error.kind === "payload") this.warn(`entry ${entry.ledgerId}:${entry.entryId}: ${error.message}`, action)
+    if (error.kind === "payload") {
+      this.warn(`entry ${entry.ledgerId}:${entry.entryId}: ${error.message}; ${outcome[action]}`)
+    }
     if (action === "consume") return this.letThrough(arrived, error)
     if (action === "fail") return deps.reader.redeliverLater(arrived)
     deps.ackSender.refuseEntries([entry], pulsar.proto.CommandAck.ValidationError.DecryptionError)
     deps.buffer.permits.giveBack(arrived.cost)
-  }
-
-  private warn(message: string, action: OnDecryptionFailure): void {
-    this.deps.runFork(Effect.logWarning(`${this.settings.topic}: ${message}; ${outcome[action]}`))
   }
 
   // ---- data keys -----------------------------------------------------------------------------------------------
@@ -229,7 +219,7 @@ export class Decryption {
             this.failures.delete(id)
             this.known.set(id, { dataKey: result.success, keys: wrapped })
           } else {
-            this.warn(result.failure.message, decryption.onFailure)
+            this.warn(`${result.failure.message}; ${outcome[decryption.onFailure]}`)
             this.failures.set(id, { error: result.failure, until: this.deps.timers.now + failureMillis })
           }
           this.drain()

@@ -3,7 +3,6 @@
  * batch, or a chunk for `chunkReceiver.ts`. An entry that yields no message is acknowledged or redelivered here.
  */
 import * as Cause from "effect/Cause"
-import * as Effect from "effect/Effect"
 import * as ChunkSplitter from "../../../Chunking/chunkSplitter.ts"
 import * as ChunkAssembly from "../../../Chunking/reducer.ts"
 import { forbidTransfer } from "../../../internal/bytes.ts"
@@ -18,8 +17,8 @@ import * as PulsarError from "../../../PulsarError.ts"
 import { allOf, DeliveredEntry } from "../../messages/deliveredEntry.ts"
 import { Event } from "../../messages/messageState.ts"
 import { QueuedBatch, weightOf } from "../../messages/queuedBatch.ts"
-import type { Settings } from "../../settings.ts"
 import { ChunkReceiver, type Deps as ChunkDeps } from "../chunks/chunkReceiver.ts"
+import { Component } from "../component.ts"
 import type { SilenceWatch } from "../flow/silence.ts"
 import { type Arrived, Decryption, failureMillis } from "./decryption.ts"
 
@@ -81,20 +80,11 @@ interface Deps extends Omit<ChunkDeps, "reader"> {
 const notDecompressed = "could not be decompressed, and will be redelivered"
 const validation = pulsar.proto.CommandAck.ValidationError
 
-export class EntryReader {
+export class EntryReader extends Component<Deps> {
   /** The first entry that has arrived in this epoch. */
   firstArrived: MessageId.EntryId | undefined
-  readonly chunks: ChunkReceiver
-  private readonly settings: Settings
-  private readonly deps: Deps
-  private readonly decryption: Decryption
-
-  constructor(settings: Settings, deps: Deps) {
-    this.settings = settings
-    this.deps = deps
-    this.decryption = new Decryption(settings, { ...deps, reader: this })
-    this.chunks = new ChunkReceiver(settings, { ...deps, reader: this })
-  }
+  readonly chunks: ChunkReceiver = new ChunkReceiver(this.settings, { ...this.deps, reader: this })
+  private readonly decryption: Decryption = new Decryption(this.settings, { ...this.deps, reader: this })
 
   // ---- entries -------------------------------------------------------------------------------------------------
 
@@ -222,7 +212,7 @@ export class EntryReader {
     const message = `a batch of ${batchSize} messages arrived, and receiverQueueSize 0 allows one message at a ` +
       "time; use a queue of 1 or more, or send without batching"
     this.deps.session.fail(
-      PulsarError.make("receive", new PulsarError.NotAllowedError({ message }), this.settings.topic)
+      PulsarError.notAllowed("receive", message, this.settings.topic)
     )
   }
 
@@ -245,20 +235,18 @@ export class EntryReader {
     permits: number
   ): void {
     const last = entries[entries.length - 1]
-    this.deps.runFork(Effect.logWarning(
-      `${this.settings.topic}: entry ${last.ledgerId}:${last.entryId} is damaged and was discarded: ${message}`
-    ))
+    this.warn(`entry ${last.ledgerId}:${last.entryId} is damaged and was discarded: ${message}`)
     this.deps.ackSender.refuseEntries(entries, validationError)
     this.deps.buffer.permits.giveBack(permits)
   }
 
   warnNoMemory(what: string, cause: Error): void {
     const reason = new PulsarError.DecodeError({ message: cause.message, cause })
-    this.deps.runFork(Effect.logWarning(
-      `${this.settings.topic}: a message ${what}: there is no memory for it; maxUncompressedSize and ` +
+    this.warn(
+      `a message ${what}: there is no memory for it; maxUncompressedSize and ` +
         "chunks.maxChunkedMessageSize limit what a message may take",
       Cause.fail(PulsarError.make("receive", reason, this.settings.topic))
-    ))
+    )
   }
 
   /** Requests later redelivery of an entry that can't be read now, for lack of a key or of memory. */

@@ -70,54 +70,28 @@ const nackRoundingMillis = 100
  * A message is stored and requested with all its entries, because the broker redelivers only the entries that a request
  * lists. A second nack doesn't change the time.
  */
-export class NackedEntries {
+export class NackedEntries extends DelayQueue<undefined> {
   private readonly delayOf: DelayOf
-  private readonly asked = new DelayQueue<undefined>(nackRoundingMillis)
 
   constructor(delayOf: DelayOf) {
+    super(nackRoundingMillis)
     this.delayOf = delayOf
   }
 
   /** Schedules the redelivery of a message, after no less than `atLeast` milliseconds. */
-  add(entries: ReadonlyArray<EntryId>, redeliveryCount: number, now: number, atLeast = 0): void {
-    const known = this.asked.get(lastOf(entries))?.entries
+  schedule(entries: ReadonlyArray<EntryId>, redeliveryCount: number, now: number, atLeast = 0): void {
+    const known = this.get(lastOf(entries))?.entries
     const delay = Math.max(atLeast, this.delayOf(redeliveryCount))
-    if (known === undefined) return void this.asked.add(entries, now, delay, undefined)
+    if (known === undefined) return void this.add(entries, now, delay, undefined)
     if (known.length >= entries.length) return
     // An earlier nack of this message listed only some of its chunks. Schedule the redelivery of the remaining chunks too.
     for (const entry of entries) {
-      if (!known.some((one) => compareEntries(one, entry) === 0)) this.asked.add([entry], now, delay, undefined)
+      if (!known.some((one) => compareEntries(one, entry) === 0)) this.add([entry], now, delay, undefined)
     }
   }
 
-  /** Cancels the redelivery of an acknowledged message, given by its last entry. */
-  remove(key: EntryId): void {
-    if (this.asked.size > 0) this.asked.remove(key)
-  }
-
-  /** Cancels the redelivery of all messages up to this entry. */
-  removeUpTo(entry: EntryId): void {
-    this.asked.removeUpTo(entry)
-  }
-
-  get size(): number {
-    return this.asked.size
-  }
-
-  /** The time of the next redelivery. Undefined if none is pending. */
-  get nextDue(): number | undefined {
-    return this.asked.nextDue
-  }
-
-  /**
-   * Removes and returns the entries that are due. Never send an empty result: the broker would redeliver everything.
-   */
-  takeDue(now: number): ReadonlyArray<EntryId> {
-    return this.asked.takeDue(now).flatMap(({ entries }) => entries)
-  }
-
-  /** Cancels all pending redeliveries, because a resubscribe or redeliver-all request brings all messages again. */
-  clear(): void {
-    this.asked.clear()
+  /** Removes and returns the entries that are due. Never send an empty result: the broker would redeliver everything. */
+  takeEntries(now: number): ReadonlyArray<EntryId> {
+    return this.takeDue(now).flatMap(({ entries }) => entries)
   }
 }

@@ -2,8 +2,6 @@
  * Gets single messages redelivered: nacked ones, those past their ack timeout, and the chunks of incomplete ones.
  * `epochs.ts` redelivers everything at once.
  */
-import * as Effect from "effect/Effect"
-import type { RunFork } from "../../../internal/runFork.ts"
 import { type EntryId, lastOf, type MessageId } from "../../../MessageId.ts"
 import type { LetterWriter } from "../../deadLetter/writer.ts"
 import {
@@ -14,8 +12,8 @@ import {
   isHalfKnown,
   type Redelivering
 } from "../../messages/deliveredEntry.ts"
-import type { Settings } from "../../settings.ts"
 import type { AckSender } from "../acknowledging/ackSender.ts"
+import { Component } from "../component.ts"
 import type { SessionPosition } from "../position/sessionPosition.ts"
 import type { ReceiveStats } from "../stats.ts"
 import type { Subscription } from "../subscription/subscription.ts"
@@ -32,18 +30,19 @@ interface Deps {
   readonly ackSender: AckSender
   readonly session: { readonly epochs: { redeliverAll(): void; resubscribe(): void } }
   readonly timers: Timers
-  readonly runFork: RunFork
   /** How long the chunks of an incomplete message wait for the remaining chunks, in milliseconds. */
   readonly holdMillis: number
   readonly stats: ReceiveStats
   readonly letters: LetterWriter | undefined
 }
 
-export class Redelivery implements Redelivering {
-  private readonly settings: Settings
-  private readonly deps: Deps
-  private readonly nacks: NackedEntries
-  private readonly incompleteBackoff: IncompleteBackoff
+export class Redelivery extends Component<Deps> implements Redelivering {
+  private readonly nacks = new NackedEntries(this.settings.nackDelayOf)
+  private readonly incompleteBackoff = new IncompleteBackoff({
+    isCounted: !this.settings.singleActive,
+    nackDelay: this.settings.nackDelayOf(0),
+    holdMillis: this.deps.holdMillis
+  })
   /**
    * The entries whose ack timeout is running. A batch has one timeout, which restarts whenever one of its messages is
    * delivered.
@@ -51,17 +50,6 @@ export class Redelivery implements Redelivering {
   private readonly unacked = new DelayQueue<DeliveredEntry>(timeoutRoundingMillis)
   /** The id objects by which the application has nacked messages that the client doesn't hold. */
   private readonly declined = new WeakSet<MessageId>()
-
-  constructor(settings: Settings, deps: Deps) {
-    const { nackDelayOf, singleActive } = this.settings = settings
-    this.deps = deps
-    this.nacks = new NackedEntries(nackDelayOf)
-    this.incompleteBackoff = new IncompleteBackoff({
-      isCounted: !singleActive,
-      nackDelay: nackDelayOf(0),
-      holdMillis: deps.holdMillis
-    })
-  }
 
   // ---- nacks ---------------------------------------------------------------------------------------------------
 
@@ -102,7 +90,7 @@ export class Redelivery implements Redelivering {
 
   /** Schedules the redelivery of all entries of a message, after no less than `atLeast` milliseconds. */
   scheduleRedelivery(entries: ReadonlyArray<EntryId>, redeliveryCount: number, atLeast?: number): void {
-    this.nacks.add(entries, redeliveryCount, this.deps.timers.now, atLeast)
+    this.nacks.schedule(entries, redeliveryCount, this.deps.timers.now, atLeast)
     this.deps.timers.setAt("nack", this.nacks.nextDue)
   }
 
@@ -118,7 +106,7 @@ export class Redelivery implements Redelivering {
 
   /** Redelivers the messages whose nack delay is over. */
   redeliverNacked(now: number): void {
-    const due = this.nacks.takeDue(now)
+    const due = this.nacks.takeEntries(now)
     this.deps.timers.setAt("nack", this.nacks.nextDue)
     this.redeliver(due)
   }
@@ -155,7 +143,7 @@ export class Redelivery implements Redelivering {
   }
 
   timeOut(entries: ReadonlyArray<DeliveredEntry>): void {
-    const { letters, runFork, stats } = this.deps
+    const { letters, stats } = this.deps
     const late = entries.filter((received) => {
       letters?.deadLetterDelivered(received, {
         _tag: "AckTimeout",
@@ -167,11 +155,7 @@ export class Redelivery implements Redelivering {
     for (const { streamed } of late) streamed?.skip()
     stats.timedOut += late.length
     stats.onIncident?.("messages reached the ack timeout")
-    runFork(
-      Effect.logWarning(
-        `${this.settings.topic}: messages not acknowledged within the ack timeout, and to be redelivered: ${late.length}`
-      )
-    )
+    this.warn(`messages not acknowledged within the ack timeout, and to be redelivered: ${late.length}`)
     this.redeliver(late.flatMap(allOf))
   }
 
@@ -205,7 +189,7 @@ export class Redelivery implements Redelivering {
 
   /** Cancels the pending redelivery and the ack timeout of an acknowledged message. */
   cancel(entries: ReadonlyArray<EntryId>): void {
-    this.nacks.remove(lastOf(entries))
+    if (this.hasNacks) this.nacks.remove(lastOf(entries))
     this.stopAckTimeout(entries)
     this.deps.position.cursor.done(entries)
   }

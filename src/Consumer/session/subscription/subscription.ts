@@ -33,7 +33,7 @@ import {
 import * as Uint64 from "../../../Protocol/uint64.ts"
 import * as PulsarError from "../../../PulsarError.ts"
 import * as TopicPosition from "../../position.ts"
-import type { Settings } from "../../settings.ts"
+import { Component } from "../component.ts"
 import type { Last } from "../position/continuity.ts"
 import type { Located } from "../position/readerHooks.ts"
 import type { SessionPosition } from "../position/sessionPosition.ts"
@@ -117,9 +117,20 @@ const locateLimit = "5 seconds"
 const earliestPosition = pulsar.proto.CommandSubscribe.InitialPosition.Earliest
 const latestPosition = pulsar.proto.CommandSubscribe.InitialPosition.Latest
 
-export class Subscription implements ConsumerHandler {
+export class Subscription extends Component<Deps> implements ConsumerHandler {
   /** The session's connection state. */
-  readonly sessionState: SessionState
+  readonly sessionState: SessionState = new SessionState({
+    add: (connection) => connection.handlers.addConsumer(this.settings.consumerId, this),
+    remove: (connection) => {
+      connection.handlers.removeConsumer(this.settings.consumerId, this)
+      this.isChosen = false
+      this.reportActive()
+    },
+    close: (requestId) => ({
+      type: Frame.CommandType.CLOSE_CONSUMER,
+      closeConsumer: { consumerId: this.settings.consumerId, requestId }
+    })
+  })
   /** Whether this is the consumer that gets the messages of a Failover subscription. */
   isActive = true
   /** Whether the broker has declared this consumer active since the last subscribe. */
@@ -135,8 +146,6 @@ export class Subscription implements ConsumerHandler {
   private isMoved = false
   /** Whether the broker or the network has ended the last subscribe, and not the session itself. */
   private wasCutOff = false
-  private readonly settings: Settings
-  private readonly deps: Deps
   /** Whether the topic is in use without a schema, so that the broker refuses a subscribe with one. */
   private isSchemaless = false
   /** The connection of the last subscribe that succeeded. */
@@ -148,21 +157,6 @@ export class Subscription implements ConsumerHandler {
   private epoch = 0
   /** Set while a SEEK is in flight, and completed by its answer. */
   private seekAnswered: Completion | undefined
-
-  constructor(settings: Settings, deps: Deps) {
-    this.settings = settings
-    this.deps = deps
-    const { consumerId } = settings
-    this.sessionState = new SessionState({
-      add: (connection) => connection.handlers.addConsumer(consumerId, this),
-      remove: (connection) => {
-        connection.handlers.removeConsumer(consumerId, this)
-        this.isChosen = false
-        this.reportActive()
-      },
-      close: (requestId) => ({ type: Frame.CommandType.CLOSE_CONSUMER, closeConsumer: { consumerId, requestId } })
-    })
-  }
 
   get connection(): Connection | undefined {
     return this.sessionState.connection

@@ -8,6 +8,7 @@ import type { Connection } from "../../../Client/connection.ts"
 import { findMigration, mayBeScalable } from "../../../Client/scalableTopics.ts"
 import { make, NotAllowedError, type PulsarError } from "../../../PulsarError.ts"
 import type { Settings } from "../../settings.ts"
+import { Component } from "../component.ts"
 import type { SessionPosition } from "../position/sessionPosition.ts"
 import type { Timers } from "../timers.ts"
 import { probe } from "./probe.ts"
@@ -65,18 +66,11 @@ interface Deps {
 }
 
 /** The end of a session's topic. */
-export class Termination {
+export class Termination extends Component<Deps> {
   /** The error with which the terminated topic has ended, for example after a migration. */
   error: PulsarError | undefined
   /** The position's `movedAt` when the end was reached. A later seek or cluster switch leaves the end. */
   private reachedAt: number | undefined
-  private readonly settings: Settings
-  private readonly deps: Deps
-
-  constructor(settings: Settings, deps: Deps) {
-    this.settings = settings
-    this.deps = deps
-  }
 
   /** Whether the broker has reported that the topic is terminated, and that all its messages are acknowledged. */
   get isReached(): boolean {
