@@ -1,35 +1,42 @@
 import { join } from "node:path"
 import { defineConfig } from "vitest/config"
 import { BaseSequencer, type TestSpecification } from "vitest/node"
+import { startTimeoutMs } from "./test/pulsar/broker.ts"
+import { sharingFiles } from "./test/support/quickFiles.ts"
 
 // Tests start hundreds of Node processes. With the cache, only the first one strips the types of the sources.
 process.env.NODE_COMPILE_CACHE ??= join(import.meta.dirname, ".cache/node")
 
 /** Vitest starts the largest files first. These are small and take minutes, so they would end the run alone. */
-const longFiles = /conformance\/(pulsar|TestBroker)\.|chaos\.broker|cli\/cli\./
+const longFiles = /conformance\/(pulsar|TestBroker)\.|(chaos|transactions)\.broker|cli\/cli\./
+/** The files of `unit` are the shortest, and keep all workers busy until the end. */
+const projectOrder = ["broker", "unit-alone", "unit", "install"]
 
 class LongFilesFirst extends BaseSequencer {
   override async sort(files: Array<TestSpecification>) {
-    const rank = ({ moduleId }: TestSpecification) => longFiles.test(moduleId) ? 0 : 1
+    const rank = ({ moduleId, project }: TestSpecification) =>
+      2 * projectOrder.indexOf(project.name) + (longFiles.test(moduleId) ? 0 : 1)
     return (await super.sort(files)).sort((a, b) => rank(a) - rank(b))
   }
 }
 
-export const unit = {
-  name: "unit",
-  include: ["test/**/*.test.ts", "examples/**/*.test.ts"],
-  alias: [
-    { find: /^effect-pulsar$/, replacement: join(import.meta.dirname, "src/index.ts") },
-    { find: /^effect-pulsar\/(.*)/, replacement: join(import.meta.dirname, "src/$1.ts") }
-  ],
-  exclude: ["test/**/*.broker.test.ts", "test/install/**"],
+export const common = {
+  // Node loads the sources itself, which is faster than through Vite.
+  experimental: { viteModuleRunner: false, nodeLoader: false },
+  execArgv: ["--import", "./scripts/from-sources.ts"],
   setupFiles: ["test/support/properties.ts"],
   testTimeout: 60_000,
-  hookTimeout: 60_000
+  hookTimeout: 60_000,
+  maxConcurrency: 4,
+  // One more than the cores of CI: some files mostly wait.
+  maxWorkers: 3
 }
 
+const sharing = sharingFiles()
+
 /**
- * `unit`: no broker but the embedded one. `broker`: also a real Pulsar, started once for the run (test/support).
+ * `unit`: no broker but the embedded one. `unit-alone`: the same, in a process for each file.
+ * `broker`: also a real Pulsar, started once for the run (test/support).
  * `install`: the package outside the checkout, with other runtimes from the npm registry.
  */
 export default defineConfig({
@@ -37,25 +44,24 @@ export default defineConfig({
     reporters: ["default", "./test/support/skipReporter.ts"],
     sequence: { sequencer: LongFilesFirst },
     projects: [
+      { test: { ...common, name: "unit", include: sharing, isolate: false } },
       {
         test: {
-          ...unit,
-          // One more than the cores of CI: some files mostly wait.
-          maxWorkers: 3,
-          // After the tests with a real broker, which have both cores then.
-          sequence: { groupOrder: 1 }
+          ...common,
+          name: "unit-alone",
+          include: ["test/**/*.test.ts", "examples/**/*.test.ts"],
+          exclude: ["test/**/*.broker.test.ts", "test/install/**", ...sharing]
         }
       },
       {
         test: {
+          ...common,
           name: "broker",
           include: ["test/**/*.broker.test.ts"],
           globalSetup: ["test/support/globalSetup.ts"],
-          setupFiles: ["test/support/properties.ts"],
           testTimeout: 120_000,
-          hookTimeout: 120_000,
-          maxConcurrency: 4,
-          maxWorkers: 2
+          // Some files start a broker of their own.
+          hookTimeout: startTimeoutMs + 30_000
         }
       },
       {
@@ -66,7 +72,7 @@ export default defineConfig({
           hookTimeout: 480_000,
           maxWorkers: 2,
           // Alone, because `npm pack` builds `dist` again.
-          sequence: { groupOrder: 2 }
+          sequence: { groupOrder: 1 }
         }
       }
     ]

@@ -43,8 +43,7 @@ const broker = values.version === undefined && serviceUrl && adminUrl
   ? { serviceUrl, adminUrl, stop: async () => {} }
   : await startBroker({
     version: values.version === undefined ? undefined : parseVersion(values.version),
-    settings: { acknowledgmentAtBatchIndexLevelEnabled: "true" },
-    startTimeoutMs: 300_000
+    settings: { acknowledgmentAtBatchIndexLevelEnabled: "true" }
   })
 
 const reports: Array<Report> = []

@@ -36,7 +36,7 @@ const options = {
   kills: whole("kills", 0),
   deduplication: values.deduplication
 }
-const broker = await startBroker({ startTimeoutMs: 300_000 })
+const broker = await startBroker()
 const started = Date.now()
 try {
   const report = await runLedger({

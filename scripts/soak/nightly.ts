@@ -19,7 +19,7 @@ const { status } = spawnSync(
     vitest,
     "run",
     "--project",
-    "unit",
+    "unit*",
     "test/Chunking/ChunkHistories.test.ts",
     "test/Chunking/ChunkReuse.test.ts",
     "test/applications"

@@ -104,7 +104,7 @@ for (const name of names) assert.ok(name in runs, `${name} is not one of ${Objec
 const openBroker = Effect.gen(function*() {
   const { PULSAR_ADMIN_URL: adminUrl, PULSAR_URL: serviceUrl } = process.env
   if (adminUrl && serviceUrl) return { adminUrl, serviceUrl, disturbBroker: admin(adminUrl).unload }
-  const broker = yield* running(() => startBroker({ startTimeoutMs: 300_000 }))
+  const broker = yield* running(() => startBroker())
   const disturbBroker = () => broker.kill().then(() => broker.restart())
   return { adminUrl: broker.adminUrl, serviceUrl: broker.serviceUrl, disturbBroker }
 })

@@ -43,8 +43,7 @@ for (const type of types) {
       transactionCoordinatorEnabled: "true",
       acknowledgmentAtBatchIndexLevelEnabled: String(type === "failover")
     },
-    logFile: values.log,
-    startTimeoutMs: 300_000
+    logFile: values.log
   })
   try {
     const ours = await Effect.runPromise(moveUnderFire({

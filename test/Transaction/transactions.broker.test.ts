@@ -11,6 +11,7 @@ import { type Broker, ofPulsar } from "../conformance/broker.ts"
 import { eventually, needs, testOn, textTopic } from "../conformance/support.ts"
 import { transactions } from "../conformance/transactions.ts"
 import { javaTransactions } from "../interop/peers.ts"
+import { generatedPrograms } from "../model/onPulsar.ts"
 import { everyWayOfSending } from "../Producer/everyWayOfSending.ts"
 import { admin } from "../pulsar/admin.ts"
 import { type RunningBroker, startBroker } from "../pulsar/broker.ts"
@@ -20,7 +21,7 @@ import { aborted, committed, contentOf, outcomeOf, pipeline } from "./support.ts
 
 const given = inject("broker")
 const version = parseVersion(process.env["PULSAR_TEST_VERSION"] || "4.0.8")
-const maxOpen = 8
+const maxOpen = 64
 
 describe.skipIf("missing" in given)("a real Pulsar", () => {
   if ("missing" in given) return
@@ -32,12 +33,12 @@ describe.skipIf("missing" in given)("a real Pulsar", () => {
       settings: {
         transactionCoordinatorEnabled: "true",
         acknowledgmentAtBatchIndexLevelEnabled: "true",
-        maxActiveTransactionsPerCoordinator: String(maxOpen)
-      },
-      startTimeoutMs: 120_000
+        maxActiveTransactionsPerCoordinator: String(maxOpen),
+        activeConsumerFailoverDelayTimeMillis: "100"
+      }
     })
     broker = ofPulsar(running.serviceUrl, running.adminUrl)
-  }, 130_000)
+  })
   afterAll(() => running?.stop(), 60_000)
   const test = testOn(() => broker, 120_000)
 
@@ -136,4 +137,7 @@ describe.skipIf("missing" in given)("a real Pulsar", () => {
         assert.strictEqual(yield* outcomeOf(committed(Effect.void)), expected)
       })
   )
+
+  // Last, because these programs leave transactions open.
+  if (version === "4.0.8") generatedPrograms(() => broker)
 })

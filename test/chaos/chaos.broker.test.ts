@@ -1,18 +1,51 @@
 /**
- * A minute of chaos against a real broker of its own, which is killed on the way. `npm run test:chaos` runs longer.
+ * The tests that kill a real broker, and share one for that. `npm run test:chaos` and `npm run test:ledger` run longer.
  */
 import { assert, it } from "@effect/vitest"
-import { describe, inject } from "vitest"
-import { format, runChaos } from "./run.ts"
+import { afterAll, beforeAll, describe, inject } from "vitest"
+import { faultsOf, runLedger } from "../ledger/run.ts"
+import type { RunningBroker } from "../pulsar/broker.ts"
+import { format, runChaos, startChaosBroker } from "./run.ts"
 
 const given = inject("broker")
 
 describe.skipIf("missing" in given)("chaos", () => {
+  let broker: RunningBroker
+  beforeAll(async () => void (broker = await startChaosBroker()))
+  afterAll(() => broker?.stop())
+
+  it(
+    "20,000 messages over two unloads and a SIGKILL of the broker, with deduplication: each once, in order",
+    async ({ onTestFailed }) => {
+      const lines: Array<string> = []
+      onTestFailed(() => console.log(lines.join("\n")))
+      const report = await runLedger({
+        messages: 20_000,
+        size: 1024,
+        unloads: 2,
+        kills: 1,
+        serviceUrl: broker.serviceUrl,
+        adminUrl: broker.adminUrl,
+        deduplication: true,
+        log: (line) => lines.push(`${new Date().toISOString()} ${line}`),
+        kill: async () => {
+          await broker.kill()
+          await broker.restart()
+        }
+      })
+      assert.deepStrictEqual(faultsOf(report, true), [])
+      assert.strictEqual(report.faults, 3)
+      assert.strictEqual(report.stored, 20_000)
+    },
+    600_000
+  )
+
   it(
     "a minute of faults, kills among them, seed 7: every send answered, nothing lost, nothing stored twice",
     async () => {
       const lines: Array<string> = []
       const report = await runChaos({
+        broker,
         seed: 7,
         durationMillis: 60_000,
         killEveryMillis: 30_000,

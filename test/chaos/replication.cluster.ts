@@ -11,7 +11,7 @@ const topic = Topic.make("persistent://geo/all/numbers", { codec: Codec.string }
 
 const startCluster = Effect.fnUntraced(function*(name: string) {
   const { adminUrl, serviceUrl } = yield* Effect.acquireRelease(
-    Effect.promise(() => startBroker({ settings: { clusterName: name }, startTimeoutMs: 120_000 })),
+    Effect.promise(() => startBroker({ settings: { clusterName: name } })),
     (broker) => Effect.promise(() => broker.stop())
   )
   const client = yield* PulsarClient.make({ serviceUrl })

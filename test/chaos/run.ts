@@ -24,6 +24,8 @@ export interface Options {
   readonly cutEveryMillis?: number | undefined
   /** Payloads are damaged, too, and order is not judged; see the schedule. */
   readonly damage?: boolean | undefined
+  /** A broker from `startChaosBroker`, which the caller stops. By default the run starts its own. */
+  readonly broker?: RunningBroker | undefined
   /** Where the broker's log stays; by default it goes with the broker. */
   readonly brokerLog?: string | undefined
   /** Only topics whose name has this in it. */
@@ -295,6 +297,9 @@ const fetchUnload = async (adminUrl: string, topic: string): Promise<void> => {
   await admin(adminUrl).unload(topic).catch(() => {})
 }
 
+export const startChaosBroker = (logFile?: string) =>
+  startBroker({ logFile, settings: { keepAliveIntervalSeconds: "5", brokerDeduplicationEntriesInterval: "100" } })
+
 export const runChaos = async (options: Options): Promise<Report> => {
   const log = options.log ?? (() => {})
   const faults = Schedule.schedule(options.seed, {
@@ -304,11 +309,7 @@ export const runChaos = async (options: Options): Promise<Report> => {
     ...(options.everyMillis === undefined ? undefined : { everyMillis: options.everyMillis }),
     ...(options.killEveryMillis === undefined ? undefined : { killEveryMillis: options.killEveryMillis })
   })
-  const broker = await startBroker({
-    logFile: options.brokerLog,
-    startTimeoutMs: 180_000,
-    settings: { keepAliveIntervalSeconds: "5", brokerDeduplicationEntriesInterval: "100" }
-  })
+  const broker = options.broker ?? await startChaosBroker(options.brokerLog)
   const trace = options.traceFile === undefined ? undefined : new Trace(options.traceFile)
   const proxy = await ChaosProxy.start(broker.port, trace)
   try {
@@ -319,7 +320,7 @@ export const runChaos = async (options: Options): Promise<Report> => {
   } finally {
     await proxy.stop()
     await trace?.end()
-    await broker.stop()
+    if (broker !== options.broker) await broker.stop()
   }
 }
 

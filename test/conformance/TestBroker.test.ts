@@ -1,5 +1,5 @@
 import { Effect, Exit, Scope } from "effect"
-import { afterAll, beforeAll } from "vitest"
+import { afterAll, beforeAll, describe } from "vitest"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { activity } from "./activity.ts"
 import { type Broker, ofTestBroker } from "./broker.ts"
@@ -32,24 +32,29 @@ beforeAll(async () => {
 })
 afterAll(() => Effect.runPromise(Scope.close(scope, Exit.void)))
 
+// These tests mostly wait, and each has its own topics and client.
+describe.concurrent("side by side", () => {
+  deliveries("deliveries on the TestBroker", () => broker)
+  partitions("partitions on the TestBroker", () => broker)
+  letters("letters on the TestBroker", () => broker)
+  positions("positions on the TestBroker", () => broker)
+  subscriptions("subscriptions on the TestBroker", () => broker)
+  sending("sending to the TestBroker", () => broker)
+  settling("settling on the TestBroker", () => broker)
+  observing("observing on the TestBroker", () => broker)
+  schemas("schemas on the TestBroker", () => broker)
+  redelivery("redelivery on the TestBroker", () => broker)
+  activity("activity on the TestBroker", () => broker)
+  nonPersistent("non-persistent topics on the TestBroker", () => broker)
+  refusals("refusals of the TestBroker", () => broker)
+  topics("topics on the TestBroker", () => broker)
+})
+
+// These keep the process busy, and the storms measure its memory.
 conformance("conformance on the TestBroker", () => broker)
-deliveries("deliveries on the TestBroker", () => broker)
 chunks("chunks on the TestBroker", () => broker)
-partitions("partitions on the TestBroker", () => broker)
 encrypted("encryption on the TestBroker", () => broker)
-letters("letters on the TestBroker", () => broker)
-positions("positions on the TestBroker", () => broker)
 storms("storms on the TestBroker", () => broker, small)
-subscriptions("subscriptions on the TestBroker", () => broker)
 streams("streams on the TestBroker", () => broker)
-sending("sending to the TestBroker", () => broker)
-settling("settling on the TestBroker", () => broker)
-observing("observing on the TestBroker", () => broker)
-schemas("schemas on the TestBroker", () => broker)
-redelivery("redelivery on the TestBroker", () => broker)
-activity("activity on the TestBroker", () => broker)
 transactions("transactions on the TestBroker", () => broker)
-nonPersistent("non-persistent topics on the TestBroker", () => broker)
-refusals("refusals of the TestBroker", () => broker)
-topics("topics on the TestBroker", () => broker)
 ownership("ownership on the TestBroker", () => broker)

@@ -25,6 +25,9 @@ import {
 
 export const pulsarVersion = "4.0.8"
 
+/** How long a start may take. It needs about 15 seconds of CPU, which a busy machine spreads over minutes. */
+export const startTimeoutMs = 300_000
+
 export interface BrokerOptions {
   /** 4.0.8 by default. */
   readonly version?: PulsarVersion | undefined
@@ -44,8 +47,6 @@ export interface BrokerOptions {
   readonly tls?: boolean | undefined
   /** Where the broker's log goes (appended), and stays. By default a temporary file, which `stop` removes. */
   readonly logFile?: string | undefined
-  /** How long a start may take; 90 s by default. */
-  readonly startTimeoutMs?: number | undefined
   /** The JVM's memory options. */
   readonly memory?: string | undefined
 }
@@ -200,7 +201,7 @@ const startOnce = async (home: string, java: string, options: BrokerOptions): Pr
         "--no-functions-worker",
         "--no-stream-storage"
       ], environment(home, dataDir, memory))
-      await process_.healthy(adminUrl, tokens?.admin, options.startTimeoutMs ?? 90_000)
+      await process_.healthy(adminUrl, tokens?.admin, startTimeoutMs)
     }
     await start()
     if (tokens) await grant(adminUrl, tokens)

@@ -8,7 +8,7 @@ import { mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises"
 import { connect } from "node:net"
 import { tmpdir } from "node:os"
 import { join, resolve } from "node:path"
-import { BrokerProcess, edit, ensureDistribution, environment } from "./broker.ts"
+import { BrokerProcess, edit, ensureDistribution, environment, startTimeoutMs } from "./broker.ts"
 import { requireJava, run } from "./cache.ts"
 import { freePort } from "./ports.ts"
 
@@ -37,8 +37,6 @@ export interface ClusterOptions {
   readonly dataDir?: string | undefined
   /** Settings of both brokers' `broker.conf`. */
   readonly settings?: Readonly<Record<string, string>> | undefined
-  /** The least that a step of the start may take, in milliseconds; 90 s by default. */
-  readonly startTimeoutMs?: number | undefined
 }
 
 const listens = (port: number): Promise<boolean> =>
@@ -62,7 +60,7 @@ export const startCluster = async (options: ClusterOptions = {}): Promise<Cluste
   const dir = options.dataDir === undefined
     ? await mkdtemp(join(realpathSync(tmpdir()), "effect-pulsar-cluster-"))
     : resolve(options.dataDir)
-  const timeoutMs = options.startTimeoutMs ?? 90_000
+  const timeoutMs = startTimeoutMs
   const taken = new Set<number>()
   const port = async () => {
     const free = await freePort(taken)

@@ -1,5 +1,5 @@
 /**
- * Chooses the files of `npm run test:quick` by their text, so that a new test needs no entry in a list.
+ * Chooses the unit test files that share a process, and those of `npm run test:quick`, by their text, so that a new test needs no entry in a list.
  */
 import { globSync, readFileSync } from "node:fs"
 import { dirname, join } from "node:path"
@@ -10,7 +10,7 @@ const signs = [
   /"node:child_process"/,
   // The real clock.
   /\bit\.live\b/,
-  // The quick files share a process, so they can't measure its heap or replace its modules.
+  // Files that share a process can't measure its heap or replace its modules.
   /--expose-gc|\bvi\.mock\(/
 ]
 
@@ -45,7 +45,10 @@ const isSlow = (file: string, seen = new Set<string>()): boolean => {
       .some(([, path]) => isSlow(join(dirname(file), path), seen))
 }
 
-export const quickFiles = (): Array<string> =>
+/** The files that run one after the other in a process, which then loads Effect and the sources only once. */
+export const sharingFiles = (): Array<string> =>
   globSync(["test/**/*.test.ts", "examples/**/*.test.ts"], { cwd: root })
     .map((file) => file.replaceAll("\\", "/"))
-    .filter((file) => !file.endsWith(".broker.test.ts") && !heavyFiles.includes(file) && !isSlow(join(root, file)))
+    .filter((file) => !file.endsWith(".broker.test.ts") && !isSlow(join(root, file)))
+
+export const quickFiles = (): Array<string> => sharingFiles().filter((file) => !heavyFiles.includes(file))
