@@ -58,6 +58,7 @@ export default defineConfig({
           ...common,
           name: "broker",
           include: ["test/**/*.broker.test.ts"],
+          isolate: false,
           globalSetup: ["test/support/globalSetup.ts"],
           testTimeout: 120_000,
           // Some files start a broker of their own.

@@ -53,6 +53,17 @@ describe("imports", () => {
     assert.deepStrictEqual(upwards, [])
   })
 
+  it("imports within a consumer's session point only to lower parts", () => {
+    const order = "session moves epochs receiving chunks redelivering acknowledging flow subscription position".split(
+      " "
+    )
+    const partOf = (file: string) => order.indexOf(/^Consumer\/session\/(\w+)/.exec(file)?.[1] ?? "")
+    const upwards = [...imports].flatMap(([file, targets]) =>
+      targets.filter((target) => partOf(target) >= 0 && partOf(target) < partOf(file)).map((it) => `${file} -> ${it}`)
+    )
+    assert.deepStrictEqual(upwards, [])
+  })
+
   it("imports form no cycle, not even through type imports", () => {
     const inCircle = [...imports.keys()].filter((file) => {
       const reached = new Set(imports.get(file))

@@ -10,6 +10,8 @@ const root = join(fileURLToPath(import.meta.url), "../..")
 const source = readdirSync(join(root, "src"), { recursive: true, encoding: "utf8" })
   .filter((name) => name.endsWith(".ts") && !/^(cli|testing)\/|Generated/.test(name))
   .map((name) => readFileSync(join(root, "src", name), "utf8"))
+  // The parts of a consumer's session log through `Component.warn`.
+  .map((text) => text.includes("extends Component") ? text.replaceAll("this.warn(", "logWarning(") : text)
   .join("\n")
 const page = readFileSync(join(root, "docs/observing.md"), "utf8")
 
@@ -38,7 +40,7 @@ describe("docs/observing.md", () => {
     const lines = [...source.matchAll(/log(?:Warning|Error)\(\s*([`"][\s\S]{0,400})/g)].map(([, text]) => text)
     assert.isAtLeast(lines.length, 15)
     for (const line of lines) {
-      const [text] = line.split(/\n\s*\)|`\)|"\)|, (?:error|cause)\)/)
+      const [text] = line.split(/\n\s*\)|`\)|"\)|, (?:error|cause|\.\.\.cause)\)/)
       const hasWords = /[a-z]{2}/.test(text.replace(/\$\{[^}]*\}/g, ""))
       assert.isTrue(!hasWords || rows.some((words) => text.includes(words)), text)
     }

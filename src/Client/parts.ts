@@ -76,7 +76,7 @@ type Client = Pick<Supervisor.Options, "backoff" | "clusters" | "lookup" | "oper
 /** The validation rule for the option `partitionUpdateInterval`. An infinite interval turns updates off. */
 export const updateIntervalRule = O.withDefault(O.positiveDuration, "1 minute")
 
-/** Asks the broker for the parts of a topic. Without `mayCreate` it fails for a missing topic or partition. */
+/** @internal Asks the broker for the parts of a topic. Without `mayCreate` it fails for a missing topic or partition. */
 export const lookUp = (whole: Part, mayCreate: boolean, deadline: Supervisor.Deadline, client: Client) => {
   const { lookup } = client
   const asked = Effect.suspend(() =>
@@ -85,7 +85,7 @@ export const lookUp = (whole: Part, mayCreate: boolean, deadline: Supervisor.Dea
   return Effect.map(Supervisor.retryCreate(whole.topic, asked, deadline, client), (count) => partsOf(whole, count))
 }
 
-/** Finds the parts behind a name. A partition that is named directly needs no lookup. */
+/** @internal Finds the parts behind a name. A partition that is named directly needs no lookup. */
 export const find = (
   named: Part,
   mayCreate: boolean,
@@ -123,7 +123,7 @@ const followPartitions =
     return Effect.asVoid(Effect.forkScoped(Effect.forever(Effect.andThen(Effect.sleep(interval), look))))
   }
 
-/** Finds the parts that match a pattern. The broker lists a partitioned topic as its partitions. */
+/** @internal Finds the parts that match a pattern. The broker lists a partitioned topic as its partitions. */
 export const findMatching = Effect.fnUntraced(function*(
   name: string,
   query: TopicList.Options["query"],
@@ -177,7 +177,7 @@ const countUnlessDeleted = (
     })
   )
 
-/** Opens the session of a part, and keeps it open. See `Supervisor.run`. */
+/** @internal Opens the session of a part, and keeps it open. See `Supervisor.run`. */
 export const supervise = (
   part: Part,
   client: Client,
@@ -193,7 +193,7 @@ const deletionMillis = 10_000
 const lookMillis = 500
 
 /**
- * The check before a session reconnects, so that it doesn't recreate a deleted topic. Undefined for a part that was not
+ * @internal The check before a session reconnects, so that it doesn't recreate a deleted topic. Undefined for a part that was not
  * found through its topic.
  */
 export const guardOf = (

@@ -326,16 +326,17 @@ const tokenSettings = (keyFile: string, tokens: BrokerTokens): Record<string, st
 const grant = (adminUrl: string, tokens: BrokerTokens): Promise<void> =>
   admin(adminUrl, tokens.admin).grantPermission("public/default", tokens.clientRole, ["produce", "consume"])
 
+/** A test's broker ends before the optimizing compiler has paid for itself, and verifying its classes is a quarter of its start. */
+const quickStart = "-XX:TieredStopAtLevel=1 -XX:ReservedCodeCacheSize=160m " +
+  "-XX:+UnlockDiagnosticVMOptions -XX:-BytecodeVerificationRemote"
+
 /** The environment of `bin/pulsar`: nothing that is set for another Pulsar, and nothing written outside `dataDir`. */
 export const environment = (home: string, dataDir: string, memory: string): NodeJS.ProcessEnv => ({
   ...Object.fromEntries(
     Object.entries(process.env).filter(([key]) => !/^(PULSAR_|BOOKIE_|BK_)/.test(key) && key !== "OPTS")
   ),
   PULSAR_MEM: memory,
-  // A test's broker ends before the optimizing compiler has paid for itself.
-  PULSAR_GC: `-XX:+UseG1GC -XX:+PerfDisableSharedMem${
-    process.env["VITEST"] ? " -XX:TieredStopAtLevel=1 -XX:ReservedCodeCacheSize=160m" : ""
-  }`,
+  PULSAR_GC: `-XX:+UseG1GC -XX:+PerfDisableSharedMem ${process.env["VITEST"] ? quickStart : ""}`,
   PULSAR_GC_LOG: "-Xlog:disable -Xlog:all=warning:stderr",
   PULSAR_EXTRA_OPTS: `-Dpulsar.allocator.exit_on_oom=true -Djava.io.tmpdir=${join(dataDir, "tmp")}`,
   PULSAR_LOG_DIR: dataDir,

@@ -6,22 +6,17 @@ import { dirname, join } from "node:path"
 
 const root = join(import.meta.dirname, "../..")
 
-const signs = [
-  /"node:child_process"/,
-  // The real clock.
-  /\bit\.live\b/,
-  // Files that share a process can't measure its heap or replace its modules.
-  /--expose-gc|\bvi\.mock\(/
-]
+/** A file that measures its process or replaces a global needs a process of its own. */
+const needsOwnProcess = /--expose-gc|getActiveResourcesInfo|\bvi\.stubGlobal\(/
+/** Child processes and the real clock. */
+const waits = /"node:child_process"|\bit\.live\b/
 
-/** These files have no such sign, but compute for seconds. */
+/** These files don't wait, but compute for seconds. */
 export const heavyFiles = [
   "test/Client/Create.test.ts",
   "test/Client/Dispatch.test.ts",
   "test/Client/Lookup.test.ts",
   "test/Client/Outages.test.ts",
-  "test/Codec/CompiledSchemas.test.ts",
-  "test/Codec/GeneratedCodecs.test.ts",
   "test/Consumer/Delivery.test.ts",
   "test/Consumer/Seek.test.ts",
   "test/Consumer/Silence.test.ts",
@@ -35,20 +30,21 @@ export const heavyFiles = [
   "test/options.test.ts"
 ]
 
-/** Whether a file has one of the signs, or imports a helper that has one. */
-const isSlow = (file: string, seen = new Set<string>()): boolean => {
+/** Whether a file has a sign, or imports a helper that has it. */
+const has = (sign: RegExp, file: string, seen = new Set<string>()): boolean => {
   if (seen.has(file) || !file.startsWith(join(root, "test"))) return false
   seen.add(file)
   const text = readFileSync(file, "utf8")
-  return signs.some((sign) => sign.test(text)) ||
+  return sign.test(text) ||
     [...text.matchAll(/^(?:import (?!type ).*|\}) from "(\..*\.ts)"$/gm)]
-      .some(([, path]) => isSlow(join(dirname(file), path), seen))
+      .some(([, path]) => has(sign, join(dirname(file), path), seen))
 }
 
 /** The files that run one after the other in a process, which then loads Effect and the sources only once. */
 export const sharingFiles = (): Array<string> =>
   globSync(["test/**/*.test.ts", "examples/**/*.test.ts"], { cwd: root })
     .map((file) => file.replaceAll("\\", "/"))
-    .filter((file) => !file.endsWith(".broker.test.ts") && !isSlow(join(root, file)))
+    .filter((file) => !file.endsWith(".broker.test.ts") && !has(needsOwnProcess, join(root, file)))
 
-export const quickFiles = (): Array<string> => sharingFiles().filter((file) => !heavyFiles.includes(file))
+export const quickFiles = (): Array<string> =>
+  sharingFiles().filter((file) => !heavyFiles.includes(file) && !has(waits, join(root, file)))

@@ -11,7 +11,7 @@ import type { Part } from "../../Client/parts.ts"
 import type { Completion } from "../../internal/completion.ts"
 import { before, type EntryId, lastOf, type MessageId } from "../../MessageId.ts"
 import type { CompressionError } from "../../Protocol/compression.ts"
-import type { BrokerEntryMetadata, MessageMetadata } from "../../Protocol/PulsarApiGenerated.js"
+import type { BrokerEntryMetadata, CommandMessage, MessageMetadata } from "../../Protocol/PulsarApiGenerated.js"
 import type { PulsarError } from "../../PulsarError.ts"
 import { type Acked, mark } from "../session/acknowledging/ackedDuplicates.ts"
 import type { CumulativeAckGuard } from "../session/acknowledging/cumulativeAck.ts"
@@ -20,6 +20,19 @@ import type { ClusterHistory } from "../session/position/clusterHistory.ts"
 import type { SchemaSource, WriterSchemas } from "../session/receiving/writerSchemas.ts"
 import type { ReceiveStats } from "../session/stats.ts"
 import { type Action, Event, isClaimed, isFinal, isUnsettled, State, step } from "./messageState.ts"
+
+/** An entry as it came from the broker, with the permits that it has used. It may still be encrypted. */
+export interface Arrived {
+  readonly command: CommandMessage
+  readonly entry: EntryId
+  readonly metadata: MessageMetadata
+  readonly payload: Uint8Array
+  readonly brokerEntryMetadata: BrokerEntryMetadata | undefined
+  readonly checksum: number | undefined
+  readonly cost: number
+  /** The bytes that the entry counts against `maxReceiveBytes`. */
+  readonly weight: number
+}
 
 /** An ack receipt: it completes when the broker has confirmed an acknowledgement. */
 export type Receipt = Completion<void, PulsarError>

@@ -17,7 +17,6 @@ import {
 } from "../../messages/deliveredEntry.ts"
 import { Component } from "../component.ts"
 import type { SessionPosition } from "../position/sessionPosition.ts"
-import type { Redelivery } from "../redelivering/redelivery.ts"
 import type { ReceiveStats } from "../stats.ts"
 import { type Acked, covers, mark, type Marks, newBatch } from "./ackedDuplicates.ts"
 import type { AckSender } from "./ackSender.ts"
@@ -26,7 +25,7 @@ import { CumulativeAckGuard } from "./cumulativeAck.ts"
 interface Deps {
   readonly position: SessionPosition
   readonly ackSender: AckSender
-  readonly redelivery: Pick<Redelivery, "cancel" | "cancelUpTo">
+  readonly redelivery: { cancel(entries: ReadonlyArray<EntryId>): void; cancelUpTo(entry: EntryId): void }
   readonly chunks: { onAcknowledged(received: DeliveredEntry): void; dropCopies(): void }
   readonly stats: ReceiveStats
 }

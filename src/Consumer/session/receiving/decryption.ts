@@ -20,33 +20,15 @@ import type { ConsumerDecryptionFailed } from "../../../Encryption/encryptionTel
 import { BoundedMap } from "../../../internal/boundedMap.ts"
 import { Fifo } from "../../../internal/fifo.ts"
 import type { EntryId } from "../../../MessageId.ts"
-import {
-  type BrokerEntryMetadata,
-  type CommandMessage,
-  type EncryptionKeys,
-  type MessageMetadata,
-  pulsar
-} from "../../../Protocol/PulsarApiGenerated.js"
+import { type EncryptionKeys, type MessageMetadata, pulsar } from "../../../Protocol/PulsarApiGenerated.js"
 import { EncryptionError } from "../../../PulsarError.ts"
+import type { Arrived } from "../../messages/deliveredEntry.ts"
 import type { OnDecryptionFailure } from "../../settings.ts"
 import type { AckSender } from "../acknowledging/ackSender.ts"
 import { Component } from "../component.ts"
 import type { SessionBuffer } from "../flow/sessionBuffer.ts"
 import type { Subscription } from "../subscription/subscription.ts"
 import type { Timers } from "../timers.ts"
-
-/** An entry as it came from the broker, with the permits that it has used. It may still be encrypted. */
-export interface Arrived {
-  readonly command: CommandMessage
-  readonly entry: EntryId
-  readonly metadata: MessageMetadata
-  readonly payload: Uint8Array
-  readonly brokerEntryMetadata: BrokerEntryMetadata | undefined
-  readonly checksum: number | undefined
-  readonly cost: number
-  /** The bytes that the entry counts against `maxReceiveBytes`. */
-  readonly weight: number
-}
 
 /** The entry reader's methods that receive entries after decryption. */
 interface Reader {

@@ -14,13 +14,13 @@ import * as Frame from "../../../Protocol/frame.ts"
 import { type CommandMessage, type MessageMetadata, pulsar } from "../../../Protocol/PulsarApiGenerated.js"
 import * as SingleMessage from "../../../Protocol/singleMessage.ts"
 import * as PulsarError from "../../../PulsarError.ts"
-import { allOf, DeliveredEntry } from "../../messages/deliveredEntry.ts"
+import { allOf, type Arrived, DeliveredEntry } from "../../messages/deliveredEntry.ts"
 import { Event } from "../../messages/messageState.ts"
 import { QueuedBatch, weightOf } from "../../messages/queuedBatch.ts"
 import { ChunkReceiver, type Deps as ChunkDeps } from "../chunks/chunkReceiver.ts"
 import { Component } from "../component.ts"
 import type { SilenceWatch } from "../flow/silence.ts"
-import { type Arrived, Decryption, failureMillis } from "./decryption.ts"
+import { Decryption, failureMillis } from "./decryption.ts"
 
 /**
  * The permits that the broker has used for an entry that is skipped or corrupt. The batch size is read without verifying
