@@ -32,7 +32,6 @@ import type * as Encryption from "./Encryption.ts"
 import { Completion } from "./internal/completion.ts"
 import type { Lenient } from "./internal/lenient.ts"
 import * as O from "./internal/options.ts"
-import type { RunFork } from "./internal/runFork.ts"
 import { undoOnFailure } from "./internal/undoOnFailure.ts"
 import { withInspection } from "./internal/withInspection.ts"
 import type { Delivery, Message } from "./Message.ts"
@@ -187,21 +186,20 @@ export const make = <A>(
 export interface Internals<out A> {
   readonly reader: Reader<A>
   readonly sessions: ReadonlyArray<ConsumerSession>
+  /** Callbacks that run whenever a session has subscribed, and is at its position. */
+  readonly afterSubscribe: Set<() => void>
   /** Calls `use` synchronously as each message is taken, so an interruption loses no message. */
   readonly forEach: (use: (message: Message<A>) => void, toEnd: boolean) => Effect.Effect<void, PulsarError.PulsarError>
 }
 
-/** @internal Makes the reader's part of the position on a stored partition. */
-export type PositionOf = (session: ConsumerSession, runFork: RunFork) => ReaderPosition
-
 /** @internal */
 export const makeWithInternals = <A>(
   options: Lenient<Options<A>>,
-  positionOf: PositionOf = (session, runFork) => new ReaderPosition(session.settings, { session, runFork })
+  Position = ReaderPosition
 ): Effect.Effect<Internals<A>, PulsarError.PulsarError, PulsarClient | Scope.Scope> =>
   // Close the reader again if it can't seek to its start position.
   Effect.flatMap(PulsarClient, (client) =>
-    Supervisor.allOrNothing(Effect.provideService(open(options, positionOf), PulsarClient, client)))
+    Supervisor.allOrNothing(Effect.provideService(open(options, Position), PulsarClient, client)))
 
 const rules = O.struct<Options<unknown>>()({
   ...receivingRules,
@@ -215,7 +213,7 @@ const rules = O.struct<Options<unknown>>()({
 
 const open = Effect.fnUntraced(function*<A>(
   given: Lenient<Options<A>>,
-  positionOf: PositionOf
+  Position: typeof ReaderPosition
 ): Effect.fn.Return<Internals<A>, PulsarError.PulsarError, PulsarClient | Scope.Scope> {
   const { internals } = yield* PulsarClient
   const clock = yield* Clock.Clock
@@ -226,6 +224,7 @@ const open = Effect.fnUntraced(function*<A>(
 
   /** One callback per stream that waits for the topic's end. Each checks whether the end has been reached. */
   const endChecks = new Set<() => void>()
+  const afterSubscribe = new Set<() => void>()
   const { consumer, deadline, messageDelivery, queue, sessions } = yield* openConsumer<A>({
     ...Struct.pick(options, Struct.keys(receivingRules)),
     topic: given.topic,
@@ -238,7 +237,7 @@ const open = Effect.fnUntraced(function*<A>(
     startPaused: true
   }, {
     name: options.subscription ?? subscriptionPrefix,
-    positionOf: (session) => positionOf(session, runFork),
+    positionOf: (session, isLate) => new Position(session.settings, { afterSubscribe, isLate, runFork, session }),
     startOf: (partitions) => startsOf(partitions, start, inclusive, clock.currentTimeMillisUnsafe()),
     startOfNew: (partition) => {
       // Read a new partition from its beginning, unless a `start` function returns a position for it. If the function returns
@@ -477,7 +476,7 @@ const open = Effect.fnUntraced(function*<A>(
     lastMessageIds: consumer.lastMessageIds,
     queuedBytes: consumer.queuedBytes
   }, () => ({ _id: "Reader", topic, subscription, connection }))
-  return { reader, sessions, forEach }
+  return { reader, sessions, afterSubscribe, forEach }
 })
 
 const isLatest = (to: Destination): boolean =>

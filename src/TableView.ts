@@ -103,7 +103,6 @@ export const make = Effect.fnUntraced(function*<A>(
   const topicCheck = O.read(O.topic, options?.topic, "topic")
   if (topicCheck._tag === "Failure") return yield* PulsarError.invalidConfig("createReader", topicCheck.failure)
   const { codec, name } = options.topic
-  let follower: Follower<A> | undefined
   const source = yield* Reader.makeWithInternals<A | null>({
     ...options,
     subscriptionPrefix: options.subscriptionPrefix ?? "table-view",
@@ -121,10 +120,10 @@ export const make = Effect.fnUntraced(function*<A>(
     start: "earliest",
     readCompacted: true,
     onUndecodable: options.onUndecodable ?? "skip"
-  }, (session, runFork) => new ViewPosition(session, runFork, follower !== undefined, () => follower?.onSubscribed()))
+  }, ViewPosition)
   const { connection, topic } = source.reader
   const table = new Table<A>()
-  follower = new Follower(source, table)
+  const follower = new Follower(source, table)
   yield* follower.load
   yield* Effect.forkScoped(follower.follow)
   // This finalizer runs before the follower is interrupted, so that a pending refresh fails.

@@ -25,6 +25,22 @@ const entriesOf = <A>(view: TableView.TableView<A>) =>
 const settled = TestClock.adjust(1)
 
 describe("TableView", () => {
+  it.effect("a view misses no tombstone on an added partition that is compacted while the view is cut off", () =>
+    Effect.gen(function*() {
+      const broker = yield* TestBroker.TestBroker
+      broker.createPartitionedTopic("prices", 1)
+      broker.publishRaw("prices-partition-0", { partitionKey: "a" }, "1")
+      const view = yield* TableView.make({ topic: prices, partitionUpdateInterval: "1 second" })
+      broker.createPartitionedTopic("prices", 2)
+      yield* TestClock.adjust("2 seconds")
+      broker.dropConnections()
+      broker.publishRaw("prices-partition-1", { partitionKey: "a" }, "")
+      broker.publishRaw("prices-partition-1", { partitionKey: "b" }, "2")
+      yield* (yield* PulsarAdmin.PulsarAdmin).topics.compact("prices-partition-1")
+      yield* TestClock.adjust("5 seconds")
+      assert.deepStrictEqual(yield* entriesOf(view), { b: 2 })
+    }).pipe(Effect.provide(TestBroker.layer())))
+
   it.effect.each([0, 3])(
     "a view has each key's last value, and follows later updates; partitions: %i",
     (partitions) =>

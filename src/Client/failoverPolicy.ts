@@ -4,7 +4,7 @@
 
 export interface Health {
   readonly isUp: boolean
-  /** The time of the last change between up and down, in milliseconds. */
+  /** The time of the last change between up and down, or of a break between two probes, in milliseconds. */
   readonly since: number
 }
 

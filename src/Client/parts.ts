@@ -29,7 +29,7 @@ export interface Part {
   /** Whether the topic stores messages. A non-persistent topic can't redeliver. */
   readonly isPersistent: boolean
   /**
-   * The topic's partition count when it was looked up. Absent for a partition that the user named directly, or that
+   * How many partitions the topic had at least when this part was found. Absent for a partition that the user named directly, or that
    * matched a pattern.
    */
   readonly partitions?: number

@@ -38,7 +38,7 @@ export interface Reading {
   /** The subscription name that metrics show. It is stable, whereas the name on the broker may differ for each reader. */
   readonly name: string
   /** Makes the reader's part of the position, on a topic that stores messages. */
-  readonly positionOf: (session: ConsumerSession) => ReaderHooks
+  readonly positionOf: (session: ConsumerSession, isLate: boolean) => ReaderHooks
   /** The start position of each partition. A publish time needs a seek after subscribing. */
   readonly startOf: (
     partitions: ReadonlyArray<{ readonly topic: string; readonly partition: number }>
@@ -76,7 +76,6 @@ export const sessionOpener = Effect.fnUntraced(
     const { internals } = yield* PulsarClient
     const clock = yield* Clock.Clock
     const runFork = Effect.runForkWith(yield* Effect.context<never>())
-    const positionKind = reading !== undefined ? "forwardOnly" : options.durable ? "durable" : "nonDurable"
     const cache = new SchemaCache(clock)
     const starts = reading?.startOf(main)
     if (starts?._tag === "Failure") return yield* PulsarError.invalidConfig("createReader", starts.failure, topic)
@@ -109,7 +108,7 @@ export const sessionOpener = Effect.fnUntraced(
           ...own,
           ...part,
           ...share,
-          positionKind: isPersistent ? positionKind : "none",
+          positionKind: !isPersistent ? "none" : options.durable ? "durable" : "nonDurable",
           startPaused: true,
           reuseBuffers: settings.streaming && options.reuseBuffers,
           // Subscribe with AUTO_CONSUME, which skips the broker's schema compatibility check, if the codec has no single
@@ -143,7 +142,7 @@ export const sessionOpener = Effect.fnUntraced(
           onSilence: (cause) => onState({ _tag: "Silent", cause }),
           onActive: isOfRetry(part) ? undefined : (isActive) => shared.activity.setActive(part.topic, isActive),
           onRead: reading?.onRead,
-          readerOf: isPersistent ? reading?.positionOf : undefined,
+          readerOf: (session) => isPersistent ? reading?.positionOf(session, isLate) : undefined,
           onEnded
         })
         yield* session.entryReader.chunks.assemble

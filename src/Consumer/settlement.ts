@@ -289,7 +289,7 @@ const isForeign = ({ position: { history } }: ConsumerSession, named: Named): bo
   isMessage(named) ? history.isForeign(named.received.epoch) : history.isForeignId(idOf(named))
 
 const unfitForTransaction = (session: ConsumerSession, named: Named): string | undefined => {
-  if (session.settings.positionKind !== "durable") {
+  if (!session.settings.subscribe.durable) {
     return `only a durable subscription can take part in a transaction; ${useOutside}`
   }
   if (!isMessage(named)) return session.acks.unfitForAck(idOf(named))

@@ -78,12 +78,13 @@ export const make = <Part extends object>(
 ): (key: string | undefined) => Part | string => {
   if (typeof routing === "function") {
     return (key) => {
+      let index: number
       try {
-        const index = routing({ key }, parts.length)
-        return parts[index] ?? `the routing function named partition ${index} of ${parts.length}`
+        index = routing({ key }, parts.length)
       } catch (cause) {
         return `the routing function threw: ${cause}`
       }
+      return parts[index] ?? `the routing function named partition ${index} of ${parts.length}`
     }
   }
   let counter = start

@@ -10,16 +10,34 @@ import type { ConsumerSession } from "../Consumer/session/session.ts"
 import type { EntryId } from "../MessageId.ts"
 import type { MessageMetadata } from "../Protocol/PulsarApiGenerated.js"
 import { LookBack } from "./lookBack.ts"
+import { ReaderCursor } from "./readerCursor.ts"
 import { SkipWatch } from "./skipWatch.ts"
 
-export class ReaderPosition extends Component<{ readonly session: ConsumerSession }> implements ReaderHooks {
+interface Deps {
+  readonly session: ConsumerSession
+  /** Whether the partition was added to an open reader. */
+  readonly isLate: boolean
+  readonly afterSubscribe: ReadonlySet<() => void>
+}
+
+export class ReaderPosition extends Component<Deps> implements ReaderHooks {
   readsCompacted = this.settings.subscribe.readCompacted === true
   readonly session = this.deps.session
-  private readonly skips = new SkipWatch(this.settings, this.deps)
+  readonly cursor = new ReaderCursor("nonDurable")
+  private readonly skips = new SkipWatch(this.settings, { ...this.deps, cursor: this.cursor })
   private lookBack = LookBack.of(this.settings.start)
 
   onLocated({ from }: Located): boolean {
     return this.skips.onSubscribed(this.session.subscription.markAtStart, from)
+  }
+
+  beforePermits(): void {
+    const chunks = [...this.cursor.deliveredAfterWanted.values()]
+    if (chunks.length > 0) this.session.ackSender.addEntries(chunks)
+  }
+
+  onSubscribed(): void {
+    for (const listener of this.deps.afterSubscribe) listener()
   }
 
   onAnswer(answer: Last): void {

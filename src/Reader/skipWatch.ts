@@ -11,9 +11,14 @@ import * as Effect from "effect/Effect"
 import { isEnd } from "../Consumer/position.ts"
 import { Component } from "../Consumer/session/component.ts"
 import { isBefore, type Last } from "../Consumer/session/position/continuity.ts"
-import type { Gap } from "../Consumer/session/position/cursor.ts"
 import type { ConsumerSession } from "../Consumer/session/session.ts"
 import { before, comparePositions, type EntryId, isEntry, keyOf } from "../MessageId.ts"
+import type { Gap, ReaderCursor } from "./readerCursor.ts"
+
+interface Deps {
+  readonly session: Pick<ConsumerSession, "buffer" | "epochs" | "subscription" | "timers">
+  readonly cursor: ReaderCursor
+}
 
 interface SuspectGap extends Gap {
   /** The furthest mark-delete position that the reader's own acknowledgements can explain. */
@@ -38,7 +43,7 @@ const recheckMillis = 30_000
 
 const nameOf = (previous: EntryId, entry: EntryId): string => `${keyOf(previous)} ${keyOf(entry)}`
 
-export class SkipWatch extends Component<{ readonly session: ConsumerSession }> {
+export class SkipWatch extends Component<Deps> {
   /**
    * The last entry that arrived, or the mark-delete position at the subscribe. Undefined if the broker reports none.
    */
@@ -85,7 +90,7 @@ export class SkipWatch extends Component<{ readonly session: ConsumerSession }> 
     if (!isNext && !isBefore(previous, entry)) return
     this.previous = entry
     if (isNext || this.isOwnGap(previous, entry)) return
-    const { cursor } = this.deps.session.position
+    const { cursor } = this.deps
     const suspect = { before: cursor.furthest, first: entry, markLimit: previous, wasTaken: cursor.hasTaken(previous) }
     if (cursor.gap === undefined) this.ask(suspect)
     else this.next ??= suspect
@@ -97,7 +102,7 @@ export class SkipWatch extends Component<{ readonly session: ConsumerSession }> 
    */
   onAnswer({ last, mark }: Last): void {
     const { previous } = this
-    if (previous === undefined || mark === undefined || this.deps.session.position.cursor.gap !== undefined) return
+    if (previous === undefined || mark === undefined || this.deps.cursor.gap !== undefined) return
     // A wholly trimmed topic has no last message, but the mark-delete position shows where it ended.
     const end = isEntry(last) ? last : mark
     if (isEntry(end) && isBefore(previous, end) && !isBefore(mark, end) && !this.isOwnGap(previous, end)) {
@@ -110,11 +115,11 @@ export class SkipWatch extends Component<{ readonly session: ConsumerSession }> 
     if (checked?.gap === nameOf(previous, entry) && this.deps.session.timers.now - checked.at < recheckMillis) {
       return this.hasOwnGaps = true
     }
-    return this.hasOwnGaps && this.deps.session.position.cursor.hasTaken(previous)
+    return this.hasOwnGaps && this.deps.cursor.hasTaken(previous)
   }
 
   private ask(suspect: SuspectGap): void {
-    const { buffer, position: { cursor }, subscription, timers } = this.deps.session
+    const { cursor, session: { buffer, subscription, timers } } = this.deps
     const { connection } = subscription
     cursor.gap = suspect
     if (connection === undefined) return

@@ -62,7 +62,7 @@ const askForEnd = (session: ConsumerSession, limit: Duration.Duration): Effect.E
     // The broker's answer revealed skipped entries, and the reader is resubscribing for them. Ask again on the new
     // subscription.
     if (session.subscription.connection === undefined) return askForEnd(session, limit)
-    const epoch = session.position.cursor.gap === undefined ? session.epoch : undefined
+    const epoch = session.position.reader?.cursor.gap === undefined ? session.epoch : undefined
     return Effect.succeed({ ...end, session, switches: session.position.history.switches, epoch })
   })
 }

@@ -47,12 +47,10 @@ export class Follower<A> {
   constructor(source: Reader.Internals<A | null>, table: Table<A>) {
     this.source = source
     this.table = table
-  }
-
-  /** Called when a session has subscribed again, and may have found the table outdated. */
-  onSubscribed(): void {
-    this.isReloading = this.isOutdated
-    this.wakeUp.openUnsafe()
+    source.afterSubscribe.add(() => {
+      this.isReloading = this.isOutdated
+      this.wakeUp.openUnsafe()
+    })
   }
 
   private get stored(): ReadonlyArray<ViewPosition> {
@@ -139,7 +137,7 @@ export class Follower<A> {
 
   /** The only seek of a view. Its sessions don't resume by themselves on another cluster. */
   private readonly rewind = Effect.gen({ self: this }, function*() {
-    for (const position of this.stored) position.readCompacted()
+    for (const position of this.stored) position.readsCompacted = true
     yield* this.source.reader.seek("earliest")
   })
 

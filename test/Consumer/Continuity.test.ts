@@ -21,7 +21,7 @@ interface Return {
 
 /** The session began at 7:1 and got entries up to 7:9. The broker has confirmed 7:2 to 7:4, and 7:6. */
 const verdictOf = (isReader: boolean, { closedOn, from, last, mark, isLastCompacted = false }: Return) => {
-  const continuity = new Continuity(isReader ? "forwardOnly" : "durable")
+  const continuity = new Continuity({ durable: !isReader, isReader })
   const subscribed = { from: undefined, isLastCompacted, broker: "this broker" }
   continuity.onSubscribed({ ...subscribed, answer: { last: id("7:3"), mark: id("7:1") } })
   continuity.onReached(id("7:9"))

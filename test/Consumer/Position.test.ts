@@ -6,6 +6,7 @@ import { Cursor } from "../../src/Consumer/session/position/cursor.ts"
 import { compareEntries, type EntryId, MessageId } from "../../src/MessageId.ts"
 import * as Ids from "../../src/MessageId.ts"
 import * as Uint64 from "../../src/Protocol/uint64.ts"
+import { ReaderCursor } from "../../src/Reader/readerCursor.ts"
 
 const int = (minimum: number, maximum: number) => Schema.Int.check(Schema.isBetween({ minimum, maximum }))
 
@@ -73,7 +74,8 @@ describe("TopicPosition", () => {
       const at = pick % items.length
       const target = items[at]
       const place = TopicPosition.ofMessage(bytes ? fromBytes(target.id) : target.id, inclusive)
-      const cursor = new Cursor(place, "nonDurable")
+      const cursor = new Cursor("nonDurable")
+      cursor.moveTo(place)
       const got = items.filter(({ entries, id }) =>
         entries.every((entry) => compareEntries(entry, place.from) >= 0) &&
         !cursor.isDropped(entries, id.batchIndex)
@@ -134,7 +136,8 @@ describe("Cursor", () => {
       const { entries, items } = build(recipe)
       const from = items.length === 0 ? undefined : items[start % items.length]
       const place = from === undefined ? TopicPosition.everything : TopicPosition.ofMessage(from.id, true)
-      const cursor = new Cursor(place, "forwardOnly")
+      const cursor = new ReaderCursor("nonDurable")
+      cursor.moveTo(place)
       const seen: Array<Item> = []
       let queue: Array<Item> = []
       let pending = new Map<Item, Array<EntryId>>()

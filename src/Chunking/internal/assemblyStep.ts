@@ -6,8 +6,7 @@ import * as HashMap from "effect/HashMap"
 import * as Option from "effect/Option"
 import type { EntryId } from "../../MessageId.ts"
 import * as EntrySet from "../../MessageId/entrySet.ts"
-import * as ChunkTelemetry from "../chunkTelemetry.ts"
-import type { ConsumerSource, DiscardReason } from "../chunkTelemetry.ts"
+import { type ConsumerChunkEvent, consumerEvent, type ConsumerSource, type DiscardReason } from "../chunkTelemetry.ts"
 import type { AskAgain, Chunk, Config, FlowLost, IncompleteReason, Output } from "../model.ts"
 import * as Memory from "./lruMap.ts"
 import {
@@ -602,15 +601,8 @@ export class AssemblyStep<M> {
     this.past = Memory.put(this.past, { size, weight: size * runsPerMessage }, key, past, weightOf(past))
   }
 
-  private received(chunk: Chunk<M>): void {
-    if (!this.config.telemetry) return
-    this.outputs.push({
-      _tag: "Emit",
-      event: ChunkTelemetry.consumerEvent("ConsumerChunkReceived", chunk.source, chunk.uuid, {
-        chunk_id: chunk.chunkId,
-        num_chunks: chunk.numChunks
-      })
-    })
+  private received({ chunkId, numChunks, source, uuid }: Chunk<M>): void {
+    this.emit("ConsumerChunkReceived", source, uuid, { chunk_id: chunkId, num_chunks: numChunks })
   }
 
   private late(chunk: Chunk<M>): void {
@@ -618,25 +610,16 @@ export class AssemblyStep<M> {
   }
 
   private expired(assembly: Assembly<M>, now: number): void {
-    if (!this.config.telemetry) return
-    this.outputs.push({
-      _tag: "Emit",
-      event: ChunkTelemetry.consumerEvent("ConsumerChunkExpired", assembly.source, assembly.uuid, {
-        age_ms: ageOf(assembly, now),
-        received_chunks: assembly.slots.count,
-        num_chunks: assembly.numChunks
-      }, "expired")
-    })
+    const { numChunks, slots, source, uuid } = assembly
+    const measurements = { age_ms: ageOf(assembly, now), received_chunks: slots.count, num_chunks: numChunks }
+    this.emit("ConsumerChunkExpired", source, uuid, measurements, "expired")
   }
 
   private discarded(source: ConsumerSource, uuid: string, reason: DiscardReason, received: number, num: number): void {
-    if (!this.config.telemetry) return
-    this.outputs.push({
-      _tag: "Emit",
-      event: ChunkTelemetry.consumerEvent("ConsumerChunkDiscarded", source, uuid, {
-        received_chunks: received,
-        num_chunks: num
-      }, reason)
-    })
+    this.emit("ConsumerChunkDiscarded", source, uuid, { received_chunks: received, num_chunks: num }, reason)
+  }
+
+  private emit<Tag extends ConsumerChunkEvent["_tag"]>(...event: Parameters<typeof consumerEvent<Tag>>): void {
+    if (this.config.telemetry) this.outputs.push({ _tag: "Emit", event: consumerEvent<Tag>(...event) })
   }
 }

@@ -67,7 +67,7 @@ export const messageStreams =
       let emitted = 0
       let suspect: Envelope | undefined
       const pull: Taking<Arr.NonEmptyArray<B>> = Effect.suspend(() => {
-        if (suspect !== undefined && poison.isPending(suspect)) return Effect.delay(pull, lookAtSuspectMillis)
+        if (suspect !== undefined && poison.examine(suspect)) return Effect.delay(pull, lookAtSuspectMillis)
         suspect = undefined
         unsettled.shrink()
         // Each pull takes up to twice as many messages as the last, so a Stream that ends early has decoded at most twice what

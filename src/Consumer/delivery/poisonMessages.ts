@@ -58,8 +58,8 @@ export class PoisonMessages {
     return this.suspects > 0 && this.suspects-- > 0
   }
 
-  /** Whether a Stream must still wait for its suspect. */
-  isPending(suspect: Envelope): boolean {
+  /** Looks at what became of a suspect. Returns true while its Stream must wait for it. */
+  examine(suspect: Envelope): boolean {
     // The cause is found when a suspect reaches its ack timeout. An application that acknowledges in groups would otherwise
     // time out on every message.
     if (stateOf(suspect) === State.redelivering) this.suspects = 0

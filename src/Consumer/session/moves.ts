@@ -10,13 +10,13 @@ import type { Connection } from "../../Client/connection.ts"
 import * as MessageId from "../../MessageId.ts"
 import * as PulsarError from "../../PulsarError.ts"
 import * as TopicPosition from "../position.ts"
-import { Acknowledgements } from "./acknowledging/acknowledgements.ts"
+import type { Acknowledgements } from "./acknowledging/acknowledgements.ts"
 import { Component } from "./component.ts"
 import type { Deps as EpochDeps, Epochs } from "./epochs.ts"
-import { SilenceWatch } from "./flow/silence.ts"
+import type { SilenceWatch } from "./flow/silence.ts"
 import { ofAnotherCluster } from "./position/clusterHistory.ts"
 import type { Located } from "./position/readerHooks.ts"
-import { WriterSchemas } from "./receiving/writerSchemas.ts"
+import type { WriterSchemas } from "./receiving/writerSchemas.ts"
 import type { Listener } from "./subscription/subscription.ts"
 
 interface Deps extends EpochDeps {
@@ -44,10 +44,8 @@ export class Moves extends Component<Deps> implements Listener {
   onLocated(located: Located): boolean {
     const { acks, position } = this.deps
     const { verdict } = located
-    if (verdict === "reset" || verdict === "maybeReset") {
-      acks.onReset(verdict === "reset")
-      position.onReset(verdict === "reset")
-    }
+    const isReset = verdict === "reset"
+    if (isReset || verdict === "maybeReset") acks.onReset(isReset, position.onReset(isReset))
     if (verdict !== "otherTopic") return position.reader?.onLocated(located) ?? true
     const { switches } = position.history
     this.forgetIds(`before change ${switches}`, `after change ${switches}`, true)
@@ -60,21 +58,21 @@ export class Moves extends Component<Deps> implements Listener {
   }
 
   onSubscribed(connection: Connection): void {
-    const { acks, ackSender, buffer, position, schemas, silence } = this.deps
+    const { ackSender, buffer, position, schemas, silence } = this.deps
     this.wasSubscribed = true
-    acks.duplicates.halfDoneAtClose.clear()
+    ackSender.duplicates.halfDoneAtClose.clear()
     if (position.resumeAt !== undefined) return this.resume(connection, position.resumeAt)
-    if (position.cursor.settled.length > 0) ackSender.addEntries(position.cursor.settled)
+    position.reader?.beforePermits()
     ackSender.flush()
     schemas.forgetVersions()
     buffer.open(connection)
     silence.onSubscribed()
-    position.reader?.onSubscribed?.()
+    position.reader?.onSubscribed()
   }
 
   onClosed(broker: string): void {
     this.deps.position.continuity.onClosed(broker)
-    this.deps.acks.duplicates.onClosed()
+    this.deps.ackSender.duplicates.onClosed()
   }
 
   /**

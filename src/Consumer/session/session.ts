@@ -46,8 +46,8 @@ interface Deps {
   readonly onActive: ((isActive: boolean) => void) | undefined
   readonly onEnded: () => void
   readonly onRead: (() => void) | undefined
-  /** Makes a reader's part of the position. Absent for a consumer. */
-  readonly readerOf: ((session: ConsumerSession) => ReaderHooks) | undefined
+  /** Makes a reader's part of the position. A consumer has none. */
+  readonly readerOf: (session: ConsumerSession) => ReaderHooks | undefined
 }
 
 export class ConsumerSession implements Session {
@@ -71,49 +71,33 @@ export class ConsumerSession implements Session {
   constructor(settings: Settings, deps: Deps) {
     this.settings = settings
     this.queue = deps.queue
-    const {
-      assembler,
-      clock,
-      emit,
-      letters,
-      lookup,
-      nextConsumerId,
-      onActive,
-      onEnded,
-      onRead,
-      onSilence,
-      queue,
-      runFork
-    } = deps
+    const { assembler, clock, runFork } = deps
     // Each part gets parts that were built before it. It reaches a later one only through a narrow view of `session`.
     const timers = this.timers = new Timers(clock, runFork, this)
-    const position = this.position = new SessionPosition(settings, clock.currentTimeMillisUnsafe())
-    const subscription = this.subscription = new Subscription(settings, {
-      lookup,
-      onActive,
-      position,
-      runFork,
-      session: this
-    })
-    const base = { session: this, stats: this.stats, position, runFork, subscription, timers }
+    const position = this.position = new SessionPosition(
+      settings,
+      clock.currentTimeMillisUnsafe(),
+      deps.readerOf(this)
+    )
+    const subscription = this.subscription = new Subscription(settings, { ...deps, position, session: this })
+    const base = { ...deps, session: this, stats: this.stats, position, subscription, timers }
     const schemas = this.schemas = new WriterSchemas(
       settings.baseTopic,
       deps.schemas,
       subscription.sessionState,
       runFork
     )
-    const buffer = this.buffer = new SessionBuffer(settings, { ...base, clock, emit, onRead, queue })
-    const silence = this.silence = new SilenceWatch(settings, { ...base, buffer, nextConsumerId, onSilence })
+    const buffer = this.buffer = new SessionBuffer(settings, base)
+    const silence = this.silence = new SilenceWatch(settings, { ...base, buffer })
     const ackSender = this.ackSender = new AckSender(settings, base)
     const holdMillis = assembler.options.config.expireIncompleteAfter
-    const redelivery = this.redelivery = new Redelivery(settings, { ...base, ackSender, holdMillis, letters })
-    const parts = { ...base, ackSender, buffer, redelivery }
-    const entryReader = this.entryReader = new EntryReader(settings, { ...parts, assembler, emit, letters, silence })
+    const redelivery = this.redelivery = new Redelivery(settings, { ...base, ackSender, holdMillis })
+    const parts = { ...base, ackSender, buffer, redelivery, silence }
+    const entryReader = this.entryReader = new EntryReader(settings, parts)
     const acks = this.acks = new Acknowledgements(settings, { ...parts, chunks: entryReader.chunks })
     const epochs = this.epochs = new Epochs(settings, { ...parts, entryReader })
-    this.moves = new Moves(settings, { ...parts, acks, clock, entryReader, epochs, schemas, silence })
-    this.end = new Termination(settings, { ...parts, nextConsumerId, onEnded })
-    position.reader = deps.readerOf?.(this)
+    this.moves = new Moves(settings, { ...parts, acks, entryReader, epochs, schemas })
+    this.end = new Termination(settings, parts)
   }
 
   get epoch(): number {
@@ -121,7 +105,7 @@ export class ConsumerSession implements Session {
   }
 
   get revision(): number {
-    return this.position.epoch + this.position.movedAt + this.acks.duplicates.revision
+    return this.position.epoch + this.position.movedAt + this.ackSender.duplicates.revision
   }
 
   /** Whether all that has arrived is in the receiver queue, or has left it. */
@@ -165,7 +149,7 @@ export class ConsumerSession implements Session {
 
   /** Sends the pending acknowledgements, and closes the consumer on the broker. Unacknowledged messages stay unacknowledged. */
   readonly close: Effect.Effect<void> = Effect.suspend(() =>
-    Effect.andThen(this.ackSender.drain, () => {
+    Effect.andThen(this.ackSender.drain(), () => {
       this.ackSender.flush()
       return this.stop()
     })

@@ -39,6 +39,8 @@ export class AckSender extends Component<Deps> {
     () => new Completion(),
     this.settings.isPersistent
   )
+  /** The acknowledged entries that the broker may still redeliver. */
+  readonly duplicates = this.unconfirmed.duplicates
   private isStopped = false
   /** Whether the acknowledgements being added belong to a committed transaction, and so need no ACK command. */
   private isCommitted = false
@@ -48,13 +50,11 @@ export class AckSender extends Component<Deps> {
   private readonly asked = new Map<Acks<Receipt>, () => void>()
 
   /** Sends the pending acknowledgements. With `ackReceipt` and a connection it waits for the receipts, so that their callers get them. */
-  get drain(): Effect.Effect<void> {
-    return Effect.suspend(() => {
-      this.flush()
-      const isAwaited = this.settings.awaitReceipts && this.deps.subscription.connection !== undefined
-      const receipts = isAwaited ? this.unconfirmed.unconfirmed : []
-      return Effect.forEach(receipts, (receipt) => Effect.ignore(receipt.await), { discard: true })
-    })
+  drain(): Effect.Effect<void> {
+    this.flush()
+    const isAwaited = this.settings.awaitReceipts && this.deps.subscription.connection !== undefined
+    const receipts = isAwaited ? this.unconfirmed.unconfirmed : []
+    return Effect.forEach(receipts, (receipt) => Effect.ignore(receipt.await), { discard: true })
   }
 
   /** Queues the unconfirmed acknowledgements again, for a new subscribe. */
@@ -97,7 +97,7 @@ export class AckSender extends Component<Deps> {
   addEntries(entries: ReadonlyArray<MessageId.EntryId>, hasSkipped = false): Receipt | undefined {
     if (this.isCommitted) {
       this.unconfirmed.ackGuard.settled(entries)
-      if (!hasSkipped) this.unconfirmed.duplicates.onDone(entries)
+      if (!hasSkipped) this.duplicates.onDone(entries)
       return undefined
     }
     this.unconfirmed.add(entries)

@@ -20,7 +20,7 @@ import type { SessionPosition } from "../position/sessionPosition.ts"
 import type { ReceiveStats } from "../stats.ts"
 import { type Acked, covers, mark, type Marks, newBatch } from "./ackedDuplicates.ts"
 import type { AckSender } from "./ackSender.ts"
-import { CumulativeAckGuard } from "./cumulativeAck.ts"
+import type { CumulativeAckGuard } from "./cumulativeAck.ts"
 
 interface Deps {
   readonly position: SessionPosition
@@ -31,8 +31,7 @@ interface Deps {
 }
 
 export class Acknowledgements extends Component<Deps> implements Acknowledging {
-  /** The acknowledged entries that the broker may still redeliver. */
-  readonly duplicates = this.deps.ackSender.unconfirmed.duplicates
+  private readonly duplicates = this.deps.ackSender.duplicates
   /**
    * What was acknowledged before the last resubscribe, if that included a cumulative acknowledgement. It applies only to
    * messages received before `beforeEpoch`, not to their redeliveries.
@@ -179,10 +178,9 @@ export class Acknowledgements extends Component<Deps> implements Acknowledging {
     this.deps.ackSender.requeue()
   }
 
-  /** Forgets the acknowledgements that would suppress redelivery after a subscription reset. Call it before the position's. */
-  onReset(isCertain: boolean): void {
-    const { ackSender, position } = this.deps
+  /** Forgets the acknowledgements that would suppress redelivery after a subscription reset. */
+  onReset(isCertain: boolean, affectsPending: boolean): void {
     this.earlierMarks = undefined
-    if (position.cursor.furthest !== undefined || isCertain) ackSender.unconfirmed.onReset(isCertain)
+    if (affectsPending) this.deps.ackSender.unconfirmed.onReset(isCertain)
   }
 }

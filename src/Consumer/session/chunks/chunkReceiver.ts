@@ -40,7 +40,7 @@ export interface Deps {
   readonly timers: Timers
   readonly emit: Emit | undefined
   readonly letters: LetterWriter | undefined
-  readonly reader: {
+  readonly entryReader: {
     drop(entries: ReadonlyArray<MessageId.EntryId>, permits: number): void
     warnNoMemory(what: string, cause: Error): void
   }
@@ -105,7 +105,7 @@ export class ChunkReceiver extends Component<Deps> {
   onChunk({ checksum, command, cost, entry, metadata, payload, weight }: Arrived): void {
     const { buffer, position: { reader }, session } = this.deps
     const step = reader?.admitChunk(entry, metadata) ?? "read"
-    if (step === "drop") return this.deps.reader.drop([entry], cost)
+    if (step === "drop") return this.deps.entryReader.drop([entry], cost)
     if (step !== "read") {
       buffer.permits.giveBack(cost)
       return session.epochs.resubscribe({ earlier: step })
@@ -177,7 +177,7 @@ export class ChunkReceiver extends Component<Deps> {
   }
 
   private onOutputs(outputs: ReadonlyArray<ChunkAssembly.Output<MessageMetadata>>): void {
-    const { ackSender, buffer, position: { cursor }, reader, redelivery } = this.deps
+    const { ackSender, buffer, position: { cursor }, entryReader, redelivery } = this.deps
     for (const output of outputs) {
       if ("age" in output) {
         this.deps.session.stats.onAssembled?.(output._tag === "Incomplete" ? output.reason : "completed", output.age)
@@ -189,7 +189,7 @@ export class ChunkReceiver extends Component<Deps> {
         case "Deliver": {
           if (cursor.isDropped(output.entries, -1)) {
             cursor.done(output.entries)
-            reader.drop([...output.entries, ...output.stale], output.permits)
+            entryReader.drop([...output.entries, ...output.stale], output.permits)
             break
           }
           const received = this.receivedParts(output, undefined)
@@ -260,7 +260,7 @@ export class ChunkReceiver extends Component<Deps> {
     try {
       return ChunkPlacement.join(payloads)
     } catch (cause) {
-      this.deps.reader.warnNoMemory("could not be assembled, and will be redelivered", cause as Error)
+      this.deps.entryReader.warnNoMemory("could not be assembled, and will be redelivered", cause as Error)
       received.raise(-1, Event.nack)
       return undefined
     }
@@ -337,7 +337,7 @@ export class ChunkReceiver extends Component<Deps> {
 
   /** Stops assembling redelivered chunked messages whose earlier delivery the application has now acknowledged. */
   dropCopies(): void {
-    const { duplicates } = this.deps.ackSender.unconfirmed
+    const { duplicates } = this.deps.ackSender
     for (const { entry, producerName, uuid } of ChunkAssembly.pendingOf(this.assembly, this.settings.topic)) {
       if (duplicates.isDone(entry)) this.forgetChunks(producerName, uuid)
     }

@@ -2,7 +2,7 @@
  * The streamed chunked messages of one session. A message is queued with its first chunk, and gets further chunks from the
  * chunk assembler until it is complete or given up.
  *
- * This file sends nothing. The session's buffer grants the permits, and the session sends the acknowledgements.
+ * This file sends nothing. The session's buffer grants the permits, and `ackSender.ts` sends the acknowledgements.
  */
 import type * as ChunkAssembly from "../../../Chunking/reducer.ts"
 import { Message } from "../../../Message.ts"

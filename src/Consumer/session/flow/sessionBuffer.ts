@@ -15,7 +15,7 @@ import type { Session } from "../../messages/deliveredEntry.ts"
 import { type MessageQueue, type Queued, type Undecoded, unpack } from "../../messages/messageQueue.ts"
 import type { QueuedBatch } from "../../messages/queuedBatch.ts"
 import { Component } from "../component.ts"
-import type { Cursor } from "../position/cursor.ts"
+import type { ReaderHooks } from "../position/readerHooks.ts"
 import type { Subscription } from "../subscription/subscription.ts"
 import type { Timers } from "../timers.ts"
 import { DeliveryClock } from "./deliveryClock.ts"
@@ -25,7 +25,7 @@ interface Deps {
   readonly clock: Clock.Clock
   readonly session: Session
   readonly subscription: Subscription
-  readonly position: { readonly cursor: Cursor }
+  readonly position: { readonly reader: ReaderHooks | undefined }
   readonly queue: MessageQueue
   readonly timers: Timers
   readonly emit: Emit | undefined
@@ -116,7 +116,7 @@ export class SessionBuffer extends Component<Deps> {
   }
 
   private countBeforeGap(): number {
-    const { gap } = this.deps.position.cursor
+    const gap = this.deps.position.reader?.cursor.gap
     const count = gap === undefined
       ? -1
       : this.gathered.findIndex(({ received }) => compareEntries(received.entries.at(-1)!, gap.first) >= 0)
@@ -153,7 +153,7 @@ export class SessionBuffer extends Component<Deps> {
     this.permits.raise({ _tag: "Closed" })
   }
 
-  /** Grants the first permits after a subscribe on this connection, unless the session is paused. */
+  /** Grants the first permits after a subscribe on this connection. Before `pausedUntil` it sets a timer, which calls it again. */
   open(connection = this.awaitsPermitsOn): void {
     const { subscription, timers } = this.deps
     this.awaitsPermitsOn = connection

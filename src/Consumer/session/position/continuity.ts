@@ -9,7 +9,6 @@
  */
 import { before, comparePositions, type EntryId, isEntry, type MessageId } from "../../../MessageId.ts"
 import { isEnd } from "../../position.ts"
-import type { PositionKind } from "./cursor.ts"
 
 /**
  * The broker's answer to GET_LAST_MESSAGE_ID: the topic's last message, and the subscription's mark-delete position.
@@ -56,7 +55,8 @@ const startsBeyond = (end: EntryId, from: EntryId | undefined): boolean =>
   from !== undefined && !isEnd(from) && from.entryId > 0n && !isEnd(end) && end.ledgerId < from.ledgerId
 
 export class Continuity {
-  private readonly kind: PositionKind
+  private readonly durable: boolean
+  private readonly isReader: boolean
   /** The furthest entry that the topic is known to have had. */
   private reach: EntryId | undefined
   /**
@@ -76,12 +76,9 @@ export class Continuity {
   private unreached: { readonly end: EntryId; readonly ledgerId: bigint } | undefined
   private isContradicted = false
 
-  constructor(kind: PositionKind) {
-    this.kind = kind
-  }
-
-  private get durable(): boolean {
-    return this.kind === "durable"
+  constructor({ durable, isReader }: { readonly durable: boolean; readonly isReader: boolean }) {
+    this.durable = durable
+    this.isReader = isReader
   }
 
   /** Forgets the known positions, because the session itself seeks or switches clusters. */
@@ -176,7 +173,7 @@ export class Continuity {
 
   /** Whether the broker has put a reader into an earlier ledger than the one that it was reading. */
   private lacksPosition(mark: EntryId, from: EntryId | undefined): boolean {
-    if (this.kind !== "forwardOnly" || this.closedOn !== undefined || this.mark === undefined || from === undefined) {
+    if (!this.isReader || this.closedOn !== undefined || this.mark === undefined || from === undefined) {
       return false
     }
     return !isEnd(from) && from.entryId > 0n && mark.ledgerId < from.ledgerId && isBefore(mark, this.mark)

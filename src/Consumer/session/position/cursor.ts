@@ -23,28 +23,13 @@ import {
 import * as EntrySet from "../../../MessageId/entrySet.ts"
 import * as TopicPosition from "../../position.ts"
 
-/** Who keeps a session's position. */
-export type PositionKind =
-  /** The broker does. */
-  | "durable"
-  /** The session does. It may move back when redelivery is requested. */
-  | "nonDurable"
-  /** The session does, and only moves it forward, so no message is delivered twice. */
-  | "forwardOnly"
-  /** Nobody does, because the topic stores no messages. */
-  | "none"
+/** Who keeps a session's position: the broker, the session, or nobody, because the topic stores no messages. */
+export type PositionKind = "durable" | "nonDurable" | "none"
 
 /** A queued message that was dropped before delivery, and must be read again. */
 export interface Forgotten {
   readonly messageId: MessageId
   readonly received: { readonly entries: ReadonlyArray<EntryId> }
-}
-
-/** A gap in the ids of two entries that arrived one after the other. */
-export interface Gap {
-  /** The entry before the gap. Undefined if none had arrived. */
-  readonly before: EntryId | undefined
-  readonly first: EntryId
 }
 
 /** The most ranges of delivered entries to remember on a Shared or Key_Shared subscription. */
@@ -53,15 +38,10 @@ const maxRuns = 4000
 export class Cursor {
   /** Whether the session keeps the position, because the broker forgets it at a disconnect. */
   readonly isLocal: boolean
-  /**
-   * A gap in the entry ids that is being checked, because the broker may have skipped messages there. Later entries are
-   * held back, and a resubscribe starts before the gap.
-   */
-  gap: Gap | undefined
   /** Whether the session began with the first message of the topic. */
   isFromEarliest = false
   /** All messages up to this id were delivered, or are before the start position. */
-  private taken: MessageId | undefined
+  protected taken: MessageId | undefined
   /** The entry at which the last subscribe asked the broker to start. */
   private from: EntryId | undefined
   /** The start position. Messages up to this id are never delivered. */
@@ -72,18 +52,9 @@ export class Cursor {
    */
   private dropped: MessageId | undefined
   /** The furthest entry that has arrived since the last subscribe. */
-  private arrived: EntryId | undefined
+  protected arrived: EntryId | undefined
   /** The entries that await redelivery. Later entries may already have been delivered. */
-  private readonly wanted = new Map<string, EntryId>()
-  /** The entries that awaited redelivery when a reader last subscribed, and that have not arrived since. */
-  private readonly outstanding = new Set<string>()
-  /**
-   * The chunks that a reader received while an earlier entry awaited redelivery. They are acknowledged after a
-   * resubscribe. Otherwise the broker would resend them, and they could push the awaited message out of the chunk buffer
-   * each time.
-   */
-  private readonly deliveredAfterWanted = new Map<string, EntryId>()
-  private readonly isForwardOnly: boolean
+  protected readonly wanted = new Map<string, EntryId>()
   private readonly isShared: boolean
   /**
    * The entries delivered on a Shared or Key_Shared subscription. `deliveredBefore` is their snapshot at the last
@@ -92,11 +63,9 @@ export class Cursor {
   private delivered = EntrySet.empty
   private deliveredBefore = EntrySet.empty
 
-  constructor(start: TopicPosition.TopicPosition | undefined, kind: PositionKind, isShared = false) {
-    this.isForwardOnly = kind === "forwardOnly"
-    this.isLocal = kind === "nonDurable" || this.isForwardOnly
+  constructor(kind: PositionKind, isShared = false) {
+    this.isLocal = kind === "nonDurable"
     this.isShared = isShared
-    this.moveTo(start)
   }
 
   /**
@@ -109,11 +78,9 @@ export class Cursor {
     this.dropped = place?.after
     this.from = place?.from
     this.isFromEarliest = place !== undefined && compareEntries(place.from, earliest) === 0
-    this.arrived = this.gap = undefined
+    this.arrived = undefined
     this.delivered = this.deliveredBefore = EntrySet.empty
     this.wanted.clear()
-    this.outstanding.clear()
-    this.deliveredAfterWanted.clear()
   }
 
   /**
@@ -181,35 +148,21 @@ export class Cursor {
 
   /** Whether an entry up to this message still awaits redelivery. */
   wantsUpTo(last: MessageId): boolean {
-    if (this.wanted.size === 0) return false
-    for (const entry of this.wanted.values()) if (compareEntries(entry, last) <= 0 && !this.isGone(entry)) return true
-    return false
+    return this.wanted.size > 0 && this.awaited.some((entry) => compareEntries(entry, last) <= 0)
   }
 
-  /**
-   * Whether an entry that awaits redelivery no longer exists. That shows when a later entry arrives first: the broker has
-   * trimmed it, or compaction has removed it.
-   */
-  private isGone(entry: EntryId): boolean {
-    const { arrived, gap } = this
-    return gap === undefined && arrived !== undefined && compareEntries(entry, arrived) < 0 &&
-      this.outstanding.has(keyOf(entry))
+  protected get awaited(): ReadonlyArray<EntryId> {
+    return [...this.wanted.values()]
   }
 
   /** Records that these entries await redelivery. */
   want(entries: ReadonlyArray<EntryId>): void {
-    if (!this.isLocal) return
-    for (const entry of entries) {
-      this.wanted.set(keyOf(entry), entry)
-      this.deliveredAfterWanted.delete(keyOf(entry))
-    }
+    if (this.isLocal) { for (const entry of entries) this.wanted.set(keyOf(entry), entry) }
   }
 
   /** Records that these entries no longer await redelivery. */
   done(entries: ReadonlyArray<EntryId>): void {
-    if (this.wanted.size === 0) return
-    for (const entry of entries) this.wanted.delete(keyOf(entry))
-    if (this.wanted.size === 0) this.deliveredAfterWanted.clear()
+    if (this.wanted.size > 0) { for (const entry of entries) this.wanted.delete(keyOf(entry)) }
   }
 
   /** Records that no entry up to `end` awaits redelivery. */
@@ -217,14 +170,8 @@ export class Cursor {
     this.done([...this.wanted.values()].filter((entry) => compareEntries(entry, end) <= 0))
   }
 
-  /** The delivered chunks to acknowledge after a resubscribe, so that the broker doesn't resend them. */
-  get settled(): ReadonlyArray<EntryId> {
-    return [...this.deliveredAfterWanted.values()]
-  }
-
   onArrived(entry: EntryId): void {
     this.arrived = further(this.arrived, entry)
-    if (this.outstanding.size > 0) this.outstanding.delete(keyOf(entry))
   }
 
   /** The furthest entry that has arrived since the last subscribe. */
@@ -232,18 +179,7 @@ export class Cursor {
     return this.arrived
   }
 
-  /** Whether the messages up to this entry were delivered, or are before the start position. */
-  hasTaken(entry: EntryId): boolean {
-    return this.taken !== undefined && comparePositions(entry, this.taken) <= 0
-  }
-
   onTaken(id: MessageId): void {
-    if (this.isForwardOnly && this.wanted.size > 0) {
-      for (const entry of id.chunks ?? []) {
-        if (!this.wanted.has(keyOf(entry))) this.deliveredAfterWanted.set(keyOf(entry), entry)
-      }
-    }
-    if (this.isForwardOnly && isUpTo(id, id.batchIndex, this.taken)) return
     this.taken = id
     // Only Shared and Key_Shared track single entries, and a batch counts as delivered only with its last message.
     if (!this.isShared || id.batchIndex + 1 < id.batchSize) return
@@ -254,10 +190,8 @@ export class Cursor {
    * Moves the position back before a message that was put back into the receiver queue, so that a reconnect doesn't skip
    * it.
    */
-  onPutBack(id: MessageId, isIncomplete = false): void {
+  onPutBack(id: MessageId, _isIncomplete = false): void {
     if (!this.isLocal) return
-    // An incomplete chunked message is delivered out of order, so don't rewind to it. Mark only its chunks as needed again.
-    if (this.isForwardOnly && isIncomplete) return this.want(id.chunks!)
     if (this.isShared) this.delivered = EntrySet.without(this.delivered, EntrySet.fromEntries(id.chunks ?? [id]))
     if (isUpTo(id, id.batchIndex, this.taken) && !this.isWanted(id.chunks ?? [id])) {
       this.taken = TopicPosition.ofMessage(id, true).after
@@ -268,26 +202,18 @@ export class Cursor {
   isPast(last: MessageId, isIdle: boolean): boolean {
     if (this.wantsUpTo(last)) return false
     if (!isEntry(last) || isUpTo(last, last.batchIndex, this.taken)) return true
-    return isIdle && this.gap === undefined && this.arrived !== undefined && compareEntries(last, this.arrived) <= 0
+    return isIdle && this.arrived !== undefined && compareEntries(last, this.arrived) <= 0
   }
 
   /**
    * The entry at which a non-durable subscription resumes: after the delivered messages, but no later than any entry
    * that is still needed. Delivered messages that arrive again are dropped. Undefined leaves the start to the broker and
-   * the options.
+   * the options. A forgotten message from `limit` on says nothing of the entries before it.
    */
-  resumeFrom(forgotten: ReadonlyArray<Forgotten>, held: EntryId | undefined): EntryId | undefined {
+  resumeFrom(forgotten: ReadonlyArray<Forgotten>, held: EntryId | undefined, limit?: EntryId): EntryId | undefined {
     if (!this.isLocal) return undefined
-    this.done([...this.wanted.values()].filter((entry) => this.isGone(entry)))
-    // An incomplete chunked message is queued late, when assembly gives up on it. The position may be past it by then, so
-    // record that it must be redelivered.
-    for (const { messageId, received } of this.isForwardOnly ? forgotten : []) {
-      if (isUpTo(messageId, messageId.batchIndex, this.taken)) this.want(received.entries)
-    }
     const first = forgotten.find(({ received }) => !this.isWanted(received.entries))
-    const { gap } = this
-    if (gap !== undefined) this.arrived = gap.before
-    if (first !== undefined && (gap === undefined || compareEntries(first.messageId, gap.first) < 0)) {
+    if (first !== undefined && (limit === undefined || compareEntries(first.messageId, limit) < 0)) {
       this.taken = TopicPosition.ofMessage(first.messageId, true).after
     }
     const { taken } = this
@@ -301,14 +227,12 @@ export class Cursor {
     if (this.arrived !== undefined) candidates.push(TopicPosition.next(this.arrived))
     else if (this.from !== undefined) candidates.push(this.from)
     this.from = candidates.sort(comparePositions)[0]
-    this.arrived = this.gap = undefined
-    this.outstanding.clear()
-    if (this.isForwardOnly) { for (const key of this.wanted.keys()) this.outstanding.add(key) }
+    this.arrived = undefined
     return this.from
   }
 }
 
-const isUpTo = (entry: EntryId, batchIndex: number, end: MessageId | undefined): boolean => {
+export const isUpTo = (entry: EntryId, batchIndex: number, end: MessageId | undefined): boolean => {
   if (end === undefined || TopicPosition.isEnd(end)) return false
   const order = compareEntries(entry, end)
   return order === 0 ? end.batchIndex < 0 || batchIndex <= end.batchIndex : order < 0

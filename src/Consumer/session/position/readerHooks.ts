@@ -1,8 +1,9 @@
-/** What a session tells and asks the reader that it belongs to. `Reader/readerPosition.ts` implements it. */
+/** What a session tells and asks the reader that it belongs to. `ReaderPosition` implements it, and `ViewPosition` its optional members. */
 import type { EntryId } from "../../../MessageId.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import type { PublishTime, TopicPosition } from "../../position.ts"
 import type { Last, Verdict } from "./continuity.ts"
+import type { Cursor } from "./cursor.ts"
 
 /** Where a subscribe has put the session. */
 export interface Located {
@@ -15,16 +16,20 @@ export interface Located {
 }
 
 export interface ReaderHooks {
+  /** Messages from `gap.first` on must wait, because the broker may have skipped earlier ones. */
+  readonly cursor: Cursor & { readonly gap: { readonly first: EntryId } | undefined }
   /** Whether the next subscribe reads the compacted topic. */
   readonly readsCompacted: boolean
   /** Whether the reader chooses the position on another cluster or topic, so that the session must not. */
   readonly seeksItself?: boolean
-  /** If present, a resubscribe first refuses to create the topic, and calls this if it is missing. */
+  /** If present, a resubscribe first refuses to create the topic, which would look like a trimmed one. Called if it is missing. */
   onDeleted?(): void
   /** Returns false if the session must subscribe again. */
   onLocated(located: Located): boolean
+  /** Called after a subscribe, while acknowledgements still go before the first permits. */
+  beforePermits(): void
   /** Called when the session has subscribed and is at its position. */
-  onSubscribed?(): void
+  onSubscribed(): void
   /** Called with each GET_LAST_MESSAGE_ID answer. */
   onAnswer(answer: Last): void
   /** Called for each entry, before `Cursor.onArrived`. */

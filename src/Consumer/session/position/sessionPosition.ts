@@ -26,7 +26,7 @@ export class SessionPosition {
   /** After a cluster switch: the position to seek to before any permit is granted. */
   resumeAt: TopicPosition.TopicPosition | TopicPosition.PublishTime | undefined
   /** Absent for a consumer. */
-  reader: ReaderHooks | undefined
+  readonly reader: ReaderHooks | undefined
   readonly cursor: Cursor
   readonly continuity: Continuity
   readonly history = new ClusterHistory()
@@ -38,16 +38,18 @@ export class SessionPosition {
    */
   private reset: { readonly epoch: number; readonly furthest: MessageId.EntryId } | undefined
 
-  constructor(settings: Settings, now: number) {
+  constructor(settings: Settings, now: number, reader: ReaderHooks | undefined) {
     this.settings = settings
+    this.reader = reader
     const { positionKind: kind, singleActive, subscribe } = settings
     const isFromLatest = subscribe.initialPosition !== pulsar.proto.CommandSubscribe.InitialPosition.Earliest
     const start = settings.start ?? TopicPosition.ofMessage(isFromLatest ? MessageId.latest : MessageId.earliest, false)
     // A broker sends compacted messages that are older than its first stored ledger only if SUBSCRIBE has the earliest id as
     // its start.
     const namesStart = kind === "nonDurable" && subscribe.readCompacted === true && !isFromLatest
-    this.cursor = new Cursor(namesStart ? start : settings.start, kind, !singleActive)
-    this.continuity = new Continuity(kind)
+    this.cursor = reader?.cursor ?? new Cursor(kind, !singleActive)
+    this.cursor.moveTo(namesStart ? start : settings.start)
+    this.continuity = new Continuity({ durable: !this.cursor.isLocal, isReader: reader !== undefined })
     this.resumeTime.moveTo(start, now)
   }
 
@@ -60,7 +62,7 @@ export class SessionPosition {
    * still hold and nack a message that lies before it.
    */
   get passesUnsettled(): boolean {
-    return this.settings.positionKind === "nonDurable"
+    return this.cursor.isLocal && this.reader === undefined
   }
 
   /**
@@ -115,13 +117,14 @@ export class SessionPosition {
     this.reader?.onAnswer(answer)
   }
 
-  /** Notes a possible reset of the subscription. A certain one also ends the effect of the last seek. */
-  onReset(isCertain: boolean): void {
+  /** Notes a possible reset of the subscription. A certain one also ends the last seek. Returns whether it can affect acknowledgements. */
+  onReset(isCertain: boolean): boolean {
     const { furthest } = this.cursor
     if (furthest !== undefined) {
       this.reset = { epoch: this.epoch, furthest: MessageId.further(this.reset?.furthest, furthest) }
     }
     if (isCertain) this.cursor.moveTo(undefined)
+    return isCertain || furthest !== undefined
   }
 
   onSeek(to: TopicPosition.TopicPosition | TopicPosition.PublishTime, now: number): void {

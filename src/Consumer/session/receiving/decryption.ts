@@ -30,18 +30,11 @@ import type { SessionBuffer } from "../flow/sessionBuffer.ts"
 import type { Subscription } from "../subscription/subscription.ts"
 import type { Timers } from "../timers.ts"
 
-/** The entry reader's methods that receive entries after decryption. */
-interface Reader {
-  /** Processes an entry, whether decrypted or unchanged. */
-  onEntry(arrived: Arrived): void
-  /** Requests later redelivery of an entry that could not be decrypted. */
-  redeliverLater(arrived: Arrived): void
-}
-
 interface Deps {
   readonly timers: Timers
   readonly emit: ((event: ConsumerDecryptionFailed) => void) | undefined
-  readonly reader: Reader
+  /** `onEntry` gets each entry, decrypted or unchanged. `redeliverLater` gets one that could not be decrypted. */
+  readonly reader: { onEntry(arrived: Arrived): void; redeliverLater(arrived: Arrived): void }
   readonly ackSender: AckSender
   readonly subscription: Subscription
   /** Counts the bytes of waiting entries, and queues the messages that are decrypted after their socket read. */
@@ -165,12 +158,16 @@ export class Decryption extends Component<Deps> {
     })
     // Log only a payload that fails to decrypt. A missing key is logged once by `requestKey`, and not for each entry.
     if (error.kind === "payload") {
-      this.warn(`entry ${entry.ledgerId}:${entry.entryId}: ${error.message}; ${outcome[action]}`)
+      this.report(`entry ${entry.ledgerId}:${entry.entryId}: ${error.message}`, action)
     }
     if (action === "consume") return this.letThrough(arrived, error)
     if (action === "fail") return deps.reader.redeliverLater(arrived)
     deps.ackSender.refuseEntries([entry], pulsar.proto.CommandAck.ValidationError.DecryptionError)
     deps.buffer.permits.giveBack(arrived.cost)
+  }
+
+  private report(message: string, action: OnDecryptionFailure): void {
+    this.warn(`${message}; ${outcome[action]}`)
   }
 
   // ---- data keys -----------------------------------------------------------------------------------------------
@@ -201,7 +198,7 @@ export class Decryption extends Component<Deps> {
             this.failures.delete(id)
             this.known.set(id, { dataKey: result.success, keys: wrapped })
           } else {
-            this.warn(`${result.failure.message}; ${outcome[decryption.onFailure]}`)
+            this.report(result.failure.message, decryption.onFailure)
             this.failures.set(id, { error: result.failure, until: this.deps.timers.now + failureMillis })
           }
           this.drain()

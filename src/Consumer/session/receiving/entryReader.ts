@@ -71,7 +71,7 @@ const wantedIndexesOf = (
   return indexes
 }
 
-interface Deps extends Omit<ChunkDeps, "reader"> {
+interface Deps extends Omit<ChunkDeps, "entryReader"> {
   /** `fail` ends the session, because it can't consume the entries that arrive. */
   readonly session: ChunkDeps["session"] & { fail(error: PulsarError.PulsarError): void }
   readonly silence: SilenceWatch
@@ -83,10 +83,8 @@ const validation = pulsar.proto.CommandAck.ValidationError
 export class EntryReader extends Component<Deps> {
   /** The first entry that has arrived in this epoch. */
   firstArrived: MessageId.EntryId | undefined
-  readonly chunks: ChunkReceiver = new ChunkReceiver(this.settings, { ...this.deps, reader: this })
+  readonly chunks: ChunkReceiver = new ChunkReceiver(this.settings, { ...this.deps, entryReader: this })
   private readonly decryption: Decryption = new Decryption(this.settings, { ...this.deps, reader: this })
-
-  // ---- entries -------------------------------------------------------------------------------------------------
 
   onMessage(command: CommandMessage, body: Uint8Array | undefined): void {
     const { ackSender, buffer, position, subscription } = this.deps
@@ -99,7 +97,7 @@ export class EntryReader extends Component<Deps> {
     position.reader?.onArrived(entry)
     position.cursor.onArrived(entry)
     this.firstArrived ??= entry
-    const { duplicates } = ackSender.unconfirmed
+    const { duplicates } = ackSender
     if (duplicates.mayRepeat(entry) && duplicates.isDone(entry)) {
       // Drop the redelivery of an acknowledged entry, and acknowledge it again: the broker counts it as unacknowledged.
       ackSender.addEntries([entry])
@@ -164,7 +162,7 @@ export class EntryReader extends Component<Deps> {
       return buffer.addMessage(new Message<never>(received, -1, bytes, undefined, -1, cost), weight)
     }
     if (batchSize > 1 && this.settings.receiverQueueSize === 0) return this.refuseBatch(batchSize)
-    if (this.settings.batchIndexAck && !cursor.isLocal) ackSender.unconfirmed.duplicates.onBatchArrived(entry)
+    if (this.settings.batchIndexAck && !cursor.isLocal) ackSender.duplicates.onBatchArrived(entry)
     this.onBatch(arrived, received)
   }
 
@@ -211,9 +209,7 @@ export class EntryReader extends Component<Deps> {
   private refuseBatch(batchSize: number): void {
     const message = `a batch of ${batchSize} messages arrived, and receiverQueueSize 0 allows one message at a ` +
       "time; use a queue of 1 or more, or send without batching"
-    this.deps.session.fail(
-      PulsarError.notAllowed("receive", message, this.settings.topic)
-    )
+    this.deps.session.fail(PulsarError.notAllowed("receive", message, this.settings.topic))
   }
 
   /** Drops entries that the broker had to send although they are before the session's position. */

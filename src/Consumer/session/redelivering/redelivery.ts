@@ -174,7 +174,7 @@ export class Redelivery extends Component<Deps> implements Redelivering {
     if (this.settings.singleActive || cursor.isBeforeStart(entries)) return session.epochs.resubscribe()
     // Send the pending acknowledgements first, so that acknowledged messages are not redelivered too.
     ackSender.flush()
-    ackSender.unconfirmed.duplicates.onAsked(entries)
+    ackSender.duplicates.onAsked(entries)
     subscription.redeliver(connection, entries)
   }
 
@@ -184,7 +184,7 @@ export class Redelivery extends Component<Deps> implements Redelivering {
     // or they would arrive twice.
     if (this.settings.singleActive) return this.deps.session.epochs.redeliverAll()
     for (const entries of messages) this.stopAckTimeout(entries)
-    this.deps.ackSender.unconfirmed.duplicates.onAsked(messages.flat())
+    this.deps.ackSender.duplicates.onAsked(messages.flat())
   }
 
   /** Cancels the pending redelivery and the ack timeout of an acknowledged message. */

@@ -2,7 +2,7 @@
  * A consumer's registration on its broker, across reconnects. This file sends the commands to subscribe, grant permits,
  * redeliver, seek and close. `ackSender.ts` sends the acknowledgements.
  *
- * `moves.ts` chooses the start position of each subscribe.
+ * `moves.ts` prepares each subscribe, and gives its start position.
  */
 import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"

@@ -6,7 +6,7 @@ import * as Effect from "effect/Effect"
 import * as Schedule from "effect/Schedule"
 import type { Connection } from "../../../Client/connection.ts"
 import { findMigration, mayBeScalable } from "../../../Client/scalableTopics.ts"
-import { make, NotAllowedError, type PulsarError } from "../../../PulsarError.ts"
+import { notAllowed, type PulsarError } from "../../../PulsarError.ts"
 import type { Settings } from "../../settings.ts"
 import { Component } from "../component.ts"
 import type { SessionPosition } from "../position/sessionPosition.ts"
@@ -18,15 +18,10 @@ import type { Subscription } from "./subscription.ts"
  * Whether the topic is terminated. The protocol has no request for this, so a probe subscribes at the end and waits for
  * REACHED_END_OF_TOPIC.
  */
-export const isTerminated = (
-  connection: Connection,
-  consumerId: number,
-  settings: Settings
-): Effect.Effect<boolean, PulsarError> =>
-  Effect.map(
-    probe(connection, settings, { consumerId, purpose: "end", listenFor: "1 second" }),
-    (heard) => heard === "endOfTopic"
-  )
+export const isTerminated = (connection: Connection, consumerId: number, settings: Settings) => {
+  const heard = probe(connection, settings, { consumerId, purpose: "end", listenFor: "1 second" })
+  return Effect.map(heard, (it) => it === "endOfTopic")
+}
 
 export const migrationRetries = { times: 5, schedule: Schedule.spaced("1 second") }
 
@@ -36,7 +31,7 @@ export const inDoubt = (refusal: PulsarError, topic: string): PulsarError => {
     : ""
   const message = "the topic is terminated, and the broker did not say whether it was migrated to a scalable topic: " +
     refusal.reason.message + cure
-  return make("receive", new NotAllowedError({ message }), topic)
+  return notAllowed("receive", message, topic)
 }
 
 /**

@@ -1,0 +1,103 @@
+/**
+ * A reader's cursor. It only moves forward, so no message is delivered twice, and a delivered message counts as
+ * acknowledged. A consumer's may move back when it requests redelivery.
+ */
+import type { TopicPosition } from "../Consumer/position.ts"
+import { Cursor, type Forgotten, isUpTo } from "../Consumer/session/position/cursor.ts"
+import { compareEntries, comparePositions, type EntryId, keyOf, type MessageId } from "../MessageId.ts"
+
+/** A gap in the ids of two entries that arrived one after the other. */
+export interface Gap {
+  /** The entry before the gap. Undefined if none had arrived. */
+  readonly before: EntryId | undefined
+  readonly first: EntryId
+}
+
+export class ReaderCursor extends Cursor {
+  /**
+   * A gap in the entry ids that is being checked, because the broker may have skipped messages there. Later entries are
+   * held back, and a resubscribe starts before the gap.
+   */
+  gap: Gap | undefined
+  /** The entries that awaited redelivery when the reader last subscribed, and that have not arrived since. */
+  private outstanding = new Set<string>()
+  /**
+   * The chunks that arrived while an earlier entry awaited redelivery. They are acknowledged after a
+   * resubscribe. Otherwise the broker would resend them, and they could push the awaited message out of the chunk buffer
+   * each time.
+   */
+  readonly deliveredAfterWanted = new Map<string, EntryId>()
+
+  override moveTo(place: TopicPosition | undefined): void {
+    super.moveTo(place)
+    this.gap = undefined
+    this.outstanding.clear()
+    this.deliveredAfterWanted.clear()
+  }
+
+  protected override get awaited(): ReadonlyArray<EntryId> {
+    return super.awaited.filter((entry) => !this.isGone(entry))
+  }
+
+  /**
+   * Whether an entry that awaits redelivery no longer exists. That shows when a later entry arrives first: the broker has
+   * trimmed it, or compaction has removed it.
+   */
+  private isGone(entry: EntryId): boolean {
+    const { arrived, gap } = this
+    return gap === undefined && arrived !== undefined && compareEntries(entry, arrived) < 0 &&
+      this.outstanding.has(keyOf(entry))
+  }
+
+  override want(entries: ReadonlyArray<EntryId>): void {
+    super.want(entries)
+    for (const entry of entries) this.deliveredAfterWanted.delete(keyOf(entry))
+  }
+
+  override done(entries: ReadonlyArray<EntryId>): void {
+    super.done(entries)
+    if (this.wanted.size === 0 && this.deliveredAfterWanted.size > 0) this.deliveredAfterWanted.clear()
+  }
+
+  override onArrived(entry: EntryId): void {
+    super.onArrived(entry)
+    if (this.outstanding.size > 0) this.outstanding.delete(keyOf(entry))
+  }
+
+  /** Whether the messages up to this entry were delivered, or are before the start position. */
+  hasTaken(entry: EntryId): boolean {
+    return this.taken !== undefined && comparePositions(entry, this.taken) <= 0
+  }
+
+  override onTaken(id: MessageId): void {
+    if (this.wanted.size > 0 && id.chunks !== undefined) {
+      for (const entry of id.chunks) {
+        if (!this.wanted.has(keyOf(entry))) this.deliveredAfterWanted.set(keyOf(entry), entry)
+      }
+    }
+    if (!isUpTo(id, id.batchIndex, this.taken)) super.onTaken(id)
+  }
+
+  /** An incomplete chunked message is delivered out of order, so don't rewind to it. Mark only its chunks as needed again. */
+  override onPutBack(id: MessageId, isIncomplete = false): void {
+    return isIncomplete ? this.want(id.chunks!) : super.onPutBack(id)
+  }
+
+  override isPast(last: MessageId, isIdle: boolean): boolean {
+    return super.isPast(last, isIdle && this.gap === undefined)
+  }
+
+  override resumeFrom(forgotten: ReadonlyArray<Forgotten>, held: EntryId | undefined): EntryId | undefined {
+    this.done(super.awaited.filter((entry) => this.isGone(entry)))
+    // An incomplete chunked message is queued late, when assembly gives up on it. The position may be past it by then, so
+    // record that it must be redelivered.
+    for (const { messageId, received } of forgotten) {
+      if (isUpTo(messageId, messageId.batchIndex, this.taken)) this.want(received.entries)
+    }
+    if (this.gap !== undefined) this.arrived = this.gap.before
+    const from = super.resumeFrom(forgotten, held, this.gap?.first)
+    this.gap = undefined
+    this.outstanding = new Set(this.wanted.keys())
+    return from
+  }
+}
