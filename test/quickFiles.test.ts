@@ -1,6 +1,6 @@
 import { assert, it } from "@effect/vitest"
 import { existsSync } from "node:fs"
-import { heavyFiles, quickFiles } from "./support/quickFiles.ts"
+import { heavyFiles, quickFiles, sharingFiles } from "./support/quickFiles.ts"
 
 it("test:quick takes tests on the TestClock, and leaves out child processes, the real clock and real brokers", () => {
   const files = quickFiles()
@@ -8,6 +8,10 @@ it("test:quick takes tests on the TestClock, and leaves out child processes, the
   for (const name of ["docs", "conformance/TestBroker", "chaos/chaos.broker"]) {
     assert.notInclude(files, `test/${name}.test.ts`)
   }
+})
+
+it("the install test runs only in its own project, because it builds the package again", () => {
+  assert.notInclude(sharingFiles(), "test/install/install.test.ts")
 })
 
 it("each file that test:quick leaves out by name exists", () => {

@@ -44,7 +44,7 @@ const has = (sign: RegExp, file: string, seen = new Set<string>()): boolean => {
 export const sharingFiles = (): Array<string> =>
   globSync(["test/**/*.test.ts", "examples/**/*.test.ts"], { cwd: root })
     .map((file) => file.replaceAll("\\", "/"))
-    .filter((file) => !file.endsWith(".broker.test.ts") && !has(needsOwnProcess, join(root, file)))
+    .filter((file) => !/\.broker\.test\.ts$|^test\/install\//.test(file) && !has(needsOwnProcess, join(root, file)))
 
 export const quickFiles = (): Array<string> =>
   sharingFiles().filter((file) => !heavyFiles.includes(file) && !has(waits, join(root, file)))
