@@ -35,15 +35,11 @@ export class ReaderCursor extends Cursor {
     this.deliveredAfterWanted.clear()
   }
 
-  protected override get awaited(): ReadonlyArray<EntryId> {
-    return super.awaited.filter((entry) => !this.isGone(entry))
-  }
-
   /**
    * Whether an entry that awaits redelivery no longer exists. That shows when a later entry arrives first: the broker has
    * trimmed it, or compaction has removed it.
    */
-  private isGone(entry: EntryId): boolean {
+  protected override isGone(entry: EntryId): boolean {
     const { arrived, gap } = this
     return gap === undefined && arrived !== undefined && compareEntries(entry, arrived) < 0 &&
       this.outstanding.has(keyOf(entry))
@@ -88,7 +84,7 @@ export class ReaderCursor extends Cursor {
   }
 
   override resumeFrom(forgotten: ReadonlyArray<Forgotten>, held: EntryId | undefined): EntryId | undefined {
-    this.done(super.awaited.filter((entry) => this.isGone(entry)))
+    this.done([...this.wanted.values()].filter((entry) => this.isGone(entry)))
     // An incomplete chunked message is queued late, when assembly gives up on it. The position may be past it by then, so
     // record that it must be redelivered.
     for (const { messageId, received } of forgotten) {

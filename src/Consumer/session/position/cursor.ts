@@ -148,11 +148,14 @@ export class Cursor {
 
   /** Whether an entry up to this message still awaits redelivery. */
   wantsUpTo(last: MessageId): boolean {
-    return this.wanted.size > 0 && this.awaited.some((entry) => compareEntries(entry, last) <= 0)
+    if (this.wanted.size === 0) return false
+    for (const entry of this.wanted.values()) if (compareEntries(entry, last) <= 0 && !this.isGone(entry)) return true
+    return false
   }
 
-  protected get awaited(): ReadonlyArray<EntryId> {
-    return [...this.wanted.values()]
+  /** Whether an entry that awaits redelivery no longer exists. A consumer can't tell. */
+  protected isGone(_entry: EntryId): boolean {
+    return false
   }
 
   /** Records that these entries await redelivery. */
