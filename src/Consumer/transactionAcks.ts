@@ -71,7 +71,7 @@ export class TransactionAcks implements AckParticipant {
 
   noteMessage(message: Envelope): void {
     const { batchIndex, received } = message
-    if (this.session.position.history.isForeign(received.epoch)) return this.doomForConflict(ofAnotherCluster)
+    if (received.isOfEarlierCluster) return this.doomForConflict(ofAnotherCluster)
     if (this.session.position.isVoid(received)) return this.doomForConflict(movedBySeek)
     const note = this.lastNote?.received === received ? this.lastNote : this.noteOf(message.messageId)
     const known = note.messages.get(batchIndex)

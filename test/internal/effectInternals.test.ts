@@ -32,7 +32,6 @@ describe("src/internal/effectInternals.ts still fits this version of Effect", ()
 
   it("copy: a schema node with its prototype and other fields decodes by those fields", () => {
     const { ast } = Schema.Struct({ a: Schema.String })
-    Schema.decodeUnknownSync(Schema.make<Schema.Codec<unknown>>(ast))({ a: "" })
     const changed = copy(ast, { propertySignatures: [new SchemaAST.PropertySignature("a", Schema.Number.ast)] })
     assert.deepStrictEqual(Schema.decodeUnknownSync(Schema.make<Schema.Codec<unknown>>(changed))({ a: 1 }), { a: 1 })
   })

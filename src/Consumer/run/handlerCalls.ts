@@ -142,7 +142,7 @@ export class HandlerCalls<A, E> {
   private settle(message: Envelope, action: FailureAction): string | undefined {
     const { letters, messageDelivery } = this.deps
     const { batchIndex, received } = message
-    if (received.session.position.history.isForeign(received.epoch)) return undefined
+    if (received.isOfEarlierCluster) return undefined
     if (action === "ack") return void received.ack(batchIndex, Event.handled)
     const wrong = action === "nack" ? undefined : this.unfit(action)
     if (action === "nack" || wrong !== undefined) messageDelivery.nack(message)
@@ -187,7 +187,7 @@ export const failedOn = ([{ messageId, topic }, ...others]: ReadonlyArray<Envelo
 const describeOutcome = (message: Envelope, action: FailureAction, letters: LetterWriter | undefined): string => {
   switch (stateOf(message)) {
     case State.void:
-      return message.received.session.position.history.isForeign(message.received.epoch)
+      return message.received.isOfEarlierCluster
         ? "it stays on its old cluster"
         : "a seek has moved the subscription"
     case State.acknowledged:
