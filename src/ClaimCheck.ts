@@ -39,6 +39,7 @@ import * as O from "./internal/options.ts"
 import { runDetached } from "./internal/runDetached.ts"
 import { codecEffect } from "./internal/userResult.ts"
 import { DecodeError, EncodeError } from "./PulsarError.ts"
+import { logWarning } from "./Warnings/log.ts"
 
 export {
   type ClaimCheckError,
@@ -397,13 +398,15 @@ class Wrapped<A> implements ClaimCheck<A> {
 
   private releaseObject(key: string, { error, isCertain }: Unsent): Effect.Effect<void> {
     const why = error === undefined ? "its send was interrupted" : error.message
-    const keep = Effect.logWarning(
+    const keep = logWarning(
+      "claim_not_sent",
+      undefined,
       `the object ${key} was stored, and its message ${isCertain ? "was not" : "was perhaps not"} sent: ${why}`
     )
     if (!(this.options.onSendFailed === "remove" && this.options.keys === "unique" && isCertain)) return keep
     return findStore(this.options, key, "to be removed is").pipe(
       Effect.flatMap((store) => this.call("remove", key, () => store.remove(key))),
-      Effect.catch((error) => Effect.andThen(keep, Effect.logWarning(error.message)))
+      Effect.catch((error) => Effect.andThen(keep, logWarning("claim_not_removed", undefined, error.message)))
     )
   }
 

@@ -9,6 +9,7 @@ import * as Stream from "effect/Stream"
 import type { Auth } from "./Auth.ts"
 import * as O from "./internal/options.ts"
 import type { TlsOptions } from "./Transport.ts"
+import { logWarning } from "./Warnings/log.ts"
 
 /**
  * The address of a cluster, with its credentials. The client sends the credentials to this cluster only.
@@ -115,7 +116,8 @@ export const poll = <E, R>(
       Stream.flattenIterable(Stream.fromEffectSchedule(
         Effect.matchCauseEffect(Effect.timeout(ask, timeout), {
           onSuccess: (cluster) => Effect.succeed([cluster]),
-          onFailure: (cause) => Effect.as(Effect.logWarning("the option clusters gave no cluster", cause), [])
+          onFailure: (cause) =>
+            Effect.as(logWarning("cluster_source_failed", undefined, "the option clusters gave no cluster", cause), [])
         }),
         Schedule.spaced(interval)
       ))

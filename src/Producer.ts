@@ -2,6 +2,7 @@
  * Producers send typed messages to a topic. A producer is scoped: closing its scope waits for the pending sends, and
  * then closes the producer on the broker.
  */
+import * as Clock from "effect/Clock"
 import type * as Config from "effect/Config"
 import type * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
@@ -27,6 +28,7 @@ import { openSessions } from "./Producer/sessions.ts"
 import * as SendSink from "./Producer/sink.ts"
 import { withTopicDefinition } from "./Producer/topicDefinition.ts"
 import { traceSends } from "./Producer/tracing.ts"
+import { SendTraps } from "./Producer/traps.ts"
 import { PulsarClient } from "./PulsarClient.ts"
 import * as PulsarError from "./PulsarError.ts"
 import { CurrentTransaction } from "./Transaction/openTransaction.ts"
@@ -92,8 +94,11 @@ const makeAll = Effect.fnUntraced(function*<A>(
   const settings = yield* settingsOf(options, internals.longestGathering)
   const { loaded = Effect.void } = options.topic.codec
   yield* Effect.mapError(loaded, (reason) => PulsarError.make("createProducer", reason, settings.topic))
-  const { board, sessions } = yield* openSessions(settings)
-  const plain = yield* makeSender(options.topic.codec, settings, sessions)
+  const runFork = Effect.runForkWith(yield* Effect.context<never>())
+  const traps = new SendTraps(settings, internals, yield* Clock.Clock, runFork)
+  const { board, sessions } = yield* openSessions(settings, traps)
+  traps.onOpened(options.topic.codec)
+  const plain = yield* makeSender(options.topic.codec, settings, sessions, traps)
   const calls = settings.tracing ?? internals.tracing
     ? traceSends(settings.baseTopic, () => internals.clusters.link.cluster.serviceUrl, plain)
     : plain

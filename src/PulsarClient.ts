@@ -24,6 +24,7 @@ import { MemoryBudget } from "./Client/memoryBudget.ts"
 import { clusterFields, clusterRules } from "./Client/optionRules.ts"
 import * as Outages from "./Client/outages.ts"
 import * as Parts from "./Client/parts.ts"
+import { Pulse } from "./Client/pulse.ts"
 import * as Supervisor from "./Client/supervisor.ts"
 import type * as Clusters from "./Clusters.ts"
 import * as ConnectionState from "./ConnectionState.ts"
@@ -38,6 +39,7 @@ import * as PulsarError from "./PulsarError.ts"
 import { emitter } from "./Telemetry.ts"
 import * as TopicName from "./TopicName.ts"
 import { type TlsOptions, Transport } from "./Transport.ts"
+import { Traps } from "./Warnings/once.ts"
 
 export type { Lenient, Size } from "./internal/lenient.ts"
 
@@ -178,6 +180,8 @@ export interface Internals {
   readonly messageProperties: MessageProperties | undefined
   /** The option warnings that were already logged, so that repeated calls don't log them again. */
   readonly warned: Set<string>
+  readonly traps: Traps
+  readonly pulse: Pulse
   readonly nextProducerId: () => number
   readonly nextConsumerId: () => number
 }
@@ -293,7 +297,8 @@ export const make = Effect.fnUntraced(function*(
   const settings: LinkSettings = { connections, lookups, outages, backoff, ending }
   const clusters = yield* openClusters(checked, settings)
   const transport = yield* Transport
-  yield* EventLoop.watch(() => clusters.link.pool, keepAliveInterval, activity.recording(yield* emitter))
+  const pulse = new Pulse()
+  yield* EventLoop.watch(() => clusters.link.pool, keepAliveInterval, pulse, activity.recording(yield* emitter))
   yield* metered(
     { service_url: clusters.link.cluster.serviceUrl },
     (meter) => meter.gauge(memoryGauge, () => budget.used)
@@ -334,6 +339,8 @@ export const make = Effect.fnUntraced(function*(
       tracing: checked.tracing,
       messageProperties: checked.messageProperties,
       warned,
+      traps: new Traps(),
+      pulse,
       nextProducerId: () => producerId++,
       nextConsumerId: () => consumerId++
     }

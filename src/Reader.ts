@@ -41,6 +41,7 @@ import * as PulsarError from "./PulsarError.ts"
 import { ReaderPosition } from "./Reader/readerPosition.ts"
 import * as TopicEnds from "./Reader/topicEnds.ts"
 import type { Readable } from "./Topic.ts"
+import { logWarning } from "./Warnings/log.ts"
 
 export type { Destination, Position } from "./Consumer/position.ts"
 
@@ -316,7 +317,13 @@ const open = Effect.fnUntraced(function*<A>(
   const maxChunkedMessageSize = options.chunks?.maxChunkedMessageSize ?? ChunkAssembly.defaultConfig.maxTotalSize
 
   const warn = (delivery: Delivery<A>, why: string): void =>
-    void runFork(Effect.logWarning(`${delivery.topic}: message ${delivery.messageId} is skipped: ${why}`))
+    void runFork(
+      logWarning(
+        "message_skipped",
+        delivery.topic,
+        `${delivery.topic}: message ${delivery.messageId} is skipped: ${why}`
+      )
+    )
 
   /** Acknowledges a message as soon as it is read. The ack of a message from before a seek is ignored. */
   const settle = (delivery: Delivery<A>): void => void delivery.received.ack(delivery.batchIndex)
@@ -351,7 +358,9 @@ const open = Effect.fnUntraced(function*<A>(
         // is only short at the moment.
         const lacksCapacity = reason === "queue_full" || (reason === "memory_limit" && size <= maxChunkedMessageSize)
         if (lacksCapacity ? onIncomplete !== "ack" : onIncomplete === "redeliver") {
-          void runFork(Effect.logWarning(`${topic}: message ${messageId} will be redelivered: ${why}`))
+          void runFork(
+            logWarning("reader_redelivers", topic, `${topic}: message ${messageId} will be redelivered: ${why}`)
+          )
           messageDelivery.nack(delivery)
         } else {
           warn(delivery, why)

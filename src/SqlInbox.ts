@@ -23,6 +23,7 @@ import { poolerAdvice, warnOfWaits } from "./Sql/warnings.ts"
 import { layout, makeIds, storedForm } from "./SqlInbox/ids.ts"
 import { Payloads } from "./SqlInbox/payloads.ts"
 import { CurrentTransaction } from "./Transaction/openTransaction.ts"
+import { logWarning } from "./Warnings/log.ts"
 
 /**
  * The options of an inbox.
@@ -133,7 +134,9 @@ export const make = Effect.fnUntraced(function*<A = unknown>(
   if (Duration.isFinite(keep)) {
     yield* within(defaultLimit)(deleteOld(keep)).pipe(
       Effect.repeat({ while: (hasMore) => hasMore }),
-      Effect.catchCause((cause) => Effect.logWarning(`${subject} can't delete its old ids: ${reasonOf(cause)}`)),
+      Effect.catchCause((cause) =>
+        logWarning("inbox_not_cleaned", undefined, `${subject} can't delete its old ids: ${reasonOf(cause)}`)
+      ),
       Effect.repeat(Schedule.spaced(Duration.min(keep, deleteInterval))),
       Effect.withTracerEnabled(false),
       outsideTransaction(sql),
@@ -154,14 +157,29 @@ export const make = Effect.fnUntraced(function*<A = unknown>(
   const warnOfPulsarTransaction = Effect.flatMap(CurrentTransaction, (transaction) => {
     if (transaction === undefined || hasWarnedOfTransaction) return Effect.void
     hasWarnedOfTransaction = true
-    return Effect.logWarning(
+    return logWarning(
+      "inbox_in_transaction",
+      undefined,
       `${subject} runs inside a Pulsar transaction, and commits first. After an abort it skips the redelivery, and the ` +
         "handler's sends are lost. Use run or runBatches, and send through an outbox"
     )
   })
 
+  let isIdChecked = ownIdOf === undefined
+  const warnOfMessageId = (id: string, { messageId, topic }: Message<A>) => {
+    isIdChecked = true
+    return !id.includes(String(messageId)) ? Effect.void : logWarning(
+      "inbox_uses_message_id",
+      topic,
+      `${topic}: ${subject} goes by the message id, which changes when a message is sent again or retried, so duplicates ` +
+        "are handled twice; let the option id give an id from the sender"
+    )
+  }
+
   const warnOfReusedId = (id: string, message: Message<A>) =>
-    Effect.logWarning(
+    logWarning(
+      "inbox_id_reused",
+      message.topic,
       `${message.topic}: ${subject} skipped message ${message.messageId}, whose id ${id} came before with another payload. ` +
         `Give each message its own id; Consumer.sentWith copies the input's ${idProperty}`
     )
@@ -171,6 +189,7 @@ export const make = Effect.fnUntraced(function*<A = unknown>(
       const ids = yield* Effect.forEach(messages, idOf)
       const all = messages.map((message, index) => ({ id: ids[index], message }))
       yield* warnOfPulsarTransaction
+      if (!isIdChecked && all.length > 0) yield* warnOfMessageId(ids[0], messages[0])
       const skipped = yield* withAdvice(warnOfWaits(subject, (waitsFor) => {
         const inTransaction = Effect.gen(function*() {
           yield* waitsFor(`the id ${ids[0]}${ids.length > 1 ? " and others" : ""}; ${heldId}`)

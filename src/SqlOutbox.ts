@@ -28,6 +28,7 @@ import { wakeRelays } from "./SqlOutbox/running.ts"
 import { remove, type RemovedRow, waiting, type WaitingOptions, type WaitingRow } from "./SqlOutbox/waitingRows.ts"
 import type { Topic } from "./Topic.ts"
 import * as TopicName from "./TopicName.ts"
+import { logWarning } from "./Warnings/log.ts"
 
 export { idProperty } from "./Sql/table.ts"
 export type { Backlog, MonitorOptions } from "./SqlOutbox/backlog.ts"
@@ -189,7 +190,11 @@ export const make = Effect.fnUntraced(function*<A>(
     for (const [index, row] of stored.entries()) {
       const problem = metadataProblem(row)
       if (problem === undefined) continue
-      yield* Effect.logWarning(`${topic}: the message ${ids[index]} may hold up the outbox, because ${problem}`)
+      yield* logWarning(
+        "outbox_row_too_large",
+        topic,
+        `${topic}: the message ${ids[index]} may hold up the outbox, because ${problem}`
+      )
     }
     yield* withAdvice(warnOfWaits(subject, (waitsFor) =>
       Effect.forEach(

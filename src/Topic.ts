@@ -4,6 +4,7 @@
 import * as Effect from "effect/Effect"
 import type * as Codec from "./Codec.ts"
 import { aCodec, checkCodec, problemWith } from "./Codec/arguments.ts"
+import { logWarning } from "./Warnings/log.ts"
 
 /**
  * A topic whose messages have values of type `A`. {@link make} creates it.
@@ -45,7 +46,9 @@ export interface Pattern<out A> {
 const codecOf = <C>(operation: string, options: { readonly codec: C }): C => {
   if (options == null || options.codec != null) return checkCodec(operation, "the option codec", options?.codec)
   // Such a topic is still of use for its name.
-  Effect.runSync(Effect.logWarning(`${operation}: ${problemWith("the option codec", options.codec, aCodec)}`))
+  Effect.runSync(
+    logWarning("codec_missing", undefined, `${operation}: ${problemWith("the option codec", options.codec, aCodec)}`)
+  )
   return options.codec
 }
 

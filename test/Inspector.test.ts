@@ -11,6 +11,7 @@ import { delimiter, join } from "node:path"
 import { serveOnLoopback } from "../src/cli/loopback.ts"
 import { Consumer, Inspector, Producer, Reader, Telemetry } from "../src/index.ts"
 import * as TestBroker from "../src/testing/TestBroker.ts"
+import { Recent } from "../src/Warnings/log.ts"
 import { start, until } from "./cli/runCli.ts"
 import { eventually, texts } from "./PulsarAdmin/suite.ts"
 import { numberOf, one, ownRegistry, states } from "./support/metrics.ts"
@@ -220,6 +221,7 @@ it.live.skipIf(isSkipped)(
           const text of ["2–3, 5–7 of 8", markup, "a handler failed with RangeError", "audit: no consumer"]
         ) await see(text)
         await see("back\\u202ewards")
+        await see("handler_failed")
         assert.deepStrictEqual((await page.locator("h2").allTextContents()).slice(0, 2), [
           "Standing still",
           "Incidents"
@@ -252,6 +254,6 @@ it.live.skipIf(isSkipped)(
       })
       yield* Scope.close(server, Exit.void)
       yield* Effect.promise(() => page.getByText("The application does not answer").waitFor())
-    }).pipe(Effect.scoped, Effect.provide(TestBroker.layer())),
+    }).pipe(Effect.scoped, Effect.provide(TestBroker.layer()), Effect.provideService(Recent, new Map())),
   90_000
 )

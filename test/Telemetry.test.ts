@@ -13,7 +13,9 @@ const sendChunks = Effect.scoped(Effect.gen(function*() {
   const consumer = yield* Consumer.make({ topic, subscription: "s" })
   const producer = yield* Producer.make({ topic, sending: "chunk", maxMessageSize: 100 })
   yield* producer.send(new Uint8Array(1000))
-  assert.lengthOf((yield* consumer.receive).value, 1000)
+  const message = yield* consumer.receive
+  assert.lengthOf(message.value, 1000)
+  yield* consumer.ack(message)
 }))
 
 /** Runs the program on a new broker. Gives the counts of dropped events by reason, and the log. */

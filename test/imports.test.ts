@@ -10,7 +10,7 @@ const layers = [
   "index cli",
   "S3ClaimStore SqlInbox SqlOutbox",
   "Sql",
-  "testing Inspector TableView TopicSchema",
+  "testing Inspector Readiness TableView TopicSchema",
   "PulsarAdmin Reader",
   "Consumer",
   "Producer",
@@ -19,14 +19,18 @@ const layers = [
   "ClaimCheck Telemetry Topic Tracing",
   "Client Chunking Codec Encryption NodeTransport",
   "Clusters",
-  "Auth ConnectionState MessageId TopicName Transport",
+  "Auth ConnectionState MessageId Transport",
   "Protocol",
   "internal",
-  "PulsarError"
+  "PulsarError TopicName"
 ].map((line) => line.split(" "))
 
 /** Public modules that are made of another module's folder. */
-const homes: Readonly<Record<string, string>> = { Message: "Consumer", ClaimCheckStore: "ClaimCheck" }
+const homes: Readonly<Record<string, string>> = {
+  Message: "Consumer",
+  ClaimCheckStore: "ClaimCheck",
+  Warnings: "internal"
+}
 
 const src = `${import.meta.dirname}/../src`
 const imports = new Map(

@@ -1,17 +1,16 @@
 /**
- * docs/observing.md lists what there is: every metric and event, and every line of the levels warning and error.
+ * docs/observing.md lists what there is: every metric and event. docs/warnings.md has every warning and error.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { readdirSync, readFileSync } from "node:fs"
 import { join } from "node:path"
 import { fileURLToPath } from "node:url"
+import { codes } from "../src/Warnings.ts"
 
 const root = join(fileURLToPath(import.meta.url), "../..")
 const source = readdirSync(join(root, "src"), { recursive: true, encoding: "utf8" })
   .filter((name) => name.endsWith(".ts") && !/^(cli|testing)\/|Generated/.test(name))
   .map((name) => readFileSync(join(root, "src", name), "utf8"))
-  // The parts of a consumer's session log through `Component.warn`.
-  .map((text) => text.includes("extends Component") ? text.replaceAll("this.warn(", "logWarning(") : text)
   .join("\n")
 const page = readFileSync(join(root, "docs/observing.md"), "utf8")
 
@@ -32,17 +31,29 @@ describe("docs/observing.md", () => {
     ) => union.match(/\w+/g) ?? [])
     assert.deepStrictEqual(rowsOf("Events").sort(), members.filter((name) => !name.endsWith("Event")).sort())
   })
+})
 
-  it("docs/observing.md has the text of every warning and error", () => {
-    const rows = rowsOf("Log")
-    for (const words of rows) assert.include(source, words)
-    // Where a line has words of its own. Others are put together, and listed for what is always in them.
-    const lines = [...source.matchAll(/log(?:Warning|Error)\(\s*([`"][\s\S]{0,400})/g)].map(([, text]) => text)
-    assert.isAtLeast(lines.length, 15)
-    for (const line of lines) {
-      const [text] = line.split(/\n\s*\)|`\)|"\)|, (?:error|cause|\.\.\.cause)\)/)
-      const hasWords = /[a-z]{2}/.test(text.replace(/\$\{[^}]*\}/g, ""))
-      assert.isTrue(!hasWords || rows.some((words) => text.includes(words)), text)
-    }
+describe("docs/warnings.md", () => {
+  const sections = readFileSync(join(root, "docs/warnings.md"), "utf8").split("\n### ").slice(1)
+
+  it("docs/warnings.md has a heading for every code", () => {
+    assert.deepStrictEqual(sections.map((section) => section.split("\n", 1)[0]), [...codes])
+  })
+
+  it("the words that docs/warnings.md quotes are in the sources", () => {
+    const joined = source.replace(/[`"] \+\s+[`"]/g, "")
+    const quoted = sections.flatMap((section) =>
+      /^(?:Error: )?((?:`[^`]+`,?\s?)+)\./m.exec(section)?.[1].match(/[^`]+(?=`[,\s]|`$)/g) ?? []
+    )
+    assert.isAbove(quoted.length, 90)
+    for (const words of quoted) assert.isTrue(joined.includes(words), words)
+  })
+
+  it("every code is used", () => {
+    for (const code of codes) assert.isAbove(source.split(`"${code}"`).length, 2, code)
+  })
+
+  it("every warning and error is logged with a code", () => {
+    assert.deepStrictEqual(source.match(/^(?! \*).*Effect\.log(?:Warning|Error|Fatal|WithLevel).*/gm)?.length, 1)
   })
 })

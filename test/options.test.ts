@@ -228,6 +228,7 @@ const tables = [
     nackDelay: time,
     nackBackoff: [...object, { min: 10, max: 5 }],
     ackTimeout: [...time, 999],
+    stalledAfter: [...time, 999],
     ackTimeoutBackoff: [...object, { min: 1, max: 2 }],
     deadLetter: object,
     poolMessages: flag,
@@ -539,6 +540,7 @@ describe("an unknown key", () => {
           yield* to.send("a", { partitionKey: "k" } as never)
           const [message] = yield* from.receiveBatch({ maxMessages: 1, maxNumBytes: 1 } as never)
           yield* to.send("a message as the options is no mistake", message as never)
+          yield* from.ackAll(message === undefined ? [] : [message])
         }
       }))
       assert.deepStrictEqual(lines.map((line) => line.match(/option (\S+) .* (\S+)$/)!.slice(1)), [

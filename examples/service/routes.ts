@@ -1,8 +1,8 @@
 /**
  * The HTTP routes: new orders, health and metrics.
  */
-import { Clock, Effect, Layer } from "effect"
-import { PulsarClient } from "effect-pulsar"
+import { Effect, Layer } from "effect"
+import { Readiness } from "effect-pulsar"
 import { HttpRouter, HttpServerRequest, HttpServerResponse } from "effect/http"
 import { PrometheusMetrics } from "effect/observability"
 import { Order, Orders } from "./orders.ts"
@@ -21,17 +21,8 @@ const placeOrder = Effect.gen(function*() {
     Effect.andThen(Effect.logError(error), answer(503, { error: "the order is not confirmed; send it again" }))
 }))
 
-/** A short outage counts as healthy, because brokers move topics in normal operation. */
-const health = Effect.gen(function*() {
-  const client = yield* PulsarClient.PulsarClient
-  const state = yield* client.connection.state
-  const isShortOutage = state._tag === "Reconnecting" && (yield* Clock.currentTimeMillis) - state.since < 30_000
-  const isHealthy = state._tag === "Connected" || state._tag === "Connecting" || isShortOutage
-  return yield* answer(isHealthy ? 200 : 503, { pulsar: state._tag })
-})
-
 export const routes = Layer.mergeAll(
   HttpRouter.add("POST", "/orders", placeOrder),
-  HttpRouter.add("GET", "/health", health),
+  Readiness.layer({ path: "/health" }),
   PrometheusMetrics.layerHttp({ path: "/metrics" })
 )

@@ -11,7 +11,10 @@ import * as Predicate from "effect/Predicate"
 import * as Redacted from "effect/Redacted"
 import { advice } from "../internal/advice.ts"
 import { unquote } from "../internal/credentialText.ts"
+import { isLoopback } from "../internal/loopback.ts"
 import * as PulsarError from "../PulsarError.ts"
+import type { Code } from "../Warnings/codes.ts"
+import { logWarning } from "../Warnings/log.ts"
 import { temporarilyUnavailable, unavailable } from "./errors.ts"
 import { secretText } from "./secretText.ts"
 import { executeWithoutRedirects } from "./singleRequest.ts"
@@ -70,8 +73,6 @@ const httpUrl = (text: unknown): URL | undefined => {
   return url?.protocol === "https:" || url?.protocol === "http:" ? url : undefined
 }
 
-const isLoopback = ({ hostname }: URL): boolean => /^(?:localhost|127(?:\.\d+){3}|\[::1\])$/.test(hostname)
-
 /** The innermost cause of a failed request. Only that one says whether DNS, TCP or TLS failed. */
 const rootCause = (error: unknown, depth = 0): string => {
   if (!(error instanceof Error)) return String(error)
@@ -100,19 +101,19 @@ export const makeIssuer = (
   let known: { readonly issuerUrl: string; readonly endpoint: Endpoint } | undefined
   const warned = new Set<string>()
 
-  const warnOnce = (message: string): Effect.Effect<void> => {
+  const warnOnce = (code: Code, message: string): Effect.Effect<void> => {
     if (warned.has(message)) return Effect.void
     warned.add(message)
-    return Effect.logWarning(message)
+    return logWarning(code, undefined, message)
   }
 
   const checkEncrypted = (url: URL): Effect.Effect<void, PulsarError.PulsarError> => {
-    if (url.protocol === "https:" || isLoopback(url) || options.allowInsecure === true) return Effect.void
+    if (url.protocol === "https:" || isLoopback(url.hostname) || options.allowInsecure === true) return Effect.void
     const message = `the OAuth 2 issuer ${url.origin} has no TLS, so others can read the client secret; ` +
       advice.useTlsForIssuer
     return options.allowInsecure === false
       ? Effect.fail(PulsarError.invalidConfig("connect", message))
-      : warnOnce(message)
+      : warnOnce("oauth2_without_tls", message)
   }
 
   const execute = (request: HttpClientRequest.HttpClientRequest) =>
@@ -197,6 +198,7 @@ export const makeIssuer = (
     // issuers behind a gateway or with many tenants do this, so only warn.
     if (named !== undefined && shown(configurationUrl(named, wellKnownPath)) !== shown(location)) {
       yield* warnOnce(
+        "oauth2_other_issuer",
         `the OAuth 2 configuration at ${shown(location)} belongs to the issuer ${quoted(shown(named))}; check issuerUrl`
       )
     }
@@ -230,6 +232,7 @@ export const makeIssuer = (
     }
     if (typeof token_type === "string" && token_type.toLowerCase() !== "bearer") {
       yield* warnOnce(
+        "oauth2_token_type",
         `the OAuth 2 issuer ${url.origin} gives tokens of the type ${quoted(token_type, secrets)}, ` +
           "and Pulsar takes bearer tokens; change the client's settings at the issuer"
       )

@@ -6,6 +6,7 @@ import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import * as Fiber from "effect/Fiber"
 import type { PulsarError } from "../PulsarError.ts"
+import { logWarning } from "../Warnings/log.ts"
 import type { IssuedToken } from "./issuer.ts"
 
 type Token = IssuedToken["token"]
@@ -43,7 +44,11 @@ export const makeTokenCache = (fetchToken: Effect.Effect<IssuedToken, PulsarErro
       return token
     }).pipe(Effect.tapError(({ reason }) =>
       kept !== undefined && now < kept.endsAt
-        ? Effect.logWarning(`the OAuth 2 token could not be renewed, and is used until it ends: ${reason.message}`)
+        ? logWarning(
+          "oauth2_not_renewed",
+          undefined,
+          `the OAuth 2 token could not be renewed, and is used until it ends: ${reason.message}`
+        )
         : Effect.void
     ))
 

@@ -13,6 +13,7 @@ import type * as Scope from "effect/Scope"
 import { setUnsafe } from "../internal/effectInternals.ts"
 import * as O from "../internal/options.ts"
 import { invalidConfig, type PulsarError } from "../PulsarError.ts"
+import { logError } from "../Warnings/log.ts"
 import {
   type Config,
   defaultConfig,
@@ -283,7 +284,7 @@ export const make = <M>(options: Resolved): ChunkAssembler<M> => {
         // Log a defect in the handling of expired messages and go on. Otherwise no message would ever expire again.
         const guarded = Effect.catchCause(
           sweep,
-          (cause) => Effect.logError("sweeping incomplete chunked messages", cause)
+          (cause) => logError("internal_error", undefined, "sweeping incomplete chunked messages", cause)
         )
         yield* Effect.sleep(cleanupInterval).pipe(
           Effect.andThen(guarded),

@@ -15,6 +15,7 @@ import { metered } from "../internal/meter.ts"
 import { counter, gauge, updateMetric } from "../internal/metricNames.ts"
 import * as PulsarError from "../PulsarError.ts"
 import type { Transport } from "../Transport.ts"
+import { logWarning } from "../Warnings/log.ts"
 import { type CheckedCluster, type ClusterLink, type LinkSettings, makeLink } from "./clusterLink.ts"
 import type { Owner } from "./connectionPool.ts"
 import type { Lookup } from "./lookup.ts"
@@ -31,6 +32,8 @@ export interface ActiveCluster {
   readonly changes: Stream.Stream<ClusterInUse>
   /** Whether automatic failover has another healthy cluster. It is assumed until the first probes have finished. */
   hasStandby: boolean
+  /** The longest time that automatic failover takes to leave a cluster that is down. Undefined without it. */
+  failoverMillis?: number
   /** The latest settings of a cluster in the failover list, so that probes and sessions use the same ones. */
   readonly listed: (key: string) => CheckedCluster | undefined
   /**
@@ -99,7 +102,11 @@ export const make = Effect.fnUntraced(function*(
     if (listed.has(to.key)) listed.set(to.key, to)
     if (to.key === from.key) return link.update(to)
     const direction = { from: from.serviceUrl, to: to.serviceUrl }
-    yield* Effect.logWarning(`switching from the cluster ${direction.from} to ${direction.to}: ${why}`)
+    yield* logWarning(
+      "cluster_switched",
+      undefined,
+      `switching from the cluster ${direction.from} to ${direction.to}: ${why}`
+    )
     const message = `the client has switched from the cluster ${direction.from} to ${direction.to}`
     const error = PulsarError.make("connection", new PulsarError.ConnectionError({ message }))
 

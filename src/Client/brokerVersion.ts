@@ -28,6 +28,9 @@ export const deduplicatesChunks = (serverVersion: string): boolean =>
 /** Whether a Shared subscription gives all chunks of a message to one consumer. */
 export const keepsChunksTogether = (serverVersion: string): boolean => !isBefore(serverVersion, "3.0")
 
+/** Whether a Shared subscription can stall when a consumer leaves in the middle of a chunked message. */
+export const stallsOnSharedChunks = (serverVersion: string): boolean => isBefore(serverVersion, "4.2.5")
+
 /** Whether the broker knows the access mode ExclusiveWithFencing. Otherwise it reads the mode as Shared. */
 export const fencesProducers = (serverVersion: string): boolean => !isBefore(serverVersion, "2.11")
 
@@ -42,3 +45,6 @@ export const showsTrimming = (serverVersion: string): boolean => !isBefore(serve
  * state, and after an unload often never answers.
  */
 export const toleratesUnusedTransactions = (serverVersion: string): boolean => !isBefore(serverVersion, "3.0")
+
+/** Whether the broker lacks the faults that transactions have on 2.10. */
+export const hasSoundTransactions = (serverVersion: string): boolean => !isBefore(serverVersion, "2.11")

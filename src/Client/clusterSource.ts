@@ -3,6 +3,7 @@
  */
 import * as Cause from "effect/Cause"
 import * as Deferred from "effect/Deferred"
+import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Schedule from "effect/Schedule"
 import type * as Scope from "effect/Scope"
@@ -12,6 +13,7 @@ import { unwrapUnknown } from "../internal/unwrapUnknown.ts"
 import { tooLate } from "../internal/withTimeLimit.ts"
 import * as PulsarError from "../PulsarError.ts"
 import type { Transport } from "../Transport.ts"
+import { logWarning } from "../Warnings/log.ts"
 import * as ActiveCluster from "./activeCluster.ts"
 import { checkCluster, type LinkSettings } from "./clusterLink.ts"
 import { defaultProbeTopic, makeProbe } from "./clusterProbe.ts"
@@ -36,14 +38,21 @@ const followStream = Effect.fnUntraced(function*(clusters: Stream.Stream<Cluster
       const active = yield* Deferred.await(started)
       yield* active.switchTo(yield* checkCluster(cluster), "requested", "the option clusters names it")
     },
-    Effect.catch(({ reason }) => Effect.logWarning(`the option clusters gave no cluster: ${reason.message}`))
+    Effect.catch(({ reason }) =>
+      logWarning("cluster_source_failed", undefined, `the option clusters gave no cluster: ${reason.message}`)
+    )
   )
   yield* Stream.runForEach(clusters, follow).pipe(
     Effect.matchCauseEffect({
       onSuccess: () => failStart("its Stream is empty"),
       onFailure: (cause) =>
         Deferred.isDoneUnsafe(first)
-          ? Effect.logWarning("the option clusters gave no cluster, and its Stream has ended", cause)
+          ? logWarning(
+            "cluster_source_failed",
+            undefined,
+            "the option clusters gave no cluster, and its Stream has ended",
+            cause
+          )
           : Effect.asVoid(failStart(String(unwrapUnknown(Cause.squash(cause)))))
     }),
     Effect.forkScoped({ startImmediately: true })
@@ -76,7 +85,9 @@ export const openClusters = Effect.fnUntraced(function*(
   }
   const failover = yield* checkFailover(clusters, settings)
   const active = yield* ActiveCluster.make(failover.clusters[0], settings, failover.clusters)
-  if (failover.clusters.length > 1) yield* Effect.forkScoped(runFailover(active, failover))
+  if (failover.clusters.length === 1) return active
+  active.failoverMillis = failover.failoverMillis + 2 * (failover.intervalMillis + Duration.toMillis(failover.timeout))
+  yield* Effect.forkScoped(runFailover(active, failover))
   return active
 })
 

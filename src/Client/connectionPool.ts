@@ -13,8 +13,10 @@ import * as RcMap from "effect/RcMap"
 import * as Scope from "effect/Scope"
 import type * as Auth from "../Auth.ts"
 import { Completion } from "../internal/completion.ts"
+import { isLoopback } from "../internal/loopback.ts"
 import * as PulsarError from "../PulsarError.ts"
 import type { Transport } from "../Transport.ts"
+import { logWarning } from "../Warnings/log.ts"
 import * as BrokerVersion from "./brokerVersion.ts"
 import * as Connection from "./connection.ts"
 import * as Errors from "./connectionErrors.ts"
@@ -94,9 +96,22 @@ export const make = Effect.fnUntraced(function*(
   const checkVersion = ({ name, serverVersion }: Connection.Connection): Effect.Effect<void> => {
     if (hasWarnedOfVersion || !BrokerVersion.isBefore(serverVersion, BrokerVersion.oldestSupported)) return Effect.void
     hasWarnedOfVersion = true
-    return Effect.logWarning(
+    return logWarning(
+      "broker_too_old",
+      undefined,
       `${name} (${serverVersion}) is older than the oldest supported Pulsar, ${BrokerVersion.oldestSupported}; ` +
         "it may ignore options without an error, so upgrade it"
+    )
+  }
+  let hasWarnedOfPassword = false
+  const checkPassword = ({ address }: Target): Effect.Effect<void> => {
+    const isExposed = options.auth.method === "basic" && options.tls === undefined && !isLoopback(address.host)
+    if (hasWarnedOfPassword || !isExposed) return Effect.void
+    hasWarnedOfPassword = true
+    return logWarning(
+      "password_without_tls",
+      undefined,
+      `the connection to ${ServiceUrl.format(address)} has no TLS, so others can read the password; use pulsar+ssl://`
     )
   }
   const written = new Set(options.serviceHosts.map((host) => ServiceUrl.format(host).toLowerCase()))
@@ -128,6 +143,7 @@ export const make = Effect.fnUntraced(function*(
           Effect.sync(() => leave(key))
         )
         yield* checkVersion(connection)
+        yield* checkPassword(key.target)
         const before = made
         made = new Completion()
         before.resolve(Effect.void)

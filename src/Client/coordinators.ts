@@ -11,6 +11,8 @@ import * as Exit from "effect/Exit"
 import * as Fiber from "effect/Fiber"
 import * as Scope from "effect/Scope"
 import * as PulsarError from "../PulsarError.ts"
+import { logWarning } from "../Warnings/log.ts"
+import * as BrokerVersion from "./brokerVersion.ts"
 import { assignTopic, CoordinatorSession } from "./coordinatorSession.ts"
 import * as ServerError from "./serverError.ts"
 import * as Supervisor from "./supervisor.ts"
@@ -57,6 +59,7 @@ export class Coordinators {
    */
   private count = 0
   private turn = 0
+  private isVersionChecked = false
   /** Once set, new coordinator sessions are refused with this error. */
   private closed: PulsarError.PulsarError | undefined
 
@@ -91,11 +94,23 @@ export class Coordinators {
     }
     while (true) {
       const session = yield* this.session(this.turn++ % this.count)
-      if (session.isConnected) return session
-      if (session.failure !== undefined && [...this.sessions.values()].some((other) => other.isConnected)) continue
-      if ((yield* Effect.timeoutOption(session.sessionState.ready, turnMillis))._tag === "Some") return session
+      if (!session.isConnected) {
+        if (session.failure !== undefined && [...this.sessions.values()].some((other) => other.isConnected)) continue
+        if ((yield* Effect.timeoutOption(session.sessionState.ready, turnMillis))._tag === "None") continue
+      }
+      if (!this.isVersionChecked) yield* this.checkVersion(session.sessionState.connection?.serverVersion ?? "")
+      return session
     }
   })
+
+  private checkVersion(version: string): Effect.Effect<void> {
+    this.isVersionChecked = true
+    return BrokerVersion.hasSoundTransactions(version) ? Effect.void : logWarning(
+      "transactions_on_old_broker",
+      undefined,
+      `the broker (${version}) can deliver messages of aborted transactions after an unload; use Pulsar 4 for transactions`
+    )
+  }
 
   /** Returns the session with a coordinator, and starts it on the first call. */
   session(id: number): Effect.Effect<CoordinatorSession, PulsarError.PulsarError> {

@@ -10,6 +10,7 @@ import { monotonicMillis } from "../internal/monotonicMillis.ts"
 import * as O from "../internal/options.ts"
 import * as PulsarError from "../PulsarError.ts"
 import * as TopicName from "../TopicName.ts"
+import { logWarning } from "../Warnings/log.ts"
 import type { ActiveCluster } from "./activeCluster.ts"
 import { checkCluster, type CheckedCluster, type LinkSettings } from "./clusterLink.ts"
 import { defaultProbeTopic, makeProbe, type ProbeSettings } from "./clusterProbe.ts"
@@ -80,7 +81,7 @@ const watchCluster = Effect.fnUntraced(function*(cluster: () => CheckedCluster, 
     if (isUp !== (health?.isUp ?? true)) {
       yield* isUp
         ? Effect.logInfo(`the cluster ${serviceUrl} is up again`)
-        : Effect.logWarning(`the cluster ${serviceUrl} fails its probe: ${problem}`)
+        : logWarning("cluster_probe_failed", undefined, `the cluster ${serviceUrl} fails its probe: ${problem}`)
     }
     health = afterProbe(health, isUp, wasBroken, began)
     return { ...health, problem }

@@ -70,6 +70,11 @@ export interface ConsumerView {
    * can't count them any more: after a cumulative ack, or an ack or nack by message id.
    */
   readonly unacknowledged: number | null
+  /**
+   * The oldest message that the application has and has not settled, or null. For a batch the age counts from the delivery of
+   * its latest message.
+   */
+  readonly oldestUnsettled: { readonly messageId: string; readonly ageMillis: number } | null
   /** The number of running handlers. */
   readonly handlers: number
   /** The number of messages received so far. */

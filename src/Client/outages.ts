@@ -13,6 +13,7 @@ import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
 import { monotonicMillis } from "../internal/monotonicMillis.ts"
 import type { PulsarError } from "../PulsarError.ts"
+import { logWarning } from "../Warnings/log.ts"
 import * as ServerError from "./serverError.ts"
 
 /** A session that is lost within this time of an outage's start joins that outage. */
@@ -138,7 +139,7 @@ export interface Outages {
    * Creates the logger for a periodic check, such as the one for new partitions. It logs a failed check as a warning,
    * except during an outage or when the previous check failed in the same way.
    */
-  readonly looking: (what: string) => {
+  readonly looking: (topic: string, what: string) => {
     readonly failed: (cause: Cause.Cause<PulsarError>) => Effect.Effect<void>
     readonly worked: Effect.Effect<void>
   }
@@ -178,22 +179,28 @@ export const make: Effect.Effect<Outages, never, Scope.Scope> = Effect.gen(funct
           if (outage.away.size === 0) return Effect.void
           const since = now() - outage.since
           const still = since < reminderMillis ? "not connected" : `not connected for ${seconds(since)}`
-          return Effect.logWarning(`${nameOf(outage.away.values())}: ${still}, trying again: ${why}`)
+          return logWarning(
+            "not_connected",
+            outage.away.values().next().value,
+            `${nameOf(outage.away.values())}: ${still}, trying again: ${why}`
+          )
         })
       ))
     },
     back: (who) => logRecovery(log.back(who, now())),
     gone: (who) => logRecovery(log.gone(who)),
-    looking: (what) => {
+    looking: (topic, what) => {
       let lastLogged: string | undefined
       return {
         failed: (cause) =>
           Effect.suspend(() => {
             const error = Cause.squash(cause)
-            const text = `${what}, trying again: ${error instanceof Error ? error.message : error}`
+            const text = `${topic}: ${what}, trying again: ${error instanceof Error ? error.message : error}`
             if (log.isOn || text === lastLogged) return Effect.logDebug(text)
             lastLogged = text
-            return Cause.hasDies(cause) ? Effect.logWarning(text, cause) : Effect.logWarning(text)
+            return Cause.hasDies(cause)
+              ? logWarning("lookup_failed", topic, text, cause)
+              : logWarning("lookup_failed", topic, text)
           }),
         worked: Effect.sync(() => {
           lastLogged = undefined

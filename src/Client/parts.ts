@@ -14,6 +14,7 @@ import type * as Scope from "effect/Scope"
 import * as O from "../internal/options.ts"
 import * as PulsarError from "../PulsarError.ts"
 import * as TopicName from "../TopicName.ts"
+import { logWarning } from "../Warnings/log.ts"
 import type { Lookup } from "./lookup.ts"
 import * as Supervisor from "./supervisor.ts"
 import * as TopicList from "./topicList.ts"
@@ -103,7 +104,7 @@ const followPartitions =
     const { topic } = whole
     // The cluster on which the topic was last seen. After a switch, a missing topic may just not be created yet.
     let seenOn = lookup.clusterKey?.()
-    const log = outages.looking(`${topic}: could not look for new partitions, or open one`)
+    const log = outages.looking(topic, "could not look for new partitions, or open one")
     const look = Effect.gen(function*() {
       const count = yield* Effect.catchIf(
         countUnlessDeleted(lookup, topic, known, true),
@@ -133,7 +134,7 @@ export const findMatching = Effect.fnUntraced(function*(
   const { lookup, outages } = client
   const list = yield* Supervisor.retryCreate(name, lookup.topics(query), deadline, client)
   const known = new Set(list.topics.filter(query.matches))
-  if (known.size === 0) yield* Effect.logWarning(`${name}: no topic matches yet`)
+  if (known.size === 0) yield* logWarning("pattern_matches_nothing", name, `${name}: no topic matches yet`)
   const update = Effect.fnUntraced(function*(listener: Listener, topics: ReadonlyArray<string>) {
     const { added, removed } = changes(known, new Set(topics.filter(query.matches)))
     for (const topic of added) {

@@ -25,6 +25,7 @@ import {
   TopicNotFoundError
 } from "../PulsarError.ts"
 import * as TopicName from "../TopicName.ts"
+import { logError } from "../Warnings/log.ts"
 import * as Backoff from "./backoff.ts"
 import type { Connection } from "./connection.ts"
 import type { ConnectionPool, Owner, Target } from "./connectionPool.ts"
@@ -330,7 +331,7 @@ export const run = Effect.fnUntraced(function*(
       // Log the failure, because the application may not use the session for a while and so not see the error.
       if (Deferred.isDoneUnsafe(created)) {
         const who = options.subscription === undefined ? "the producer" : `the consumer of ${options.subscription}`
-        yield* Effect.logError(`${topic}: ${who} has failed for good: ${whyOf(error)}`)
+        yield* logError("failed_for_good", topic, `${topic}: ${who} has failed for good: ${whyOf(error)}`)
       }
     }
     const reason = new AlreadyClosedError({ message: "it was closed while it was being made" })

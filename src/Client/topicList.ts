@@ -31,7 +31,7 @@ export const watch = (options: Options): Effect.Effect<void, never, Scope.Scope>
   const { interval, lookup, name, onList, outages, query } = options
   if (!Duration.isFinite(interval)) return Effect.void
   let { list } = options
-  const log = outages.looking(`${name}: could not look for topics`)
+  const log = outages.looking(name, "could not look for topics")
   const look = Effect.gen(function*() {
     const now = yield* lookup.topics(query, list)
     if (now !== list) yield* onList(now.topics)

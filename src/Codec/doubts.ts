@@ -5,6 +5,7 @@
  * warning is logged with the next result of `encode` or `decode`.
  */
 import * as Effect from "effect/Effect"
+import { logWarning } from "../Warnings/log.ts"
 import { Mismatch } from "./mismatch.ts"
 
 /** The most warnings per codec. A warning may name a key of a value, and there can be any number of keys. */
@@ -50,6 +51,9 @@ export class Doubts {
     if (this.pending.length === 0) return result
     const warnings = this.pending
     this.pending = []
-    return Effect.andThen(Effect.forEach(warnings, (text) => Effect.logWarning(`${this.codec}: ${text}`)), result)
+    return Effect.andThen(
+      Effect.forEach(warnings, (text) => logWarning("codec_doubt", undefined, `${this.codec}: ${text}`)),
+      result
+    )
   }
 }

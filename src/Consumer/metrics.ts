@@ -6,7 +6,7 @@ import * as Effect from "effect/Effect"
 import * as Metric from "effect/Metric"
 import type * as Scope from "effect/Scope"
 import { progressOf } from "../Chunking/progress.ts"
-import { type Activity, showView } from "../Client/inspectorViews.ts"
+import { type Activity, type ConsumerView, showView } from "../Client/inspectorViews.ts"
 import { type Meter, metered } from "../internal/meter.ts"
 import { counter, gauge } from "../internal/metricNames.ts"
 import type { ConsumerSession } from "./session/session.ts"
@@ -27,6 +27,10 @@ const disconnected = gauge(
   "Topics, or partitions of them, that are not subscribed at the moment"
 )
 const handlers = gauge("pulsar_consumer_handlers", "Messages whose handler is running")
+const oldestUnsettled = gauge(
+  "pulsar_consumer_oldest_unsettled_age_seconds",
+  "How long the application has had its oldest unsettled message"
+)
 const handlerFailures = counter(
   "pulsar_consumer_handler_failures",
   "Messages whose handler failed, died or was interrupted"
@@ -76,11 +80,17 @@ const meterChunks = (meter: Meter, session: ConsumerSession): void => {
   }
 }
 
+/** What the application does with one session's messages. */
+export interface Work {
+  readonly countHandlers: () => number
+  readonly oldestUnsettled: () => ConsumerView["oldestUnsettled"]
+}
+
 /** Shows a session to the inspector, until the scope closes. */
 export const inspect = (
   session: ConsumerSession,
   name: string,
-  countHandlers: () => number,
+  work: Work,
   activity: Activity,
   id: number
 ) =>
@@ -96,7 +106,8 @@ export const inspect = (
       queued: buffer.permits.accountUnsafe.queued,
       queuedBytes: buffer.permits.accountUnsafe.queuedBytes,
       unacknowledged: Number.isNaN(stats.unsettled) ? null : stats.unsettled,
-      handlers: countHandlers(),
+      oldestUnsettled: work.oldestUnsettled(),
+      handlers: work.countHandlers(),
       received: stats.received,
       redelivered: stats.redelivered,
       assemblies: assembliesOf(session)
@@ -107,8 +118,7 @@ export const inspect = (
 export const register = (
   session: ConsumerSession,
   name: string,
-  /** How many of the session's messages are being handled. */
-  countHandlers: () => number
+  work: Work
 ): Effect.Effect<void, never, Scope.Scope> =>
   metered({ topic: session.settings.baseTopic, subscription: name }, (meter) => {
     const { buffer, subscription, stats } = session
@@ -121,7 +131,8 @@ export const register = (
     meter.gauge(queuedBytes, () => buffer.permits.accountUnsafe.queuedBytes)
     meter.gauge(permits, () => Math.max(0, buffer.permits.accountUnsafe.available))
     meter.gauge(disconnected, () => subscription.connection === undefined ? 1 : 0)
-    meter.gauge(handlers, countHandlers)
+    meter.gauge(handlers, work.countHandlers)
+    meter.gauge(oldestUnsettled, () => (work.oldestUnsettled()?.ageMillis ?? 0) / 1000, Math.max)
     meter.counters(handlerFailures, "kind", stats.handlerFailures)
     meter.counters(letters, "outcome", stats.letters)
     stats.onHandled = meter.duration(handlerSeconds, handlerMillis)

@@ -20,6 +20,7 @@ import type { MessageMetadata } from "../Protocol/PulsarApiGenerated.js"
 import { PulsarClient } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
 import { emitter } from "../Telemetry.ts"
+import { Once } from "../Warnings/once.ts"
 import { Activity } from "./activeState.ts"
 import type { Consumer } from "./consumer.ts"
 import { LetterWriter, openLetterWriter } from "./deadLetter/writer.ts"
@@ -29,6 +30,7 @@ import { gather, limitsOf } from "./delivery/gather.ts"
 import { messageStreams } from "./delivery/messageStream.ts"
 import { PoisonMessages } from "./delivery/poisonMessages.ts"
 import { closedError, terminatedError } from "./errors.ts"
+import { DeliveryLog } from "./messages/deliveryLog.ts"
 import { MessageQueue } from "./messages/messageQueue.ts"
 import { type Reading, sessionOpener } from "./openSession.ts"
 import { consumerRules, receiveBatchRules, unsubscribeRules } from "./optionRules.ts"
@@ -41,6 +43,8 @@ import { find, Sessions } from "./sessions.ts"
 import { type Checked, settingsOf } from "./settings.ts"
 import { Settlement } from "./settlement.ts"
 import * as Topics from "./topics.ts"
+import { watchProgress } from "./watch/progress.ts"
+import { ReceiveTraps } from "./watch/traps.ts"
 
 /** A consumer, and the internals that a reader builds on. */
 export interface Opened<A> {
@@ -110,7 +114,11 @@ export const open = Effect.fnUntraced(function*<A>(
     runFork
   })
 
-  const runs = new Runs(options, selection, { clock, messageDelivery, internals, letters, queue })
+  const log = new DeliveryLog(internals.pulse)
+  const once = new Once(internals.traps, `${topic} ${reading?.name ?? options.subscription}`, runFork)
+  const isReader = reading !== undefined
+  const traps = new ReceiveTraps(options, { clock, isReader, once, selection, sentTo: internals.traps.sentTo })
+  const runs = new Runs(options, selection, { clock, messageDelivery, internals, letters, queue, traps })
   const activity = new Activity()
   const openSession = yield* sessionOpener(options, reading, {
     activity,
@@ -120,11 +128,13 @@ export const open = Effect.fnUntraced(function*<A>(
     emit,
     isOfRetry,
     letters,
+    log,
     main,
     queue,
     runs,
     selection,
-    settings
+    settings,
+    traps
   })
   const sessions: Sessions = new Sessions({
     limits: settings,
@@ -136,6 +146,9 @@ export const open = Effect.fnUntraced(function*<A>(
     queue
   })
   yield* sessions.openAll(parts)
+  traps.onOpened(
+    sessions.ofTopics.flatMap(({ settings, subscription }) => subscription.beganAtEnd ? settings.topic : [])
+  )
   // Close the dead letter writer before the sessions, so that the originals of its last writes can still be acknowledged.
   if (letters !== undefined) yield* Effect.addFinalizer(() => letters.close)
   /**
@@ -148,6 +161,7 @@ export const open = Effect.fnUntraced(function*<A>(
     queue.shut(closedError("receive", topic))
   })
   yield* Effect.addFinalizer(() => shut)
+  if (!isReader) yield* watchProgress(options, { log, once, queue, runs, sessions, topic })
   yield* follow(sessions, options.partitionUpdateInterval)
   // Stop `run`, `runBatches` and `runTransactions` before the consumer is marked as closed, so that running handlers can still
   // acknowledge.
@@ -190,7 +204,7 @@ export const open = Effect.fnUntraced(function*<A>(
     nack: settlement.nack,
     deadLetter: settlement.deadLetter,
     reconsumeLater: settlement.reconsumeLater,
-    ...(yield* seekCallsOf(sessions, selection)),
+    ...(yield* seekCallsOf(sessions, selection, traps)),
     ...sessionCallsOf(sessions, letters, shut, topic)
   }, () => ({ _id: "Consumer", topic, subscription: options.subscription, connection: board }))
   return { consumer, sessions: sessions.all, queue, messageDelivery, deadline }

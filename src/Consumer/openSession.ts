@@ -19,6 +19,7 @@ import * as PulsarError from "../PulsarError.ts"
 import type { Emit } from "../Telemetry.ts"
 import type { Activity } from "./activeState.ts"
 import { LetterWriter } from "./deadLetter/writer.ts"
+import { type DeliveryLog, oldestOf } from "./messages/deliveryLog.ts"
 import { MessageQueue } from "./messages/messageQueue.ts"
 import * as Metrics from "./metrics.ts"
 import type { CheckedOptions } from "./optionRules.ts"
@@ -30,6 +31,7 @@ import { ConsumerSession } from "./session/session.ts"
 import type { Opening } from "./sessions.ts"
 import { type Checked, retrySettings } from "./settings.ts"
 import * as Topics from "./topics.ts"
+import type { ReceiveTraps } from "./watch/traps.ts"
 
 const earliest = pulsar.proto.CommandSubscribe.InitialPosition.Earliest
 
@@ -65,7 +67,9 @@ interface Shared {
   readonly emit: Emit | undefined
   readonly queue: MessageQueue
   readonly letters: LetterWriter | undefined
-  readonly runs: Pick<Runs<unknown>, "countHandlers">
+  readonly runs: Pick<Runs<unknown>, "countHandlers" | "oldestHandled">
+  readonly log: DeliveryLog
+  readonly traps: ReceiveTraps
 }
 
 /** Returns the function that opens a paused session for the lifetime of its scope. */
@@ -136,6 +140,8 @@ export const sessionOpener = Effect.fnUntraced(
           runFork,
           schemas: { cache, isNeeded, backoff: internals.backoff, operationTimeout: internals.operationTimeout },
           queue,
+          log: shared.log,
+          traps: shared.traps,
           letters,
           emit,
           nextConsumerId: internals.nextConsumerId,
@@ -167,9 +173,18 @@ export const sessionOpener = Effect.fnUntraced(
         )
         yield* Effect.addFinalizer(() => session.close)
         const name = reading?.name ?? options.subscription
-        const countHandlers = () => runs.countHandlers(session)
-        yield* Metrics.register(session, name, countHandlers)
-        yield* Metrics.inspect(session, name, countHandlers, internals.activity, internals.activity.idOf(shared))
+        const work: Metrics.Work = {
+          countHandlers: () => runs.countHandlers(session),
+          oldestUnsettled: () => {
+            const oldest = oldestOf([runs.oldestHandled(session), session.delivered.oldest])
+            return oldest === undefined
+              ? null
+              : { messageId: String(oldest.messageId), ageMillis: 1000 * (internals.pulse.seconds - oldest.since) }
+          }
+        }
+        yield* Metrics.register(session, name, work)
+        yield* Metrics.inspect(session, name, work, internals.activity, internals.activity.idOf(shared))
+        if (!isOfRetry(part)) shared.traps.onPart(part)
         return session
       })
   }

@@ -20,6 +20,11 @@ import type {
 const off = O.withDefault(O.flag, false)
 const on = O.withDefault(O.flag, true)
 
+const secondsOrNever = O.durationWhere(
+  "0 for never, or a duration of at least 1 second",
+  (ms) => ms === 0 || ms >= 1000
+)
+
 const backoffRules = O.struct<RedeliveryBackoff>()({
   min: O.required(O.duration),
   max: O.required(O.duration),
@@ -70,7 +75,7 @@ export const consumerRules = O.struct<Options<unknown> | StreamOptions>()({
   assembly: O.withDefault(O.oneOf(["whole", "stream"]), "whole"),
   reuseBuffers: off,
   type: O.withDefault(O.oneOf(["exclusive", "failover", "shared", "keyShared"]), "exclusive"),
-  initialPosition: O.withDefault(O.oneOf(["earliest", "latest"]), "latest"),
+  initialPosition: O.oneOf(["earliest", "latest"]),
   durable: on,
   startAfter: O.shaped<MessageId>("a message id", isMessageId),
   keyShared: keySharedRules,
@@ -90,8 +95,9 @@ export const consumerRules = O.struct<Options<unknown> | StreamOptions>()({
   nackDelay: O.duration,
   nackBackoff: backoffRules,
   // As in other Pulsar clients, 0 turns the ack timeout off.
-  ackTimeout: O.durationWhere("0 for never, or a duration of at least 1 second", (ms) => ms === 0 || ms >= 1000),
+  ackTimeout: secondsOrNever,
   ackTimeoutBackoff: backoffRules,
+  stalledAfter: secondsOrNever,
   deadLetter: deadLetterRules,
   onUndecodable: O.oneOf(["nack", "ack", "deadLetter"]),
   poolMessages: off,
@@ -117,7 +123,7 @@ export const receiveBatchRules = O.struct<ReceiveBatchOptions>()(groupRules(100)
 
 export const runRules = O.struct<RunOptions<never, never>>()({
   concurrency,
-  ordering: O.withDefault(O.oneOf(["key", "partition", "none"]), "none"),
+  ordering: O.oneOf(["key", "partition", "none"]),
   onFailure,
   drainTimeout
 })

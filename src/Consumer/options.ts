@@ -201,6 +201,12 @@ export interface Options<A> {
   readonly ackTimeout?: Duration.Input | undefined
   /** A delay that is added to `ackTimeout` and grows with the message's `redeliveryCount`. Default: none. */
   readonly ackTimeoutBackoff?: RedeliveryBackoff | undefined
+  /**
+   * How long the application may make no progress before the consumer warns: a handler doesn't end, a message gets no `ack` or
+   * `nack`, or nothing receives. It only logs. 0 is never. Default 5 minutes, or an hour with `receiverQueueSize: 0`, and at
+   * least `ackTimeout`.
+   */
+  readonly stalledAfter?: Duration.Input | undefined
   /** The dead letter and retry policy. Default: none, so a failing message is redelivered without limit. */
   readonly deadLetter?: DeadLetter.DeadLetterOptions | undefined
   /**

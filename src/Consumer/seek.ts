@@ -26,6 +26,7 @@ import type { Last } from "./session/position/continuity.ts"
 import { ConsumerSession } from "./session/session.ts"
 import { Sessions } from "./sessions.ts"
 import * as Topics from "./topics.ts"
+import type { ReceiveTraps } from "./watch/traps.ts"
 
 /** The fields of a session that `movesOf` reads. */
 interface Partition {
@@ -200,7 +201,7 @@ export const seek = (
 
 /** `seek` and `lastMessageIds` of a consumer, over all its sessions. */
 export const seekCallsOf = Effect.fnUntraced(
-  function*(sessions: Sessions, { hasSeveral, name: topic }: Topics.Selection<unknown>) {
+  function*(sessions: Sessions, { hasSeveral, name: topic }: Topics.Selection<unknown>, traps: ReceiveTraps) {
     const { internals } = yield* PulsarClient
     const clock = yield* Clock.Clock
 
@@ -218,6 +219,9 @@ export const seekCallsOf = Effect.fnUntraced(
           const moves = movesOf(sessions.ofTopics, to, inclusive, now, hasSeveral)
           if (moves._tag === "Failure") return Effect.fail(PulsarError.invalidConfig("seek", moves.failure, topic))
           if (sessions.isOver) return Effect.fail(terminatedError("seek", topic))
+          for (const { session, to } of moves.success) {
+            if (to._tag === "Time") traps.onSeekToTime(session.settings.topic, to.millis)
+          }
           const limit = internals.operationTimeout
           // Stop delivery on all partitions first. Otherwise one partition could deliver an old message while another is
           // seeking.

@@ -65,11 +65,11 @@ export class Sessions implements Parts.Listener {
   readonly all: Array<ConsumerSession> = []
   /** Whether the consumer is closed. */
   isClosed = false
+  isPaused: boolean
   private readonly options: Options
   private readonly scopes = new Map<ConsumerSession, Scope.Closeable>()
   /** All sessions, including removed ones whose messages the application still holds. */
   private readonly known = new WeakSet<object>()
-  private isPaused: boolean
 
   constructor(options: Options) {
     this.options = options

@@ -105,6 +105,16 @@ const broker = text("Broker", ({ parts }) => {
   if (down > 0) return bad(parts.length > 1 ? down + " of " + parts.length + " not connected" : "not connected")
   return element("span", {}, ...[...new Set(parts.map((part) => part.broker))].map(address))
 })
+const last = number("Last", "time", (time) => new Date(time).toLocaleTimeString())
+const oldestUnsettled = {
+  label: "Oldest unsettled",
+  kind: "number",
+  cell: ({ parts }) => {
+    const [oldest] = parts.flatMap((part) => part.oldestUnsettled ?? []).sort((a, b) => b.ageMillis - a.ageMillis)
+    // A busy consumer always has a young one, whose id would only flicker.
+    return oldest === undefined || oldest.ageMillis < 2000 ? "–" : count(oldest.ageMillis / 1000) + " s, " + oldest.messageId
+  }
+}
 const partitions = { label: "Partitions", kind: "number", cell: (row) => count(row.parts.length) }
 
 /** Merges the rows of a client's partitions into one row per client and topic. The numbers in the given fields are added up. */
@@ -175,10 +185,11 @@ const sections = [{
   title: "Incidents",
   rows: (data) =>
     fold(data.incidents, (row) => row.text, ["count"]).map((row) => row.parts.length > 1 ? row : row.parts[0]),
-  columns: [
-    topic, text("Incident", "text"), number("Times", "count"),
-    number("Last", "time", (time) => new Date(time).toLocaleTimeString())
-  ]
+  columns: [topic, text("Incident", "text"), number("Times", "count"), last]
+}, {
+  title: "Warnings",
+  rows: (data) => data.warnings,
+  columns: [topic, text("Code", "code"), number("Times", "count"), last]
 }, {
   title: "Subscriptions on the broker",
   needsTopics: true,
@@ -216,7 +227,7 @@ const sections = [{
   columns: [
     topic, text("Subscription", "subscription"), broker, partitions, rate("Received/s", "received"),
     number("Permits", "permits"), number("Queued", "queued"), number("Unacked", "unacknowledged"),
-    number("Handlers", "handlers"), number("Received", "received"), number("Redelivered", "redelivered")
+    number("Handlers", "handlers"), oldestUnsettled, number("Received", "received"), number("Redelivered", "redelivered")
   ]
 }, {
   title: "Chunked messages",

@@ -28,13 +28,7 @@ export interface Options {
 }
 
 const rules = O.struct<Options>()({
-  path: O.withDefault(
-    O.rule(
-      "a path that begins with /",
-      (path) => typeof path === "string" && path.startsWith("/") ? path as `/${string}` : undefined
-    ),
-    "/pulsar"
-  ),
+  path: O.withDefault(O.routePath, "/pulsar"),
   topics: O.withDefault(O.listOf(O.text), [])
 })
 

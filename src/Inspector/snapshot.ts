@@ -6,6 +6,7 @@ import * as Effect from "effect/Effect"
 import type { ConsumerView, Incident, ProducerView } from "../Client/inspectorViews.ts"
 import type { ConnectionState } from "../ConnectionState.ts"
 import { PulsarClient } from "../PulsarClient.ts"
+import { Recent, type Warning } from "../Warnings/log.ts"
 
 /** The connection to one broker, with the number of partitions that use it. */
 export interface ConnectionView {
@@ -39,6 +40,8 @@ export interface Snapshot {
   readonly consumers: ReadonlyArray<ConsumerView>
   /** The recent incidents, newest first. */
   readonly incidents: ReadonlyArray<Incident>
+  /** The recent warnings and errors of the whole process, newest first. */
+  readonly warnings: ReadonlyArray<Warning>
 }
 
 const read = <View extends { readonly topic: string }>(views: Iterable<() => View>): ReadonlyArray<View> => {
@@ -67,6 +70,7 @@ export const snapshot: Effect.Effect<Snapshot, never, PulsarClient> = Effect.gen
     })),
     producers,
     consumers,
-    incidents: [...activity.incidents.values()].reverse()
+    incidents: [...activity.incidents.values()].reverse(),
+    warnings: [...(yield* Recent).values()].reverse()
   }
 })

@@ -16,6 +16,7 @@ import { monotonicMillis } from "../internal/monotonicMillis.ts"
 import * as PulsarError from "../PulsarError.ts"
 import type { EncryptionError } from "../PulsarError.ts"
 import type { TelemetryEvent } from "../Telemetry.ts"
+import { logWarning } from "../Warnings/log.ts"
 import type { EncryptionSettings } from "./options.ts"
 
 /**
@@ -41,7 +42,7 @@ export const makePayloadEncryption = Effect.fnUntraced(function*(
       attributes: { topic, key_names: keyNames.join(","), action: onFailure, error: error.message }
     })
     const so = onFailure === "fail" ? "what waits to be sent fails" : "messages are sent in plain text"
-    return Effect.logWarning(`${topic}: the data key can't be renewed, ${so}: ${error.message}`)
+    return logWarning("data_key_not_renewed", topic, `${topic}: the data key can't be renewed, ${so}: ${error.message}`)
   }
 
   return new PayloadEncryption(first, {

@@ -42,6 +42,7 @@ import type { SendPipeline } from "./pipeline/pipeline.ts"
 import type { Producer } from "./producer.ts"
 import * as Router from "./router.ts"
 import type { ProducerSession } from "./session.ts"
+import type { SendTraps } from "./traps.ts"
 
 /** Payloads of at least this size are compressed on another thread, so that pings and other traffic aren't blocked. */
 const asyncCompressionBytes = 1024 * 1024
@@ -64,7 +65,7 @@ interface Call {
 const plainCall: Call = { kept: undefined, added: undefined }
 
 export const makeSender = Effect.fnUntraced(
-  function*<A>(codec: Codec<A>, settings: Checked, sessions: ReadonlyArray<ProducerSession>) {
+  function*<A>(codec: Codec<A>, settings: Checked, sessions: ReadonlyArray<ProducerSession>, traps: SendTraps) {
     const clock = yield* Clock.Clock
     const { internals } = yield* PulsarClient
     const routing = {
@@ -92,6 +93,7 @@ export const makeSender = Effect.fnUntraced(
     ): ProducerSession | PulsarError.PulsarError => {
       const refusal = transaction && refusalIn(transaction, fields)
       if (refusal !== undefined) return refusal
+      if (fields !== undefined) traps.onFields(fields)
       const session = route(fields?.partitionKey)
       return typeof session === "string" ? invalid(session) : session
     }
@@ -148,14 +150,15 @@ export const makeSender = Effect.fnUntraced(
         return itemOf(session, value, addProperties(fields ?? noFields, pairs.value), encoded, undefined)
       }
       const exit = autoProduce === undefined && added === undefined ? immediateExit(encoded) : undefined
-      return exit?._tag === "Success"
-        ? prepare(session, exit.value, fields)
-        : itemLater(session, value, fields, encoded, added)
+      if (exit?._tag !== "Success") return itemLater(session, value, fields, encoded, added)
+      traps.onPayload(exit.value)
+      return prepare(session, exit.value, fields)
     }
 
     /** Waits for the bytes, and then for the added properties or the value's schema. */
     const itemLater: typeof itemOf = (session, value, fields, encoded, added) =>
       Effect.flatMapEager(encoded, (payload) => {
+        traps.onPayload(payload)
         if (added !== undefined) {
           // Protect the payload now, because the caller may reuse its buffer while `messageProperties` is being evaluated.
           const item = protect({ payload, fields, alone: undefined })

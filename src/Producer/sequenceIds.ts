@@ -10,14 +10,20 @@ export class SequenceIds {
   stored = -1
   /** The first sequence id assigned on the current connection. Entries from this id on have never been resent. */
   neverResentFrom = 0
+  /** Whether a message has had an id that was not above that of the message before. */
+  hasGoneBack = false
+  private previous = -1
 
   /** Continues numbering after `last`. `stored` is the broker's last sequence id for this producer name. */
   startAt(last: number, stored: number): void {
-    this.last = this.take(last)
+    this.last = last
+    this.next = Math.max(this.next, last + 1)
     this.stored = stored
   }
 
   take(id: number): number {
+    if (id <= this.previous) this.hasGoneBack = true
+    this.previous = id
     this.next = Math.max(this.next, id + 1)
     return id
   }

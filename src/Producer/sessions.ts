@@ -13,15 +13,18 @@ import * as ConnectionState from "../ConnectionState.ts"
 import { PulsarClient } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
 import { emitter } from "../Telemetry.ts"
+import { logWarning } from "../Warnings/log.ts"
 import { BatchTimer } from "./batchTimer.ts"
 import { makePayloadEncryption } from "./encryption.ts"
 import * as Metrics from "./metrics.ts"
 import type { Checked } from "./options.ts"
 import { ProducerSession } from "./session.ts"
+import type { SendTraps } from "./traps.ts"
 
 export const openSessions = Effect.fnUntraced(
   function*(
-    { dedicatedConnection, partitionUpdateInterval: updateInterval, encryptionSettings, ...settings }: Checked
+    { dedicatedConnection, partitionUpdateInterval: updateInterval, encryptionSettings, ...settings }: Checked,
+    traps: SendTraps
   ) {
     const { internals } = yield* PulsarClient
     const clock = yield* Clock.Clock
@@ -47,7 +50,11 @@ export const openSessions = Effect.fnUntraced(
         const sending = [...begun].filter(({ pipeline }) => pipeline.hasSends)
         if (sending.length === 0) return Effect.void
         const pending = sending.reduce((sum, { pipeline }) => sum + pipeline.pendingMessages, 0)
-        return Effect.logWarning(`${settings.topic}: closing waits for the receipts of messages under way: ${pending}`)
+        return logWarning(
+          "close_waits",
+          settings.topic,
+          `${settings.topic}: closing waits for the receipts of messages under way: ${pending}`
+        )
       })),
       Effect.andThen(Effect.never),
       Effect.interruptible
@@ -77,6 +84,7 @@ export const openSessions = Effect.fnUntraced(
           Effect.sync(() => begun.add(session)),
           () => Effect.andThen(session.close, Effect.sync(() => begun.delete(session)))
         )
+        session.pipeline.stats.onNews = (news) => traps.onNews(session, news)
         yield* internals.clusters.onSwitch(() => session.onSwitch())
         yield* Parts.supervise(part, internals, {
           owner,
@@ -112,7 +120,10 @@ export const openSessions = Effect.fnUntraced(
       Supervisor.deadlineIn(internals.operationTimeout).pipe(
         Effect.flatMap((deadline) => openSession(part, deadline)),
         Supervisor.allOrNothing,
-        Effect.map((session) => void sessions.push(session)),
+        Effect.map((session) => {
+          sessions.push(session)
+          traps.onPartAdded()
+        }),
         Scope.provide(scope)
       )
     yield* follow({ add, onDeleted }, updateInterval)

@@ -3,6 +3,9 @@
  */
 import type { PulsarError } from "../PulsarError.ts"
 
+/** The rare events that may show a mistake of the application. */
+export type News = "firstReceipt" | "duplicate" | "timeout"
+
 export class SendStats {
   /** The number of messages that have received a receipt. */
   receipts = 0
@@ -22,6 +25,7 @@ export class SendStats {
    * Called once per confirmed entry, with its number of messages and its oldest message's time from send to receipt.
    */
   onEntry: ((messages: number, millis: number) => void) | undefined
+  onNews: ((news: News) => void) | undefined
 
   failed(error: PulsarError, messages: number): void {
     const { _tag } = error.reason
@@ -29,11 +33,16 @@ export class SendStats {
     this.failures.set(_tag, (before ?? 0) + messages)
     if (before === undefined) this.onNewReason?.(_tag)
     this.onFailure?.(_tag)
+    if (_tag === "TimeoutError") this.onNews?.("timeout")
   }
 
   settled(messages: number, isDuplicate: boolean, millis: number): void {
+    if (this.receipts === 0) this.onNews?.("firstReceipt")
     this.receipts += messages
-    if (isDuplicate) this.deduplicated += messages
+    if (isDuplicate) {
+      this.deduplicated += messages
+      this.onNews?.("duplicate")
+    }
     this.onEntry?.(messages, millis)
   }
 }

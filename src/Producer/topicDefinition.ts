@@ -13,6 +13,7 @@ import { PulsarClient } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
 import type { Topic } from "../Topic.ts"
 import * as TopicName from "../TopicName.ts"
+import { logWarning } from "../Warnings/log.ts"
 
 const codecFor = Effect.fnUntraced(function*<A>(topic: string, codec: Codec<A>) {
   const { internals } = yield* PulsarClient
@@ -36,7 +37,7 @@ const codecFor = Effect.fnUntraced(function*<A>(topic: string, codec: Codec<A>) 
     const message = `the codec can't write to the topic: ${listOf(findings)}`
     return yield* PulsarError.make("createProducer", new PulsarError.IncompatibleSchemaError({ message }), topic)
   }
-  if (findings.length > 0) yield* Effect.logWarning(`${topic}: ${listOf(findings)}`)
+  if (findings.length > 0) yield* logWarning("codec_differs_from_topic", topic, `${topic}: ${listOf(findings)}`)
   return fitted
 })
 

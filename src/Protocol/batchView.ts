@@ -106,6 +106,29 @@ export class BatchView {
     return this.usualFieldsAt(index)?.readProperties() ?? fromPairs(this.metadataAt(index)?.properties ?? [])
   }
 
+  /** Whether the messages differ in the key by which Key_Shared spreads them: the ordering key, or else the key. */
+  mixesKeys(): boolean {
+    const { bytes, starts, traits } = this
+    if (traits.some((trait) => (trait & isUnusual) !== 0)) {
+      const keys = traits.flatMap((_, i) => this.isCompactedOutAt(i) ? [] : this.spreadingKeyAt(i))
+      return keys.some((key) => key !== keys[0])
+    }
+    const [first, other] = [new UsualFields(bytes, 0, 0), new UsualFields(bytes, 0, 0)]
+    first.selectSpreadingKey(4, 4 + readU32(bytes, 0))
+    for (let i = 1; i < traits.length; i++) {
+      other.selectSpreadingKey(starts[i] + 4, starts[i] + 4 + readU32(bytes, starts[i]))
+      if (!first.hasSameBytes(other)) return true
+    }
+    return false
+  }
+
+  private spreadingKeyAt(index: number): string {
+    const metadata = this.metadataAt(index)
+    return metadata !== undefined && Object.hasOwn(metadata, "orderingKey")
+      ? asBuffer(metadata.orderingKey).toString("hex")
+      : Buffer.from(metadata?.partitionKey ?? "").toString("hex")
+  }
+
   private usualFieldsAt(index: number): UsualFields | undefined {
     if ((this.traits[index] & (hasMetadata | isUnusual)) !== hasMetadata) return undefined
     const start = this.starts[index] + 4

@@ -19,7 +19,7 @@ const recentTexts = Array.from({ length: 32 }, () => "")
 
 export class UsualFields {
   private readonly bytes: Buffer
-  private readonly end: number
+  private end: number
   private at: number
 
   constructor(bytes: Buffer, start: number, end: number) {
@@ -42,6 +42,25 @@ export class UsualFields {
       setProperty(properties, this.readPart(position), this.readPart(position + 1))
     }
     return properties
+  }
+
+  /** Narrows this reader to the ordering key, or else the key, of the metadata between two offsets. It allocates nothing. */
+  selectSpreadingKey(start: number, end: number): void {
+    this.at = start
+    this.end = end
+    if (!this.skipTo(tags.orderingKey)) {
+      this.at = start
+      if (!this.skipTo(tags.partitionKey)) return
+    }
+    const length = this.readLength()
+    this.end = this.at + length
+  }
+
+  hasSameBytes(other: UsualFields): boolean {
+    const length = this.end - this.at
+    if (length !== other.end - other.at) return false
+    for (let i = 0; i < length; i++) if (this.bytes[this.at + i] !== other.bytes[other.at + i]) return false
+    return true
   }
 
   /** Moves past the next tag of the wanted field. Returns false if there is none. */

@@ -7,6 +7,7 @@ import * as Effect from "effect/Effect"
 import * as Result from "effect/Result"
 import * as O from "../internal/options.ts"
 import type { PulsarError } from "../PulsarError.ts"
+import { logWarning } from "../Warnings/log.ts"
 import type { Call } from "./admin.ts"
 import { invalid } from "./rest.ts"
 
@@ -32,7 +33,9 @@ export const timeOf = Effect.fnUntraced(function*(
   if (millis === Infinity) return endless
   if (typeof input === "number" && input > 0) {
     const unit = unitMillis === 1000 ? "seconds" : "minutes"
-    yield* Effect.logWarning(
+    yield* logWarning(
+      "admin_bare_number",
+      undefined,
       `${name} is the bare number ${input}, which means milliseconds, while Pulsar's own tools count ${unit}; ` +
         `write "${input} ${unit}" or "${input} millis"`
     )

@@ -9,6 +9,8 @@ import { isEnd, type Position } from "../Consumer/position.ts"
 import { choiceOf, durationOf, refusalOf } from "../internal/options.ts"
 import * as MessageId from "../MessageId.ts"
 import * as PulsarError from "../PulsarError.ts"
+import { logWarning } from "../Warnings/log.ts"
+import { timeUnitText } from "../Warnings/timeUnit.ts"
 import type { Call, PeekedMessage, Subscriptions } from "./admin.ts"
 import { countOf, timeOf } from "./amounts.ts"
 import * as Answers from "./answers.ts"
@@ -47,10 +49,18 @@ const bodyOf = (id: MessageId.MessageId) => {
   }
 }
 
+const warnOfUnit = (topic: string, millis: number): Call =>
+  Effect.flatMap(Clock.currentTimeMillis, (now) => {
+    const text = timeUnitText("the position", millis, now)
+    return text === undefined ? Effect.void : logWarning("time_in_other_unit", topic, `${topic}: ${text}`)
+  })
+
 const warnOfFuture = (millis: number): Call =>
   Effect.flatMap(Clock.currentTimeMillis, (now) =>
     isFuture(millis, now)
-      ? Effect.logWarning(
+      ? logWarning(
+        "admin_future_time",
+        undefined,
         `${
           new Date(millis).toJSON() ?? millis
         } is in the future, so the backlog is dropped; check the clock, or move to "latest"`
@@ -95,12 +105,21 @@ export const makeSubscriptions = (rest: Rest): Subscriptions => {
       rest.get(Answers.InternalStats, `${part.path}/internalStats`),
       isNotAllowed,
       () =>
-        Effect.as(Effect.logWarning(`the role may not check whether message id ${id} is on ${part.topic}`), undefined)
+        Effect.as(
+          logWarning(
+            "admin_id_unchecked",
+            part.topic,
+            `the role may not check whether message id ${id} is on ${part.topic}`
+          ),
+          undefined
+        )
     )
     const place = storage && locate(storage, id)
     if (place === "elsewhere") return yield* invalid(`message id ${id} is not on this topic`)
     if (place === "before") {
-      yield* Effect.logWarning(
+      yield* logWarning(
+        "admin_id_not_found",
+        part.topic,
         `message ${id} is deleted or on another topic; the subscription moves to the start of ${part.topic}`
       )
     }
@@ -255,7 +274,7 @@ export const makeSubscriptions = (rest: Rest): Subscriptions => {
       "reset",
       Effect.fnUntraced(function*({ on, topic }, position) {
         const to = yield* resolve(position)
-        if (typeof to === "number") yield* warnOfFuture(to)
+        if (typeof to === "number") yield* Effect.andThen(warnOfUnit(topic.topic, to), warnOfFuture(to))
         yield* reset(topic, on, to)
       })
     ),

@@ -52,6 +52,7 @@ export class ReaderPosition extends Component<Deps> implements ReaderHooks {
     const step = this.lookBack?.onChunk(entry, metadata, this.session.subscription.markAtStart) ?? "read"
     if (step !== "lost") return step
     this.warn(
+      "first_chunk_missing",
       `the first chunk of message ${metadata.uuid} was not found before the reader's start, ` +
         "so the message stays incomplete"
     )

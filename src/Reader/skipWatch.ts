@@ -69,7 +69,10 @@ export class SkipWatch extends Component<Deps> {
     const { leaving } = this
     if (leaving !== undefined && mark !== undefined && !isBefore(mark, leaving.mark)) {
       if (comparePositions(mark, leaving.mark) === 0 && ++leaving.returns < maxReturns) return false
-      this.warn(`the broker has deleted messages that the reader may not have read; raise the retention`)
+      this.warn(
+        "reader_missed_messages",
+        `the broker has deleted messages that the reader may not have read; raise the retention`
+      )
     }
     // After an operator's reset the mark-delete position is behind the reader's start. Expect the next entry at the reader's
     // start, because its acknowledgements move the position there.

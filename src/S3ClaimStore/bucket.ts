@@ -9,6 +9,7 @@ import * as Option from "effect/Option"
 import * as Schedule from "effect/Schedule"
 import * as Stream from "effect/Stream"
 import { Buffer } from "node:buffer"
+import { logWarning } from "../Warnings/log.ts"
 import { extension, lostConnection, refusal, repeats, S3Failure, unexpected } from "./failure.ts"
 import type { Headers, Request } from "./request.ts"
 import { type Credentials, keysOf, sign } from "./signing.ts"
@@ -56,7 +57,9 @@ export const makeBucket = Effect.fnUntraced(function*(settings: {
     const more = moreMillis()
     if (more > 0) yield* Effect.sleep(more)
     const message = `${what} within ${Duration.format(Duration.millis(Math.round(millis + more)))}`
-    yield* Effect.logWarning(
+    yield* logWarning(
+      "s3_stalled",
+      undefined,
       `a request to the bucket stalled: ${settings.bucketUrl}: ${message}. If it is only slow, raise requestTimeout`
     )
     return yield* new S3Failure({ message, transient: "stall", isInDoubt: true })

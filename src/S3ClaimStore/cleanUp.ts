@@ -3,6 +3,7 @@
  */
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
+import { logWarning } from "../Warnings/log.ts"
 import { type Bucket, confirmsDeletion, isObject, type Reader } from "./bucket.ts"
 import { S3Failure } from "./failure.ts"
 import type { Request } from "./request.ts"
@@ -28,7 +29,7 @@ export const makeCleanUp = (bucket: Bucket) => {
         orElse: () => new S3Failure({ message: `no answer within ${Duration.format(requestTimeout)}` })
       }),
       Effect.catch(({ message }) =>
-        Effect.logWarning(`the rest of an upload stays in the bucket, as ${name}: ${message}`)
+        logWarning("s3_upload_left", undefined, `the rest of an upload stays in the bucket, as ${name}: ${message}`)
       ),
       Effect.asVoid
     )

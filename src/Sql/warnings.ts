@@ -6,6 +6,7 @@ import type * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import * as Predicate from "effect/Predicate"
 import { isSqlError } from "effect/sql/SqlError"
+import { logWarning } from "../Warnings/log.ts"
 
 const patienceSeconds = 5
 
@@ -18,7 +19,11 @@ export const warnOfWaits = <A, E, R>(subject: string, work: (waitsFor: WaitsFor)
     let timer: ReturnType<typeof setTimeout> | undefined
     const warn = (awaited: string) =>
       Effect.runForkWith(context)(
-        Effect.logWarning(`${subject} has waited ${patienceSeconds} seconds, and keeps waiting, for ${awaited}`)
+        logWarning(
+          "database_slow",
+          undefined,
+          `${subject} has waited ${patienceSeconds} seconds, and keeps waiting, for ${awaited}`
+        )
       )
     const waitsFor: WaitsFor = (awaited) =>
       Effect.sync(() => {
@@ -41,7 +46,9 @@ export const poolerAdvice = (subject: string) => {
     Effect.tapCause(work, (cause) => {
       if (hasWarned || !lacksStatement(cause)) return Effect.void
       hasWarned = true
-      return Effect.logWarning(
+      return logWarning(
+        "prepared_statement_lost",
+        undefined,
         `${subject} has lost a prepared statement; behind a pooler such as PgBouncer, give the PgClient prepare: false`
       )
     })

@@ -8,6 +8,7 @@ import { gauge } from "../internal/metricNames.ts"
 import * as O from "../internal/options.ts"
 import { defaultLimit, outsideTransaction, within } from "../Sql/ownWork.ts"
 import { reasonOf } from "../Sql/table.ts"
+import { logWarning } from "../Warnings/log.ts"
 import type { Rows } from "./rows.ts"
 
 /**
@@ -51,7 +52,9 @@ export const backlog = (rows: Rows) =>
 const warnOfDeadRows = Effect.fnUntraced(function*(rows: Rows) {
   const { pid, rows: count } = yield* rows.passedOver
   if (count < manyDeadRows) return false
-  yield* Effect.logWarning(
+  yield* logWarning(
+    "outbox_deleted_rows",
+    rows.topic,
     `${rows.topic}: each round of the relay reads ${count} deleted rows of ${rows.table}, which an old snapshot keeps; ` +
       `end the long transaction${pid === null ? "" : ` (the oldest is in process ${pid})`}, ` +
       "or check standbys, replication slots and prepared transactions"
@@ -71,7 +74,9 @@ export const showBacklog = Effect.fnUntraced(
     const count = Effect.gen(function*() {
       if ((yield* rows.mayHideRows) && !hasWarnedOfHidden) {
         hasWarnedOfHidden = true
-        yield* Effect.logWarning(
+        yield* logWarning(
+          "outbox_row_security",
+          rows.topic,
           `${rows.topic}: row security may hide rows of ${rows.table}, which are then neither sent nor counted; ` +
             "give this role a policy for SELECT with USING (true)"
         )
@@ -102,7 +107,9 @@ export const monitor = (rows: Rows, given: MonitorOptions | undefined) =>
     O.check(rules, given, { operation: "monitor", topic: rows.topic }),
     ({ interval }) =>
       showBacklog(rows, interval, defaultLimit, (reason) =>
-        Effect.logWarning(
+        logWarning(
+          "outbox_not_counted",
+          rows.topic,
           `${rows.topic}: the rows of ${rows.table} can't be counted, so its gauges are stale: ${reason}`
         ))
   ).pipe(outsideTransaction(rows.sql))

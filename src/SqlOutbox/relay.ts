@@ -18,6 +18,7 @@ import * as PulsarError from "../PulsarError.ts"
 import { outsideTransaction, ownTransaction, pauseAfter, within } from "../Sql/ownWork.ts"
 import { reasonOf } from "../Sql/table.ts"
 import * as Transaction from "../Transaction.ts"
+import { logWarning } from "../Warnings/log.ts"
 import { showBacklog } from "./backlog.ts"
 import { makeLockWatch } from "./lockWatch.ts"
 import { messagesOf } from "./row.ts"
@@ -200,7 +201,11 @@ export const relay = <A>(rows: Rows, codec: Codec.Codec<A>, given: RelayOptions 
       const [row, count, reason] = [taken[0], taken.length, reasonOf(cause)]
       self.heldUpAt = count === 1 ? { row, reason } : undefined
       const where = count === 0 ? "" : count === 1 ? ` at row ${row.id}` : ` at ${count} rows from row ${row.id}`
-      yield* Effect.logWarning(`${topic}: the relay of ${table} is held up${where}, and will retry: ${reason}`)
+      yield* logWarning(
+        "outbox_held_up",
+        topic,
+        `${topic}: the relay of ${table} is held up${where}, and will retry: ${reason}`
+      )
       limit = 1
       isHeldUp = true
       yield* Effect.sleep(pauseAfter(failures++))

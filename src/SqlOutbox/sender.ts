@@ -12,6 +12,7 @@ import type { Lenient } from "../PulsarClient.ts"
 import type { PulsarError } from "../PulsarError.ts"
 import * as Topic from "../Topic.ts"
 import * as TopicSchema from "../TopicSchema.ts"
+import { logWarning } from "../Warnings/log.ts"
 import type { StoredRow } from "./rows.ts"
 import { type BatchLimits, demandOf, endOfWave, larger, noDemand } from "./waves.ts"
 
@@ -37,7 +38,11 @@ const warnOfTimeUnits = Effect.fnUntraced(function*<A>(name: string, codec: Code
     .filter(({ use }) => use === "write")
   if (findings.length === 0 || findings.some(({ path }) => path === "")) return
   const fields = findings.map(({ message, path }) => `${path}: ${message}`).join("; ")
-  yield* Effect.logWarning(`${name}: the outbox writes times in other units than the topic has: ${fields}`)
+  yield* logWarning(
+    "outbox_time_units",
+    name,
+    `${name}: the outbox writes times in other units than the topic has: ${fields}`
+  )
 })
 
 const producerOptionsOf = (topic: string, given: ProducerOptions, sendTimeout: Duration.Duration) => {

@@ -15,6 +15,7 @@ import type { Message } from "../Message.ts"
 import { comparePositions, type EntryId } from "../MessageId.ts"
 import type * as PulsarError from "../PulsarError.ts"
 import type * as Reader from "../Reader.ts"
+import { logError, logWarning } from "../Warnings/log.ts"
 import type { Table } from "./table.ts"
 import { ViewPosition } from "./viewPosition.ts"
 
@@ -126,7 +127,9 @@ export class Follower<A> {
     for (const [key, value] of found) table.set(key, value)
     this.unfound = dropsKeys ? 0 : missing.length
     if (missing.length === 0 || this.unfound === unfound && !dropsKeys) return Effect.void
-    return Effect.logWarning(
+    return logWarning(
+      "view_keys_missing",
+      topic,
       dropsKeys
         ? `${topic}: the table view has lost ${missing.length} of its keys, because it had to read the topic anew ` +
           "and the broker no longer has them; if nobody has deleted them, compact the topic or raise its retention"
@@ -153,7 +156,12 @@ export class Follower<A> {
   }).pipe(
     Effect.catch((error) => {
       this.table.fail(error)
-      return Effect.logError(`${this.source.reader.topic}: the table view has failed`, error)
+      return logError(
+        "view_failed",
+        this.source.reader.topic,
+        `${this.source.reader.topic}: the table view has failed`,
+        error
+      )
     }),
     Effect.ensuring(Effect.sync(() => {
       this.isOver = true
@@ -184,7 +192,12 @@ export class Follower<A> {
     if (isFinal) return yield* error
     this.answer(waiting, Exit.fail(error))
     if (!this.isOutdated) return
-    yield* Effect.logWarning(`${error.topic}: the table view could not be read anew, trying again`, error)
+    yield* logWarning(
+      "view_not_reread",
+      error.topic,
+      `${error.topic}: the table view could not be read anew, trying again`,
+      error
+    )
     yield* Effect.sleep("1 second")
   })
 

@@ -15,6 +15,7 @@ import type * as Scope from "effect/Scope"
 import * as Stream from "effect/Stream"
 import { byConvention, counter, updateMetric } from "../internal/metricNames.ts"
 import { handlerEffect } from "../internal/userResult.ts"
+import { logError, logWarning } from "../Warnings/log.ts"
 
 export interface Limits {
   readonly bufferSize: number
@@ -42,7 +43,7 @@ export const oneByOne = <A, R>(handler: (item: A) => Effect.Effect<unknown, unkn
       hasWarned = true
       return Effect.andThen(
         count,
-        Effect.logWarning("a telemetry handler failed; later failures are only counted", cause)
+        logWarning("telemetry_failed", undefined, "a telemetry handler failed; later failures are only counted", cause)
       )
     }
     yield* Stream.runForEach(
@@ -79,7 +80,12 @@ export const make = Effect.fnUntraced(function*<A, R>(
     // Give the user's Stream processing its own scope, so that its resources stay open for the last events at shutdown.
     Effect.scoped,
     Effect.catchCause((cause) =>
-      Effect.logError("the reader of the telemetry Stream failed, and gets no more events", cause)
+      logError(
+        "telemetry_failed",
+        undefined,
+        "the reader of the telemetry Stream failed, and gets no more events",
+        cause
+      )
     ),
     Effect.ensuring(Effect.sync(() => {
       isOpen = false
@@ -94,7 +100,9 @@ export const make = Effect.fnUntraced(function*<A, R>(
     if (reader.pollUnsafe() !== undefined) return
     yield* Effect.raceFirst(Fiber.await(reader), sleepOnEitherClock(drainTimeout))
     if (reader.pollUnsafe() !== undefined) return
-    yield* Effect.logWarning(
+    yield* logWarning(
+      "telemetry_dropped",
+      undefined,
       `a telemetry handler did not finish within drainTimeout; events left: ${Queue.sizeUnsafe(queue)}`
     )
     // Don't await the interruption: an uninterruptible handler must not block closing the scope.
@@ -107,8 +115,12 @@ export const make = Effect.fnUntraced(function*<A, R>(
     full.updateUnsafe(1, context)
     if (hasWarned) return
     hasWarned = true
-    Effect.runForkWith(context)(Effect.logWarning(
-      `the telemetry buffer of ${bufferSize} events is full, so new events are dropped; speed up the handler, or raise bufferSize`
-    ))
+    Effect.runForkWith(context)(
+      logWarning(
+        "telemetry_dropped",
+        undefined,
+        `the telemetry buffer of ${bufferSize} events is full, so new events are dropped; speed up the handler, or raise bufferSize`
+      )
+    )
   }
 })

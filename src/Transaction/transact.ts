@@ -10,6 +10,7 @@ import { monotonicMillis } from "../internal/monotonicMillis.ts"
 import * as O from "../internal/options.ts"
 import type { Internals } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
+import { logError } from "../Warnings/log.ts"
 import { begin } from "./commands.ts"
 import { CurrentTransaction, type Failure, OpenTransaction } from "./openTransaction.ts"
 
@@ -103,7 +104,13 @@ const run = Effect.fnUntraced(function*<A, E, R>(
       // Only log a failed `afterCommit`. The caller would mistake an error for an abort, and repeat the work.
       yield* Effect.catchCause(
         callback,
-        (cause) => Effect.logError(`transaction ${transaction.name}: committed, and afterCommit has failed`, cause)
+        (cause) =>
+          logError(
+            "after_commit_failed",
+            undefined,
+            `transaction ${transaction.name}: committed, and afterCommit has failed`,
+            cause
+          )
       )
     }
   }

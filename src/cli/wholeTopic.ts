@@ -18,6 +18,7 @@ import { isNotFound } from "../PulsarAdmin.ts"
 import * as PulsarClient from "../PulsarClient.ts"
 import * as Reader from "../Reader.ts"
 import * as TopicName from "../TopicName.ts"
+import * as Warnings from "../Warnings.ts"
 import { type Look, readerOptions } from "./reading.ts"
 import { fullName } from "./table.ts"
 
@@ -90,7 +91,9 @@ export const findUnreadPartitions = Effect.fnUntraced(function*(topics: Readonly
 })
 
 /** The warnings with which a reader goes on without some entries. */
-const leavesOut = /is damaged and was discarded|the broker (lacks|has deleted) messages/
+const leavesOut = new Set<unknown>(
+  ["entry_damaged", "topic_replaced", "reader_missed_messages"] satisfies Array<Warnings.Code>
+)
 
 /** Runs `read`, and adds to its reasons each warning of its readers that they left out entries. Readers have no other sign. */
 export const withOmissions = Effect.fnUntraced(function*<E, R>(read: Effect.Effect<ReadonlyArray<string>, E, R>) {
@@ -98,7 +101,8 @@ export const withOmissions = Effect.fnUntraced(function*<E, R>(read: Effect.Effe
   const loggers = yield* Logger.CurrentLoggers
   const level = yield* References.MinimumLogLevel
   const listener = Logger.make((entry) => {
-    if (leavesOut.test(String(entry.message))) omissions.push(String(entry.message))
+    const code = entry.fiber.getRef(References.CurrentLogAnnotations)[Warnings.annotation]
+    if (leavesOut.has(code)) omissions.push(String(entry.message))
     else if (entry.logLevel !== "Warn" || level !== "Error") { for (const logger of loggers) logger.log(entry) }
   })
   const reasons = yield* read.pipe(

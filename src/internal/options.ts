@@ -12,6 +12,7 @@ import * as Option from "effect/Option"
 import * as Result from "effect/Result"
 import { inspect } from "node:util"
 import { invalidConfig, type PulsarError } from "../PulsarError.ts"
+import { logWarning } from "../Warnings/log.ts"
 import { nearestName, plainName } from "./nearestName.ts"
 import { type Properties, recordOf } from "./properties.ts"
 
@@ -224,6 +225,11 @@ export const properties = rule<Properties>(
     )
 )
 
+export const routePath = rule(
+  "a path that begins with /",
+  (path) => typeof path === "string" && path.startsWith("/") ? path as `/${string}` : undefined
+)
+
 const unknownKey = (prefix: string, key: string, names: ReadonlyArray<string>, given: object): string => {
   const missing = names.filter((name) => Reflect.get(given, name) === undefined)
   const nearest = nearestName(key, missing.length > 0 ? missing : names)
@@ -305,7 +311,7 @@ const warnOnce = ({ operation, topic, warned }: Call, warning: string): Effect.E
   const line = `${operation}${topic === undefined ? "" : ` on ${topic}`}: ${warning}`
   if (warned !== undefined && (warned.has(line) || warned.size >= maxWarned)) return Effect.void
   warned?.add(line)
-  return Effect.logWarning(line)
+  return logWarning("option_unknown", topic, line)
 }
 
 /** Warns about one unknown option key, for hot paths that find unknown keys themselves. */

@@ -413,6 +413,17 @@ besidePostgres("beside PostgreSQL", ({ api, broker, postgres, test }) => {
       assert.lengthOf(log.lines.filter((line) => line.includes("the inbox n runs inside a Pulsar transaction")), 1)
     })
 
+    test("warns once of an id that is made of the message id", function*() {
+      const topic = textTopic()
+      const consumer = yield* subscribe(topic)
+      yield* (yield* Producer.make({ topic })).sendAll(["a", "b"])
+      const inbox = yield* SqlInbox.make<string>({ name: "n", id: ({ messageId }) => `order-${messageId}` })
+      const log = logs()
+      yield* log.within(Effect.replicateEffect(Effect.flatMap(consumer.receive, inbox.once(() => Effect.void)), 2))
+      assert.lengthOf(log.lines, 1)
+      assert.include(log.lines[0], "the inbox n goes by the message id")
+    })
+
     test("gives a batch handler the new messages, and one bad message becomes one dead letter", function*(sql) {
       const [topic, dead] = [textTopic(), textTopic()]
       const letters = yield* subscribe(dead)

@@ -7,6 +7,7 @@ import { Codec, Consumer, NodeTransport, Producer, PulsarClient, Reader, TableVi
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import type { Admin } from "../pulsar/admin.ts"
 import { logs } from "../support/logs.ts"
+import { logged } from "../Warnings/support.ts"
 import type { Broker } from "./broker.ts"
 import { across, behindAddress, numbers, readAll, readN, values, viewBecomes } from "./continuity.ts"
 import { eventually, idOf, needs, receiveN, testOn, topicName } from "./support.ts"
@@ -37,6 +38,21 @@ export const oldTopics = (name: string, getBroker: () => Broker, getAdmin: () =>
     const asEntries = (keys: ReadonlyArray<string>) => Object.fromEntries(keys.map((key) => [key, key]))
 
     describe("a compacted topic whose ledgers are trimmed", () => {
+      test("a nack warns of a compacted message, and not of a later one", () =>
+        logged((log) =>
+          Effect.gen(function*() {
+            const { compact, put, topic, trim } = yield* table(["old"])
+            yield* Effect.all([compact, trim, put(["new"])])
+            const options = { readCompacted: true, durable: false, initialPosition: "earliest" } as const
+            const consumer = yield* Consumer.make({ topic, subscription: "s", ...options })
+            const [old, fresh] = yield* receiveN(consumer, 2)
+            yield* consumer.nack(fresh)
+            assert.deepStrictEqual(log.codes(), [])
+            yield* consumer.nack(old)
+            assert.deepStrictEqual(log.codes(), ["compacted_not_redelivered"])
+          })
+        ))
+
       for (const newer of [0, 1]) {
         test(`is read completely from the earliest message, with ${newer} messages after the compaction`, () =>
           Effect.gen(function*() {

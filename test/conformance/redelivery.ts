@@ -359,12 +359,33 @@ export const redelivery = (name: string, getBroker: () => Broker) =>
         }
       }))
 
+    for (const type of ["exclusive", "shared", "keyShared"] as const) {
+      test(`${type}: after a close inside a batch, the next consumer gets its rest where the broker can`, (broker) =>
+        Effect.gen(function*() {
+          const options = { topic: textTopic(), subscription: "s", type }
+          yield* Effect.scoped(Effect.gen(function*() {
+            const consumer = yield* Consumer.make(options)
+            const producer = yield* Producer.make({ topic: options.topic, batching: { maxDelay: "10 seconds" } })
+            yield* producer.sendAll(numbers(1000), { key: "k" })
+            yield* consumer.ackAll(yield* receiveN(consumer, 900))
+          }))
+          const first = (yield* Effect.promise(() =>
+              broker.takesBatchIndexAcks()
+            ))
+            ? 900
+            : 0
+          const next = yield* Consumer.make(options)
+          const messages = yield* receiveN(next, 1000 - first)
+          assert.deepStrictEqual(values(messages), numbers(1000).slice(first))
+          yield* next.ackAll(messages)
+          yield* allAcked(broker, options.topic.name)
+        }))
+    }
+
     test("after a nack or a new consumer, only a batch's unacknowledged messages are redelivered", (broker) =>
       Effect.gen(function*() {
         if (
-          !(yield* Effect.promise(() =>
-            broker.takesBatchIndexAcks()
-          ))
+          !(yield* Effect.promise(() => broker.takesBatchIndexAcks()))
         ) {
           return
         }

@@ -104,20 +104,36 @@ describe("messages that stay unacknowledged", () => {
     })
   }
 
-  for (const batchIndexAck of [false, true]) {
+  for (const [batchIndexAck, batchIndexAcks] of [[true, true], [false, true], [false, false]]) {
     test(
-      `stopping inside a batch redelivers ${batchIndexAck ? "its rest with batchIndexAck" : "all of it"}`,
+      `stopping inside a batch redelivers ${
+        batchIndexAcks ? "its rest" : "all of it on a broker without the feature"
+      }, ` +
+        `with batchIndexAck ${batchIndexAck}`,
       function*(on) {
         on.batch(abc)
         yield* Effect.scoped(Effect.gen(function*() {
           const consumer = yield* on.consume({ batchIndexAck })
           yield* consumer.ack(yield* consumer.receive)
         }))
-        assert.deepStrictEqual(yield* rest(yield* on.consume({ batchIndexAck })), batchIndexAck ? ["b", "c"] : abc)
+        assert.deepStrictEqual(yield* rest(yield* on.consume({ batchIndexAck })), batchIndexAcks ? ["b", "c"] : abc)
       },
-      { batchIndexAcks: true }
+      { batchIndexAcks }
     )
   }
+
+  test("a close acknowledges no message of a batch that a seek has only skipped", function*(on) {
+    on.batch(abc)
+    yield* Effect.scoped(Effect.gen(function*() {
+      const consumer = yield* on.consume({ type: "shared" })
+      const [a] = yield* Effect.replicateEffect(consumer.receive, 3)
+      yield* consumer.seek(a.messageId)
+      on.broker.clearLog()
+      yield* consumer.ack(yield* consumer.receive)
+    }))
+    const ids = on.broker.commands.flatMap(({ command }) => command.ack?.messageId ?? [])
+    assert.deepStrictEqual(ids.map(({ ackSet }) => ackSet[0].low), [0b101])
+  }, { batchIndexAcks: false })
 
   test("leaving a for-await loop over messages loses none", function*({ consume, plain }) {
     const consumer = yield* consume()

@@ -3,6 +3,7 @@
  */
 import { partOf } from "../../src/Client/parts.ts"
 import type { DeliveredEntry, Session } from "../../src/Consumer/messages/deliveredEntry.ts"
+import { DeliveryList, DeliveryLog } from "../../src/Consumer/messages/deliveryLog.ts"
 import { AckedDuplicates } from "../../src/Consumer/session/acknowledging/ackedDuplicates.ts"
 import { ClusterHistory } from "../../src/Consumer/session/position/clusterHistory.ts"
 import { ReceiveStats } from "../../src/Consumer/session/stats.ts"
@@ -38,6 +39,12 @@ export const recordingSession = (topic = "persistent://public/default/t") => {
       mayRepeat: () => session.epoch > 0
     },
     redelivery: { nack: record("nack"), startAckTimeout: record("timer"), timeOut: () => {}, isDeclined: () => false },
+    delivered: new DeliveryList({
+      log: new DeliveryLog({ seconds: 0 }),
+      part: partOf(topic),
+      needsSettling: true,
+      isCovered: () => false
+    }),
     position: {
       history: new ClusterHistory(),
       willBeRedelivered: ({ epoch }) => epoch !== session.epoch,

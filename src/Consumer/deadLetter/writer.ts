@@ -31,6 +31,7 @@ import type { LetterReason, TelemetryEvent } from "../../Telemetry.ts"
 import * as Topic from "../../Topic.ts"
 import * as Transaction from "../../Transaction.ts"
 import { CurrentTransaction } from "../../Transaction/openTransaction.ts"
+import { logError, logWarning } from "../../Warnings/log.ts"
 import { type DeliveredEntry, raise, type Receipt, stateOf } from "../messages/deliveredEntry.ts"
 import { copiesKeyOf } from "../messages/messageIndex.ts"
 import { Event, State, step } from "../messages/messageState.ts"
@@ -401,10 +402,14 @@ export class LetterWriter {
   private warnOfLoss(topic: string): Effect.Effect<void> {
     if (this.begun.has(topic)) return Effect.void
     this.begun.add(topic)
-    return this.deps.policy.initialSubscription !== undefined ? Effect.void : Effect.logWarning(
-      `${topic}: has its first dead letter; a broker keeps letters only for a subscription or retention, and deletes ` +
-        "them soon without. Name a subscription in deadLetter.initialSubscription, or set it to false if there is one"
-    )
+    return this.deps.policy.initialSubscription !== undefined ?
+      Effect.void :
+      logWarning(
+        "dead_letter_not_kept",
+        topic,
+        `${topic}: has its first dead letter; a broker keeps letters only for a subscription or retention, and deletes ` +
+          "them soon without. Name a subscription in deadLetter.initialSubscription, or set it to false if there is one"
+      )
   }
 
   private failed(
@@ -421,7 +426,9 @@ export class LetterWriter {
         measurements: { size: sizeOf(message), redelivery_count: message.redeliveryCount },
         attributes: { ...this.attributesOf(message, target), reason: kind, error: error.message }
       })
-      return Effect.logError(
+      return logError(
+        "dead_letter_failed",
+        message.topic,
         `${message.topic}: message ${message.messageId} could not be written to ${target.topic}; ` +
           `it stays unacknowledged: ${error.message}`
       )

@@ -12,6 +12,7 @@ import { isEffect } from "../../internal/effectInternals.ts"
 import { undoOnFailure } from "../../internal/undoOnFailure.ts"
 import type { Delivery, Envelope, Message } from "../../Message.ts"
 import type * as PulsarError from "../../PulsarError.ts"
+import { logWarning } from "../../Warnings/log.ts"
 import type { LetterWriter } from "../deadLetter/writer.ts"
 import { raise, stateOf } from "../messages/deliveredEntry.ts"
 import { type MessageHolder, MessageIndex } from "../messages/messageIndex.ts"
@@ -258,7 +259,13 @@ export class MessageDelivery<A> implements MessageHolder {
     const [reason, choice, why] = delivery._tag === "Undecodable"
       ? ["undecodable", this.settings.onUndecodable, delivery.error.message] as const
       : ["incomplete", this.settings.onIncomplete, `incomplete: ${delivery.reason}`] as const
-    runFork(Effect.logWarning(`${delivery.topic}: message ${delivery.messageId} is skipped: ${why}`))
+    runFork(
+      logWarning(
+        "message_skipped",
+        delivery.topic,
+        `${delivery.topic}: message ${delivery.messageId} is skipped: ${why}`
+      )
+    )
     if (choice === "ack") delivery.received.ack(delivery.batchIndex)
     else if (choice !== "deadLetter" || letters?.write(delivery, reason) !== true) this.nack(delivery)
   }

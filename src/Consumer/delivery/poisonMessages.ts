@@ -6,10 +6,10 @@
  * unsettled too, all are *suspects*: Streams emit each only after the one before is settled, so that only the cause times out.
  */
 import type * as Clock from "effect/Clock"
-import * as Effect from "effect/Effect"
 import { monotonicMillis } from "../../internal/monotonicMillis.ts"
 import type { RunFork } from "../../internal/runFork.ts"
 import type { Envelope } from "../../Message.ts"
+import { logWarning } from "../../Warnings/log.ts"
 import { type DeliveredEntry, stateOf } from "../messages/deliveredEntry.ts"
 import { State } from "../messages/messageState.ts"
 import type { DelayOf } from "../settings.ts"
@@ -43,10 +43,14 @@ export class PoisonMessages {
     const record = known?.batchIndex === batchIndex ? known : { batchIndex, since: now, times: 0 }
     this.returned.set(received, record)
     if (ackTimeoutOf === undefined && ++record.times === returnsToWarn) {
-      runFork(Effect.logWarning(
-        `${received.topic}: ${returnsToWarn} Streams have ended without settling message ${messageId}, which holds up the ` +
-          "messages after it; nack a message that fails, or set ackTimeout"
-      ))
+      runFork(
+        logWarning(
+          "stream_blocked",
+          received.topic,
+          `${received.topic}: ${returnsToWarn} Streams have ended without settling message ${messageId}, which holds up the ` +
+            "messages after it; nack a message that fails, or set ackTimeout"
+        )
+      )
     }
     if (ackTimeoutOf === undefined || now - record.since < ackTimeoutOf(received.redeliveryCount)) return
     if (others === 0) session.redelivery.timeOut([received])

@@ -19,6 +19,7 @@ import type { StreamedMessage } from "../session/chunks/streamedMessage.ts"
 import type { ClusterHistory } from "../session/position/clusterHistory.ts"
 import type { SchemaSource, WriterSchemas } from "../session/receiving/writerSchemas.ts"
 import type { ReceiveStats } from "../session/stats.ts"
+import type { DeliveryList, Link } from "./deliveryLog.ts"
 import { type Action, Event, isClaimed, isFinal, isUnsettled, State, step } from "./messageState.ts"
 
 /** An entry as it came from the broker, with the permits that it has used. It may still be encrypted. */
@@ -116,6 +117,7 @@ export interface Session {
   readonly position: Placing
   readonly acks: Acknowledging
   readonly redelivery: Redelivering
+  readonly delivered: DeliveryList
   readonly entryReader: {
     /** `onWhole` is called when a chunked message is assembled and decompressed. */
     readonly chunks: { onWhole(received: DeliveredEntry, size: number): void }
@@ -164,6 +166,8 @@ export class DeliveredEntry {
   readonly firstArrival: number
   /** The number of messages in the batch, or 0 if the entry is no batch. */
   readonly batchSize: number
+  /** Whether the broker has left out messages of the batch, because they are acknowledged. */
+  isPartial = false
   /** The session's guard when the entry was received. */
   readonly ackGuard: CumulativeAckGuard | undefined
   /**
@@ -176,6 +180,10 @@ export class DeliveredEntry {
    * taken.
    */
   takenAs = 0
+  /** The entry's link in the session's `delivered` list. */
+  link: Link | undefined
+  /** When the application last got a message of the entry, or a piece of its stream, in seconds of the client's `Pulse`. */
+  activeAt = -1
   /** Called when the entry's last message is settled. */
   onSettled: (() => void) | undefined
   /**
@@ -369,6 +377,8 @@ export class DeliveredEntry {
     if (this.states === noStates) this.states = new Uint8Array(this.batchSize)
     if (this.states === undefined) this.state = next
     else this.states[batchIndex] = next
+    if (next === State.delivered) this.session.delivered.onDelivered(this, this.states)
+    else if (state === State.delivered) this.session.delivered.onSettled(this)
     // Don't let the pool reuse this payload's buffer. A dead letter write, a retried transaction, a late handler or the next
     // Stream may still read it.
     if (this.reuseBuffer !== undefined && (isClaimed(next) || (state === State.delivered && !isFinal(next)))) {

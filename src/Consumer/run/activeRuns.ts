@@ -18,11 +18,13 @@ import type { LetterWriter } from "../deadLetter/writer.ts"
 import type { MessageDelivery } from "../delivery/delivery.ts"
 import { type Limits, limitsOf } from "../delivery/gather.ts"
 import { closedError } from "../errors.ts"
+import { oldestOf, type Unsettled } from "../messages/deliveryLog.ts"
 import type { MessageQueue } from "../messages/messageQueue.ts"
 import { type CheckedOptions, runBatchesRules, runRules, runTransactionsRules } from "../optionRules.ts"
 import type { ConsumerSession } from "../session/session.ts"
 import type { Settlement } from "../settlement.ts"
 import type { Selection } from "../topics.ts"
+import type { ReceiveTraps } from "../watch/traps.ts"
 import { batchJobs } from "./batchLoop.ts"
 import type { GroupDeps } from "./groupLoop.ts"
 import { messageJobs } from "./messageLoop.ts"
@@ -40,6 +42,7 @@ interface Deps<A> {
   readonly queue: MessageQueue
   readonly internals: Internals
   readonly letters: LetterWriter | undefined
+  readonly traps: ReceiveTraps
 }
 
 type Shutdown = Pick<PoolSettings, "concurrency" | "drainMillis" | "graceMillis">
@@ -50,7 +53,8 @@ export class Runs<A> {
   private readonly topic: string
   private readonly isPersistent: boolean
   private readonly deps: Deps<A>
-  private readonly loops = new Set<Loop>()
+  /** The running loops, each with the name of its call. */
+  private readonly loops = new Map<Loop, string>()
   private readonly gathering = Semaphore.makeUnsafe(1)
   private isClosing = false
 
@@ -64,21 +68,47 @@ export class Runs<A> {
   /** The number of handlers that are running for a session. */
   countHandlers(session: ConsumerSession): number {
     let count = 0
-    for (const loop of this.loops) for (const { received } of loop.running) if (received.session === session) count++
+    for (const loop of this.loops.keys()) {
+      for (const [first] of loop.running) if (first.received.session === session) count++
+    }
     return count
+  }
+
+  get hasHandlers(): boolean {
+    return [...this.loops.keys()].some(({ running }) => running.length > 0)
+  }
+
+  /**
+   * The first message of the handler that has run longest, on one session or on all. `runTransactions` is left out, because its
+   * handlers have a time limit, and it logs what else it waits for.
+   */
+  oldestHandled(session?: ConsumerSession): Unsettled | undefined {
+    const calls = [...this.loops].flatMap(([loop, operation]) => operation === "runTransactions" ? [] : loop.running)
+    return oldestOf(calls.map((messages) => {
+      const [first] = messages
+      if (session !== undefined && first.received.session !== session) return undefined
+      const since = messages.reduce((latest, { received }) => Math.max(latest, received.activeAt), -1)
+      return since < 0 ? undefined : { topic: first.topic, messageId: first.messageId, since, isOvertaken: false }
+    }))
   }
 
   /** Stops all calls of `run`, `runBatches` and `runTransactions`, and waits for their handlers. */
   readonly close: Effect.Effect<void> = Effect.suspend(() => {
     this.isClosing = true
-    return Effect.forEach(Array.from(this.loops), (loop) => loop.stop, { concurrency: "unbounded", discard: true })
+    return Effect.forEach(Array.from(this.loops.keys()), (loop) => loop.stop, {
+      concurrency: "unbounded",
+      discard: true
+    })
   })
 
   readonly run: Consumer<A>["run"] = (handler, given) =>
     Effect.flatMap(
       this.check("run", handler, runRules, given),
-      (options) =>
-        this.start("run", poolOf(options), (deps) => messageJobs(deps, handler, options.ordering, given?.onFailure))
+      ({ ordering, ...options }) => {
+        if (ordering === undefined && options.concurrency > 1) this.deps.traps.onUnorderedRun()
+        return this.start("run", poolOf(options), (deps) =>
+          messageJobs(deps, handler, ordering ?? "none", given?.onFailure))
+      }
     )
 
   readonly runBatches: Consumer<A>["runBatches"] = (handler, given) =>
@@ -153,7 +183,7 @@ export class Runs<A> {
         ending: internals.ending,
         turn
       })
-      this.loops.add(loop)
+      this.loops.set(loop, operation)
       return loop.effect.pipe(
         Effect.flatMap((): Work<never> =>
           this.isClosing

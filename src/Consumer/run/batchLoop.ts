@@ -10,6 +10,7 @@ import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Result from "effect/Result"
 import type { Message } from "../../Message.ts"
+import { logWarning } from "../../Warnings/log.ts"
 import type { Limits } from "../delivery/gather.ts"
 import { raise } from "../messages/deliveredEntry.ts"
 import { Event } from "../messages/messageState.ts"
@@ -44,7 +45,10 @@ export const batchJobs = <A, E, R>(
     // write fails too, nothing else would redeliver them.
     for (const message of messages) if (!open.has(message)) raise(message, Event.nack)
     if (open.size === 0) {
-      return yield* Effect.as(calls.report(messages, cause, Effect.logWarning(failedOn(messages), cause)), [])
+      return yield* Effect.as(
+        calls.report(messages, cause, logWarning("handler_failed", messages[0].topic, failedOn(messages), cause)),
+        []
+      )
     }
     if (isTransient(cause)) return yield* Effect.as(failTogether([...open], cause), [])
     yield* Effect.ignoreCause(Effect.logInfo(`${failedOn(messages)}; it is called again with each half`))

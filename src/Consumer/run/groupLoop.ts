@@ -48,7 +48,7 @@ export const groupJobs = <A, R>(
     ),
     poll: () => undefined,
     laneOf: () => undefined,
-    firstOf: ({ gathered }) => gathered[0],
+    messagesOf: ({ gathered }) => gathered,
     handler: (goOn) => (job) => {
       // Leave out messages that were received before a reconnect, because the broker redelivers them. The redelivered message
       // would have to wait for this handler call, and later messages would overtake it.

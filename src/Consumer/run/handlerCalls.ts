@@ -10,6 +10,7 @@ import * as Result from "effect/Result"
 import { unwrapUnknown } from "../../internal/unwrapUnknown.ts"
 import { handlerEffect, muteIfPromise } from "../../internal/userResult.ts"
 import type { Envelope, Message } from "../../Message.ts"
+import { logError, logWarning } from "../../Warnings/log.ts"
 import { tagOf } from "../deadLetter/failureText.ts"
 import { type LetterWriter, missingTopicFor } from "../deadLetter/writer.ts"
 import type { MessageDelivery } from "../delivery/delivery.ts"
@@ -116,15 +117,14 @@ export class HandlerCalls<A, E> {
     const bug = choices.map(([, choice]) => choice).find(Result.isFailure)
     if (bug !== undefined) return this.reportBug(messages, bug.failure)
     const wrong = wrongs.find((it) => it !== undefined)
-    // A failure that `onFailure` handles is expected, so it is logged as info.
-    const level = wrong !== undefined ? "Error" : this.onFailure === undefined ? "Warn" : "Info"
     const fate = describeOutcome(choices[0][0], Result.getOrElse(choices[0][1], () => "nack"), this.deps.letters)
-    const line = Effect.suspend(() =>
-      Effect.logWithLevel(level)(
-        [failedOn(messages), fate, wrong, Formatter.format(unwrapUnknown(Cause.squash(cause))).split("\n", 1)[0]]
-          .filter((part) => part !== undefined).join("; ")
-      )
-    )
+    const line = Effect.suspend(() => {
+      const [error] = Formatter.format(unwrapUnknown(Cause.squash(cause))).split("\n", 1)
+      const text = [failedOn(messages), fate, wrong, error].filter((part) => part !== undefined).join("; ")
+      if (wrong !== undefined) return logError("handler_defect", messages[0].topic, text)
+      // A failure that `onFailure` handles is expected, so it is logged as info.
+      return this.onFailure === undefined ? logWarning("handler_failed", messages[0].topic, text) : Effect.logInfo(text)
+    })
     return this.report(messages, cause, Effect.andThen(line, Effect.logDebug(cause)))
   }
 
@@ -159,7 +159,7 @@ export class HandlerCalls<A, E> {
   }
 
   reportBug(messages: ReadonlyArray<Envelope>, cause: Cause.Cause<unknown>): Effect.Effect<void> {
-    return this.report(messages, cause, Effect.logError(failedOn(messages), cause))
+    return this.report(messages, cause, logError("handler_defect", messages[0].topic, failedOn(messages), cause))
   }
 
   /** Counts messages whose handler did not succeed, and writes the log line. */
@@ -174,7 +174,9 @@ export class HandlerCalls<A, E> {
       return line
     }).pipe(
       // Formatting the application's error may throw, and so may the application's logger. Neither must stop the consumer.
-      Effect.catchDefect(() => Effect.logError(`${failedOn(messages)}, with an error that can't be printed`)),
+      Effect.catchDefect(() =>
+        logError("handler_defect", messages[0].topic, `${failedOn(messages)}, with an error that can't be printed`)
+      ),
       Effect.ignoreCause
     )
   }

@@ -8,6 +8,7 @@ import * as Effect from "effect/Effect"
 import { before, comparePositions, type EntryId } from "../../MessageId.ts"
 import type { Internals } from "../../PulsarClient.ts"
 import { timeToLiveOf } from "../../Transaction/commands.ts"
+import { logWarning } from "../../Warnings/log.ts"
 import type { Session } from "../messages/deliveredEntry.ts"
 import * as TopicPosition from "../position.ts"
 import { isBefore } from "../session/position/continuity.ts"
@@ -86,7 +87,9 @@ export class InputOrder {
     if (stage !== wait.stage) {
       wait.stage = stage
       const { topic } = session.settings
-      yield* Effect.logWarning(
+      yield* logWarning(
+        "transaction_holds_messages",
+        topic,
         stage === "reported"
           ? `${topic}: an open transaction holds earlier messages, as after a crash; runTransactions waits up to ` +
             `${Math.ceil(this.limitMillis / 1000)} s for them, to keep the order`

@@ -38,7 +38,7 @@ export const messageJobs = <A, E, R>(
     next: messageDelivery.next,
     poll: () => messageDelivery.poll(),
     laneOf: laneOf[ordering],
-    firstOf: (message) => message,
+    messagesOf: (message) => [message],
     // Each worker builds the effects that call the handler only once, so that a message allocates none.
     handler: (goOn) => {
       let current: Message<A> | undefined

@@ -12,6 +12,7 @@ import type { Internals } from "../../PulsarClient.ts"
 import { isPulsarError, isTransactionError, type PulsarError } from "../../PulsarError.ts"
 import { CurrentTransaction } from "../../Transaction/openTransaction.ts"
 import { transact } from "../../Transaction/transact.ts"
+import { logError, logWarning } from "../../Warnings/log.ts"
 import type { Limits } from "../delivery/gather.ts"
 import { type DeliveredEntry, raise, stateOf } from "../messages/deliveredEntry.ts"
 import { entryKeyOf } from "../messages/messageIndex.ts"
@@ -240,7 +241,9 @@ class TransactionLoop<A, R> {
       .flatMap(([received, own]) => own.length < countUnacknowledged(received) ? own : [])
     if (stranded.length === 0) return messages
     for (const message of stranded) raise(message, Event.nack)
-    yield* Effect.logWarning(
+    yield* logWarning(
+      "transaction_splits_batch",
+      topic,
       `${topic}: ${stranded.length} messages from ${
         stranded[0].messageId
       } on will be redelivered with another message of ` +
@@ -267,9 +270,10 @@ class TransactionLoop<A, R> {
   private log(messages: Group<A>, cause: Cause.Cause<unknown>, fate: string): Effect.Effect<void> {
     const line = `${this.deps.topic}: a transaction has failed, with ${messages.length} messages from ` +
       `${messages[0].messageId} on; ${fate}`
-    const log = Effect.logWithLevel(Cause.hasDies(cause) ? "Error" : "Warn")
+    const log = (...more: Array<unknown>) =>
+      (Cause.hasDies(cause) ? logError : logWarning)("transaction_failed", this.deps.topic, line, ...more)
     // If formatting the handler's error throws, log the line without the error.
-    return Effect.catchCause(log(line, cause), () => log(line))
+    return Effect.catchCause(log(cause), () => log())
   }
 }
 

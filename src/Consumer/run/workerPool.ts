@@ -31,8 +31,7 @@ export interface Jobs<J, R> {
   /** Returns the next message or group of messages to handle, if one is available without waiting. */
   readonly poll: () => J | undefined
   readonly laneOf: (job: J) => string | undefined
-  /** The first message of a job, by which the metrics attribute a running handler to a partition. */
-  readonly firstOf: (job: J) => Envelope
+  readonly messagesOf: (job: J) => ReadonlyArray<Envelope>
   /**
    * Builds the function with which a worker handles and settles a job. That function must end by calling `goOn`, which
    * takes the next job.
@@ -62,8 +61,8 @@ export interface PoolSettings {
 
 /** A running call of `run`, `runBatches` or `runTransactions`. */
 export interface Loop {
-  /** The messages being handled right now. For a group, only its first message. */
-  readonly running: ReadonlyArray<Envelope>
+  /** The messages of each running handler. */
+  readonly running: ReadonlyArray<ReadonlyArray<Envelope>>
   /** Stops taking messages. Completes when the handlers have ended, or the drain and grace periods have passed. */
   readonly stop: Effect.Effect<void>
 }
@@ -104,8 +103,8 @@ export class WorkerPool<J, R> implements Loop {
     })))
   }
 
-  get running(): ReadonlyArray<Envelope> {
-    return this.slots.flatMap(({ job }) => job === undefined ? [] : [this.jobs.firstOf(job)])
+  get running(): ReadonlyArray<ReadonlyArray<Envelope>> {
+    return this.slots.flatMap(({ job }) => job === undefined ? [] : [this.jobs.messagesOf(job)])
   }
 
   // ---- taking --------------------------------------------------------------------------------------------------

@@ -1,7 +1,8 @@
 /** What the parts of a session have in common: the session's settings, the other parts that each needs, and the log. */
 import type * as Cause from "effect/Cause"
-import * as Effect from "effect/Effect"
 import type { RunFork } from "../../internal/runFork.ts"
+import type { Code } from "../../Warnings/codes.ts"
+import { logWarning } from "../../Warnings/log.ts"
 import type { Settings } from "../settings.ts"
 
 export abstract class Component<Deps> {
@@ -14,7 +15,8 @@ export abstract class Component<Deps> {
   }
 
   /** Logs a warning that begins with the session's topic. */
-  protected warn(text: string, ...cause: [] | [Cause.Cause<unknown>]): void {
-    this.deps.runFork(Effect.logWarning(`${this.settings.topic}: ${text}`, ...cause))
+  protected warn(code: Code, text: string, ...cause: [] | [Cause.Cause<unknown>]): void {
+    const { topic } = this.settings
+    this.deps.runFork(logWarning(code, topic, `${topic}: ${text}`, ...cause))
   }
 }

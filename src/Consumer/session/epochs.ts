@@ -5,7 +5,9 @@
 import * as Effect from "effect/Effect"
 import type { Connection } from "../../Client/connection.ts"
 import * as MessageId from "../../MessageId.ts"
+import { logWarning } from "../../Warnings/log.ts"
 import { stateOf } from "../messages/deliveredEntry.ts"
+import type { DeliveryList } from "../messages/deliveryLog.ts"
 import type { Undecoded } from "../messages/messageQueue.ts"
 import { isFinal } from "../messages/messageState.ts"
 import type { AckSender } from "./acknowledging/ackSender.ts"
@@ -25,6 +27,7 @@ export interface Deps {
   readonly redelivery: Redelivery
   readonly buffer: SessionBuffer
   readonly entryReader: Pick<EntryReader, "firstHeld" | "forgetEpoch">
+  readonly delivered: DeliveryList
   readonly stats: ReceiveStats
   readonly timers: Timers
 }
@@ -38,6 +41,7 @@ export class Epochs extends Component<Deps> {
     const { ackSender, buffer, entryReader, position, redelivery, stats } = this.deps
     position.epoch++
     stats.unsettled = 0
+    this.deps.delivered.clear()
     const forgotten = buffer.clear()
     // On a non-durable subscription a resubscribe doesn't bring back the messages that the application holds, so their ack
     // timeouts keep running.
@@ -97,7 +101,12 @@ export class Epochs extends Component<Deps> {
     runFork(Effect.matchEffect(subscription.last(connection), {
       onSuccess: ({ mark }) => Effect.sync(() => subscription.connection === connection && this.resubscribe({ mark })),
       onFailure: (error) =>
-        Effect.logWarning(`${this.settings.topic}: could not request redelivery of the unacknowledged messages`, error)
+        logWarning(
+          "redelivery_failed",
+          this.settings.topic,
+          `${this.settings.topic}: could not request redelivery of the unacknowledged messages`,
+          error
+        )
     }))
   }
 

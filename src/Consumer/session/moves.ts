@@ -50,6 +50,7 @@ export class Moves extends Component<Deps> implements Listener {
     const { switches } = position.history
     this.forgetIds(`before change ${switches}`, `after change ${switches}`, true)
     this.warn(
+      "topic_replaced",
       "the broker lacks messages that this topic had, so the address may lead to another cluster now; " +
         "going on as after a switch of clusters"
     )

@@ -14,8 +14,10 @@ import type { Emit } from "../../Telemetry.ts"
 import type { LetterWriter } from "../deadLetter/writer.ts"
 import { closedError } from "../errors.ts"
 import { allOf, type EntryMessage, type Session } from "../messages/deliveredEntry.ts"
+import { DeliveryList, type DeliveryLog } from "../messages/deliveryLog.ts"
 import type { MessageQueue } from "../messages/messageQueue.ts"
 import type { Settings } from "../settings.ts"
+import type { ReceiveTraps } from "../watch/traps.ts"
 import { Acknowledgements } from "./acknowledging/acknowledgements.ts"
 import { AckSender } from "./acknowledging/ackSender.ts"
 import { Epochs } from "./epochs.ts"
@@ -38,6 +40,8 @@ interface Deps {
   readonly assembler: ChunkAssembler.ChunkAssembler<MessageMetadata>
   readonly runFork: RunFork
   readonly queue: MessageQueue
+  readonly log: DeliveryLog
+  readonly traps: ReceiveTraps
   readonly schemas: SchemaSettings
   readonly letters: LetterWriter | undefined
   readonly emit: Emit | undefined
@@ -59,6 +63,7 @@ export class ConsumerSession implements Session {
   readonly schemas: WriterSchemas
   readonly buffer: SessionBuffer
   readonly ackSender: AckSender
+  readonly delivered: DeliveryList
   readonly redelivery: Redelivery
   readonly entryReader: EntryReader
   readonly acks: Acknowledgements
@@ -90,9 +95,15 @@ export class ConsumerSession implements Session {
     const buffer = this.buffer = new SessionBuffer(settings, base)
     const silence = this.silence = new SilenceWatch(settings, { ...base, buffer })
     const ackSender = this.ackSender = new AckSender(settings, base)
+    const delivered = this.delivered = new DeliveryList({
+      log: deps.log,
+      part: settings,
+      needsSettling: settings.isPersistent && position.reader === undefined,
+      isCovered: (entry) => ackSender.duplicates.isDone(entry)
+    })
     const holdMillis = assembler.options.config.expireIncompleteAfter
-    const redelivery = this.redelivery = new Redelivery(settings, { ...base, ackSender, holdMillis })
-    const parts = { ...base, ackSender, buffer, redelivery, silence }
+    const redelivery = this.redelivery = new Redelivery(settings, { ...base, ackSender, delivered, holdMillis })
+    const parts = { ...base, ackSender, buffer, delivered, redelivery, silence }
     const entryReader = this.entryReader = new EntryReader(settings, parts)
     const acks = this.acks = new Acknowledgements(settings, { ...parts, chunks: entryReader.chunks })
     const epochs = this.epochs = new Epochs(settings, { ...parts, entryReader })
@@ -141,6 +152,7 @@ export class ConsumerSession implements Session {
     if (permits > 0) message.permits = 0
     if (heldBytes > 0) message.heldBytes = 0
     this.position.onTaken(message)
+    this.delivered.onTaken()
     // A message from before a resubscribe or redeliver-all request frees no permits, because they were all freed then.
     if (received.epoch !== this.epoch) return
     received.ackGuard?.onDelivered(allOf(received))
@@ -150,6 +162,7 @@ export class ConsumerSession implements Session {
   /** Sends the pending acknowledgements, and closes the consumer on the broker. Unacknowledged messages stay unacknowledged. */
   readonly close: Effect.Effect<void> = Effect.suspend(() =>
     Effect.andThen(this.ackSender.drain(), () => {
+      this.acks.acknowledgeHalfDoneBatches()
       this.ackSender.flush()
       return this.stop()
     })
@@ -165,6 +178,7 @@ export class ConsumerSession implements Session {
   /** Stops all timers and requests at once. The returned effect closes the consumer on the broker. */
   private stop(): Effect.Effect<void> {
     this.timers.stop()
+    this.delivered.clear()
     this.schemas.stopWaiting()
     this.ackSender.stop()
     this.entryReader.stop()

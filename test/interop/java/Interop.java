@@ -47,7 +47,7 @@ import org.apache.pulsar.client.api.TypedMessageBuilder;
  * consume --url U --topic T --subscription S [--count N] [--type Exclusive|Shared|Failover|Key_Shared]
  *         [--timeout-ms MS] [--nack-first] [--no-ack] [--queue N] [--seek ID] [--inclusive] [--cumulative]
  *         [--max-pending N] [--auto-ack-oldest] [--expire-ms MS] [--linger-ms MS] [--max-redeliver N [--retry]]
- *         [--nack-all] [--later-ms MS]
+ *         [--nack-all] [--later-ms MS] [--whole-batch-acks]
  *   prints {sha256, size, key, orderingKey, properties, messageId, idBytesHex, redeliveryCount, eventTime, publishTime,
  *   producerName, sequenceId, topic} and acknowledges; with --nack-first, each message is negatively acknowledged when
  *   it comes first, unprinted; with --seek it goes to that id (its bytes in hex) first; with --cumulative the last
@@ -72,7 +72,7 @@ import org.apache.pulsar.client.api.TypedMessageBuilder;
 public final class Interop {
     private static final Set<String> FLAGS =
             Set.of("text", "chunking", "batching", "nack-first", "nack-all", "no-ack", "inclusive", "cumulative",
-                    "auto-ack-oldest", "retry");
+                    "auto-ack-oldest", "retry", "whole-batch-acks");
     private static final Set<String> OPTIONS = Set.of("url", "topic", "count", "size", "seed", "max-chunk",
             "max-redeliver", "later-ms", "compression", "key", "ordering-key", "property", "event-time", "producer-name", "sequence-id",
             "deliver-after", "die-after", "subscription", "type", "timeout-ms", "queue", "seek", "max-pending",
@@ -227,6 +227,7 @@ public final class Interop {
                 .subscriptionType(SubscriptionType.valueOf(options.getOrDefault("type", "Exclusive")))
                 .subscriptionInitialPosition(SubscriptionInitialPosition.Earliest)
                 .negativeAckRedeliveryDelay(100, TimeUnit.MILLISECONDS)
+                .enableBatchIndexAcknowledgment(!has("whole-batch-acks"))
                 .autoAckOldestChunkedMessageOnQueueFull(has("auto-ack-oldest"))
                 .receiverQueueSize((int) number("queue", 1000));
         if (has("inclusive")) {

@@ -195,7 +195,7 @@ export class AckSender extends Component<Deps> {
   private warnUnconfirmed({ reason }: PulsarError.PulsarError): void {
     if (this.hasWarned) return
     this.hasWarned = true
-    this.warn(`acknowledgements were not confirmed: ${reason.message}`)
+    this.warn("acks_unconfirmed", `acknowledgements were not confirmed: ${reason.message}`)
   }
 
   /** Fails the ack receipts that the broker has not confirmed in time, and sends their acknowledgements again. */

@@ -138,6 +138,11 @@ export class AckedDuplicates {
     for (const index of acked.skipped.splice(0)) acked.done[index] = 0
   }
 
+  /** The batches that are not fully acknowledged. */
+  get openBatches(): Iterable<{ readonly entry: EntryId; readonly acked: Acked }> {
+    return this.batches.values()
+  }
+
   /** Forgets a batch that is fully acknowledged. */
   onBatchDone(entry: EntryId): void {
     this.batches.delete(keyOf(entry))

@@ -15,9 +15,11 @@ import {
   isHalfKnown,
   type Receipt
 } from "../../messages/deliveredEntry.ts"
+import type { DeliveryList } from "../../messages/deliveryLog.ts"
 import { Component } from "../component.ts"
 import type { SessionPosition } from "../position/sessionPosition.ts"
 import type { ReceiveStats } from "../stats.ts"
+import type { Subscription } from "../subscription/subscription.ts"
 import { type Acked, covers, mark, type Marks, newBatch } from "./ackedDuplicates.ts"
 import type { AckSender } from "./ackSender.ts"
 import type { CumulativeAckGuard } from "./cumulativeAck.ts"
@@ -27,6 +29,8 @@ interface Deps {
   readonly ackSender: AckSender
   readonly redelivery: { cancel(entries: ReadonlyArray<EntryId>): void; cancelUpTo(entry: EntryId): void }
   readonly chunks: { onAcknowledged(received: DeliveredEntry): void; dropCopies(): void }
+  readonly delivered: DeliveryList
+  readonly subscription: Pick<Subscription, "connection">
   readonly stats: ReceiveStats
 }
 
@@ -82,8 +86,27 @@ export class Acknowledgements extends Component<Deps> implements Acknowledging {
     const { ackSender, redelivery } = this.deps
     const { entries, upTo } = ackSender.unconfirmed.addUpTo(entry, own, ackGuard)
     redelivery.cancelUpTo(upTo)
+    this.deps.delivered.onCumulativeAck()
     for (const one of entries) redelivery.cancel([one])
     return ackSender.schedule()
+  }
+
+  /**
+   * Tells the broker at a close which messages of unfinished batches are acknowledged, also without `batchIndexAck`. A broker
+   * with the feature then gives the next consumer only the rest. One without it ignores the ack set, but one that confirms no
+   * acknowledgements is so old that it may take the whole batch.
+   */
+  acknowledgeHalfDoneBatches(): void {
+    const { ackSender, subscription } = this.deps
+    const { batchIndexAck, positionKind } = this.settings
+    if (batchIndexAck || positionKind !== "durable" || subscription.connection?.confirmsAcks !== true) return
+    for (const { acked: { done, left, skipped = [] }, entry } of this.duplicates.openBatches) {
+      if (left === 0 || left + skipped.length === done.length) continue
+      // The application never got the skipped messages, so another consumer may still need them.
+      const unseen = new Set(skipped)
+      const ackSet = ackSetOf(done.length, (index) => done[index] === 0 || unseen.has(index))
+      ackSender.addPart({ entries: [entry], isDone: false, ackSet })
+    }
   }
 
   // ---- by id ---------------------------------------------------------------------------------------------------
@@ -141,6 +164,7 @@ export class Acknowledgements extends Component<Deps> implements Acknowledging {
 
   private afterId(id: MessageId.MessageId, receipt: Receipt | undefined): Receipt | undefined {
     this.deps.stats.countById("acknowledged")
+    this.deps.delivered.onSettledById()
     if (this.duplicates.mayRepeat(id)) this.deps.chunks.dropCopies()
     return receipt
   }

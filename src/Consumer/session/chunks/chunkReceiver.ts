@@ -16,9 +16,11 @@ import { IncompleteMessage, Message } from "../../../Message.ts"
 import * as MessageId from "../../../MessageId.ts"
 import { type MessageMetadata, pulsar } from "../../../Protocol/PulsarApiGenerated.js"
 import type { Emit } from "../../../Telemetry.ts"
+import { logWarning } from "../../../Warnings/log.ts"
 import type { LetterWriter } from "../../deadLetter/writer.ts"
 import { allOf, type Arrived, DeliveredEntry, type Session } from "../../messages/deliveredEntry.ts"
 import { Event, State } from "../../messages/messageState.ts"
+import type { ReceiveTraps } from "../../watch/traps.ts"
 import type { AckSender } from "../acknowledging/ackSender.ts"
 import { Component } from "../component.ts"
 import type { SessionBuffer } from "../flow/sessionBuffer.ts"
@@ -40,6 +42,7 @@ export interface Deps {
   readonly timers: Timers
   readonly emit: Emit | undefined
   readonly letters: LetterWriter | undefined
+  readonly traps: ReceiveTraps
   readonly entryReader: {
     drop(entries: ReadonlyArray<MessageId.EntryId>, permits: number): void
     warnNoMemory(what: string, cause: Error): void
@@ -95,8 +98,10 @@ export class ChunkReceiver extends Component<Deps> {
   private onFirstChunk(): void {
     this.hasSeenChunk = true
     const version = this.deps.subscription.connection?.serverVersion ?? ""
-    if (!this.isShared || BrokerVersion.keepsChunksTogether(version)) return
+    if (!this.isShared) return
+    if (BrokerVersion.keepsChunksTogether(version)) return this.deps.traps.onFirstChunk(this.settings.topic, version)
     this.warn(
+      "chunks_spread",
       `the broker (${version}) spreads the chunks of a message over the consumers of a Shared ` +
         "subscription; use one consumer, the type failover, or Pulsar 3.0"
     )
@@ -156,7 +161,9 @@ export class ChunkReceiver extends Component<Deps> {
       const here = furthest()
       if (here === undefined || MessageId.compareEntries(here, last) >= 0) return Effect.void
       this.stepOutsideRead({ _tag: "Stalled", topic, before })
-      return Effect.logWarning(
+      return logWarning(
+        "chunks_stalled",
+        topic,
         `${topic}: the broker has stalled in the middle of a chunked message; its chunks will be redelivered`
       )
     })
@@ -241,6 +248,7 @@ export class ChunkReceiver extends Component<Deps> {
     const { assembler, buffer, letters } = this.deps
     if (assembler.options.config.onIncomplete !== "handOver") {
       this.warn(
+        "message_incomplete",
         `chunked message ${uuid} is incomplete (${reason}), ${entries.length} of ` +
           `${numChunks} chunks arrived: ${this.why(reason, totalSize)}`
       )

@@ -47,6 +47,8 @@ export interface StreamEvents {
   }
   /** Called when the application starts to read a chunk, or when the chunk is dropped. */
   onTaken(chunkId: number): void
+  /** Called for each array that the application reads. */
+  onRead(): void
   /** Called when a chunk is fully read or dropped, so that its payload buffer can be reused. */
   onFreed(payload: Uint8Array, freed: Freed): void
   /** Called when the read has failed or was interrupted, so that the message is nacked. */
@@ -165,6 +167,7 @@ export class StreamedMessage {
     const { at, chunkId, payload } = item
     item.at = Math.min(at + pieceBytes, payload.length)
     if (at === 0) this.events.onTaken(chunkId)
+    this.events.onRead()
     if (this.reuseBuffers) {
       forbidTransfer(payload.buffer)
       return payload.subarray(at, item.at)

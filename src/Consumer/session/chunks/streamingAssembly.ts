@@ -59,6 +59,10 @@ class OpenMessage implements StreamEvents {
     })
   }
 
+  onRead(): void {
+    this.received.session.delivered.onProgress(this.received)
+  }
+
   onTaken(chunkId: number): void {
     const { buffer, streamed: { id, topic }, owner, producerName, uuid } = this
     owner.deps.chunks.stepOutsideRead({

@@ -14,6 +14,7 @@ import type { Emit } from "../../../Telemetry.ts"
 import type { Session } from "../../messages/deliveredEntry.ts"
 import { type MessageQueue, type Queued, type Undecoded, unpack } from "../../messages/messageQueue.ts"
 import type { QueuedBatch } from "../../messages/queuedBatch.ts"
+import type { ReceiveTraps } from "../../watch/traps.ts"
 import { Component } from "../component.ts"
 import type { ReaderHooks } from "../position/readerHooks.ts"
 import type { Subscription } from "../subscription/subscription.ts"
@@ -28,6 +29,7 @@ interface Deps {
   readonly position: { readonly reader: ReaderHooks | undefined }
   readonly queue: MessageQueue
   readonly timers: Timers
+  readonly traps: ReceiveTraps
   readonly emit: Emit | undefined
   /** Called when arrived entries have been processed, even if none became a message. */
   readonly onRead?: (() => void) | undefined
@@ -77,16 +79,24 @@ export class SessionBuffer extends Component<Deps> {
     const { stats } = this.deps.session
     stats.received += count
     queued.received.countUnsettled(count)
-    if (queued.received.redeliveryCount > 0) stats.redelivered += count
+    if (queued.received.redeliveryCount > 0) {
+      stats.redelivered += count
+      this.deps.traps.onRedelivered(queued.received)
+    }
     this.permits.hold(queued.heldBytes)
-    if (this.settings.singleActive || !this.holdIfEarly(queued)) this.gathered.push(queued)
+    if (!this.holdIfEarly(queued)) this.gathered.push(queued)
   }
 
   private holdIfEarly(message: Queued): boolean {
     const { clock, timers } = this.deps
     const at = Uint64.toNumber(message.received.metadata[0].deliverAtTime)
     const left = at === 0 ? 0 : at - clock.currentTimeMillisUnsafe()
-    if (left <= 0 || left > maxEarlyMillis) return false
+    if (left <= 0) return false
+    const { singleActive } = this.settings
+    if (singleActive || left > maxEarlyMillis) {
+      this.deps.traps.onEarly(message.received, singleActive)
+      return false
+    }
     const due = timers.now + left
     this.early.push({ message, due })
     timers.setAt("delay", due)

@@ -15,6 +15,7 @@ import * as ServerError from "../../../Client/serverError.ts"
 import type { SilenceCause } from "../../../ConnectionState.ts"
 import { comparePositions, type EntryId, further, isEntry } from "../../../MessageId.ts"
 import type { PulsarError } from "../../../PulsarError.ts"
+import { logWarning } from "../../../Warnings/log.ts"
 import { Component } from "../component.ts"
 import { isBefore, type Last } from "../position/continuity.ts"
 import { probe } from "../subscription/probe.ts"
@@ -212,7 +213,9 @@ export class SilenceWatch extends Component<Deps> {
     if (!isFailing || !error.isRetryable || ServerError.isOfUnknownConsumer(error)) return Effect.void
     idle.failingSince = Infinity
     const { subscribe, topic } = this.settings
-    return Effect.logWarning(
+    return logWarning(
+      "backlog_not_delivered",
+      topic,
       `${topic}: subscription ${subscribe.subscription} may have a backlog that the broker does not deliver, because the ` +
         `broker can't name the last entry (${error.reason.message}); ${unreadableCure}`
     )
@@ -229,10 +232,14 @@ export class SilenceWatch extends Component<Deps> {
     return Effect.flatMap(
       probe(connection, this.settings, options),
       (heard) =>
-        heard !== "nothing" || isOver() ? Effect.void : Effect.logWarning(
-          `${topic}: subscription ${subscribe.subscription} has a backlog of ${backlog} entries ` +
-            `that the broker does not deliver; ${unreadableCure}, and for a dispatch rate limit or an open transaction`
-        )
+        heard !== "nothing" || isOver() ?
+          Effect.void :
+          logWarning(
+            "backlog_not_delivered",
+            topic,
+            `${topic}: subscription ${subscribe.subscription} has a backlog of ${backlog} entries ` +
+              `that the broker does not deliver; ${unreadableCure}, and for a dispatch rate limit or an open transaction`
+          )
     )
   }
 
@@ -240,6 +247,9 @@ export class SilenceWatch extends Component<Deps> {
     if (idle.reported === cause) return
     idle.reported = cause
     this.deps.onSilence(cause)
-    this.warn(`subscription ${this.settings.subscribe.subscription} was silent: ${explanations[cause]}`)
+    this.warn(
+      "broker_silent",
+      `subscription ${this.settings.subscribe.subscription} was silent: ${explanations[cause]}`
+    )
   }
 }

@@ -167,7 +167,7 @@ export class Decryption extends Component<Deps> {
   }
 
   private report(message: string, action: OnDecryptionFailure): void {
-    this.warn(`${message}; ${outcome[action]}`)
+    this.warn("decryption_failed", `${message}; ${outcome[action]}`)
   }
 
   // ---- data keys -----------------------------------------------------------------------------------------------

@@ -191,6 +191,8 @@ export class EntryReader extends Component<Deps> {
     if (messages._tag === "Failure") {
       return this.discard([entry], validation.BatchDeSerializeError, messages.failure, cost)
     }
+    received.isPartial = cost < batchSize
+    this.deps.traps.onBatch(received, messages.success)
     const wanted = wantedIndexesOf(
       command,
       received,
@@ -231,7 +233,7 @@ export class EntryReader extends Component<Deps> {
     permits: number
   ): void {
     const last = entries[entries.length - 1]
-    this.warn(`entry ${last.ledgerId}:${last.entryId} is damaged and was discarded: ${message}`)
+    this.warn("entry_damaged", `entry ${last.ledgerId}:${last.entryId} is damaged and was discarded: ${message}`)
     this.deps.ackSender.refuseEntries(entries, validationError)
     this.deps.buffer.permits.giveBack(permits)
   }
@@ -239,6 +241,7 @@ export class EntryReader extends Component<Deps> {
   warnNoMemory(what: string, cause: Error): void {
     const reason = new PulsarError.DecodeError({ message: cause.message, cause })
     this.warn(
+      "out_of_memory",
       `a message ${what}: there is no memory for it; maxUncompressedSize and ` +
         "chunks.maxChunkedMessageSize limit what a message may take",
       Cause.fail(PulsarError.make("receive", reason, this.settings.topic))

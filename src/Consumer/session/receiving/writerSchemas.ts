@@ -17,6 +17,7 @@ import { withTimeLimit } from "../../../internal/withTimeLimit.ts"
 import type { MessageMetadata } from "../../../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../../../PulsarError.ts"
 import * as TopicName from "../../../TopicName.ts"
+import { logWarning } from "../../../Warnings/log.ts"
 import { type SchemaAnswer, type SchemaCache, SchemaVersion } from "./schemaCache.ts"
 
 /**
@@ -131,7 +132,9 @@ export class WriterSchemas {
         const result = yield* Effect.result(source.ask(yield* this.sessionState.ready))
         if (result._tag === "Success") return result.success
         if (attempt % warnEveryAttempts === 0) {
-          yield* Effect.logWarning(
+          yield* logWarning(
+            "schema_unavailable",
+            source.topic,
             `${source.topic}: messages wait for schema version ${source.version}: ${result.failure.reason.message}`
           )
         }

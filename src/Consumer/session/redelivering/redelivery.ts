@@ -12,6 +12,8 @@ import {
   isHalfKnown,
   type Redelivering
 } from "../../messages/deliveredEntry.ts"
+import type { DeliveryList } from "../../messages/deliveryLog.ts"
+import type { ReceiveTraps } from "../../watch/traps.ts"
 import type { AckSender } from "../acknowledging/ackSender.ts"
 import { Component } from "../component.ts"
 import type { SessionPosition } from "../position/sessionPosition.ts"
@@ -32,6 +34,8 @@ interface Deps {
   readonly timers: Timers
   /** How long the chunks of an incomplete message wait for the remaining chunks, in milliseconds. */
   readonly holdMillis: number
+  readonly delivered: DeliveryList
+  readonly traps: ReceiveTraps
   readonly stats: ReceiveStats
   readonly letters: LetterWriter | undefined
 }
@@ -54,7 +58,8 @@ export class Redelivery extends Component<Deps> implements Redelivering {
   // ---- nacks ---------------------------------------------------------------------------------------------------
 
   nack(received: DeliveredEntry): void {
-    const { position } = this.deps
+    const { position, subscription, traps } = this.deps
+    traps.onNack(received, subscription.markAtStart)
     if (position.willBeRedelivered(received)) return
     received.streamed?.skip()
     // Nack a streamed message only when its last chunk has arrived. If redelivery is requested sooner, the broker of a Shared
@@ -81,6 +86,7 @@ export class Redelivery extends Component<Deps> implements Redelivering {
   /** Like `nackId`, for a nack by the application. */
   declineId(id: MessageId): void {
     this.declined.add(id)
+    this.deps.delivered.onSettledById()
     this.nackId(id)
   }
 
@@ -155,7 +161,7 @@ export class Redelivery extends Component<Deps> implements Redelivering {
     for (const { streamed } of late) streamed?.skip()
     stats.timedOut += late.length
     stats.onIncident?.("messages reached the ack timeout")
-    this.warn(`messages not acknowledged within the ack timeout, and to be redelivered: ${late.length}`)
+    this.warn("ack_timeout", `messages not acknowledged within the ack timeout, and to be redelivered: ${late.length}`)
     this.redeliver(late.flatMap(allOf))
   }
 

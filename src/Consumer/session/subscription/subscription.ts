@@ -34,7 +34,7 @@ import * as Uint64 from "../../../Protocol/uint64.ts"
 import * as PulsarError from "../../../PulsarError.ts"
 import * as TopicPosition from "../../position.ts"
 import { Component } from "../component.ts"
-import type { Last } from "../position/continuity.ts"
+import { isBefore, type Last } from "../position/continuity.ts"
 import type { Located } from "../position/readerHooks.ts"
 import type { SessionPosition } from "../position/sessionPosition.ts"
 
@@ -137,6 +137,8 @@ export class Subscription extends Component<Deps> implements ConsumerHandler {
   private isChosen = false
   /** The mark-delete position that the broker reported right after the last subscribe. */
   markAtStart: MessageId.EntryId | undefined
+  /** Whether the topic had messages at the last subscribe, and the subscription stood after them. */
+  beganAtEnd = false
   /**
    * The connection of the latest subscribe, even while that is unanswered. A broker may announce the topic's end before it
    * answers the subscribe.
@@ -351,6 +353,8 @@ export class Subscription extends Component<Deps> implements ConsumerHandler {
         Effect.map((answer) => {
           this.isMoved = false
           this.markAtStart = answer?.mark
+          this.beganAtEnd = answer?.mark !== undefined && MessageId.isEntry(answer.last) &&
+            !isBefore(answer.mark, answer.last)
           // If the broker reports no mark-delete position, the first delivered message sets the session's position instead.
           if (needsPin && answer?.mark !== undefined) cursor.pin(answer.mark)
           // Old brokers such as 2.10.5 report the last compacted message as the topic's last, even to a consumer without

@@ -1,0 +1,192 @@
+/**
+ * Knows which messages the application has and has not settled, and since when. Mutable, without an Effect runtime.
+ *
+ * Each session has a list of such entries, the oldest first. Its links are reused, so a message allocates nothing. They hold no
+ * message or metadata, so an application that never settles doesn't fill the memory.
+ *
+ * In doubt a list forgets an entry, because a missed warning is better than a false one.
+ */
+import { type EntryId, lastOf, MessageId } from "../../MessageId.ts"
+import { State } from "./messageState.ts"
+
+/** The most entries to follow for a consumer. Later ones are left out, so the oldest is still known. */
+const maxLinks = 10_000
+
+const noEntries: ReadonlyArray<EntryId> = []
+
+/** A message that the application has, with the time since which nothing has happened to it. */
+export interface Unsettled {
+  readonly topic: string
+  readonly messageId: MessageId
+  /** In seconds of the client's `Pulse`. */
+  readonly since: number
+  /** Whether the application has settled a message that it got later. */
+  readonly isOvertaken: boolean
+}
+
+/** The fields of a `DeliveredEntry` that a list uses. */
+interface Followed {
+  readonly entries: ReadonlyArray<EntryId>
+  readonly batchSize: number
+  readonly takenAs: number
+  link: Link | undefined
+  activeAt: number
+}
+
+export class Link {
+  previous: Link = this
+  next: Link = this
+  /** The `takenAs` of the entry, or 0 for an unused link. It tells an entry that its link has been reused. */
+  takenAs = 0
+  entries = noEntries
+  batchSize = 0
+  states: Uint8Array | undefined
+  /** How many of the entry's messages the application has. */
+  count = 0
+  since = 0
+
+  detach(): void {
+    this.previous.next = this.next
+    this.next.previous = this.previous
+    this.previous = this.next = this
+  }
+
+  moveBefore(other: Link): void {
+    this.detach()
+    this.previous = other.previous
+    this.next = other
+    other.previous = this.previous.next = this
+  }
+}
+
+/** What the lists of one consumer share. */
+export class DeliveryLog {
+  readonly time: { readonly seconds: number }
+  /** When the application last took a message from the queue. */
+  takenAt: number
+  /** When the application last settled a message, or gave it back. */
+  settledAt: number
+  /** The highest `takenAs` of the settled messages. */
+  furthestSettled = 0
+  /** How many messages the application has got. */
+  deliveries = 0
+  /** Whether the application acknowledges cumulatively, so that it leaves messages unsettled on purpose. */
+  isCumulative = false
+  readonly unused = new Link()
+  private links = 0
+
+  constructor(time: { readonly seconds: number }) {
+    this.time = time
+    this.takenAt = this.settledAt = time.seconds
+  }
+
+  unusedLink(): Link | undefined {
+    if (this.unused.next !== this.unused) return this.unused.next
+    if (this.links === maxLinks) return undefined
+    this.links++
+    return new Link()
+  }
+}
+
+interface Deps {
+  readonly log: DeliveryLog
+  readonly part: { readonly topic: string; readonly partition: number }
+  /** Whether messages wait to be settled. They don't in a reader, or on a non-persistent topic. */
+  readonly needsSettling: boolean
+  /** Whether an entry is acknowledged cumulatively, or through another delivery of it. */
+  readonly isCovered: (entry: EntryId) => boolean
+}
+
+/** The entries of one session of which the application has unsettled messages. */
+export class DeliveryList {
+  private readonly deps: Deps
+  private readonly log: DeliveryLog
+  private readonly ends = new Link()
+
+  constructor(deps: Deps) {
+    this.deps = deps
+    this.log = deps.log
+  }
+
+  onTaken(): void {
+    this.log.takenAt = this.log.time.seconds
+  }
+
+  /** Called when the application gets a message of the entry. `states` has the state of each message of a batch. */
+  onDelivered(received: Followed, states: Uint8Array | undefined): void {
+    this.log.deliveries++
+    const link = linkOf(received) ?? (this.deps.needsSettling ? this.log.unusedLink() : undefined)
+    if (link !== undefined) {
+      received.link = link
+      link.takenAs = received.takenAs
+      link.batchSize = received.batchSize
+      link.states = states
+      link.count++
+    }
+    this.onProgress(received)
+  }
+
+  /** Restarts the entry's time, because the application has got another message of it, or another piece of its stream. */
+  onProgress(received: Followed): void {
+    received.activeAt = this.log.time.seconds
+    const link = linkOf(received)
+    if (link === undefined) return
+    link.entries = received.entries
+    link.since = received.activeAt
+    link.moveBefore(this.ends)
+  }
+
+  /** Called when the application no longer has a message of the entry. */
+  onSettled(received: Followed): void {
+    const { log } = this
+    log.settledAt = log.time.seconds
+    if (received.takenAs > log.furthestSettled) log.furthestSettled = received.takenAs
+    const link = linkOf(received)
+    if (link !== undefined && --link.count === 0) this.forget(link)
+  }
+
+  /** Called when the application has settled an id whose entry the client doesn't hold. A search would cost too much. */
+  onSettledById(): void {
+    this.log.settledAt = this.log.time.seconds
+    this.clear()
+  }
+
+  onCumulativeAck(): void {
+    this.log.isCumulative = true
+    this.forgetCovered()
+  }
+
+  clear(): void {
+    while (this.ends.next !== this.ends) this.forget(this.ends.next)
+  }
+
+  get oldest(): Unsettled | undefined {
+    this.forgetCovered()
+    if (this.ends.next === this.ends) return undefined
+    const { batchSize, entries, since, states, takenAs } = this.ends.next
+    const { partition, topic } = this.deps.part
+    const { entryId, ledgerId } = entries[entries.length - 1]
+    const batchIndex = states?.indexOf(State.delivered) ?? batchSize - 1
+    const chunks = entries.length > 1 ? entries : undefined
+    const messageId = new MessageId(ledgerId, entryId, partition, batchIndex, batchSize, chunks)
+    return { topic, messageId, since, isOvertaken: takenAs < this.log.furthestSettled }
+  }
+
+  private forgetCovered(): void {
+    const { ends } = this
+    while (ends.next !== ends && this.deps.isCovered(lastOf(ends.next.entries))) this.forget(ends.next)
+  }
+
+  private forget(link: Link): void {
+    link.takenAs = link.count = 0
+    link.entries = noEntries
+    link.states = undefined
+    link.moveBefore(this.log.unused)
+  }
+}
+
+const linkOf = ({ link, takenAs }: Followed): Link | undefined => link?.takenAs === takenAs ? link : undefined
+
+/** The message that has waited longest. */
+export const oldestOf = (all: ReadonlyArray<Unsettled | undefined>): Unsettled | undefined =>
+  all.reduce((oldest, one) => one !== undefined && one.since < (oldest?.since ?? Infinity) ? one : oldest, undefined)

@@ -1,0 +1,171 @@
+/**
+ * The probable mistakes that a consumer can see in its options and its messages. Each is logged once, and changes nothing.
+ */
+import type * as Clock from "effect/Clock"
+import * as BrokerVersion from "../../Client/brokerVersion.ts"
+import type { Part } from "../../Client/parts.ts"
+import { comparePositions, type EntryId } from "../../MessageId.ts"
+import type { BatchView } from "../../Protocol/batchView.ts"
+import * as Uint64 from "../../Protocol/uint64.ts"
+import type { Once, Traps } from "../../Warnings/once.ts"
+import { timeUnitText } from "../../Warnings/timeUnit.ts"
+import type { DeliveredEntry } from "../messages/deliveredEntry.ts"
+import type { CheckedOptions } from "../optionRules.ts"
+import type { Selection } from "../topics.ts"
+
+/** With the default `nackDelay`, a message has then failed for about a quarter of an hour. */
+const manyRedeliveries = 16
+
+const letterTopic = /-(DLQ|RETRY)$/
+
+interface Deps {
+  readonly once: Once
+  readonly clock: Clock.Clock
+  readonly sentTo: Traps["sentTo"]
+  readonly selection: Selection<unknown>
+  readonly isReader: boolean
+}
+
+export class ReceiveTraps {
+  private readonly options: CheckedOptions
+  private readonly deps: Deps
+
+  constructor(options: CheckedOptions, deps: Deps) {
+    this.options = options
+    this.deps = deps
+  }
+
+  /** Called when the consumer has subscribed. `skipped` has the partitions whose stored messages it begins after. */
+  onOpened(skipped: ReadonlyArray<string>): void {
+    const { durable, initialPosition, readCompacted, startAfter, subscription } = this.options
+    const { isReader, once, selection, sentTo } = this.deps
+    if (isReader) return
+    if (readCompacted && !selection.isPersistent) this.onNotStored(selection.name, "readCompacted")
+    const sent = skipped.find((topic) => sentTo.has(topic))
+    if (initialPosition === undefined && startAfter === undefined && sent !== undefined) {
+      once.warn(
+        "own_messages_skipped",
+        sent,
+        `subscription ${subscription} begins after the messages that this client has sent, and won't get them; ` +
+          `make the consumer before you send, or set initialPosition: "earliest"`
+      )
+    }
+    // Later consumers of the subscription find it at the end because this one has acknowledged everything.
+    once.dismiss("own_messages_skipped")
+    if (initialPosition === undefined && durable && selection.pattern?.isPersistent === true) {
+      once.warn(
+        "pattern_starts_at_latest",
+        selection.name,
+        `subscription ${subscription} skips the stored messages of each topic that is created while its consumers are ` +
+          `stopped; set initialPosition: "earliest", or "latest" if you want that`
+      )
+    }
+  }
+
+  /** Called for each topic or partition that the consumer reads, except those of its retry topic. */
+  onPart({ baseTopic }: Part): void {
+    const { name, pattern } = this.deps.selection
+    const suffix = pattern && letterTopic.exec(baseTopic)?.[1]
+    if (suffix === undefined || name.includes(suffix)) return
+    this.deps.once.warn(
+      "pattern_matches_dead_letters",
+      baseTopic,
+      `the pattern ${name} matches this dead letter or retry topic, so subscription ${this.options.subscription} gets ` +
+        "copies of failed messages; end the pattern with (?<!-DLQ|-RETRY)"
+    )
+  }
+
+  /** Called for an entry that goes to the application before its delivery time. */
+  onEarly({ metadata: [metadata], session, topic }: DeliveredEntry, isSingleActive: boolean): void {
+    const { isReader, once } = this.deps
+    // A message without a delay is early only if the producer's clock is ahead.
+    if (isReader || Uint64.toNumber(metadata.deliverAtTime) <= Uint64.toNumber(metadata.publishTime)) return
+    if (!session.settings.isPersistent) return this.onNotStored(topic, "a delivery time")
+    const { subscription, type } = this.options
+    once.warn(
+      "delay_ignored",
+      topic,
+      `subscription ${subscription} gets a delayed message before its time, ` +
+        (isSingleActive
+          ? `because the type "${type}" ignores deliverAt and deliverAfter; set type: "shared" or "keyShared"`
+          : "because the broker doesn't delay it or the clocks differ; check delayedDeliveryEnabled and the clocks")
+    )
+  }
+
+  onRedelivered({ redeliveryCount, topic }: DeliveredEntry): void {
+    const { deadLetter, subscription } = this.options
+    if (redeliveryCount < manyRedeliveries || deadLetter?.maxRedeliverCount !== undefined) return
+    this.deps.once.warn(
+      "redelivered_without_limit",
+      topic,
+      `subscription ${subscription} has got a message ${redeliveryCount + 1} times, and its redelivery has no end; ` +
+        "set deadLetter: { maxRedeliverCount }"
+    )
+  }
+
+  onBatch({ batchSize, topic }: DeliveredEntry, batch: BatchView): void {
+    const { once } = this.deps
+    if (this.options.type !== "keyShared" || batchSize < 2 || once.isDone("batch_mixes_keys")) return
+    if (!batch.mixesKeys()) return
+    once.warn(
+      "batch_mixes_keys",
+      topic,
+      `a batch has messages of several keys, so Key_Shared subscription ${this.options.subscription} can give one key to ` +
+        "two consumers at once; give its producer batching: { byKey: true }, or in Java BatcherBuilder.KEY_BASED"
+    )
+  }
+
+  onFirstChunk(topic: string, serverVersion: string): void {
+    if (this.options.type !== "shared" || !BrokerVersion.stallsOnSharedChunks(serverVersion)) return
+    this.deps.once.warn(
+      "chunks_on_shared",
+      topic,
+      `subscription ${this.options.subscription} is Shared and gets chunked messages. The broker (${serverVersion}) can ` +
+        `stall it when a consumer leaves in the middle of one; use the type "failover" or "keyShared"`
+    )
+  }
+
+  /** `mark` is the subscription's mark-delete position at the last subscribe. */
+  onNack({ entries, session, topic }: DeliveredEntry, mark: EntryId | undefined): void {
+    const { isReader, once } = this.deps
+    if (isReader) return
+    if (!session.settings.isPersistent) return this.onNotStored(topic, "a nack")
+    if (!this.options.readCompacted || mark === undefined || comparePositions(entries[0], mark) > 0) return
+    once.warn(
+      "compacted_not_redelivered",
+      topic,
+      `subscription ${this.options.subscription} has nacked a message that only the compacted topic has, which the broker ` +
+        "may not redeliver; retry inside the handler, or use a dead letter"
+    )
+  }
+
+  /** Called when `run` begins with a concurrency above 1, and without the option `ordering`. */
+  onUnorderedRun(): void {
+    if (this.options.type !== "keyShared") return
+    this.deps.once.warn(
+      "keys_handled_concurrently",
+      this.deps.selection.name,
+      `subscription ${this.options.subscription} is Key_Shared, but run handles messages of one key at the same time; ` +
+        `give run ordering: "key", or "none" if their order doesn't matter`
+    )
+  }
+
+  /** Called for a seek to a time, which is also how a reader starts at one. */
+  onSeekToTime(topic: string, millis: number): void {
+    const { clock, once } = this.deps
+    const text = timeUnitText("the position", millis, clock.currentTimeMillisUnsafe())
+    if (text !== undefined) once.warn("time_in_other_unit", topic, text)
+    if (!this.options.readCompacted) return
+    once.warn(
+      "time_skips_compacted",
+      topic,
+      "the broker doesn't search compacted messages for a time, so with readCompacted some may be missing or too old; " +
+        `begin at "earliest" or at a message id`
+    )
+  }
+
+  private onNotStored(topic: string, feature: string): void {
+    const text = `${feature} has no effect, because a non-persistent topic stores nothing; use a persistent topic`
+    this.deps.once.warn("topic_not_persistent", topic, text)
+  }
+}

@@ -1,0 +1,126 @@
+/**
+ * The probable mistakes that a producer can see in its sends and their receipts. Each is logged once, and changes nothing.
+ */
+import type * as Clock from "effect/Clock"
+import * as Duration from "effect/Duration"
+import * as Framing from "../ClaimCheck/framing.ts"
+import type { Codec } from "../Codec.ts"
+import type { RunFork } from "../internal/runFork.ts"
+import type { Internals } from "../PulsarClient.ts"
+import type { Code } from "../Warnings/codes.ts"
+import { Once } from "../Warnings/once.ts"
+import { isInOtherUnit, timeUnitText } from "../Warnings/timeUnit.ts"
+import type { Checked } from "./options.ts"
+import type { Fields } from "./pipeline/pendingSend.ts"
+import type { ProducerSession } from "./session.ts"
+import type { News } from "./stats.ts"
+
+export class SendTraps {
+  private readonly settings: Checked
+  private readonly internals: Internals
+  private readonly clock: Clock.Clock
+  private readonly once: Once
+  private hasKeys = false
+  private hasOwnIds = false
+
+  constructor(settings: Checked, internals: Internals, clock: Clock.Clock, runFork: RunFork) {
+    this.settings = settings
+    this.internals = internals
+    this.clock = clock
+    this.once = new Once(internals.traps, settings.topic, runFork)
+  }
+
+  onOpened<A>({ autoProduce, contentType, schemaInfo }: Codec<A>): void {
+    if (contentType !== "application/avro" || schemaInfo !== undefined || autoProduce !== undefined) return
+    this.warn(
+      "avro_without_schema",
+      "the producer sends Avro without a schema version, so Java can read wrong values and this client none; " +
+        "leave out Codec.withoutSchema"
+    )
+  }
+
+  /** Called for each message that has send options or a key. */
+  onFields({ deliverAtTime, eventTime, partitionKey, sequenceId }: Fields): void {
+    if (partitionKey !== undefined) this.hasKeys = true
+    if (eventTime !== undefined && isInOtherUnit(eventTime)) this.onOddTime("eventTime", eventTime)
+    if (deliverAtTime !== undefined && isInOtherUnit(deliverAtTime)) this.onOddTime("deliverAt", deliverAtTime)
+    if (deliverAtTime !== undefined && !this.settings.isPersistent) {
+      this.warn(
+        "topic_not_persistent",
+        "a delivery time has no effect, because a non-persistent topic stores nothing; use a persistent topic"
+      )
+    }
+    if (sequenceId === undefined || this.hasOwnIds) return
+    this.hasOwnIds = true
+    if (this.settings.batching?.byKey !== true) return
+    this.warn(
+      "sequence_ids_by_key",
+      "a send has its own sequenceId, and batches by key leave out of order. After a crash, deduplication can drop " +
+        "messages that were never stored; use batching: false, or batches without byKey"
+    )
+  }
+
+  onPayload(payload: Uint8Array | null): void {
+    if (!this.settings.encrypted || payload === null) return
+    if (!Framing.isMarked(payload) || this.once.isDone("claim_not_encrypted")) return
+    if (Framing.parse(payload)._tag !== "Claim") return
+    this.warn(
+      "claim_not_encrypted",
+      "the option encryption covers only the key of a claim check, and not the value in the store; " +
+        "encrypt in the store or in the inner codec, and then silence this warning"
+    )
+  }
+
+  onPartAdded(): void {
+    if (!this.hasKeys || typeof this.settings.routing === "function") return
+    this.warn(
+      "keys_moved",
+      "the topic has new partitions, so keys move, and their new messages can overtake their backlog; " +
+        "where the order matters, let consumers catch up before you add partitions"
+    )
+  }
+
+  onNews({ pipeline, sessionState, settings }: ProducerSession, news: News): void {
+    switch (news) {
+      case "firstReceipt":
+        return void this.internals.traps.sentTo.set(settings.topic, true)
+      case "duplicate": {
+        if (!settings.isPersistent) {
+          return this.warn(
+            "message_dropped",
+            "an overloaded broker has dropped a message of this non-persistent topic, and its send has succeeded as " +
+              "Deduplicated; send fewer messages at once, or use a persistent topic"
+          )
+        }
+        // After a failure, a repeated id is a retry.
+        const hasFailed = [...pipeline.stats.failures.values()].some((count) => count > 0)
+        if (!this.hasOwnIds || !pipeline.sequenceIds.hasGoneBack || hasFailed) return
+        return this.warn(
+          "sequence_id_not_rising",
+          "a sequenceId was not above the one before, so deduplication has dropped its message, and the send has " +
+            "succeeded; unless that was a repeat, give rising ids or leave the option out"
+        )
+      }
+      case "timeout": {
+        const { failoverMillis } = this.internals.clusters
+        const timeout = Duration.toMillis(settings.sendTimeout)
+        if (failoverMillis === undefined || timeout > failoverMillis || sessionState.connection !== undefined) return
+        return this.warn(
+          "send_timeout_before_failover",
+          `a send has timed out after ${timeout / 1000} s without a connection, and a switch of clusters can take ` +
+            `${failoverMillis / 1000} s; raise sendTimeout above that, or lower failoverDelay`
+        )
+      }
+    }
+  }
+
+  private onOddTime(name: string, millis: number): void {
+    if (this.once.isDone("time_in_other_unit")) return
+    const text = timeUnitText(name, millis, this.clock.currentTimeMillisUnsafe())
+    if (text !== undefined) this.warn("time_in_other_unit", text)
+  }
+
+  private warn(code: Code, text: string): void {
+    this.once.warn(code, this.settings.topic, text)
+  }
+}

@@ -1,0 +1,45 @@
+/**
+ * The codes of the client's warnings and errors, and a way to silence them.
+ *
+ * Each line has its code in the log annotation `pulsar_code`, and counts in the metric `pulsar_warnings`. The manual's page
+ * "Warnings" explains each code.
+ */
+import * as Effect from "effect/Effect"
+import * as Layer from "effect/Layer"
+import { nearestName } from "./internal/nearestName.ts"
+import { type Code, codes } from "./Warnings/codes.ts"
+import { logWarning, Silenced } from "./Warnings/log.ts"
+
+export { type Code, codes } from "./Warnings/codes.ts"
+export { annotation, type Warning } from "./Warnings/log.ts"
+
+/**
+ * Keeps the lines with these codes out of the log. They are still counted, and shown in the inspector.
+ *
+ * Provide the layer as you would a log level: to the whole program, or to the layer of one producer or consumer. An inner
+ * `silence` adds to an outer one.
+ *
+ * @example An audit log that wants delayed messages at once
+ * ```ts
+ * import { Effect } from "effect"
+ * import { Codec, Consumer, Topic, Warnings } from "effect-pulsar"
+ *
+ * const topic = Topic.make("reminders", { codec: Codec.string })
+ *
+ * const audit = Consumer.make({ topic, subscription: "audit" }).pipe(Effect.provide(Warnings.silence("delay_ignored")))
+ * ```
+ *
+ * @category layers
+ */
+export const silence = (...silenced: ReadonlyArray<Code>): Layer.Layer<never> =>
+  Layer.effect(
+    Silenced,
+    Effect.gen(function*() {
+      for (const code of silenced.filter((code) => !codes.includes(code))) {
+        const name = String(code)
+        const text = `the code ${name} is unknown and has no effect; the nearest name is ${nearestName(name, codes)}`
+        yield* logWarning("option_unknown", undefined, `Warnings.silence: ${text}`)
+      }
+      return new Set([...yield* Silenced, ...silenced])
+    })
+  )

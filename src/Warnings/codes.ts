@@ -1,0 +1,128 @@
+/**
+ * The codes of all warnings and errors. docs/warnings.md explains each under its name. Applications filter and alert by them, so
+ * never rename or remove one.
+ */
+
+/**
+ * All codes of the client's warnings and errors.
+ *
+ * @category constants
+ */
+export const codes = [
+  // Your program
+  "handler_stalled",
+  "message_not_settled",
+  "nothing_acknowledged",
+  "nobody_receives",
+  "handler_failed",
+  "handler_defect",
+  "ack_timeout",
+  "stream_blocked",
+  "redelivered_without_limit",
+  "event_loop_blocked",
+  "option_unknown",
+  "time_in_other_unit",
+  // Subscriptions and order
+  "own_messages_skipped",
+  "batch_mixes_keys",
+  "keys_handled_concurrently",
+  "keys_moved",
+  "delay_ignored",
+  "pattern_starts_at_latest",
+  "pattern_matches_dead_letters",
+  "pattern_matches_nothing",
+  "topic_not_persistent",
+  "compacted_not_redelivered",
+  // Sending
+  "sequence_id_not_rising",
+  "sequence_ids_by_key",
+  "message_dropped",
+  "close_waits",
+  // Connections and clusters
+  "not_connected",
+  "lookup_failed",
+  "failed_for_good",
+  "broker_too_old",
+  "broker_silent",
+  "backlog_not_delivered",
+  "acks_unconfirmed",
+  "redelivery_failed",
+  "topic_replaced",
+  "cluster_switched",
+  "cluster_probe_failed",
+  "cluster_source_failed",
+  "send_timeout_before_failover",
+  // Security
+  "password_without_tls",
+  "oauth2_without_tls",
+  "oauth2_not_renewed",
+  "oauth2_other_issuer",
+  "oauth2_token_type",
+  "decryption_failed",
+  "data_key_not_renewed",
+  // Values and schemas
+  "message_skipped",
+  "entry_damaged",
+  "out_of_memory",
+  "schema_unavailable",
+  "codec_missing",
+  "codec_doubt",
+  "codec_differs_from_topic",
+  "avro_without_schema",
+  // Dead letters
+  "dead_letter_not_kept",
+  "dead_letter_failed",
+  // Large messages
+  "message_incomplete",
+  "chunks_on_shared",
+  "chunks_spread",
+  "chunks_stalled",
+  "claim_not_encrypted",
+  "claim_not_sent",
+  "claim_not_removed",
+  "s3_stalled",
+  "s3_upload_left",
+  // Readers and table views
+  "reader_missed_messages",
+  "reader_redelivers",
+  "first_chunk_missing",
+  "time_skips_compacted",
+  "view_keys_missing",
+  "view_not_reread",
+  "view_failed",
+  // Transactions
+  "transaction_failed",
+  "transaction_holds_messages",
+  "transaction_splits_batch",
+  "after_commit_failed",
+  "transactions_on_old_broker",
+  // Outbox and inbox
+  "outbox_held_up",
+  "outbox_row_too_large",
+  "outbox_deleted_rows",
+  "outbox_wake_failed",
+  "outbox_row_security",
+  "outbox_not_counted",
+  "outbox_time_units",
+  "inbox_id_reused",
+  "inbox_uses_message_id",
+  "inbox_in_transaction",
+  "inbox_not_cleaned",
+  "database_slow",
+  "prepared_statement_lost",
+  // Admin client and telemetry
+  "admin_bare_number",
+  "admin_future_time",
+  "admin_id_unchecked",
+  "admin_id_not_found",
+  "telemetry_failed",
+  "telemetry_dropped",
+  "internal_error"
+] as const
+
+/**
+ * The code of a warning or an error. Later versions add codes.
+ *
+ * @category models
+ */
+export type Code = typeof codes[number]

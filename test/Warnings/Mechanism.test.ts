@@ -1,0 +1,77 @@
+import { assert, describe, it } from "@effect/vitest"
+import { Context, Effect, Layer } from "effect"
+import { Consumer, Inspector, Producer, Telemetry, Warnings } from "../../src/index.ts"
+import { topic, topicName } from "../support/memoryClient.ts"
+import { states } from "../support/metrics.ts"
+import { logged, minutes, program } from "./support.ts"
+
+const failTwice = Effect.gen(function*() {
+  const consumer = yield* Consumer.make({ topic, subscription: "s", type: "shared", nackDelay: "1 hour" })
+  yield* (yield* Producer.make({ topic, batching: false })).sendAll(["secret-a", "secret-b"], (key) => ({ key }))
+  yield* Effect.forkScoped(consumer.run(({ value }) => Effect.fail(value)))
+  yield* minutes(1)
+})
+
+describe("warnings", () => {
+  it.effect(
+    "a line has its code, a counter, and a row without text for all partitions",
+    program(function*(log, broker) {
+      broker.createPartitionedTopic(topicName, 7)
+      yield* failTwice
+      assert.deepStrictEqual(log.codes(), ["handler_failed", "handler_failed"])
+      assert.deepStrictEqual(yield* states("pulsar_warnings"), [{
+        code: "handler_failed",
+        count: 2,
+        incremental: true
+      }])
+      const { warnings } = yield* Inspector.snapshot
+      assert.deepStrictEqual(warnings, [{ code: "handler_failed", topic: topicName, count: 2, time: 0 }])
+    })
+  )
+
+  it.effect(
+    "the counter follows the naming convention",
+    program(function*() {
+      yield* Effect.provideService(failTwice, Telemetry.MetricConvention, "prometheus")
+      assert.lengthOf(yield* states("pulsar_warnings_total"), 1)
+    })
+  )
+
+  it.effect(
+    "a silenced code is counted and not logged, and an inner silence adds to an outer",
+    program(function*(log) {
+      yield* Effect.andThen(failTwice, Producer.make({ topic, nam: "x" } as never)).pipe(
+        Effect.provide(Warnings.silence("handler_failed")),
+        Effect.provide(Warnings.silence("option_unknown"))
+      )
+      assert.deepStrictEqual(log.lines, [])
+      assert.sameMembers((yield* Inspector.snapshot).warnings.map(({ code }) => code), [
+        "handler_failed",
+        "option_unknown"
+      ])
+    })
+  )
+
+  it.effect(
+    "a silence for one consumer's layer leaves the others alone",
+    program(function*(log) {
+      const Audit = Context.Service<Consumer.Consumer<string>>("Audit")
+      yield* Layer.build(
+        Consumer.layer(Audit, { topic, subscription: "audit" }).pipe(Layer.provide(Warnings.silence("delay_ignored")))
+      )
+      yield* Consumer.make({ topic, subscription: "mail" })
+      yield* (yield* Producer.make({ topic })).send("a", { deliverAfter: "1 hour" })
+      yield* minutes(1)
+      assert.deepStrictEqual(log.codes(), ["delay_ignored"])
+      assert.include(log.lines[0].text, "subscription mail")
+    })
+  )
+
+  it.effect("an unknown code names the nearest one", () =>
+    logged(({ lines }) =>
+      Effect.map(Effect.provide(Effect.void, Warnings.silence("delay-ignored" as never)), () => {
+        assert.lengthOf(lines, 1)
+        assert.include(lines[0].text, "the nearest name is delay_ignored")
+      })
+    ))
+})

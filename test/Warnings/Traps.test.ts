@@ -1,0 +1,278 @@
+/**
+ * Each trap has a program that falls into it and is told once, and the mended program, which is told nothing.
+ */
+import { assert, describe, it } from "@effect/vitest"
+import { Effect, Layer, Redacted, Schema } from "effect"
+import { TestClock } from "effect/testing"
+import { generateKeyPairSync } from "node:crypto"
+import {
+  Auth,
+  ClaimCheck,
+  ClaimCheckStore,
+  Clusters,
+  Codec,
+  Consumer,
+  Encryption,
+  Producer,
+  PulsarAdmin,
+  PulsarClient,
+  Reader,
+  Topic,
+  Transaction,
+  type Warnings
+} from "../../src/index.ts"
+import { BatchView } from "../../src/Protocol/batchView.ts"
+import { pulsar } from "../../src/Protocol/PulsarApiGenerated.js"
+import * as TestBroker from "../../src/testing/TestBroker.ts"
+import { topic, topicName } from "../support/memoryClient.ts"
+import { minutes, numbered, program } from "./support.ts"
+
+const trap = <Step extends Effect.Effect<unknown, unknown, any>>(
+  code: Warnings.Code,
+  name: string,
+  test: (isWrong: boolean, broker: TestBroker.TestBroker) => Generator<Step, void, never>,
+  options?: (isWrong: boolean) => Parameters<typeof TestBroker.layer>[0]
+) => {
+  for (const isWrong of [true, false]) {
+    it.effect(
+      `${code}: ${name}${isWrong ? "" : ", mended"}`,
+      program(function*(log, broker) {
+        yield* Effect.gen(() => test(isWrong, broker))
+        yield* TestClock.adjust("1 second")
+        const others = new Set<unknown>([
+          "not_connected",
+          "cluster_probe_failed",
+          "cluster_switched",
+          "admin_future_time",
+          "nothing_acknowledged"
+        ])
+        assert.deepStrictEqual(log.codes().filter((code) => !others.has(code)), isWrong ? [code] : [])
+        assert.notInclude(JSON.stringify(log.lines), "secret")
+      }, options?.(isWrong)) as () => Effect.Effect<void, unknown>
+    )
+  }
+}
+
+const subscription = "s"
+const in2026 = Date.UTC(2026, 0, 1)
+const volatile = Topic.make("non-persistent://public/default/t", { codec: Codec.string })
+
+describe("traps of a consumer", () => {
+  trap("batch_mixes_keys", "default batches on Key_Shared, on several partitions", function*(isWrong, broker) {
+    broker.createPartitionedTopic(topicName, 3)
+    yield* Consumer.make({ topic, subscription, type: "keyShared" })
+    const producer = yield* Producer.make({ topic, batching: { byKey: !isWrong } })
+    yield* producer.sendAll(numbered(60), (_, i) => ({ key: `secret${i % 20}` }))
+  })
+
+  trap("keys_handled_concurrently", "run with a concurrency on Key_Shared", function*(isWrong) {
+    const consumer = yield* Consumer.make({ topic, subscription, type: "keyShared" })
+    yield* Effect.forkScoped(
+      consumer.run(() => Effect.void, { concurrency: 8, ordering: isWrong ? undefined : "none" })
+    )
+  })
+
+  trap("delay_ignored", "deliverAfter with the default type", function*(isWrong) {
+    yield* Consumer.make({ topic, subscription, type: isWrong ? undefined : "shared" })
+    yield* (yield* Producer.make({ topic })).sendAll(["a", "b"], { deliverAfter: "1 hour" })
+  })
+
+  trap("own_messages_skipped", "sending before the first subscribe", function*(isWrong) {
+    yield* (yield* Producer.make({ topic })).send("secret")
+    yield* Consumer.make({ topic, subscription, initialPosition: isWrong ? undefined : "latest" })
+  })
+
+  it.effect(
+    "own_messages_skipped: not for a subscription that has handled them",
+    program(function*(log) {
+      const producer = yield* Producer.make({ topic })
+      for (const value of ["a", "b"]) {
+        yield* Effect.scoped(Effect.gen(function*() {
+          const consumer = yield* Consumer.make({ topic, subscription })
+          yield* producer.send(value)
+          yield* consumer.ack(yield* consumer.receive)
+        }))
+      }
+      assert.deepStrictEqual(log.lines, [])
+    })
+  )
+
+  trap("pattern_starts_at_latest", "a pattern without initialPosition", function*(isWrong, broker) {
+    broker.createTopic(topicName)
+    const all = Topic.matching("persistent://public/default/t.*", { codec: Codec.string })
+    yield* Consumer.make({ topic: all, subscription, initialPosition: isWrong ? undefined : "earliest" })
+  })
+
+  trap("pattern_matches_dead_letters", "a dead letter topic that appears later", function*(isWrong, broker) {
+    broker.createTopic(topicName)
+    const all = Topic.matching(`persistent://public/default/t.*${isWrong ? "" : "(?<!-DLQ|-RETRY)"}`, {
+      codec: Codec.string
+    })
+    yield* Consumer.make({ topic: all, subscription, initialPosition: "earliest" })
+    broker.createTopic("t-other-DLQ")
+  })
+
+  trap("redelivered_without_limit", "a message that is nacked for ever", function*(isWrong) {
+    const deadLetter = isWrong ? undefined : { maxRedeliverCount: 100 }
+    const consumer = yield* Consumer.make({ topic, subscription, type: "shared", nackDelay: "1 second", deadLetter })
+    yield* (yield* Producer.make({ topic })).send("secret")
+    yield* Effect.forkScoped(Effect.forever(Effect.flatMap(consumer.receive, consumer.nack)))
+    yield* TestClock.adjust("30 seconds")
+  })
+
+  trap("chunks_on_shared", "chunks on a broker that can stall", function*(isWrong) {
+    yield* Consumer.make({ topic, subscription, type: isWrong ? "shared" : "failover" })
+    yield* (yield* Producer.make({ topic, sending: "chunk", maxMessageSize: 1000 })).send("x".repeat(5000))
+  }, () => ({ serverVersion: "Pulsar Server4.2.4" }))
+
+  trap("topic_not_persistent", "a nack", function*(isWrong) {
+    const consumer = yield* Consumer.make({ topic: volatile, subscription })
+    yield* (yield* Producer.make({ topic: volatile })).send("a")
+    yield* (isWrong ? consumer.nack : consumer.ack)(yield* consumer.receive)
+  })
+
+  trap("time_in_other_unit", "a reader's start in seconds", function*(isWrong) {
+    yield* Reader.make({ topic, start: isWrong ? in2026 / 1000 : in2026 })
+  })
+
+  trap("time_skips_compacted", "a reader from a time", function*(isWrong) {
+    yield* Reader.make({ topic, readCompacted: true, start: isWrong ? in2026 : "earliest" })
+  })
+})
+
+describe("traps of a producer", () => {
+  for (const [option, factor] of [["eventTime", 0.001], ["deliverAt", 0.001], ["deliverAt", 1000]] as const) {
+    trap("time_in_other_unit", `${option} times ${factor}, by producers that come and go`, function*(isWrong) {
+      const send = Effect.flatMap(
+        Producer.make({ topic }),
+        (it) => it.sendAll(["a", "b"], { [option]: in2026 * (isWrong ? factor : 1) })
+      )
+      yield* Effect.replicateEffect(Effect.scoped(send), 3)
+    })
+  }
+
+  trap("topic_not_persistent", "a delay", function*(isWrong) {
+    yield* (yield* Producer.make({ topic: isWrong ? volatile : topic })).send("a", { deliverAfter: "1 hour" })
+  })
+
+  trap("sequence_id_not_rising", "row ids in commit order, but not a replay", function*(isWrong) {
+    const send = (ids: Array<number>) =>
+      Effect.scoped(
+        Effect.flatMap(Producer.make({ topic, name: "p" }), (it) =>
+          Effect.forEach(ids, (sequenceId) => it.send("a", { sequenceId })))
+      )
+    yield* send([1, 2, 3])
+    yield* send(isWrong ? [5, 4] : [2, 3, 4])
+  }, () => ({ deduplication: true }))
+
+  trap("sequence_ids_by_key", "own ids in batches by key", function*(isWrong) {
+    yield* (yield* Producer.make({ topic, batching: { byKey: isWrong } })).send("a", { key: "secret", sequenceId: 1 })
+  })
+
+  trap("keys_moved", "partitions are added", function*(isWrong, broker) {
+    broker.createPartitionedTopic(topicName, 2)
+    yield* (yield* Producer.make({ topic })).send("a", { key: isWrong ? "secret" : undefined })
+    broker.createPartitionedTopic(topicName, 5)
+    yield* minutes(2)
+  })
+
+  trap("message_dropped", "a receipt without an id on a non-persistent topic", function*(isWrong, broker) {
+    const none = { low: -1, high: -1, unsigned: true }
+    const receipt = TestBroker.reply(({ command: { send } }) => ({
+      type: pulsar.proto.BaseCommand.Type.SEND_RECEIPT,
+      sendReceipt: {
+        producerId: send!.producerId,
+        sequenceId: send!.sequenceId,
+        messageId: { ledgerId: none, entryId: none }
+      }
+    }))
+    if (isWrong) broker.on("SEND", 1, receipt)
+    yield* (yield* Producer.make({ topic: volatile })).send("a")
+  })
+
+  trap("avro_without_schema", "Codec.withoutSchema", function*(isWrong) {
+    const codec = Codec.avro(Schema.Struct({ id: Schema.String }), { name: "Order" })
+    yield* Producer.make({ topic: Topic.make("orders", { codec: isWrong ? Codec.withoutSchema(codec) : codec }) })
+  })
+
+  trap("claim_not_encrypted", "a value that goes to the store", function*(isWrong) {
+    const key = generateKeyPairSync("ec", { namedCurve: "P-256" }).publicKey.export({
+      type: "spki",
+      format: "pem"
+    }) as string
+    const encryption = { keyNames: ["key"] as const, keys: Encryption.fromPem({ publicKeys: { key } }) }
+    const documents = Topic.make("documents", { codec: ClaimCheck.wrap(Codec.string, { threshold: 10 }) })
+    const producer = yield* Producer.make({ topic: documents, encryption })
+    yield* Effect.provide(producer.send(isWrong ? "a long secret" : "short"), ClaimCheckStore.layerMemory)
+  })
+
+  trap("send_timeout_before_failover", "a failover that takes longer than a send", function*(isWrong) {
+    const brokers = yield* Effect.replicateEffect(TestBroker.make({ transport: "memory" }), 2)
+    const client = PulsarClient.layer({
+      clusters: Clusters.failover(brokers.map(({ serviceUrl }) => ({ serviceUrl })), { failoverDelay: "40 seconds" })
+    })
+    const context = yield* Layer.build(Layer.provide(client, TestBroker.layerTransport(...brokers)))
+    const producer = yield* Effect.provide(
+      Producer.make({ topic, sendTimeout: isWrong ? undefined : "2 minutes" }),
+      context
+    )
+    // A client that starts while its cluster is down leaves it sooner.
+    yield* TestClock.adjust("1 second")
+    yield* brokers[0].stop
+    yield* Effect.forkScoped(Effect.ignore(producer.send("a")))
+    yield* minutes(2)
+  })
+})
+
+describe("traps of a client", () => {
+  trap("password_without_tls", "Auth.basic to another machine", function*(isWrong) {
+    const broker = yield* TestBroker.make({ transport: "memory", host: isWrong ? "broker.example" : "127.0.0.1" })
+    const client = PulsarClient.layer({
+      serviceUrl: broker.serviceUrl,
+      auth: Auth.basic("me", Redacted.make("secret"))
+    })
+    yield* Effect.provide(
+      Producer.make({ topic }),
+      yield* Layer.build(Layer.provide(client, TestBroker.layerTransport(broker)))
+    )
+  })
+
+  trap("transactions_on_old_broker", "two transactions", function*() {
+    const producer = yield* Producer.make({ topic })
+    const twice = Effect.replicateEffect(Transaction.withTransaction(producer.send("a")), 2)
+    yield* Effect.forkScoped(twice)
+  }, (isWrong) => ({ serverVersion: isWrong ? "Pulsar Server2.10.5" : "Pulsar Server4.0.8" }))
+
+  trap("time_in_other_unit", "the admin client's reset", function*(isWrong, broker) {
+    broker.createSubscription(topicName, subscription, "earliest")
+    yield* (yield* PulsarAdmin.PulsarAdmin).subscriptions.reset(topicName, subscription, isWrong ? in2026 / 1000 : 0)
+  })
+})
+
+describe("keys in a batch", () => {
+  const Key = Schema.UndefinedOr(Schema.Literals(["a", "b", "ab", "é"]))
+  const Single = Schema.Struct({ key: Key, orderingKey: Key, hasProperty: Schema.Boolean, isNull: Schema.Boolean })
+
+  it.prop(
+    "a batch mixes keys if the ordering keys, or else keys, differ",
+    [Schema.NonEmptyArray(Single)],
+    ([singles]) => {
+      const bytes = Buffer.concat(singles.flatMap(({ hasProperty, isNull, key, orderingKey }) => {
+        const metadata = pulsar.proto.SingleMessageMetadata.encode({
+          payloadSize: 0,
+          properties: hasProperty ? [{ key: "p", value: "v" }] : [],
+          partitionKey: key,
+          orderingKey: orderingKey === undefined ? undefined : Buffer.from(orderingKey),
+          nullValue: isNull || undefined
+        }).finish()
+        return [Uint8Array.of(0, 0, 0, metadata.length), metadata]
+      }))
+      const view = BatchView.read(bytes, singles.length)
+      assert(view._tag === "Success")
+      assert.strictEqual(
+        view.success.mixesKeys(),
+        new Set(singles.map(({ key, orderingKey }) => orderingKey ?? key)).size > 1
+      )
+    }
+  )
+})
