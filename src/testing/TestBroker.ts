@@ -67,6 +67,7 @@ export type {
   ScriptConnection,
   ScriptContext
 } from "./internal/script.ts"
+export type { SentMessage } from "./internal/sentMessages.ts"
 
 /**
  * The property that marks an object as a {@link TestBroker}.

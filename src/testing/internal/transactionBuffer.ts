@@ -27,6 +27,12 @@ export class TransactionBuffer {
     return this.undecided.size === 0 ? end : this.undecided.values().next().value![0]
   }
 
+  /** Whether an entry belongs to no transaction, or to a committed one. */
+  isCommitted(index: number): boolean {
+    if (index < this.readableEnd(Infinity)) return !this.isAborted(index)
+    return !this.isAborted(index) && ![...this.undecided.values()].some((indexes) => indexes.includes(index))
+  }
+
   isAborted(index: number): boolean {
     return this.aborted.has(index)
   }

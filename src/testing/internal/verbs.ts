@@ -1,14 +1,18 @@
 /**
  * The operations with which a test inspects and changes a broker's topics and clients.
  */
+import * as Effect from "effect/Effect"
 import * as Redacted from "effect/Redacted"
 import type { EntryId } from "../../MessageId.ts"
 import { type MessageMetadataInput, pulsar } from "../../Protocol/PulsarApiGenerated.js"
+import type { PulsarError } from "../../PulsarError.ts"
+import type { Readable } from "../../Topic.ts"
 import type { Broker, BrokerConnection } from "./broker.ts"
 import { parseTopic } from "./cluster.ts"
 import { encodeEntry, type EntryOptions } from "./entryBody.ts"
 import * as Inspect from "./inspect.ts"
 import type { SchemaPolicy } from "./schemaRegistry.ts"
+import { type SentMessage, sentMessages } from "./sentMessages.ts"
 import type { Subscription } from "./subscription.ts"
 import type { Topic } from "./topic.ts"
 
@@ -46,7 +50,15 @@ export interface VerbsFor<Peer> {
   readonly stats: (topic: string) => Inspect.TopicStats
   /** Returns the number of entries that a subscription has not acknowledged, over all partitions. */
   readonly backlog: (topic: string, subscription: string) => number
-  /** Returns the entries that are stored on a topic. */
+  /**
+   * Gives the messages that a topic has stored, decoded by its codec, whether or not they are acknowledged. Batches are split,
+   * and chunks assembled. Messages of open and aborted transactions are left out, and a missing topic has none.
+   *
+   * The messages are in the order of storing. Those of different partitions with the same time are in the order of their
+   * partitions. An encrypted or undecodable message is a `DecodeError`.
+   */
+  readonly messages: <A>(topic: Readable<A>) => Effect.Effect<ReadonlyArray<SentMessage<A>>, PulsarError>
+  /** Returns the raw entries that are stored on a topic. */
   readonly entries: (topic: string) => ReadonlyArray<Inspect.StoredEntry>
   /** Returns the record of a subscription's acknowledgements. */
   readonly ackBook: (topic: string, subscription: string) => Inspect.AckBook
@@ -209,6 +221,15 @@ export const makeVerbs = (broker: Broker): VerbsFor<BrokerUrls> => {
     stats: (topic) => Inspect.topicStats(known(topic)),
     backlog: (topic, subscription) =>
       allOf(topic).reduce((sum, one) => sum + subscriptionOf(one, subscription).cursor.backlog(one.log.end), 0),
+    messages: ({ codec, name }) =>
+      Effect.suspend(() => {
+        const full = fullName(name)
+        const partitions = cluster.partitioned.get(full)
+        const names = partitions === undefined
+          ? [full]
+          : Array.from({ length: partitions }, (_, i) => `${full}-partition-${i}`)
+        return sentMessages(names.flatMap((one) => cluster.topics.get(one) ?? []), codec, cluster.schemas)
+      }),
     entries: (topic) => known(topic).log.stored().map(Inspect.storedEntry),
     ackBook: (topic, subscription) => Inspect.ackBook(known(topic), subscriptionOf(known(topic), subscription)),
     topics: () => [...cluster.topics.keys()],
