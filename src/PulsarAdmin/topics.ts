@@ -205,7 +205,8 @@ export const makeTopics = (rest: Rest): Topics => {
           Effect.flatMap(Effect.zip(checkDelete(options), countPartitions(rest, target)), ([{ force }, count]) =>
             rest.send(
               "DELETE",
-              `${target.path}${count > 0 ? "/partitions" : ""}?force=${force}&deleteSchema=true`
+              // All partitions share one schema, which Pulsar 2.10 would delete along with a single partition.
+              `${target.path}${count > 0 ? "/partitions" : ""}?force=${force}&deleteSchema=${target.partition < 0}`
             ))
       ),
     unload: (topic) => onTopic("topics.unload", topic, ({ path }) => rest.send("PUT", `${path}/unload`)),
