@@ -21,7 +21,7 @@ import * as Errors from "./errors.ts"
 import * as Flags from "./flags.ts"
 import { timeOf } from "./jsonLine.ts"
 import { byTime, matcher } from "./reading.ts"
-import { fullName, shortName } from "./table.ts"
+import { fullName, namespaceOf, shortName } from "./table.ts"
 import { formatId, isMeant } from "./values.ts"
 
 export const choice = {
@@ -97,8 +97,7 @@ export const isStranger = (topic: string) => ({ originTopic }: Letter): boolean 
 /** Finds a topic's dead letter topics by their default names. Empty if the role may not list topics. */
 export const deadLetterTopicsOf = Effect.fnUntraced(function*(topic: string) {
   const name = fullName(topic)
-  const namespace = name.split("/").slice(2, 4).join("/")
-  const all = yield* Effect.orElseSucceed((yield* PulsarAdmin.PulsarAdmin).topics.list(namespace), () => [])
+  const all = yield* Effect.orElseSucceed((yield* PulsarAdmin.PulsarAdmin).topics.list(namespaceOf(name)), () => [])
   return all.filter((one) => one.startsWith(`${name}-`) && one.slice(name.length + 1).endsWith("-DLQ")).map(shortName)
 })
 

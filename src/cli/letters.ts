@@ -4,7 +4,9 @@
 import * as Command from "effect/cli/Command"
 import * as Effect from "effect/Effect"
 import * as Stream from "effect/Stream"
+import { PulsarAdmin } from "../PulsarAdmin.ts"
 import { planDrop, splitBatches } from "./ackByIds.ts"
+import type { Backlog } from "./backlog.ts"
 import { carryOut, changeFlags } from "./change.ts"
 import * as Client from "./client.ts"
 import * as Errors from "./errors.ts"
@@ -20,6 +22,7 @@ import {
   warnOfDoubts,
   whyOf
 } from "./letterList.ts"
+import { findNotes } from "./notes.ts"
 import * as Output from "./output.ts"
 import { size } from "./progress.ts"
 import { resend } from "./resend.ts"
@@ -42,8 +45,19 @@ const summaryOf = (letters: ReadonlyArray<Letter>): string => {
   return counted(totalOf(letters), "letter") + (counts && `: ${counts}`)
 }
 
+/** The notes are warnings here, because each line of `--json` is a letter. */
+const warnOfNotes = Effect.fnUntraced(function*(topic: string, keeper: Backlog | undefined) {
+  const { topics } = yield* PulsarAdmin
+  const stats = keeper?.stats ?? (yield* Effect.orElseSucceed(topics.stats(topic), () => undefined))
+  for (const { message } of yield* findNotes(topic, stats, { holdsLetters: true })) yield* Effect.logWarning(message)
+})
+
 const showLetters = Effect.fnUntraced(function*(input: Command.Command.Config.Infer<typeof listFlags>) {
-  const keeper = input.all ? undefined : yield* Client.runAdmin("letters", input, findKeeper(input))
+  const keeper = input.all ? undefined : yield* Client.runAdmin(
+    "letters",
+    input,
+    Effect.tap(findKeeper(input), (keeper) => warnOfNotes(input.topic, keeper))
+  )
   const letters = chosenLetters(input, keeper)
   const isForeign = isStranger(input.topic)
   if (input.json) {

@@ -2,7 +2,7 @@
  * Policies as people type and read them. Pure.
  */
 import * as Duration from "effect/Duration"
-import type { NamespaceChanges, QuotaPolicy, TopicChanges } from "../PulsarAdmin.ts"
+import type { NamespaceChanges, QuotaPolicy, TopicChanges, TopicPolicies } from "../PulsarAdmin.ts"
 import { size } from "./progress.ts"
 import { parseDuration, parseSize } from "./values.ts"
 
@@ -63,6 +63,10 @@ export const parsePolicy = (text: string): readonly [name: string, value: unknow
   const value = Object.hasOwn(readers, name) ? readers[name as keyof Changes](given.trim()) : undefined
   return value === undefined ? undefined : [name, value]
 }
+
+/** Whether a retention keeps anything. A missing limit is no limit. */
+export const keepsMessages = ({ size, time = Duration.infinity }: NonNullable<TopicPolicies["retention"]>): boolean =>
+  size !== 0 && !Duration.isZero(time)
 
 export const formatPolicy = (value: unknown): string =>
   value === undefined || value === null

@@ -3,13 +3,13 @@
  * the rest is pure. A dead letter is acknowledged once its copy is sent, so it is resent only if a subscription or
  * retention will keep the copy.
  */
-import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import { keyOf } from "../MessageId.ts"
 import * as PulsarAdmin from "../PulsarAdmin.ts"
 import { compactionSubscription } from "../PulsarAdmin/verdict.ts"
 import * as TopicName from "../TopicName.ts"
 import type { Letter } from "./letterList.ts"
+import { keepsMessages } from "./policyText.ts"
 import { counted, fullName, shortName } from "./table.ts"
 
 export interface Route {
@@ -50,7 +50,7 @@ export const lookAtTarget = Effect.fnUntraced(
     // Assume no retention if the request fails, because only an admin of the tenant may read policies.
     const hasRetention = everywhere.length === 0 && (yield* Effect.match(topics.retention(topic), {
       onFailure: () => false,
-      onSuccess: ({ size, time = Duration.infinity }) => size !== 0 && !Duration.isZero(time)
+      onSuccess: keepsMessages
     }))
     return {
       subscriptions,

@@ -9,6 +9,7 @@ import * as TopicName from "../TopicName.ts"
 import * as Client from "./client.ts"
 import * as Errors from "./errors.ts"
 import * as Flags from "./flags.ts"
+import { findNotes, type Note } from "./notes.ts"
 import * as Output from "./output.ts"
 import { size } from "./progress.ts"
 import { countMessages, type Report, reportOf, sample, stateNames } from "./report.ts"
@@ -123,7 +124,7 @@ const doubtLines = ({ subscriptions }: Report) =>
     `${name} can't be judged: ${reason}`
   )
 
-const statsLines = (report: Report): ReadonlyArray<string> =>
+const statsLines = (report: Report, notes: ReadonlyArray<Note>): ReadonlyArray<string> =>
   [
     [
       report.topic,
@@ -137,7 +138,8 @@ const statsLines = (report: Report): ReadonlyArray<string> =>
     ],
     report.subscriptions.length === 0 ? ["no subscriptions"] : subscriptionTable(report),
     consumerTable(report),
-    [...findingLines(report), ...doubtLines(report)]
+    [...findingLines(report), ...doubtLines(report)],
+    notes.map(({ message }) => `note: ${message}`)
   ].filter((section) => section.length > 0).flatMap((section, index) => index === 0 ? section : ["", ...section])
 
 /** Fails if a partition has no broker, so that a script doesn't trust incomplete numbers. */
@@ -154,7 +156,7 @@ export const stats = Command.make("stats", {
     1000
   ),
   stalledAfter: Flags.stalledAfter,
-  json: Flags.toggle("json", "Write one JSON object: rates, subscriptions with their consumers, and findings"),
+  json: Flags.toggle("json", "Write one JSON object: rates, subscriptions with their consumers, findings, and notes"),
   ...Flags.adminConnection
 }, (input) =>
   Client.runAdmin(
@@ -167,17 +169,19 @@ export const stats = Command.make("stats", {
         ? yield* Effect.delay(sample(input.topic, input.stalledAfter, first), input.interval)
         : first
       const report = reportOf(last, isMeasured ? first : undefined, yield* countMessages(last))
-      if (input.json) yield* Output.printJson([report])
+      const notes = yield* findNotes(last.topic, last.stats)
+      if (input.json) yield* Output.printJson([{ ...report, notes }])
       else if (
         last.stats !== undefined && last.stats.missingPartitions.length < Math.max(1, report.partitions)
-      ) yield* Output.print(statsLines(report))
+      ) yield* Output.print(statsLines(report, notes))
       yield* requireBroker(report)
     })
   )).pipe(
     Command.withShortDescription("Show rates, backlogs and consumers, and why a subscription stands still"),
     Command.withDescription(
       "Show the rates of a topic, the backlog of each subscription, and each consumer's permits and unacknowledged " +
-        "messages. Names the cause when a subscription stands still. BACKLOG counts entries: a batch counts once."
+        "messages. Names the cause when a subscription stands still, and notes policies that lose messages. " +
+        "BACKLOG counts entries: a batch counts once."
     ),
     Command.withExamples([
       { command: "effect-pulsar stats orders", description: "Look at a topic" },

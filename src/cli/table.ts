@@ -49,5 +49,8 @@ export const fullName = (topic: string): string => {
   return parsed._tag === "Success" ? TopicName.format(parsed.success) : topic
 }
 
+/** The `tenant/namespace` of a topic's full name. */
+export const namespaceOf = (topic: string): string => topic.split("/").slice(2, 4).join("/")
+
 /** The shortest name that the commands accept. */
 export const shortName = (topic: string): string => topic.replace(TopicName.defaultPrefix, "")

@@ -4,9 +4,10 @@
 import * as NodeServices from "@effect/platform-node/NodeServices"
 import { assert, describe } from "@effect/vitest"
 import { Data, Effect, Fiber, Schema, Stream } from "effect"
-import { randomBytes } from "node:crypto"
+import { randomBytes, randomUUID } from "node:crypto"
 import { inject } from "vitest"
 import * as FileSystemStore from "../../src/ClaimCheck/fileSystemStore.ts"
+import type { Note } from "../../src/cli/notes.ts"
 import { parseJson } from "../../src/Codec/plainData.ts"
 import { ClaimCheck, ClaimCheckStore, Codec, Consumer, type Message, Producer, Reader, Topic } from "../../src/index.ts"
 import { caseOf, fromHex } from "../Codec/golden.ts"
@@ -215,6 +216,79 @@ describe.skipIf("missing" in broker)("operating a real broker", () => {
     const shown = yield* eventually(stats, (text) => /of s exceeds the backlog quota of 1 seconds/.test(text))
     assert.match(shown, /^the topic is full: the backlog of s exceeds the backlog quota of 10000 bytes/m)
     assert.include(`${yield* cli("top", name, "-n1", "--interval", "100ms")}`, "over quota")
+  })
+
+  test("deleting one partition keeps the schema of the others' messages", function*({ schemas, topics }, name) {
+    yield* topics.create(name, { partitions: 2 })
+    yield* send(name, ["a", "b"])
+    yield* cli("delete", `${name}-partition-1`, "--force", "--yes")
+    assert.lengthOf(yield* schemas.versions(name), 1)
+  })
+
+  describe("notes", () => {
+    const notesOf = (topic: string) =>
+      Effect.map(
+        json("stats", topic, "--interval", "0"),
+        ([{ notes }]) => notes.map(({ code, subscription, topic }: Note) => [code, subscription ?? topic])
+      )
+    const warningsOf = (...args: ReadonlyArray<string>) =>
+      Effect.map(run(["letters", ...args], { env }), ({ code, stderr }) => {
+        assert.strictEqual(code, 0)
+        return stderr
+      })
+
+    test("stats and letters tell of a namespace's TTL on dead letters and retries", function*(admin) {
+      const namespace = `public/notes-${randomUUID()}`
+      yield* admin.namespaces.create(namespace, { ttl: "1 hour" })
+      const [name, dlq, retry, failed] = ["t", "t-s-DLQ", "t-s-RETRY", "failed"]
+        .map((local) => `persistent://${namespace}/${local}`)
+      yield* admin.topics.create(dlq, { partitions: 2 })
+      yield* admin.subscriptions.create(name, "s")
+      assert.deepStrictEqual(yield* notesOf(name), [["letters_expire", dlq]])
+      for (const topic of [dlq, retry, failed]) yield* admin.subscriptions.create(topic, "s")
+      assert.deepStrictEqual(yield* notesOf(name), [["letters_expire", dlq], ["letters_expire", retry]])
+      assert.deepStrictEqual(yield* notesOf(`${dlq}-partition-1`), [["letters_expire", dlq]])
+      assert.deepStrictEqual(yield* notesOf(failed), [])
+      assert.match(yield* warningsOf(failed, "--json"), /warn: \S+failed has a TTL of 1h, .* dead letters/)
+      assert.strictEqual(yield* warningsOf(failed, "--all"), "")
+
+      const shown = `${yield* cli("stats", retry, "--interval", "0")}`
+      const cure = /^note: .* retries that still wait; run effect-pulsar (.*)$/m.exec(shown)![1]
+      yield* cli(...cure.split(" "), "--yes")
+      assert.deepStrictEqual(yield* notesOf(name), [["letters_expire", dlq]])
+    })
+
+    test("stats and letters tell of a topic whose messages nothing keeps", function*(admin, name) {
+      const [retained, compacted] = [`${name}-retained`, `${name}-compacted`]
+      for (const topic of [name, retained, compacted]) yield* admin.topics.create(topic)
+      yield* Reader.make({ topic: texts(name), start: "earliest" })
+      assert.deepStrictEqual(yield* notesOf(name), [["messages_not_kept", name]])
+      assert.match(yield* warningsOf(name), /warn: .* no durable subscription and no retention/)
+
+      yield* admin.subscriptions.create(name, "s")
+      yield* admin.topics.setPolicies(retained, { retention: { time: "1 day" } })
+      const threshold = `${compacted.replace("://", "/")}/compactionThreshold`
+      yield* admin.request("POST", threshold, 1_000_000)
+      yield* eventually(admin.request("GET", threshold), (bytes) => bytes !== undefined)
+      for (const topic of [name, retained, compacted]) assert.deepStrictEqual(yield* notesOf(topic), [], topic)
+    })
+
+    test("stats tells of delayed messages under a TTL", function*({ topics }, name) {
+      yield* Consumer.make({ topic: texts(name), subscription: "s", type: "shared" })
+      yield* (yield* Producer.make({ topic: texts(name) })).send("a", { deliverAfter: "2 hours" })
+      yield* eventually(topics.stats(name), ({ subscriptions }) => subscriptions.s.msgDelayed > 0)
+      assert.deepStrictEqual(yield* notesOf(name), [])
+      yield* topics.setPolicies(name, { ttl: "1 hour" })
+      assert.deepStrictEqual(yield* notesOf(name), [["delayed_may_expire", "s"]])
+    })
+
+    test("stats tells of a replicated subscription on one cluster, and not as a finding", function*(admin, name) {
+      yield* admin.topics.create(name, { partitions: 2 })
+      yield* admin.subscriptions.create(name, "plain")
+      yield* Consumer.make({ topic: texts(name), subscription: "s", replicateSubscription: true })
+      assert.deepStrictEqual(yield* notesOf(name), [["subscription_not_replicated", "s"]])
+      assert.deepStrictEqual((yield* json("stats", name, "--interval", "0"))[0].findings, [])
+    })
   })
 
   test(

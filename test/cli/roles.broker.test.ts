@@ -167,6 +167,16 @@ describe.skipIf("missing" in inject("broker"))("a broker with roles", () => {
       assert.include(data, `"letters"`)
     }).pipe(Effect.scoped, asSuperuser))
 
+  it.live("a role that may not read policies gets no notes and no error", () =>
+    Effect.gen(function*() {
+      const dlq = `${(yield* makeShop("notes")).topic}-s-DLQ`
+      yield* (yield* PulsarAdmin.PulsarAdmin).topics.create(dlq)
+      for (const [role, count] of [["owner", 1], ["consume", 0]] as const) {
+        assert.lengthOf(jsonLines(yield* outputAs(role, "stats", dlq, "--interval", "0", "--json"))[0].notes, count)
+      }
+      yield* outputAs("consume", "letters", dlq)
+    }).pipe(asSuperuser))
+
   it.live("each admin call works with its minimum permissions, and fails with fewer", () =>
     Effect.gen(function*() {
       const { namespace, topic } = yield* makeShop("calls")

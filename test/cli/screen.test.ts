@@ -6,7 +6,7 @@ import type { Report } from "../../src/cli/report.ts"
 import { cut, table, widthOf } from "../../src/cli/table.ts"
 import { screenOf } from "../../src/cli/top.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
-import { run } from "./runCli.ts"
+import { jsonLines, run, runOk } from "./runCli.ts"
 
 const reportOf = (topic: string, name: string, state: string) =>
   ({
@@ -70,5 +70,17 @@ describe("hints", () => {
       const { code, stderr, stdout } = yield* run(["letters", "orders", ...url, "--admin-url", broker.adminUrl!])
       assert.deepStrictEqual([code, `${stdout}`], [0, "no letters\n"])
       assert.include(stderr, "the dead letters of orders are in orders-billing-DLQ")
+    }))
+
+  it.live("don't include notes on TestBroker, which obeys no TTL and no retention", () =>
+    Effect.gen(function*() {
+      const broker = yield* TestBroker.make({ adminPort: 0 })
+      const dlq = "orders-billing-DLQ"
+      broker.publishRaw(dlq, {}, "x")
+      const env = { PULSAR_URL: broker.serviceUrl, PULSAR_ADMIN_URL: broker.adminUrl! }
+      yield* runOk(["policies", dlq, "--set", "ttl=1h", "--yes", "--quiet"], { env })
+      const [{ notes }] = jsonLines(yield* runOk(["stats", dlq, "--interval", "0", "--json"], { env }))
+      assert.deepStrictEqual(notes, [])
+      yield* runOk(["letters", dlq], { env })
     }))
 })
