@@ -94,8 +94,7 @@ const makeAll = Effect.fnUntraced(function*<A>(
   const settings = yield* settingsOf(options, internals.longestGathering)
   const { loaded = Effect.void } = options.topic.codec
   yield* Effect.mapError(loaded, (reason) => PulsarError.make("createProducer", reason, settings.topic))
-  const runFork = Effect.runForkWith(yield* Effect.context<never>())
-  const traps = new SendTraps(settings, internals, yield* Clock.Clock, runFork)
+  const traps = new SendTraps(settings, internals, yield* Clock.Clock, yield* Effect.context<never>())
   const { board, sessions } = yield* openSessions(settings, traps)
   traps.onOpened(options.topic.codec)
   const plain = yield* makeSender(options.topic.codec, settings, sessions, traps)

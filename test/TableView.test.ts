@@ -41,6 +41,20 @@ describe("TableView", () => {
       assert.deepStrictEqual(yield* entriesOf(view), { b: 2 })
     }).pipe(Effect.provide(TestBroker.layer())))
 
+  it.effect("a view gets the keys of an added partition that is compacted and trimmed before the view finds it", () =>
+    Effect.gen(function*() {
+      const [broker, admin] = [yield* TestBroker.TestBroker, yield* PulsarAdmin.PulsarAdmin]
+      broker.createPartitionedTopic("prices", 1)
+      const view = yield* TableView.make({ topic: prices, partitionUpdateInterval: "1 second" })
+      broker.createPartitionedTopic("prices", 2)
+      broker.publishRaw("prices-partition-1", { partitionKey: "b" }, "2")
+      yield* admin.topics.compact("prices-partition-1")
+      broker.unload("prices-partition-1")
+      yield* admin.request("POST", "persistent/public/default/prices-partition-1/trim")
+      yield* TestClock.adjust("5 seconds")
+      assert.deepStrictEqual(yield* entriesOf(view), { b: 2 })
+    }).pipe(Effect.provide(TestBroker.layer())))
+
   it.effect.each([0, 3])(
     "a view has each key's last value, and follows later updates; partitions: %i",
     (partitions) =>

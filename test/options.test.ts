@@ -540,10 +540,10 @@ describe("an unknown key", () => {
           yield* to.send("a", { partitionKey: "k" } as never)
           const [message] = yield* from.receiveBatch({ maxMessages: 1, maxNumBytes: 1 } as never)
           yield* to.send("a message as the options is no mistake", message as never)
-          yield* from.ackAll(message === undefined ? [] : [message])
         }
       }))
-      assert.deepStrictEqual(lines.map((line) => line.match(/option (\S+) .* (\S+)$/)!.slice(1)), [
+      const unknown = lines.filter((line) => line.includes("is unknown"))
+      assert.deepStrictEqual(unknown.map((line) => line.match(/option (\S+) .* (\S+)$/)!.slice(1)), [
         ["chunks.maxChunk", "chunks.maxChunks"],
         ["partitionKey", "key"],
         ["maxNumBytes", "maxBytes"]

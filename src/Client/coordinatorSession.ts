@@ -4,7 +4,7 @@
  *
  * The session sends each request once. `Transaction/commands.ts` decides which requests are retried.
  */
-import type * as Duration from "effect/Duration"
+import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Frame from "../Protocol/frame.ts"
 import { type BaseCommand, pulsar } from "../Protocol/PulsarApiGenerated.js"
@@ -21,6 +21,18 @@ export const assignTopic = "persistent://pulsar/system/transaction_coordinator_a
 /** Whether an error is the broker's `ServerError` with the given protocol code. */
 export const hasCode = ({ reason }: PulsarError, name: keyof typeof pulsar.proto.ServerError): boolean =>
   reason._tag === "ServerError" && reason.code === pulsar.proto.ServerError[name]
+
+const connectTo = (tcId: number) => (requestId: number): Request => ({
+  type: Frame.CommandType.TC_CLIENT_CONNECT_REQUEST,
+  tcClientConnectRequest: { requestId, tcId }
+})
+
+/** Whether the broker says within a second that it has transactions switched off. It then refuses every coordinator. */
+export const lacksTransactions = (connection: Connection): Effect.Effect<boolean> =>
+  Effect.match(connection.request("transaction", undefined, connectTo(0), Duration.seconds(1)), {
+    onSuccess: () => false,
+    onFailure: ({ reason }) => reason._tag === "NotAllowedError"
+  })
 
 export class CoordinatorSession implements ConnectionObserver {
   readonly id: number
@@ -48,10 +60,7 @@ export class CoordinatorSession implements ConnectionObserver {
 
   /** Asks the broker to load the coordinator, and opens the session. See `SessionState.open`. */
   attach(connection: Connection, within: Duration.Duration): Effect.Effect<boolean, PulsarError> {
-    const loaded = connection.request("transaction", undefined, (requestId) => ({
-      type: Frame.CommandType.TC_CLIENT_CONNECT_REQUEST,
-      tcClientConnectRequest: { requestId, tcId: this.id }
-    }), within)
+    const loaded = connection.request("transaction", undefined, connectTo(this.id), within)
     return this.sessionState.open(connection, loaded, () => {
       this.failure = undefined
       this.wasConnected = true

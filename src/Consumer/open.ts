@@ -115,10 +115,10 @@ export const open = Effect.fnUntraced(function*<A>(
   })
 
   const log = new DeliveryLog(internals.pulse)
-  const once = new Once(internals.traps, `${topic} ${reading?.name ?? options.subscription}`, runFork)
+  const once = new Once(internals.traps, `${topic} ${reading?.name ?? options.subscription}`, context)
   const isReader = reading !== undefined
   const traps = new ReceiveTraps(options, { clock, isReader, once, selection, sentTo: internals.traps.sentTo })
-  const runs = new Runs(options, selection, { clock, messageDelivery, internals, letters, queue, traps })
+  const runs = new Runs(options, selection, { clock, messageDelivery, internals, letters, queue, traps, context })
   const activity = new Activity()
   const openSession = yield* sessionOpener(options, reading, {
     activity,
@@ -161,7 +161,7 @@ export const open = Effect.fnUntraced(function*<A>(
     queue.shut(closedError("receive", topic))
   })
   yield* Effect.addFinalizer(() => shut)
-  if (!isReader) yield* watchProgress(options, { log, once, queue, runs, sessions, topic })
+  if (!isReader) yield* watchProgress(options, { log, messageDelivery, once, queue, runs, sessions, topic })
   yield* follow(sessions, options.partitionUpdateInterval)
   // Stop `run`, `runBatches` and `runTransactions` before the consumer is marked as closed, so that running handlers can still
   // acknowledge.

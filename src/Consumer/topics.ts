@@ -40,10 +40,14 @@ export interface Selection<out A> {
 /** The values of the option `topic`: a topic, a list of topics, or a pattern. */
 export type Topics<A> = Topic.Readable<A> | ReadonlyArray<Topic.Readable<A>> | Topic.Pattern<A>
 
+const noTopic = `the option topic must be Topic.make("orders", { codec }), a list of such topics, or ` +
+  `Topic.matching("orders-.*", { codec }) with the pattern as text`
+
 /** Parses and validates the option `topic`. Fails with an error text for the user. */
 export const resolve = <A>(topics: Topics<A>): Result.Result<Selection<A>, string> => {
   if (isPattern(topics)) {
     const { codec, pattern: name } = topics
+    if ((name as unknown) instanceof RegExp) return Result.fail(noTopic)
     return Result.map(
       compile(String(name)),
       (pattern) => ({
@@ -60,7 +64,8 @@ export const resolve = <A>(topics: Topics<A>): Result.Result<Selection<A>, strin
   const named = new Map<string, Part>()
   const codecs = new Map<string, Codec<A>>()
   for (const topic of isList(topics) ? topics : [topics]) {
-    const name = TopicName.parse(String(topic?.name ?? ""))
+    if (topic?.name === undefined) return Result.fail(noTopic)
+    const name = TopicName.parse(String(topic.name))
     if (name._tag === "Failure") return Result.fail(name.failure)
     const part = partOf(TopicName.format(name.success))
     named.set(part.topic, part)

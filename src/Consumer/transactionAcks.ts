@@ -181,7 +181,7 @@ export class TransactionAcks implements AckParticipant {
   /**
    * Whether an entry is acknowledged with an ack set. With `batchIndexAck` even a fully acknowledged batch needs one, or
    * the broker would miss a conflict with messages of the batch that are already committed. So does a batch that the broker has
-   * delivered in part, as after another consumer's close: on Shared it takes an acknowledgement of the whole for a conflict.
+   * delivered in part: on Shared it takes an acknowledgement of the whole for a conflict.
    */
   private hasAckSet({ id, received }: Note): boolean {
     return (this.session.settings.batchIndexAck || received?.isPartial === true) && id.batchSize > 1

@@ -28,8 +28,11 @@ export class SequenceIds {
     return id
   }
 
-  confirm(id: number): void {
+  /** Returns whether the id is above all stored ones. */
+  confirm(id: number): boolean {
+    const isNew = id > this.stored
     this.last = Math.max(this.last, id)
     this.stored = Math.max(this.stored, id)
+    return isNew
   }
 }

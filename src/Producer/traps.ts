@@ -2,14 +2,14 @@
  * The probable mistakes that a producer can see in its sends and their receipts. Each is logged once, and changes nothing.
  */
 import type * as Clock from "effect/Clock"
+import type * as Context from "effect/Context"
 import * as Duration from "effect/Duration"
 import * as Framing from "../ClaimCheck/framing.ts"
 import type { Codec } from "../Codec.ts"
-import type { RunFork } from "../internal/runFork.ts"
 import type { Internals } from "../PulsarClient.ts"
 import type { Code } from "../Warnings/codes.ts"
 import { Once } from "../Warnings/once.ts"
-import { isInOtherUnit, timeUnitText } from "../Warnings/timeUnit.ts"
+import { isInOtherUnit, mixUpText, timeUnitText } from "../Warnings/timeUnit.ts"
 import type { Checked } from "./options.ts"
 import type { Fields } from "./pipeline/pendingSend.ts"
 import type { ProducerSession } from "./session.ts"
@@ -23,11 +23,11 @@ export class SendTraps {
   private hasKeys = false
   private hasOwnIds = false
 
-  constructor(settings: Checked, internals: Internals, clock: Clock.Clock, runFork: RunFork) {
+  constructor(settings: Checked, internals: Internals, clock: Clock.Clock, context: Context.Context<never>) {
     this.settings = settings
     this.internals = internals
     this.clock = clock
-    this.once = new Once(internals.traps, settings.topic, runFork)
+    this.once = new Once(internals.traps, settings.topic, context)
   }
 
   onOpened<A>({ autoProduce, contentType, schemaInfo }: Codec<A>): void {
@@ -43,7 +43,7 @@ export class SendTraps {
   onFields({ deliverAtTime, eventTime, partitionKey, sequenceId }: Fields): void {
     if (partitionKey !== undefined) this.hasKeys = true
     if (eventTime !== undefined && isInOtherUnit(eventTime)) this.onOddTime("eventTime", eventTime)
-    if (deliverAtTime !== undefined && isInOtherUnit(deliverAtTime)) this.onOddTime("deliverAt", deliverAtTime)
+    if (deliverAtTime !== undefined) this.onDeliveryTime(deliverAtTime)
     if (deliverAtTime !== undefined && !this.settings.isPersistent) {
       this.warn(
         "topic_not_persistent",
@@ -92,15 +92,22 @@ export class SendTraps {
               "Deduplicated; send fewer messages at once, or use a persistent topic"
           )
         }
+        if (!this.hasOwnIds || !pipeline.sequenceIds.hasGoneBack || this.once.isDone("sequence_id_not_rising")) return
         // After a failure, a repeated id is a retry.
-        const hasFailed = [...pipeline.stats.failures.values()].some((count) => count > 0)
-        if (!this.hasOwnIds || !pipeline.sequenceIds.hasGoneBack || hasFailed) return
+        for (const count of pipeline.stats.failures.values()) if (count > 0) return
         return this.warn(
           "sequence_id_not_rising",
           "a sequenceId was not above the one before, so deduplication has dropped its message, and the send has " +
             "succeeded; unless that was a repeat, give rising ids or leave the option out"
         )
       }
+      case "storedOutOfOrder":
+        if (!this.hasOwnIds || !pipeline.sequenceIds.hasGoneBack || !settings.isPersistent) return
+        return this.warn(
+          "deduplication_off",
+          "the broker has stored a message whose sequenceId was not above an earlier one, so it doesn't deduplicate this " +
+            "topic; switch on the deduplication policy of the namespace or topic, and give the producer a name"
+        )
       case "timeout": {
         const { failoverMillis } = this.internals.clusters
         const timeout = Duration.toMillis(settings.sendTimeout)
@@ -112,6 +119,12 @@ export class SendTraps {
         )
       }
     }
+  }
+
+  private onDeliveryTime(millis: number): void {
+    if (isInOtherUnit(millis)) return this.onOddTime("deliverAt", millis)
+    const text = mixUpText(millis, this.clock.currentTimeMillisUnsafe())
+    if (text !== undefined) this.warn("time_in_other_unit", text)
   }
 
   private onOddTime(name: string, millis: number): void {

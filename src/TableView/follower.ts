@@ -44,6 +44,7 @@ export class Follower<A> {
   /** Whether a reload is due or running. The reader's position then doesn't match the table. */
   private isReloading = false
   private isOver = false
+  private hasWarnedOfKeyless = false
 
   constructor(source: Reader.Internals<A | null>, table: Table<A>) {
     this.source = source
@@ -86,10 +87,11 @@ export class Follower<A> {
       const found = new Map<string, A | null>()
       const oldest = new Map<string, EntryId>()
       let count = 0
+      let keyless = 0
       const note = ({ key, received, value }: Message<A | null>) => {
         count++
         if (!oldest.has(received.topic)) oldest.set(received.topic, received.entries[0])
-        if (key === undefined) return
+        if (key === undefined) return void keyless++
         // A tombstone matters only for a key that the table has.
         if (value === null && !this.table.has(key)) found.delete(key)
         else found.set(key, value)
@@ -115,8 +117,17 @@ export class Follower<A> {
       this.known = this.counts
       this.isReloading = isInterrupted
       this.isProvisional = isInterrupted && dropsKeys
+      if (count > 0 && keyless === count) yield* this.warnOfKeyless
       return yield* this.adopt(found, dropsKeys)
     }
+  })
+
+  private readonly warnOfKeyless = Effect.suspend(() => {
+    const { topic } = this.source.reader
+    if (this.hasWarnedOfKeyless) return Effect.void
+    this.hasWarnedOfKeyless = true
+    const text = "no message has a key, so the table view ignores them all; send them with the option key"
+    return logWarning("view_without_keys", topic, `${topic}: ${text}`)
   })
 
   /** Puts the result of a load into the table, and warns of the table's keys that are not in it. */

@@ -8,8 +8,11 @@ export class ViewPosition extends ReaderPosition {
   readonly seeksItself = true
   /** Only a load reads the compacted topic. On a partition that is added later, the view must see the tombstones. */
   override readsCompacted = !this.deps.isLate
-  /** How often the broker had, or may have, trimmed the entries at which the session wanted to resume. */
-  trims = 0
+  /**
+   * How often the broker had, or may have, trimmed the entries at which the session wanted to resume. An added partition may
+   * have been compacted and trimmed before the view found it, so it causes a reread too.
+   */
+  trims = this.deps.isLate ? 1 : 0
   /** The mark-delete position at the last certain trim. Messages up to it remain only in the compacted topic. */
   trimmedUpTo: EntryId | undefined
   private deletions = 0

@@ -11,6 +11,7 @@
 export const codes = [
   // Your program
   "handler_stalled",
+  "codec_stalled",
   "message_not_settled",
   "nothing_acknowledged",
   "nobody_receives",
@@ -26,6 +27,7 @@ export const codes = [
   "own_messages_skipped",
   "batch_mixes_keys",
   "keys_handled_concurrently",
+  "failure_breaks_order",
   "keys_moved",
   "delay_ignored",
   "pattern_starts_at_latest",
@@ -35,6 +37,7 @@ export const codes = [
   "compacted_not_redelivered",
   // Sending
   "sequence_id_not_rising",
+  "deduplication_off",
   "sequence_ids_by_key",
   "message_dropped",
   "close_waits",
@@ -87,6 +90,7 @@ export const codes = [
   "reader_redelivers",
   "first_chunk_missing",
   "time_skips_compacted",
+  "view_without_keys",
   "view_keys_missing",
   "view_not_reread",
   "view_failed",

@@ -1,11 +1,12 @@
 /**
  * Warns of a trap: a probable mistake that the client sees again and again. Each is logged once.
  */
+import * as Context from "effect/Context"
+import * as Effect from "effect/Effect"
 import { BoundedMap } from "../internal/boundedMap.ts"
-import type { RunFork } from "../internal/runFork.ts"
 import * as TopicName from "../TopicName.ts"
 import type { Code } from "./codes.ts"
-import { logWarning } from "./log.ts"
+import { logWarning, Silenced } from "./log.ts"
 
 /** The most warnings, and the most partitions, that a client remembers. */
 const maxRemembered = 10_000
@@ -21,15 +22,15 @@ export class Traps {
 export class Once {
   private readonly traps: Traps
   private readonly owner: string
-  private readonly runFork: RunFork
+  private readonly context: Context.Context<never>
   /** The codes that are dealt with. It spares later messages the lookup by name. */
   private done: Set<Code> | undefined
 
   /** `owner` is the same for producers or consumers that repeat each other, such as those of one subscription. */
-  constructor(traps: Traps, owner: string, runFork: RunFork) {
+  constructor(traps: Traps, owner: string, context: Context.Context<never>) {
     this.traps = traps
     this.owner = owner
-    this.runFork = runFork
+    this.context = context
   }
 
   isDone(code: Code): boolean {
@@ -38,14 +39,16 @@ export class Once {
 
   /** Logs a warning that begins with the topic, unless it was logged before. */
   warn(code: Code, part: string, text: string): void {
-    if (this.dismiss(code)) this.runFork(logWarning(code, part, `${TopicName.baseOf(part)}: ${text}`))
+    if (!this.dismiss(code)) return
+    Effect.runForkWith(this.context)(logWarning(code, part, `${TopicName.baseOf(part)}: ${text}`))
   }
 
   /** Rules out later warnings with this code. Returns false if they were ruled out already. */
   dismiss(code: Code): boolean {
     if (this.isDone(code)) return false
     this.done = (this.done ?? new Set()).add(code)
-    const key = `${code} ${this.owner}`
+    // A silenced warning must not use up that of another producer or consumer.
+    const key = `${code} ${Context.get(this.context, Silenced).has(code)} ${this.owner}`
     const isNew = !this.traps.told.has(key)
     this.traps.told.set(key, true)
     return isNew

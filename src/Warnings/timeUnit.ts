@@ -25,3 +25,16 @@ export const timeUnitText = (name: string, millis: number, now: number): string 
     ? undefined
     : `${name} looks like seconds, and as milliseconds means a time in 1970; multiply it by 1000`
 }
+
+const year = 365 * 24 * 3600 * 1000
+
+/** The warning for a delivery time that comes from a mix-up of `deliverAt` and `deliverAfter`. It needs a real clock. */
+export const mixUpText = (deliverAt: number, now: number): string | undefined => {
+  if (now < 30 * year) return undefined
+  if (deliverAt > 0 && deliverAt < firstSeconds) {
+    return "deliverAt looks like a delay, and means a time in 1970, so the message is delivered at once; use deliverAfter"
+  }
+  return Math.abs(deliverAt - 2 * now) < year
+    ? "deliverAfter looks like a time, and delays the message by decades; use deliverAt"
+    : undefined
+}

@@ -58,6 +58,8 @@ describe("names and patterns", () => {
     const [topics, why] of [
       [[], "empty list"],
       [[{ name: "a/b", ...text }], "is not a topic name"],
+      [/orders-.*/ as never, "Topic.matching("],
+      [{ pattern: /orders-.*/, ...text } as never, "with the pattern as text"],
       [[{ name: "a-partition-1", ...text }, { name: "a", ...text }], "is consumed as a whole"],
       [{ pattern: "", ...text }, "write persistent://tenant/namespace/pattern"],
       [{ pattern: "public/def.*/x", ...text }, "must be plain names"],

@@ -67,6 +67,29 @@ describe("warnings", () => {
     })
   )
 
+  it.effect(
+    "a consumer's own silence covers its run, wherever that is called",
+    program(function*(log) {
+      const consumer = yield* Effect.provide(
+        Consumer.make({ topic, subscription: "s" }),
+        Warnings.silence("handler_failed")
+      )
+      yield* (yield* Producer.make({ topic })).send("a")
+      yield* Effect.forkScoped(consumer.run(() => Effect.fail("no")))
+      yield* minutes(1)
+      assert.deepStrictEqual([log.lines, (yield* Inspector.snapshot).warnings[0].code], [[], "handler_failed"])
+    })
+  )
+
+  it.effect(
+    "a silenced producer doesn't use up the warning of another",
+    program(function*(log) {
+      const send = Effect.flatMap(Producer.make({ topic }), (it) => it.send("a", { eventTime: 1.7e9 }))
+      yield* Effect.andThen(Effect.provide(send, Warnings.silence("time_in_other_unit")), send)
+      assert.deepStrictEqual(log.codes(), ["time_in_other_unit"])
+    })
+  )
+
   it.effect("an unknown code names the nearest one", () =>
     logged(({ lines }) =>
       Effect.map(Effect.provide(Effect.void, Warnings.silence("delay-ignored" as never)), () => {

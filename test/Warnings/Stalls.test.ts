@@ -98,6 +98,17 @@ describe("a stalled application", () => {
   }
 
   it.effect(
+    "a codec that hangs is reported",
+    program(function*(log) {
+      const codec = Codec.make<string>({ encode: Codec.string.encode, decode: () => Effect.never })
+      const { consumer } = yield* withMessages(1, { topic: Topic.make(topicName, { codec }) })
+      yield* Effect.forkScoped(consumer.run(() => Effect.void))
+      yield* minutes(6)
+      assert.deepStrictEqual(log.codes(), ["codec_stalled"])
+    })
+  )
+
+  it.effect(
     "a short program without ack is told when it closes",
     program(function*(log) {
       yield* Effect.scoped(Effect.flatMap(withMessages(1), ({ consumer }) => consumer.receive))
@@ -247,6 +258,44 @@ describe("no false alarm", () => {
         consumer.run((film) => Stream.runForEach(film.value, () => Effect.sleep("2 minutes")), { drainTimeout: 0 })
       )
     }), 60)
+
+  it.effect(
+    "a Stream that works key by key through two partitions",
+    program(function*(log, broker) {
+      broker.createPartitionedTopic(topicName, 2)
+      const consumer = yield* Consumer.make({ topic, subscription: "s" })
+      // The slow key's first messages are on the second partition.
+      for (const [index, key, count] of [[1, "slow", 100], [0, "slow", 100], [0, "quick", 1]] as const) {
+        const producer = yield* Producer.make({
+          topic: Topic.make(`${topicName}-partition-${index}`, topic),
+          batching: false
+        })
+        yield* producer.sendAll(numbered(count), { key })
+      }
+      yield* consumer.messages.pipe(
+        Stream.groupByKey(({ key }) => key),
+        Stream.flatMap(
+          ([key, messages]) =>
+            Stream.mapEffect(messages, (it) => Effect.delay(consumer.ack(it), key === "slow" ? "20 seconds" : 0)),
+          { concurrency: "unbounded" }
+        ),
+        Stream.runDrain,
+        Effect.forkScoped
+      )
+      yield* minutes(12)
+      assert.deepStrictEqual(log.lines, [])
+    })
+  )
+
+  it.effect(
+    "a look at a message before a seek",
+    program(function*(log) {
+      yield* Effect.scoped(
+        Effect.flatMap(withMessages(2), ({ consumer }) => Effect.andThen(consumer.receive, consumer.seek("latest")))
+      )
+      assert.deepStrictEqual(log.lines, [])
+    })
+  )
 
   it.effect(
     "an interruption in the work on the first message",

@@ -17,6 +17,7 @@ import {
   PulsarAdmin,
   PulsarClient,
   Reader,
+  TableView,
   Topic,
   Transaction,
   type Warnings
@@ -24,6 +25,7 @@ import {
 import { BatchView } from "../../src/Protocol/batchView.ts"
 import { pulsar } from "../../src/Protocol/PulsarApiGenerated.js"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
+import { mixUpText } from "../../src/Warnings/timeUnit.ts"
 import { topic, topicName } from "../support/memoryClient.ts"
 import { minutes, numbered, program } from "./support.ts"
 
@@ -31,7 +33,9 @@ const trap = <Step extends Effect.Effect<unknown, unknown, any>>(
   code: Warnings.Code,
   name: string,
   test: (isWrong: boolean, broker: TestBroker.TestBroker) => Generator<Step, void, never>,
-  options?: (isWrong: boolean) => Parameters<typeof TestBroker.layer>[0]
+  options?: (isWrong: boolean) => Parameters<typeof TestBroker.layer>[0],
+  /** The codes of what else the program does. */
+  besides: ReadonlyArray<Warnings.Code> = []
 ) => {
   for (const isWrong of [true, false]) {
     it.effect(
@@ -39,14 +43,10 @@ const trap = <Step extends Effect.Effect<unknown, unknown, any>>(
       program(function*(log, broker) {
         yield* Effect.gen(() => test(isWrong, broker))
         yield* TestClock.adjust("1 second")
-        const others = new Set<unknown>([
-          "not_connected",
-          "cluster_probe_failed",
-          "cluster_switched",
-          "admin_future_time",
-          "nothing_acknowledged"
-        ])
-        assert.deepStrictEqual(log.codes().filter((code) => !others.has(code)), isWrong ? [code] : [])
+        assert.deepStrictEqual(
+          log.codes().filter((code) => !besides.includes(code as Warnings.Code)),
+          isWrong ? [code] : []
+        )
         assert.notInclude(JSON.stringify(log.lines), "secret")
       }, options?.(isWrong)) as () => Effect.Effect<void, unknown>
     )
@@ -69,6 +69,14 @@ describe("traps of a consumer", () => {
     const consumer = yield* Consumer.make({ topic, subscription, type: "keyShared" })
     yield* Effect.forkScoped(
       consumer.run(() => Effect.void, { concurrency: 8, ordering: isWrong ? undefined : "none" })
+    )
+  })
+
+  trap("failure_breaks_order", "a failing handler with ordering by key", function*(isWrong) {
+    const consumer = yield* Consumer.make({ topic, subscription, type: "shared" })
+    yield* (yield* Producer.make({ topic })).sendAll(["a", "b"], { key: "secret" })
+    yield* Effect.forkScoped(
+      consumer.run(() => Effect.fail("no"), { ordering: "key", onFailure: () => isWrong ? "nack" : "ack" })
     )
   })
 
@@ -112,6 +120,34 @@ describe("traps of a consumer", () => {
     broker.createTopic("t-other-DLQ")
   })
 
+  trap(
+    "redelivered_without_limit",
+    "endless nacks on Exclusive, but not one nack for each message",
+    function*(isWrong) {
+      const consumer = yield* Consumer.make({ topic, subscription, nackDelay: "1 second" })
+      const producer = yield* Producer.make({ topic })
+      yield* producer.send("secret")
+      yield* Effect.forkScoped(Effect.forever(Effect.gen(function*() {
+        yield* consumer.nack(yield* consumer.receive)
+        if (!isWrong) yield* Effect.andThen(consumer.ack(yield* consumer.receive), producer.send("next"))
+      })))
+      yield* minutes(1)
+    }
+  )
+
+  trap("keys_handled_concurrently", "runBatches with a concurrency", function*(isWrong) {
+    const consumer = yield* Consumer.make({ topic, subscription, type: "keyShared" })
+    yield* Effect.forkScoped(consumer.runBatches(() => Effect.void, { concurrency: isWrong ? 2 : 1 }))
+  })
+
+  trap("view_without_keys", "a topic without keys", function*(isWrong) {
+    yield* (yield* Producer.make({ topic })).sendAll(
+      ["a", "b"],
+      (_, i) => ({ key: isWrong || i === 0 ? undefined : "secret" })
+    )
+    yield* TableView.make({ topic })
+  })
+
   trap("redelivered_without_limit", "a message that is nacked for ever", function*(isWrong) {
     const deadLetter = isWrong ? undefined : { maxRedeliverCount: 100 }
     const consumer = yield* Consumer.make({ topic, subscription, type: "shared", nackDelay: "1 second", deadLetter })
@@ -151,6 +187,13 @@ describe("traps of a producer", () => {
     })
   }
 
+  it("time_in_other_unit: a mix-up of deliverAt and deliverAfter", () => {
+    assert.include(mixUpText(60_000, in2026), "use deliverAfter")
+    assert.include(mixUpText(in2026 + (in2026 + 60_000), in2026), "use deliverAt")
+    for (const at of [0, in2026 - 1, in2026 + 1e11]) assert.isUndefined(mixUpText(at, in2026))
+    assert.isUndefined(mixUpText(60_000, 0))
+  })
+
   trap("topic_not_persistent", "a delay", function*(isWrong) {
     yield* (yield* Producer.make({ topic: isWrong ? volatile : topic })).send("a", { deliverAfter: "1 hour" })
   })
@@ -164,6 +207,17 @@ describe("traps of a producer", () => {
     yield* send([1, 2, 3])
     yield* send(isWrong ? [5, 4] : [2, 3, 4])
   }, () => ({ deduplication: true }))
+
+  trap(
+    "deduplication_off",
+    "a repeated id",
+    function*() {
+      const producer = yield* Producer.make({ topic, name: "p" })
+      yield* Effect.forEach([1, 2, 2, 3, 3], (sequenceId) => producer.send("a", { sequenceId }))
+    },
+    (isWrong) => ({ deduplication: !isWrong }),
+    ["sequence_id_not_rising"]
+  )
 
   trap("sequence_ids_by_key", "own ids in batches by key", function*(isWrong) {
     yield* (yield* Producer.make({ topic, batching: { byKey: isWrong } })).send("a", { key: "secret", sequenceId: 1 })
@@ -206,22 +260,28 @@ describe("traps of a producer", () => {
     yield* Effect.provide(producer.send(isWrong ? "a long secret" : "short"), ClaimCheckStore.layerMemory)
   })
 
-  trap("send_timeout_before_failover", "a failover that takes longer than a send", function*(isWrong) {
-    const brokers = yield* Effect.replicateEffect(TestBroker.make({ transport: "memory" }), 2)
-    const client = PulsarClient.layer({
-      clusters: Clusters.failover(brokers.map(({ serviceUrl }) => ({ serviceUrl })), { failoverDelay: "40 seconds" })
-    })
-    const context = yield* Layer.build(Layer.provide(client, TestBroker.layerTransport(...brokers)))
-    const producer = yield* Effect.provide(
-      Producer.make({ topic, sendTimeout: isWrong ? undefined : "2 minutes" }),
-      context
-    )
-    // A client that starts while its cluster is down leaves it sooner.
-    yield* TestClock.adjust("1 second")
-    yield* brokers[0].stop
-    yield* Effect.forkScoped(Effect.ignore(producer.send("a")))
-    yield* minutes(2)
-  })
+  trap(
+    "send_timeout_before_failover",
+    "a failover that takes longer than a send",
+    function*(isWrong) {
+      const brokers = yield* Effect.replicateEffect(TestBroker.make({ transport: "memory" }), 2)
+      const client = PulsarClient.layer({
+        clusters: Clusters.failover(brokers.map(({ serviceUrl }) => ({ serviceUrl })), { failoverDelay: "40 seconds" })
+      })
+      const context = yield* Layer.build(Layer.provide(client, TestBroker.layerTransport(...brokers)))
+      const producer = yield* Effect.provide(
+        Producer.make({ topic, sendTimeout: isWrong ? undefined : "2 minutes" }),
+        context
+      )
+      // A client that starts while its cluster is down leaves it sooner.
+      yield* TestClock.adjust("1 second")
+      yield* brokers[0].stop
+      yield* Effect.forkScoped(Effect.ignore(producer.send("a")))
+      yield* minutes(2)
+    },
+    undefined,
+    ["not_connected", "cluster_probe_failed", "cluster_switched"]
+  )
 })
 
 describe("traps of a client", () => {
@@ -243,10 +303,16 @@ describe("traps of a client", () => {
     yield* Effect.forkScoped(twice)
   }, (isWrong) => ({ serverVersion: isWrong ? "Pulsar Server2.10.5" : "Pulsar Server4.0.8" }))
 
-  trap("time_in_other_unit", "the admin client's reset", function*(isWrong, broker) {
-    broker.createSubscription(topicName, subscription, "earliest")
-    yield* (yield* PulsarAdmin.PulsarAdmin).subscriptions.reset(topicName, subscription, isWrong ? in2026 / 1000 : 0)
-  })
+  trap(
+    "time_in_other_unit",
+    "the admin client's reset",
+    function*(isWrong, broker) {
+      broker.createSubscription(topicName, subscription, "earliest")
+      yield* (yield* PulsarAdmin.PulsarAdmin).subscriptions.reset(topicName, subscription, isWrong ? in2026 / 1000 : 0)
+    },
+    undefined,
+    ["admin_future_time"]
+  )
 })
 
 describe("keys in a batch", () => {

@@ -42,13 +42,14 @@ describe("stall rules", () => {
           now++
           stood.message_not_settled = held.length > 0 && !isPaused ? stood.message_not_settled + 1 : 0
           stood.nobody_receives = queued > 0 && !isPaused ? stood.nobody_receives + 1 : 0
-          const delivered = held.length === 0 ? undefined : { ...held[0], topic: "t", isOvertaken: false }
+          const delivered = held.length === 0 ? undefined : { ...held[0], topic: "t", takenAs: 0, isOvertaken: false }
           const sight = {
             now,
             isPaused,
             hasQueued: queued > 0,
             hasHandlers: false,
             handled: undefined,
+            decoded: undefined,
             delivered,
             takenAt,
             settledAt

@@ -25,6 +25,7 @@ export interface Broker extends SchemaAdmin {
   readonly terminate: (topic: string) => Promise<void>
   /** Whether single messages of a batch can be acknowledged. */
   readonly takesBatchIndexAcks: () => Promise<boolean>
+  readonly hasTransactions: () => Promise<boolean>
   /** Makes the topic, with a limit of unacknowledged messages for a consumer and for a subscription. False: it has none. */
   readonly limitUnacked: (topic: string, limit: number) => Promise<boolean>
   /** With whatever is connected to it. */
@@ -55,6 +56,7 @@ export const ofTestBroker = (broker: TestBroker.TestBroker): Broker => ({
   deduplicate: async (topic) => broker.setDeduplication(topic, true),
   terminate: async (topic) => broker.terminate(topic),
   takesBatchIndexAcks: async () => true,
+  hasTransactions: async () => true,
   limitUnacked: async () => false,
   deleteTopic: async (topic) => broker.deleteTopic(topic)
 })
@@ -93,6 +95,10 @@ export const ofPulsar = (serviceUrl: string, adminUrl: string): Broker => {
     takesBatchIndexAcks: async () => {
       const settings = await api.request<Record<string, string>>("GET", "brokers/configuration/runtime")
       return settings["acknowledgmentAtBatchIndexLevelEnabled"] === "true"
+    },
+    hasTransactions: async () => {
+      const settings = await api.request<Record<string, string>>("GET", "brokers/configuration/runtime")
+      return settings["transactionCoordinatorEnabled"] === "true"
     },
     limitUnacked: async (topic, limit) => {
       const path = `persistent/${topic.slice("persistent://".length)}`

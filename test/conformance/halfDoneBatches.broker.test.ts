@@ -20,7 +20,8 @@ describe.skipIf(missing)("Java 4.2.4 as the next consumer", () => {
         yield* producer.sendAll(Array.from({ length: 1000 }, () => Uint8Array.of(1)), (_, i) => ({ key: `${i}` }))
         yield* consumer.ackAll(yield* receiveN(consumer, 900))
       }))
-      const first = (yield* Effect.promise(broker.takesBatchIndexAcks)) ? 900 : 0
+      const mayConflict = yield* Effect.promise(broker.hasTransactions)
+      const first = !mayConflict && (yield* Effect.promise(broker.takesBatchIndexAcks)) ? 900 : 0
       const got = yield* Effect.promise(async () =>
         // Without batch index acknowledgements, Java has to finish the batch by an acknowledgement of the whole.
         (await javaPeer()).consume([

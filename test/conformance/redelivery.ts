@@ -369,11 +369,8 @@ export const redelivery = (name: string, getBroker: () => Broker) =>
             yield* producer.sendAll(numbers(1000), { key: "k" })
             yield* consumer.ackAll(yield* receiveN(consumer, 900))
           }))
-          const first = (yield* Effect.promise(() =>
-              broker.takesBatchIndexAcks()
-            ))
-            ? 900
-            : 0
+          const mayConflict = type !== "exclusive" && (yield* Effect.promise(broker.hasTransactions))
+          const first = !mayConflict && (yield* Effect.promise(broker.takesBatchIndexAcks)) ? 900 : 0
           const next = yield* Consumer.make(options)
           const messages = yield* receiveN(next, 1000 - first)
           assert.deepStrictEqual(values(messages), numbers(1000).slice(first))
@@ -385,7 +382,9 @@ export const redelivery = (name: string, getBroker: () => Broker) =>
     test("after a nack or a new consumer, only a batch's unacknowledged messages are redelivered", (broker) =>
       Effect.gen(function*() {
         if (
-          !(yield* Effect.promise(() => broker.takesBatchIndexAcks()))
+          !(yield* Effect.promise(() =>
+            broker.takesBatchIndexAcks()
+          ))
         ) {
           return
         }

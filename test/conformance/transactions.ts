@@ -564,20 +564,27 @@ export const transactions = (name: string, getBroker: () => Broker) =>
       assert.deepStrictEqual([yield* contentOf(output), yield* lettersOf(input)], [numbered(15), ["bad"]])
     })
 
-    test("runTransactions commits the rest of a batch inside which another consumer has closed", function*(broker) {
-      const { consumer, consumerOptions, input, output, producer, source } = yield* pipeline({ startPaused: true })
-      yield* Effect.scoped(Effect.gen(function*() {
-        const earlier = yield* Consumer.make({ ...consumerOptions, startPaused: false })
-        yield* source.sendAll(numbered(4))
-        yield* earlier.ack(yield* earlier.receive)
-      }))
-      yield* consumer.resume
-      yield* Effect.forkScoped(consumer.runTransactions((all) =>
-        producer.sendAll(all.map(({ value }) => value))
-      ))
-      yield* allAcked(broker, input.name)
-      assert.deepStrictEqual(yield* contentOf(output), numbered(4).slice(1))
-    })
+    for (const batchIndexAck of [false, true]) {
+      test(
+        `runTransactions finishes a batch inside which a consumer ${
+          batchIndexAck ? "with" : "without"
+        } batchIndexAck has closed`,
+        function*(broker) {
+          const { consumer, consumerOptions, input, output, producer, source } = yield* pipeline({ startPaused: true })
+          yield* Effect.scoped(Effect.gen(function*() {
+            const earlier = yield* Consumer.make({ ...consumerOptions, startPaused: false, batchIndexAck })
+            yield* source.sendAll(numbered(4))
+            yield* earlier.ack(yield* earlier.receive)
+          }))
+          yield* consumer.resume
+          yield* Effect.forkScoped(consumer.runTransactions((all) =>
+            producer.sendAll(all.map(({ value }) => value))
+          ))
+          yield* allAcked(broker, input.name)
+          assert.deepStrictEqual(yield* contentOf(output), numbered(4).slice(batchIndexAck ? 1 : 0))
+        }
+      )
+    }
 
     test("with batchIndexAck the good messages of a batch commit beside a bad one", function*(broker) {
       if (!(yield* Effect.promise(broker.takesBatchIndexAcks))) {

@@ -133,7 +133,7 @@ describe("messages that stay unacknowledged", () => {
     }))
     const ids = on.broker.commands.flatMap(({ command }) => command.ack?.messageId ?? [])
     assert.deepStrictEqual(ids.map(({ ackSet }) => ackSet[0].low), [0b101])
-  }, { batchIndexAcks: false })
+  }, { transactionCoordinators: 0 })
 
   test("leaving a for-await loop over messages loses none", function*({ consume, plain }) {
     const consumer = yield* consume()

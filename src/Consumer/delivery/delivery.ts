@@ -65,6 +65,8 @@ export class MessageDelivery<A> implements MessageHolder {
   readonly receive: Taking<Message<A>>
   /** The unsettled messages of each running Stream. */
   readonly streams = new Set<UnsettledMessages>()
+  /** The messages for whose codec a receive is waiting. */
+  readonly decoding = new Set<Envelope>()
   private takenEntries = 0
   /** An index by id of the messages that were taken and then put back into the receiver queue. */
   private readonly returned = new MessageIndex()
@@ -138,14 +140,21 @@ export class MessageDelivery<A> implements MessageHolder {
         const waiting = this.takeInto(taken, max, isApart)
         if (waiting === undefined) return finish()
         onDecoding?.(true)
+        const message = taken[taken.length - 1]
+        this.decoding.add(message)
+        message.received.session.delivered.onProgress(message.received)
         return Effect.flatMap(waiting, (delivery) => {
+          this.decoding.delete(message)
           onDecoding?.(false)
           taken.pop()
           if (delivery !== undefined) taken.push(delivery)
           return finish()
         })
       }
-      return undoOnFailure(Effect.suspend(look), () => this.putBack(taken))
+      return undoOnFailure(Effect.suspend(look), () => {
+        if (taken.length > 0) this.decoding.delete(taken[taken.length - 1])
+        this.putBack(taken)
+      })
     })
   }
 

@@ -20,6 +20,8 @@ export interface Unsettled {
   readonly messageId: MessageId
   /** In seconds of the client's `Pulse`. */
   readonly since: number
+  /** Orders the messages of one second. */
+  readonly takenAs: number
   /** Whether the application has settled a message that it got later. */
   readonly isOvertaken: boolean
 }
@@ -151,6 +153,11 @@ export class DeliveryList {
     this.clear()
   }
 
+  /** After a seek the delivered messages need no acknowledgement. */
+  onSeek(): void {
+    this.log.deliveries = 0
+  }
+
   onCumulativeAck(): void {
     this.log.isCumulative = true
     this.forgetCovered()
@@ -169,7 +176,7 @@ export class DeliveryList {
     const batchIndex = states?.indexOf(State.delivered) ?? batchSize - 1
     const chunks = entries.length > 1 ? entries : undefined
     const messageId = new MessageId(ledgerId, entryId, partition, batchIndex, batchSize, chunks)
-    return { topic, messageId, since, isOvertaken: takenAs < this.log.furthestSettled }
+    return { topic, messageId, since, takenAs, isOvertaken: takenAs < this.log.furthestSettled }
   }
 
   private forgetCovered(): void {
@@ -187,6 +194,15 @@ export class DeliveryList {
 
 const linkOf = ({ link, takenAs }: Followed): Link | undefined => link?.takenAs === takenAs ? link : undefined
 
+/** The first of some messages that are being worked on together. Undefined if the work has not begun. */
+export const unsettledOf = (
+  messages: ReadonlyArray<Pick<Unsettled, "topic" | "messageId"> & { readonly received: Followed }>
+): Unsettled | undefined => {
+  const [{ messageId, received: { takenAs }, topic }] = messages
+  const since = messages.reduce((latest, { received }) => Math.max(latest, received.activeAt), -1)
+  return since < 0 ? undefined : { topic, messageId, since, takenAs, isOvertaken: false }
+}
+
 /** The message that has waited longest. */
 export const oldestOf = (all: ReadonlyArray<Unsettled | undefined>): Unsettled | undefined =>
-  all.reduce((oldest, one) => one !== undefined && one.since < (oldest?.since ?? Infinity) ? one : oldest, undefined)
+  all.filter((one) => one !== undefined).sort((a, b) => a.since - b.since || a.takenAs - b.takenAs).at(0)

@@ -3,6 +3,7 @@
  * pools, and stops them all when the consumer closes.
  */
 import type * as Clock from "effect/Clock"
+import * as Context from "effect/Context"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Scheduler from "effect/Scheduler"
@@ -13,12 +14,13 @@ import { isAsyncFunction } from "../../internal/userResult.ts"
 import type { Internals } from "../../PulsarClient.ts"
 import * as PulsarError from "../../PulsarError.ts"
 import { CurrentTransaction, useOutside } from "../../Transaction/openTransaction.ts"
+import { Silenced } from "../../Warnings/log.ts"
 import type { Consumer } from "../consumer.ts"
 import type { LetterWriter } from "../deadLetter/writer.ts"
 import type { MessageDelivery } from "../delivery/delivery.ts"
 import { type Limits, limitsOf } from "../delivery/gather.ts"
 import { closedError } from "../errors.ts"
-import { oldestOf, type Unsettled } from "../messages/deliveryLog.ts"
+import { oldestOf, type Unsettled, unsettledOf } from "../messages/deliveryLog.ts"
 import type { MessageQueue } from "../messages/messageQueue.ts"
 import { type CheckedOptions, runBatchesRules, runRules, runTransactionsRules } from "../optionRules.ts"
 import type { ConsumerSession } from "../session/session.ts"
@@ -43,6 +45,8 @@ interface Deps<A> {
   readonly internals: Internals
   readonly letters: LetterWriter | undefined
   readonly traps: ReceiveTraps
+  /** The services that the consumer was made with. */
+  readonly context: Context.Context<never>
 }
 
 type Shutdown = Pick<PoolSettings, "concurrency" | "drainMillis" | "graceMillis">
@@ -84,12 +88,8 @@ export class Runs<A> {
    */
   oldestHandled(session?: ConsumerSession): Unsettled | undefined {
     const calls = [...this.loops].flatMap(([loop, operation]) => operation === "runTransactions" ? [] : loop.running)
-    return oldestOf(calls.map((messages) => {
-      const [first] = messages
-      if (session !== undefined && first.received.session !== session) return undefined
-      const since = messages.reduce((latest, { received }) => Math.max(latest, received.activeAt), -1)
-      return since < 0 ? undefined : { topic: first.topic, messageId: first.messageId, since, isOvertaken: false }
-    }))
+    const own = calls.filter(([{ received }]) => session === undefined || received.session === session)
+    return oldestOf(own.map(unsettledOf))
   }
 
   /** Stops all calls of `run`, `runBatches` and `runTransactions`, and waits for their handlers. */
@@ -105,15 +105,17 @@ export class Runs<A> {
     Effect.flatMap(
       this.check("run", handler, runRules, given),
       ({ ordering, ...options }) => {
-        if (ordering === undefined && options.concurrency > 1) this.deps.traps.onUnorderedRun()
+        const { traps } = this.deps
+        if (ordering === undefined && options.concurrency > 1) traps.onUnorderedRun("run")
         return this.start("run", poolOf(options), (deps) =>
-          messageJobs(deps, handler, ordering ?? "none", given?.onFailure))
+          messageJobs({ ...deps, traps }, handler, ordering ?? "none", given?.onFailure))
       }
     )
 
   readonly runBatches: Consumer<A>["runBatches"] = (handler, given) =>
     Effect.flatMap(this.check("runBatches", handler, runBatchesRules, given), (options) => {
       const limits = this.limitsOf(options)
+      if (options.concurrency > 1) this.deps.traps.onUnorderedRun("runBatches")
       return this.start("runBatches", poolOf(options), (deps) => batchJobs(deps, handler, limits, given?.onFailure))
     })
 
@@ -124,6 +126,7 @@ export class Runs<A> {
         return this.invalid("runTransactions", "it needs a durable subscription on persistent topics")
       }
       const limits = this.limitsOf(options)
+      if (options.concurrency > 1) this.deps.traps.onUnorderedRun("runTransactions")
       const own = {
         batchIndexAck,
         internals,
@@ -184,7 +187,9 @@ export class Runs<A> {
         turn
       })
       this.loops.set(loop, operation)
-      return loop.effect.pipe(
+      // The loop logs in its caller's fiber, and the consumer's own layer may have silenced codes too.
+      const silenced = new Set([...fiber.getRef(Silenced), ...Context.get(deps.context, Silenced)])
+      return Effect.provideService(loop.effect, Silenced, silenced).pipe(
         Effect.flatMap((): Work<never> =>
           this.isClosing
             ? Effect.fail(closedError(operation, topic))

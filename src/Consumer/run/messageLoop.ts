@@ -4,10 +4,11 @@ import * as Effect from "effect/Effect"
 import { Buffer } from "node:buffer"
 import { handlerEffect } from "../../internal/userResult.ts"
 import type { Envelope, Message } from "../../Message.ts"
-import { raise } from "../messages/deliveredEntry.ts"
-import { Event } from "../messages/messageState.ts"
+import { raise, stateOf } from "../messages/deliveredEntry.ts"
+import { Event, State } from "../messages/messageState.ts"
 import type { RunOptions } from "../options.ts"
 import { traceHandler } from "../tracing.ts"
+import type { ReceiveTraps } from "../watch/traps.ts"
 import { HandlerCalls, type LoopDeps } from "./handlerCalls.ts"
 import type { Jobs } from "./workerPool.ts"
 
@@ -27,7 +28,7 @@ export const laneOf: Record<Ordering, (message: Envelope) => string | undefined>
 }
 
 export const messageJobs = <A, E, R>(
-  deps: LoopDeps<A>,
+  deps: LoopDeps<A> & { readonly traps: ReceiveTraps },
   handler: (message: Message<A>) => Effect.Effect<unknown, E, R>,
   ordering: Ordering,
   onFailure: RunOptions<A, E>["onFailure"]
@@ -57,7 +58,14 @@ export const messageJobs = <A, E, R>(
           return goOn()
         },
         // Also reached when the handler interrupts itself, which counts as a failure. Not reached when `run` is interrupted.
-        onFailure: (cause: Cause.Cause<E>) => Effect.flatMap(calls.fail(end(), cause), goOn)
+        onFailure: (cause: Cause.Cause<E>) => {
+          const message = end()
+          return Effect.flatMap(calls.fail(message, cause), () => {
+            const isOrdered = laneOf[ordering](message) !== undefined
+            if (isOrdered && stateOf(message) === State.nacked) deps.traps.onOrderedNack(message.topic, ordering)
+            return goOn()
+          })
+        }
       }
       const handle = Effect.matchCauseEffect(call, outcomes)
       return (message) => {

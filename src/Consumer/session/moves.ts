@@ -95,6 +95,7 @@ export class Moves extends Component<Deps> implements Listener {
         ackSender.void()
         position.onSeek(to, clock.currentTimeMillisUnsafe())
         buffer.move()
+        this.deps.delivered.onSeek()
       })
     }).pipe(Effect.onExit((exit) =>
       Effect.sync(() => {

@@ -160,9 +160,9 @@ export class ConsumerSession implements Session {
   }
 
   /** Sends the pending acknowledgements, and closes the consumer on the broker. Unacknowledged messages stay unacknowledged. */
-  readonly close: Effect.Effect<void> = Effect.suspend(() =>
-    Effect.andThen(this.ackSender.drain(), () => {
-      this.acks.acknowledgeHalfDoneBatches()
+  readonly close: Effect.Effect<void> = Effect.suspend(() => this.ackSender.drain()).pipe(
+    Effect.andThen(() => this.acks.acknowledgeHalfDoneBatches()),
+    Effect.andThen(() => {
       this.ackSender.flush()
       return this.stop()
     })

@@ -8,7 +8,8 @@ import { PulsarClient } from "../../PulsarClient.ts"
 import * as TopicName from "../../TopicName.ts"
 import { logWarning } from "../../Warnings/log.ts"
 import type { Once } from "../../Warnings/once.ts"
-import { type DeliveryLog, oldestOf } from "../messages/deliveryLog.ts"
+import type { MessageDelivery } from "../delivery/delivery.ts"
+import { type DeliveryLog, oldestOf, unsettledOf } from "../messages/deliveryLog.ts"
 import type { MessageQueue } from "../messages/messageQueue.ts"
 import type { CheckedOptions } from "../optionRules.ts"
 import type { Runs } from "../run/activeRuns.ts"
@@ -18,6 +19,7 @@ import * as Stalls from "./stalls.ts"
 interface Deps {
   readonly topic: string
   readonly log: DeliveryLog
+  readonly messageDelivery: Pick<MessageDelivery<unknown>, "decoding">
   readonly once: Once
   readonly queue: MessageQueue
   readonly runs: Pick<Runs<unknown>, "hasHandlers" | "oldestHandled">
@@ -41,20 +43,23 @@ const textOf = (stall: Stalls.Stall, now: number, queued: number, { subscription
       return `a handler of subscription ${subscription} has been running for ${time} on message ` +
         `${stall.message.messageId}, and can hold up later messages; limit it with Effect.timeout, ` +
         "or raise stalledAfter if the work takes this long"
+    case "codec_stalled":
+      return `the codec has been decoding message ${stall.message.messageId} of subscription ${subscription} for ${time}, ` +
+        "and later messages wait for it; limit its decode with Effect.timeout"
     case "message_not_settled":
       return `message ${stall.message.messageId} of subscription ${subscription} has had no ack or nack for ${time}, so it ` +
-        "stays in the backlog and is redelivered at the next start; settle each message or use run, " +
+        "stays in the backlog and is redelivered at the next start; give each message its own ack or use run, " +
         "or raise stalledAfter if the work takes this long"
     case "nobody_receives":
       return `nothing has received from the consumer of subscription ${subscription} for ${time}, while its queue keeps ` +
         `${Math.max(1, queued)} messages${type === "exclusive" ? "" : " from the other consumers"}; ` +
-        "call run, read messages, or close the consumer"
+        "call run or read messages, look for a hang in the code that does, or close the consumer"
   }
 }
 
 /** Watches a consumer until the scope closes. */
 export const watchProgress = Effect.fnUntraced(function*(options: CheckedOptions, deps: Deps) {
-  const { log, once, queue, runs, sessions, topic } = deps
+  const { log, messageDelivery, once, queue, runs, sessions, topic } = deps
   const { internals: { pulse } } = yield* PulsarClient
   const runFork = Effect.runForkWith(yield* Effect.context<never>())
   const limit = limitOf(options)
@@ -71,6 +76,7 @@ export const watchProgress = Effect.fnUntraced(function*(options: CheckedOptions
       hasQueued: !queue.isEmpty && options.receiverQueueSize > 0,
       hasHandlers: runs.hasHandlers,
       handled: runs.oldestHandled(),
+      decoded: oldestOf(Array.from(messageDelivery.decoding, (message) => unsettledOf([message]))),
       delivered: options.durable && !log.isCumulative
         ? oldestOf(sessions.all.map(({ delivered }) => delivered.oldest))
         : undefined,

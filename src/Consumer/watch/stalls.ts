@@ -13,6 +13,8 @@ export interface Sight {
   readonly hasHandlers: boolean
   /** The message of the handler that has run longest. */
   readonly handled: Unsettled | undefined
+  /** The message for whose codec a receive has waited longest. */
+  readonly decoded: Unsettled | undefined
   /** The oldest of the messages that the application must settle one by one. */
   readonly delivered: Unsettled | undefined
   readonly takenAt: number
@@ -20,7 +22,11 @@ export interface Sight {
 }
 
 export type Stall =
-  | { readonly code: "handler_stalled" | "message_not_settled"; readonly since: number; readonly message: Unsettled }
+  | {
+    readonly code: "handler_stalled" | "codec_stalled" | "message_not_settled"
+    readonly since: number
+    readonly message: Unsettled
+  }
   | { readonly code: "nobody_receives"; readonly since: number }
 
 /** What earlier sights have shown. */
@@ -51,8 +57,9 @@ const remember = (memory: Memory, { delivered, hasQueued, isPaused, now }: Sight
 
 /** The application's longest time without progress, however short it is. */
 const suspect = ({ emptyAt, overtaken }: Memory, sight: Sight): Stall | undefined => {
-  const { delivered, handled, settledAt, takenAt } = sight
+  const { decoded, delivered, handled, settledAt, takenAt } = sight
   if (sight.hasHandlers) return handled && { code: "handler_stalled", since: handled.since, message: handled }
+  if (decoded !== undefined) return { code: "codec_stalled", since: decoded.since, message: decoded }
   if (delivered === undefined) return { code: "nobody_receives", since: Math.max(emptyAt, takenAt, settledAt) }
   // Progress with later messages doesn't count for one that they have overtaken.
   const since = Math.max(delivered.since, Math.min(settledAt, overtaken?.at ?? Infinity))

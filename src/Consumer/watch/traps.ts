@@ -9,12 +9,15 @@ import type { BatchView } from "../../Protocol/batchView.ts"
 import * as Uint64 from "../../Protocol/uint64.ts"
 import type { Once, Traps } from "../../Warnings/once.ts"
 import { timeUnitText } from "../../Warnings/timeUnit.ts"
-import type { DeliveredEntry } from "../messages/deliveredEntry.ts"
+import type { DeliveredEntry, Session } from "../messages/deliveredEntry.ts"
 import type { CheckedOptions } from "../optionRules.ts"
 import type { Selection } from "../topics.ts"
 
 /** With the default `nackDelay`, a message has then failed for about a quarter of an hour. */
 const manyRedeliveries = 16
+
+const allChecked = 1000
+const sampleEvery = 61
 
 const letterTopic = /-(DLQ|RETRY)$/
 
@@ -29,6 +32,9 @@ interface Deps {
 export class ReceiveTraps {
   private readonly options: CheckedOptions
   private readonly deps: Deps
+  private batches = 0
+  /** For each session: in how many epochs in a row there was a nack, while the mark-delete position stood still. */
+  private readonly rounds = new WeakMap<Session, { epoch: number; mark: EntryId; count: number }>()
 
   constructor(options: CheckedOptions, deps: Deps) {
     this.options = options
@@ -46,8 +52,8 @@ export class ReceiveTraps {
       once.warn(
         "own_messages_skipped",
         sent,
-        `subscription ${subscription} begins after the messages that this client has sent, and won't get them; ` +
-          `make the consumer before you send, or set initialPosition: "earliest"`
+        `subscription ${subscription} begins after the messages that this client has sent, so if it is new it never gets ` +
+          `them; make the consumer before you send, or set initialPosition: "earliest"`
       )
     }
     // Later consumers of the subscription find it at the end because this one has acknowledged everything.
@@ -81,6 +87,7 @@ export class ReceiveTraps {
     // A message without a delay is early only if the producer's clock is ahead.
     if (isReader || Uint64.toNumber(metadata.deliverAtTime) <= Uint64.toNumber(metadata.publishTime)) return
     if (!session.settings.isPersistent) return this.onNotStored(topic, "a delivery time")
+    if (once.isDone("delay_ignored")) return
     const { subscription, type } = this.options
     once.warn(
       "delay_ignored",
@@ -93,20 +100,37 @@ export class ReceiveTraps {
   }
 
   onRedelivered({ redeliveryCount, topic }: DeliveredEntry): void {
-    const { deadLetter, subscription } = this.options
-    if (redeliveryCount < manyRedeliveries || deadLetter?.maxRedeliverCount !== undefined) return
+    if (redeliveryCount < manyRedeliveries || this.options.deadLetter?.maxRedeliverCount !== undefined) return
+    this.onEndless(topic, redeliveryCount, "set deadLetter: { maxRedeliverCount }")
+  }
+
+  /** Exclusive and Failover count no redeliveries. But each one is a new epoch that begins at the same mark. */
+  private countRound({ epoch, session, topic }: DeliveredEntry, mark: EntryId): void {
+    const before = this.rounds.get(session)
+    if (before?.epoch === epoch) return
+    const count = before !== undefined && comparePositions(before.mark, mark) === 0 ? before.count + 1 : 0
+    this.rounds.set(session, { epoch, mark, count })
+    if (count < manyRedeliveries) return
+    this.onEndless(topic, count, `acknowledge it, give it to deadLetter, or use type: "shared" with maxRedeliverCount`)
+  }
+
+  private onEndless(topic: string, redeliveries: number, cure: string): void {
+    if (this.deps.once.isDone("redelivered_without_limit")) return
     this.deps.once.warn(
       "redelivered_without_limit",
       topic,
-      `subscription ${subscription} has got a message ${redeliveryCount + 1} times, and its redelivery has no end; ` +
-        "set deadLetter: { maxRedeliverCount }"
+      `subscription ${this.options.subscription} has got a message ${
+        redeliveries + 1
+      } times, and its redelivery has no ` +
+        `end; ${cure}`
     )
   }
 
   onBatch({ batchSize, topic }: DeliveredEntry, batch: BatchView): void {
     const { once } = this.deps
     if (this.options.type !== "keyShared" || batchSize < 2 || once.isDone("batch_mixes_keys")) return
-    if (!batch.mixesKeys()) return
+    // A right program would pay for the search for ever, so after its first batches only samples are checked.
+    if ((++this.batches > allChecked && this.batches % sampleEvery !== 0) || !batch.mixesKeys()) return
     once.warn(
       "batch_mixes_keys",
       topic,
@@ -126,11 +150,15 @@ export class ReceiveTraps {
   }
 
   /** `mark` is the subscription's mark-delete position at the last subscribe. */
-  onNack({ entries, session, topic }: DeliveredEntry, mark: EntryId | undefined): void {
+  onNack(received: DeliveredEntry, mark: EntryId | undefined, isSingleActive: boolean): void {
+    const { chunk, entries, session, topic } = received
     const { isReader, once } = this.deps
     if (isReader) return
     if (!session.settings.isPersistent) return this.onNotStored(topic, "a nack")
-    if (!this.options.readCompacted || mark === undefined || comparePositions(entries[0], mark) > 0) return
+    if (mark === undefined) return
+    // An incomplete chunked message has its own warning.
+    if (isSingleActive && chunk?.complete !== false) this.countRound(received, mark)
+    if (!this.options.readCompacted || comparePositions(entries[0], mark) > 0) return
     once.warn(
       "compacted_not_redelivered",
       topic,
@@ -139,14 +167,26 @@ export class ReceiveTraps {
     )
   }
 
-  /** Called when `run` begins with a concurrency above 1, and without the option `ordering`. */
-  onUnorderedRun(): void {
+  /** Called when a loop begins with a concurrency above 1, and without the option `ordering`. */
+  onUnorderedRun(call: "run" | "runBatches" | "runTransactions"): void {
     if (this.options.type !== "keyShared") return
     this.deps.once.warn(
       "keys_handled_concurrently",
       this.deps.selection.name,
-      `subscription ${this.options.subscription} is Key_Shared, but run handles messages of one key at the same time; ` +
-        `give run ordering: "key", or "none" if their order doesn't matter`
+      `subscription ${this.options.subscription} is Key_Shared, but ${call} handles messages of one key at the same time; ` +
+        (call === "run"
+          ? `give run ordering: "key", or "none" if their order doesn't matter`
+          : "leave its concurrency at 1, and add consumers instead")
+    )
+  }
+
+  /** Called when `run` has nacked a message whose handler failed, and `ordering` names its key or partition. */
+  onOrderedNack(topic: string, ordering: string): void {
+    this.deps.once.warn(
+      "failure_breaks_order",
+      topic,
+      `subscription ${this.options.subscription} handles later messages of a ${ordering} before a failed one is ` +
+        "redelivered; to keep the order, use Effect.retry in the handler"
     )
   }
 
@@ -165,6 +205,7 @@ export class ReceiveTraps {
   }
 
   private onNotStored(topic: string, feature: string): void {
+    if (this.deps.once.isDone("topic_not_persistent")) return
     const text = `${feature} has no effect, because a non-persistent topic stores nothing; use a persistent topic`
     this.deps.once.warn("topic_not_persistent", topic, text)
   }

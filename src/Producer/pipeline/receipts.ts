@@ -87,7 +87,7 @@ export class Receipts {
       if (unbatched.settledChunks === unbatched.numChunks) this.completeUnbatched(unbatched, now)
       return
     }
-    this.state.sequenceIds.confirm(entry.highestSequenceId)
+    this.confirm(entry.highestSequenceId, id === undefined)
     // Reuse the buffer only if the entry was never resent: a second copy may still be queued in a socket.
     if (entry.sequenceId >= this.state.sequenceIds.neverResentFrom) recycleBatchBuffer(entry.batchBody!)
     this.state.limits.leave(entry.count)
@@ -103,11 +103,15 @@ export class Receipts {
     }
   }
 
+  private confirm(sequenceId: number, isDuplicate: boolean): void {
+    if (!this.state.sequenceIds.confirm(sequenceId) && !isDuplicate) this.state.stats.onNews?.("storedOutOfOrder")
+  }
+
   /** Completes an unbatched message once all its chunks are confirmed. */
   private completeUnbatched(unbatched: UnbatchedMessage, now: number): void {
     const { group, index, isDuplicate, sequenceId } = unbatched
     const message = { group, start: index, count: 1 }
-    this.state.sequenceIds.confirm(sequenceId)
+    this.confirm(sequenceId, isDuplicate)
     this.state.limits.leave(1)
     if (unbatched.damaged && isDuplicate) return this.state.failMessages(message, this.deps.entries.damaged())
     if (isDuplicate && unbatched.isChunked && (unbatched.isFirstTry || !this.deduplicatesChunks)) {

@@ -138,9 +138,11 @@ export class AckedDuplicates {
     for (const index of acked.skipped.splice(0)) acked.done[index] = 0
   }
 
-  /** The batches that are not fully acknowledged. */
-  get openBatches(): Iterable<{ readonly entry: EntryId; readonly acked: Acked }> {
-    return this.batches.values()
+  /** The batches of which the application has acknowledged some messages, and not all. */
+  get halfDone(): ReadonlyArray<{ readonly entry: EntryId; readonly acked: Acked }> {
+    return [...this.batches.values()].filter(({ acked: { done, left, skipped = [] } }) =>
+      left > 0 && left + skipped.length < done.length
+    )
   }
 
   /** Forgets a batch that is fully acknowledged. */

@@ -2,6 +2,9 @@
  * Decides what to acknowledge for a message or an id, and knows which messages are acknowledged already. `ackSender.ts`
  * sends the result.
  */
+import * as Effect from "effect/Effect"
+import * as BrokerVersion from "../../../Client/brokerVersion.ts"
+import { lacksTransactions } from "../../../Client/coordinatorSession.ts"
 import * as MessageId from "../../../MessageId.ts"
 import type { EntryId } from "../../../MessageId.ts"
 import * as EntrySet from "../../../MessageId/entrySet.ts"
@@ -93,20 +96,27 @@ export class Acknowledgements extends Component<Deps> implements Acknowledging {
 
   /**
    * Tells the broker at a close which messages of unfinished batches are acknowledged, also without `batchIndexAck`. A broker
-   * with the feature then gives the next consumer only the rest. One without it ignores the ack set, but one that confirms no
-   * acknowledgements is so old that it may take the whole batch.
+   * with the feature then gives the next consumer only the rest, and one without it ignores the ack set.
+   *
+   * On Shared and Key_Shared, a broker with transactions notes the ack set even without the feature. Another consumer's
+   * transaction for that batch would then conflict for ever, so there the whole batch is left to be redelivered.
    */
-  acknowledgeHalfDoneBatches(): void {
-    const { ackSender, subscription } = this.deps
-    const { batchIndexAck, positionKind } = this.settings
-    if (batchIndexAck || positionKind !== "durable" || subscription.connection?.confirmsAcks !== true) return
-    for (const { acked: { done, left, skipped = [] }, entry } of this.duplicates.openBatches) {
-      if (left === 0 || left + skipped.length === done.length) continue
-      // The application never got the skipped messages, so another consumer may still need them.
-      const unseen = new Set(skipped)
-      const ackSet = ackSetOf(done.length, (index) => done[index] === 0 || unseen.has(index))
-      ackSender.addPart({ entries: [entry], isDone: false, ackSet })
-    }
+  acknowledgeHalfDoneBatches(): Effect.Effect<void> {
+    const { ackSender, subscription, subscription: { connection } } = this.deps
+    const { batchIndexAck, positionKind, singleActive } = this.settings
+    if (batchIndexAck || positionKind !== "durable" || connection === undefined) return Effect.void
+    // A very old broker would take an ack set for the whole batch.
+    if (BrokerVersion.isBefore(connection.serverVersion, BrokerVersion.oldestSupported)) return Effect.void
+    if (!connection.confirmsAcks || this.duplicates.halfDone.length === 0) return Effect.void
+    return Effect.map(singleActive ? Effect.succeed(true) : lacksTransactions(connection), (isSafe) => {
+      if (!isSafe || subscription.connection !== connection) return
+      for (const { acked: { done, skipped }, entry } of this.duplicates.halfDone) {
+        // The application never got the skipped messages, so another consumer may still need them.
+        const unseen = new Set(skipped)
+        const ackSet = ackSetOf(done.length, (index) => done[index] === 0 || unseen.has(index))
+        ackSender.addPart({ entries: [entry], isDone: false, ackSet })
+      }
+    })
   }
 
   // ---- by id ---------------------------------------------------------------------------------------------------

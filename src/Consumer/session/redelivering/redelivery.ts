@@ -59,7 +59,7 @@ export class Redelivery extends Component<Deps> implements Redelivering {
 
   nack(received: DeliveredEntry): void {
     const { position, subscription, traps } = this.deps
-    traps.onNack(received, subscription.markAtStart)
+    traps.onNack(received, subscription.markAtStart, this.settings.singleActive)
     if (position.willBeRedelivered(received)) return
     received.streamed?.skip()
     // Nack a streamed message only when its last chunk has arrived. If redelivery is requested sooner, the broker of a Shared
