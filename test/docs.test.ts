@@ -1,14 +1,16 @@
 /**
  * Every TypeScript block in README.md, in docs/ and in the comments of src/ compiles unchanged. Blocks marked `run` must
- * exit successfully against the embedded broker, and blocks marked `test` run as tests. Only the package's name is
- * replaced, by the path of the sources.
+ * exit successfully against the embedded broker, and blocks marked `test` run as tests. Neither kind may cause a
+ * warning of the client. Only the package's name is replaced, by the path of the sources.
  */
-import { assert, describe, it } from "@effect/vitest"
+import { assert, beforeEach, describe, it } from "@effect/vitest"
+import { Effect } from "effect"
 import { spawnSync } from "node:child_process"
 import { globSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { createRequire } from "node:module"
 import { dirname, join } from "node:path"
 import { fileURLToPath } from "node:url"
+import { annotation, Recent } from "../src/Warnings/log.ts"
 
 const root = join(dirname(fileURLToPath(import.meta.url)), "..")
 const folder = join(root, ".cache/docs")
@@ -70,9 +72,15 @@ describe("the documentation", () => {
     const run = spawnSync(process.execPath, [join(folder, name)], { encoding: "utf8", timeout: 25_000 })
     assert.strictEqual(run.stderr, "")
     assert.strictEqual(run.status, 0)
+    assert.notInclude(run.stdout, annotation)
   })
 
   describe.each(blocks.filter(({ kind }) => kind === "test"))("$name", async ({ name }) => {
+    beforeEach(() => {
+      const warnings = Effect.runSync(Recent)
+      const earlier = new Set(warnings.values())
+      return () => assert.deepStrictEqual([...warnings.values()].filter((warning) => !earlier.has(warning)), [])
+    })
     await import(join(folder, name))
   })
 })
