@@ -29,6 +29,13 @@ const sectionsOf = ({ contents, model, url }) => {
   return sections
 }
 
+/**
+ * A search matches parts of words, and rare words rank high. As headings, options such as `maxPendingMessages` and codes such as
+ * `message_dropped` would outrank every guide in a search for "message".
+ */
+const fieldOf = (name, text) =>
+  text === undefined ? "name" : /^[a-z]+[A-Z_\d]\w*$/.test(name) ? "identifier" : "heading"
+
 export const load = (app) => {
   const sections = []
   app.renderer.on(PageEvent.END, (page) => {
@@ -44,11 +51,14 @@ export const load = (app) => {
 
     const builder = new lunr.Builder()
     builder.pipeline.add(lunr.trimmer)
+    // With the default weight of a field's length, a heading of one word outranks a longer one that has all words of the search.
+    builder.b(0.02)
     builder.field("heading", { boost: 100 })
+    builder.field("identifier", { boost: 10 })
     builder.field("name")
     builder.field("text")
     for (const [id, { row, text }] of entries.entries()) {
-      builder.add(text === undefined ? { id, name: row.name } : { id, heading: row.name, text })
+      builder.add({ id, [fieldOf(row.name, text)]: row.name, text })
     }
     const data = JSON.stringify({ rows: entries.map(({ row }) => row), index: builder.build() })
     writeFileSync(file, `window.searchData = "${deflateSync(data).toString("base64")}";`)
