@@ -33,6 +33,24 @@ const ackForEachEntry: ReadonlyArray<AcceptedFailure> = [
 export const differences: ReadonlyArray<Difference> = [
   {
     kind: "decision",
+    reason: "A probable mistake logs a warning. These programs never acknowledge, or repeat a sequence id.",
+    failures: {
+      "ae51ba5": [
+        ["Telemetry", "Telemetry.layer", /closes without having acknowledged any message/],
+        ["Telemetry", "slow listener effects delay shutdown once", /to have a length of 1 but got 2/],
+        ["options", "an unknown key is reported once in nested options", /null \(reading 'slice'\)/]
+      ]
+    }
+  },
+  {
+    kind: "correction",
+    reason: "The acknowledged messages of a batch were redelivered after a close, although the broker could keep them.",
+    failures: {
+      "ae51ba5": [["guarantees/consuming", "stopping inside a batch redelivers all of it", /actual: \[ "b", "c", \]/]]
+    }
+  },
+  {
+    kind: "decision",
     reason: "The texts of logs and errors may change.",
     failures: {
       "0fbd6d1": [
