@@ -117,15 +117,19 @@ export class DeliveryList {
   /** Called when the application gets a message of the entry. `states` has the state of each message of a batch. */
   onDelivered(received: Followed, states: Uint8Array | undefined): void {
     this.log.deliveries++
-    const link = linkOf(received) ?? (this.deps.needsSettling ? this.log.unusedLink() : undefined)
-    if (link !== undefined) {
-      received.link = link
-      link.takenAs = received.takenAs
-      link.batchSize = received.batchSize
-      link.states = states
-      link.count++
-    }
-    this.onProgress(received)
+    const link = linkOf(received) ?? this.follow(received, states)
+    if (link !== undefined) link.count++
+    // The messages of a batch mostly come in one second, and then its link is in place already.
+    if (link?.count === 1 || received.activeAt !== this.log.time.seconds) this.onProgress(received)
+  }
+
+  private follow(received: Followed, states: Uint8Array | undefined): Link | undefined {
+    const link = this.deps.needsSettling ? this.log.unusedLink() : undefined
+    if (link === undefined) return undefined
+    link.takenAs = received.takenAs
+    link.batchSize = received.batchSize
+    link.states = states
+    return received.link = link
   }
 
   /** Restarts the entry's time, because the application has got another message of it, or another piece of its stream. */
