@@ -21,6 +21,7 @@ import * as EventLoop from "./Client/eventLoop.ts"
 import { Activity } from "./Client/inspectorViews.ts"
 import type * as Lookup from "./Client/lookup.ts"
 import { MemoryBudget } from "./Client/memoryBudget.ts"
+import { MetricScope } from "./Client/metricScope.ts"
 import { clusterFields, clusterRules } from "./Client/optionRules.ts"
 import * as Outages from "./Client/outages.ts"
 import * as Parts from "./Client/parts.ts"
@@ -97,6 +98,11 @@ export interface Options {
    * span. See `Tracing`. Producers and consumers can override it with their own option. Default false.
    */
   readonly tracing?: boolean | undefined
+  /**
+   * The attribute that separates the metric series of producers and consumers. With thousands of topics choose `"namespace"`,
+   * or `"none"` for no such series. Default `"topic"`.
+   */
+  readonly metrics?: "topic" | "namespace" | "none" | undefined
   /**
    * Properties to add to every message that this client sends, including dead letters and retry messages. If a name
    * occurs twice, the message's own property wins, then the producer's. Default: none.
@@ -180,6 +186,7 @@ export interface Internals {
   readonly messageProperties: MessageProperties | undefined
   /** The option warnings that were already logged, so that repeated calls don't log them again. */
   readonly warned: Set<string>
+  readonly metrics: MetricScope
   readonly traps: Traps
   readonly pulse: Pulse
   readonly nextProducerId: () => number
@@ -238,6 +245,7 @@ const rules = O.struct<Options | ClustersOptions>()({
   maxRejectedLookups: O.withDefault(O.integer(1), 50),
   maxConcurrentLookups: O.withDefault(O.integer(1), 500),
   tracing: O.withDefault(O.flag, false),
+  metrics: O.withDefault(O.oneOf(["topic", "namespace", "none"]), "topic"),
   messageProperties: messagePropertiesRule
 })
 
@@ -339,6 +347,7 @@ export const make = Effect.fnUntraced(function*(
       tracing: checked.tracing,
       messageProperties: checked.messageProperties,
       warned,
+      metrics: new MetricScope(checked.metrics),
       traps: new Traps(),
       pulse,
       nextProducerId: () => producerId++,

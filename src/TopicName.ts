@@ -80,6 +80,9 @@ export const partitionIn = (name: string): number => Number(partitionSuffix.exec
 /** @internal Removes the partition suffix from a topic name, if it has one. */
 export const baseOf = (name: string): string => name.replace(partitionSuffix, "")
 
+/** @internal The `tenant/namespace` of a full name. */
+export const namespaceIn = (name: string): string => name.split("/", 4).slice(2).join("/")
+
 /** @internal Whether the topic with this full or short name stores its messages. */
 export const isPersistent = (name: string): boolean => !name.startsWith("non-persistent://")
 

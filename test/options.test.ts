@@ -119,6 +119,7 @@ const tables = [
     maxRejectedLookups: positiveCount,
     maxConcurrentLookups: positiveCount,
     tracing: flag,
+    metrics: choice,
     messageProperties: [...properties, Effect.succeed({})],
     listenerName: text
   }),

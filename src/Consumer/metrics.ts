@@ -7,9 +7,11 @@ import * as Metric from "effect/Metric"
 import type * as Scope from "effect/Scope"
 import { progressOf } from "../Chunking/progress.ts"
 import { type Activity, type ConsumerView, showView } from "../Client/inspectorViews.ts"
-import { type Meter, metered } from "../internal/meter.ts"
+import type { MetricScope } from "../Client/metricScope.ts"
 import { counter, gauge } from "../internal/metricNames.ts"
+import { type SharedMeter, sharedMetering } from "../internal/sharedMeter.ts"
 import type { ConsumerSession } from "./session/session.ts"
+import type { ReceiveStats } from "./session/stats.ts"
 
 const received = counter("pulsar_consumer_received", "Messages received from the broker, redeliveries included")
 const redelivered = counter("pulsar_consumer_redelivered", "Received messages that had been delivered before")
@@ -64,20 +66,29 @@ const assemblySeconds = Metric.histogram("pulsar_consumer_assembly_duration_seco
 const assembliesOf = ({ buffer, entryReader, settings }: ConsumerSession) =>
   progressOf(entryReader.chunks.assembly, settings.topic, buffer.time.now())
 
-const meterChunks = (meter: Meter, session: ConsumerSession): void => {
-  meter.gauge(assembling, () => assembliesOf(session).length)
-  meter.gauge(assemblingBytes, () => assembliesOf(session).reduce((sum, { heldBytes }) => sum + heldBytes, 0))
-  meter.gauge(assemblingAge, () => (assembliesOf(session).at(0)?.ageMillis ?? 0) / 1000, Math.max)
+const meterChunks = (shared: SharedMeter<Member>): ReceiveStats["onAssembled"] => {
+  const { meter } = shared
+  shared.gauge(assembling, ({ session }) => assembliesOf(session).length)
+  shared.gauge(
+    assemblingBytes,
+    ({ session }) => assembliesOf(session).reduce((sum, { heldBytes }) => sum + heldBytes, 0)
+  )
+  shared.gauge(assemblingAge, ({ session }) => (assembliesOf(session).at(0)?.ageMillis ?? 0) / 1000, Math.max)
   let whole = 0
   const failures = { expired: 0, invalid: 0, memory_limit: 0, queue_full: 0 }
   meter.counter(completed, () => whole)
   meter.counters(givenUp, "reason", failures)
   const seconds = meter.histogram(assemblySeconds)
-  session.stats.onAssembled = (outcome, millis) => {
+  return (outcome, millis) => {
     if (outcome !== "completed") return void failures[outcome]++
     whole++
     seconds(millis / 1000)
   }
+}
+
+interface Member {
+  readonly session: ConsumerSession
+  readonly work: Work
 }
 
 /** What the application does with one session's messages. */
@@ -114,27 +125,38 @@ export const inspect = (
     }))
   })
 
+const meterSession = sharedMetering((shared: SharedMeter<Member>) => {
+  shared.counter(received, ({ session }) => session.stats.received)
+  shared.counter(redelivered, ({ session }) => session.stats.redelivered)
+  shared.counter(acknowledged, ({ session }) => session.stats.acknowledged)
+  shared.counter(nacked, ({ session }) => session.stats.nacked)
+  shared.counter(timedOut, ({ session }) => session.stats.timedOut)
+  shared.gauge(queued, ({ session }) => session.buffer.permits.accountUnsafe.queued)
+  shared.gauge(queuedBytes, ({ session }) => session.buffer.permits.accountUnsafe.queuedBytes)
+  shared.gauge(permits, ({ session }) => Math.max(0, session.buffer.permits.accountUnsafe.available))
+  shared.gauge(disconnected, ({ session }) => session.subscription.connection === undefined ? 1 : 0)
+  shared.gauge(handlers, ({ work }) => work.countHandlers())
+  shared.gauge(oldestUnsettled, ({ work }) => (work.oldestUnsettled()?.ageMillis ?? 0) / 1000, Math.max)
+  for (const kind of ["error", "defect", "interrupted"] as const) {
+    shared.counter(handlerFailures, ({ session }) => session.stats.handlerFailures[kind], { kind })
+  }
+  for (const outcome of ["dead_lettered", "reconsumed_later", "failed"] as const) {
+    shared.counter(letters, ({ session }) => session.stats.letters[outcome], { outcome })
+  }
+  return { onHandled: shared.meter.duration(handlerSeconds, handlerMillis), onAssembled: meterChunks(shared) }
+})
+
 /** Registers the metrics of one topic or partition of a consumer, until the scope closes. */
 export const register = (
   session: ConsumerSession,
-  name: string,
-  work: Work
-): Effect.Effect<void, never, Scope.Scope> =>
-  metered({ topic: session.settings.baseTopic, subscription: name }, (meter) => {
-    const { buffer, subscription, stats } = session
-    meter.counter(received, () => stats.received)
-    meter.counter(redelivered, () => stats.redelivered)
-    meter.counter(acknowledged, () => stats.acknowledged)
-    meter.counter(nacked, () => stats.nacked)
-    meter.counter(timedOut, () => stats.timedOut)
-    meter.gauge(queued, () => buffer.permits.accountUnsafe.queued)
-    meter.gauge(queuedBytes, () => buffer.permits.accountUnsafe.queuedBytes)
-    meter.gauge(permits, () => Math.max(0, buffer.permits.accountUnsafe.available))
-    meter.gauge(disconnected, () => subscription.connection === undefined ? 1 : 0)
-    meter.gauge(handlers, work.countHandlers)
-    meter.gauge(oldestUnsettled, () => (work.oldestUnsettled()?.ageMillis ?? 0) / 1000, Math.max)
-    meter.counters(handlerFailures, "kind", stats.handlerFailures)
-    meter.counters(letters, "outcome", stats.letters)
-    stats.onHandled = meter.duration(handlerSeconds, handlerMillis)
-    meterChunks(meter, session)
+  subscription: string,
+  work: Work,
+  scope: MetricScope
+): Effect.Effect<void, never, Scope.Scope> => {
+  const attributes = scope.of(session.settings.baseTopic)
+  if (attributes === undefined) return Effect.void
+  return Effect.flatMap(meterSession({ ...attributes, subscription }, { session, work }), (hooks) => {
+    Object.assign(session.stats, hooks)
+    return scope.warnIfMany
   })
+}

@@ -182,7 +182,7 @@ export const sessionOpener = Effect.fnUntraced(
               : { messageId: String(oldest.messageId), ageMillis: 1000 * (internals.pulse.seconds - oldest.since) }
           }
         }
-        yield* Metrics.register(session, name, work)
+        yield* Metrics.register(session, name, work, internals.metrics)
         yield* Metrics.inspect(session, name, work, internals.activity, internals.activity.idOf(shared))
         if (!isOfRetry(part)) shared.traps.onPart(part)
         return session

@@ -1,12 +1,14 @@
 /**
  * A producer's metrics, and its view for the inspector. Histograms are updated once per entry.
  */
-import type * as Effect from "effect/Effect"
+import * as Effect from "effect/Effect"
 import * as Metric from "effect/Metric"
 import type * as Scope from "effect/Scope"
 import { type Activity, showView } from "../Client/inspectorViews.ts"
-import { metered } from "../internal/meter.ts"
+import type { MetricScope } from "../Client/metricScope.ts"
 import { counter, gauge } from "../internal/metricNames.ts"
+import { type SharedMeter, sharedMetering } from "../internal/sharedMeter.ts"
+import type { Reason } from "../PulsarError.ts"
 import type { ProducerSession } from "./session.ts"
 
 const pending = gauge("pulsar_producer_pending_messages", "Messages that hold a queue slot and await a receipt")
@@ -73,29 +75,42 @@ export const inspect = (session: ProducerSession, activity: Activity, id: number
   }))
 }
 
+const meterSession = sharedMetering((shared: SharedMeter<ProducerSession>) => {
+  shared.gauge(pending, ({ pipeline }) => pipeline.pendingMessages)
+  shared.gauge(pendingBytes, ({ pipeline }) => pipeline.inventory.bytes)
+  shared.gauge(waiting, ({ pipeline }) => pipeline.inventory.waiting)
+  shared.gauge(disconnected, ({ sessionState }) => sessionState.connection === undefined ? 1 : 0)
+  shared.counter(receipts, ({ pipeline }) => pipeline.stats.receipts)
+  shared.counter(deduplicated, ({ pipeline }) => pipeline.stats.deduplicated)
+  shared.counter(resent, ({ pipeline }) => pipeline.stats.resent)
+  const reasons = new Set<Reason["_tag"]>()
+  const onNewReason = (reason: Reason["_tag"]) => {
+    if (reasons.has(reason)) return
+    reasons.add(reason)
+    shared.counter(failures, ({ pipeline }) => pipeline.stats.failures.get(reason) ?? 0, { reason })
+  }
+  for (const reason of usualReasons) onNewReason(reason)
+  const messages = shared.meter.histogram(batchMessages)
+  const millis = shared.meter.duration(sendSeconds, sendMillis)
+  const onEntry = (count: number, took: number) => {
+    messages(count)
+    millis(took)
+  }
+  return { onEntry, onNewReason }
+})
+
 /** Registers the metrics of a producer on one topic or partition, until the scope closes. */
-export const register = (
-  { sessionState, pipeline, settings }: ProducerSession
-): Effect.Effect<void, never, Scope.Scope> => {
-  const { baseTopic, name } = settings
-  // Label only with a name that the user chose: a broker-assigned name changes with each start.
-  return metered({ topic: baseTopic, ...(name === undefined ? undefined : { producer: name }) }, (meter) => {
-    const { stats } = pipeline
-    meter.gauge(pending, () => pipeline.pendingMessages)
-    meter.gauge(pendingBytes, () => pipeline.inventory.bytes)
-    meter.gauge(waiting, () => pipeline.inventory.waiting)
-    meter.gauge(disconnected, () => sessionState.connection === undefined ? 1 : 0)
-    meter.counter(receipts, () => stats.receipts)
-    meter.counter(deduplicated, () => stats.deduplicated)
-    meter.counter(resent, () => stats.resent)
-    for (const reason of usualReasons) stats.failures.set(reason, stats.failures.get(reason) ?? 0)
-    stats.onNewReason = (reason) => meter.counter(failures, () => stats.failures.get(reason) ?? 0, { reason })
-    for (const reason of stats.failures.keys()) stats.onNewReason(reason)
-    const messages = meter.histogram(batchMessages)
-    const millis = meter.duration(sendSeconds, sendMillis)
-    stats.onEntry = (count, took) => {
-      messages(count)
-      millis(took)
-    }
+export const register = (session: ProducerSession, scope: MetricScope): Effect.Effect<void, never, Scope.Scope> => {
+  const { pipeline: { stats }, settings: { baseTopic, name } } = session
+  const attributes = scope.of(baseTopic)
+  if (attributes === undefined) return Effect.void
+  // Label only with a name that the user chose: a broker-assigned name changes with each start. A namespace's series have no
+  // name, because each of its topics may have its own.
+  const producer = name === undefined || scope.by !== "topic" ? undefined : { producer: name }
+  return Effect.flatMap(meterSession({ ...attributes, ...producer }, session), ({ onEntry, onNewReason }) => {
+    stats.onEntry = onEntry
+    stats.onNewReason = onNewReason
+    for (const reason of stats.failures.keys()) onNewReason(reason)
+    return scope.warnIfMany
   })
 }

@@ -107,7 +107,7 @@ export const openSessions = Effect.fnUntraced(
             `${Number.MAX_SAFE_INTEGER} only; choose another name`
           return yield* PulsarError.invalidConfig("createProducer", message, topic)
         }
-        yield* Metrics.register(session)
+        yield* Metrics.register(session, internals.metrics)
         yield* Metrics.inspect(session, internals.activity, internals.activity.idOf(settings))
         yield* session.sweeper
         return session

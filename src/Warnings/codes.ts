@@ -119,6 +119,7 @@ export const codes = [
   "admin_future_time",
   "admin_id_unchecked",
   "admin_id_not_found",
+  "many_metric_series",
   "telemetry_failed",
   "telemetry_dropped",
   "internal_error"

@@ -3,7 +3,7 @@
  * their owners at each snapshot. Histograms are updated with each value.
  *
  * Attributes are few, and stable across runs of a program. So several producers or consumers may have the same
- * attributes, as a topic's partitions always do. They then form one series, which shows their sum.
+ * attributes. They then form one series, which shows their sum. `sharedMeter.ts` makes that cheap for thousands.
  */
 import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
@@ -24,6 +24,12 @@ interface Series {
 
 /** All series of a registry of metrics, by name and attributes. */
 const registries = new WeakMap<object, Map<string, Series>>()
+
+/** The number of series that meters have in the current registry. */
+export const countSeries: Effect.Effect<number> = Effect.map(
+  Metric.MetricRegistry,
+  (registry) => registries.get(registry)?.size ?? 0
+)
 
 const ignore = () => {}
 
