@@ -111,7 +111,8 @@ const program = Effect.gen(function*() {
       count,
       Consumer.make({
         topic: Topic.matching(`persistent://public/default/of${count}-.*`, { codec: Codec.bytes }),
-        subscription: "s"
+        subscription: "s",
+        initialPosition: "earliest"
       })
     )
   }

@@ -20,6 +20,8 @@ export interface Figures {
 export const runDriver = async ([program, ...args]: Command): Promise<Figures | undefined> => {
   const { stderr, stdout } = await exec(program, args, { timeoutMs: 300_000 })
     .catch((error) => ({ stderr: String(error), stdout: "" }))
+  // A driver that falls into one of the client's traps may not measure what it says.
+  for (const code of new Set(stdout.match(/(?<=pulsar_code: ')\w+/g))) console.error(`${args[0]} has logged ${code}`)
   const line = stdout.split("\n").findLast((line) => line.startsWith(`{"`))
   if (line !== undefined) return JSON.parse(line) as Figures
   console.error(`${program} ${args.join(" ")} failed: ${stderr.slice(-300)}`)

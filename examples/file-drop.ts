@@ -39,7 +39,8 @@ class Inbox extends Context.Service<Inbox, Consumer.Consumer<Consumer.ByteStream
   static readonly layer = Consumer.layer(this, {
     topic: drop,
     subscription: "drop",
-    type: "shared",
+    // On Shared, a consumer that stops inside a file could stall the subscription.
+    type: "failover",
     initialPosition: "earliest",
     nackDelay: "1 second",
     assembly: "stream"

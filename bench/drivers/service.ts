@@ -41,7 +41,7 @@ const consume = Effect.gen(function*() {
     deadLetter: { maxRedeliverCount: 5 }
   })
   const done = yield* Latch.make()
-  yield* Effect.forkScoped(consumer.run(makeHandler(count, done.open), { concurrency: 64 }))
+  yield* Effect.forkScoped(consumer.run(makeHandler(count, done.open), { concurrency: 64, ordering: "none" }))
   yield* done.await
 })
 

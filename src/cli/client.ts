@@ -11,6 +11,7 @@ import * as NodeTransport from "../NodeTransport.ts"
 import * as PulsarAdmin from "../PulsarAdmin.ts"
 import { parseAdminUrl } from "../PulsarAdmin/rest.ts"
 import * as PulsarClient from "../PulsarClient.ts"
+import * as Warnings from "../Warnings.ts"
 import { authOf, tlsOf, withTlsVariables } from "./credentials.ts"
 import * as Errors from "./errors.ts"
 import { type AdminConnection, type Connection, Quiet, Verbose } from "./flags.ts"
@@ -60,9 +61,12 @@ export const run = <A, E, R>(command: string, input: Connection & Subject, work:
         auth,
         tls,
         operationTimeout: Duration.seconds(input.timeout),
-        connectTimeout: Duration.seconds(Math.min(10, input.timeout))
+        connectTimeout: Duration.seconds(Math.min(10, input.timeout)),
+        metrics: "none"
       })
-      return yield* Effect.provide(Effect.scoped(work()), Layer.provide(client, NodeTransport.layer))
+      // Commands leave messages unacknowledged on purpose, and wait for a prompt or a slow pipe.
+      const byDesign = Warnings.silence("nothing_acknowledged", "message_not_settled", "nobody_receives")
+      return yield* Effect.provide(Effect.scoped(work()), [Layer.provide(client, NodeTransport.layer), byDesign])
     }).pipe(withConfigFile(input)),
     () => circumstances
   )
