@@ -518,7 +518,8 @@ besidePostgres("beside PostgreSQL", ({ api, broker, postgres, test }) => {
       const [inbox, outbox] = [yield* SqlInbox.make({ name: "n", keep: 1 }), yield* Outbox]
       yield* Effect.forkScoped(outbox.relay())
       yield* inbox.once(() => outbox.send("a"))(withId("1"))
-      assert.deepStrictEqual(yield* valuesOf(consumer, 1), ["a"])
+      const message = yield* Effect.tap(consumer.receive, consumer.ack)
+      assert.strictEqual(message.value, "a")
       yield* Effect.andThen(drained(), drained("pulsar_inbox"))
     }).pipe(
       Effect.scoped,
