@@ -111,9 +111,9 @@ export type Options =
  *
  * @category models
  */
-export interface ClaimCheck<A> extends Codec<A> {
+export interface ClaimCheck<A, I = A> extends Codec<A, I> {
   /** The wrapped codec. It also provides the content type, the schema and `canDecode`. */
-  readonly delegate: Codec<A>
+  readonly delegate: Codec<A, I>
   /** The encoded size in bytes from which a value is stored. */
   readonly threshold: number
   /** Describes the codec by its content type and threshold. */
@@ -245,22 +245,22 @@ const rules = O.struct<Options>()({
 })
 const streamRules = O.struct<StreamOptions>()({ timeout, keys })
 
-class Wrapped<A> implements ClaimCheck<A> {
-  readonly delegate: Codec<A>
+class Wrapped<A, I> implements ClaimCheck<A, I> {
+  readonly delegate: Codec<A, I>
   readonly threshold: number
   readonly contentType: string
-  readonly schemaInfo: Codec<A>["schemaInfo"]
-  readonly canDecode: Codec<A>["canDecode"]
-  readonly needsSchema: Codec<A>["needsSchema"]
-  readonly encodeKey: Codec<A>["encodeKey"]
-  readonly loaded: Codec<A>["loaded"]
-  readonly autoProduce: Codec<A>["autoProduce"]
-  readonly encode: Codec<A>["encode"]
+  readonly schemaInfo: Codec<A, I>["schemaInfo"]
+  readonly canDecode: Codec<A, I>["canDecode"]
+  readonly needsSchema: Codec<A, I>["needsSchema"]
+  readonly encodeKey: Codec<A, I>["encodeKey"]
+  readonly loaded: Codec<A, I>["loaded"]
+  readonly autoProduce: Codec<A, I>["autoProduce"]
+  readonly encode: Codec<A, I>["encode"]
   /** The claim check's option `timeout` limits the encoding, including that of the wrapped codec. */
   readonly hasOwnTimeout = true
-  readonly decode: Codec<A>["decode"]
+  readonly decode: Codec<A, I>["decode"]
   readonly onUnsent: (bytes: Uint8Array, unsent: Unsent) => Effect.Effect<void>
-  readonly encodeStream: NonNullable<Codec<A>["encodeStream"]>
+  readonly encodeStream: NonNullable<Codec<A, I>["encodeStream"]>
   /**
    * Maps each payload that this codec made to the wrapped codec's bytes, to pass them to that codec's `onUnsent`. Empty if
    * it has none.
@@ -269,7 +269,7 @@ class Wrapped<A> implements ClaimCheck<A> {
   private readonly options: NonNullable<O.Checked<typeof rules>>
   private readonly timeout: Duration.Duration
 
-  constructor(delegate: Codec<A>, given: Lenient<Options>) {
+  constructor(delegate: Codec<A, I>, given: Lenient<Options>) {
     const options = O.checkSync(rules, given, "ClaimCheck")
     const { threshold } = options
     this.delegate = delegate
@@ -449,7 +449,7 @@ class Wrapped<A> implements ClaimCheck<A> {
  *
  * @category constructors
  */
-export const wrap = <A>(codec: Codec<A>, options: Lenient<Options> = {}): ClaimCheck<A> =>
+export const wrap = <A, I = A>(codec: Codec<A, I>, options: Lenient<Options> = {}): ClaimCheck<A, I> =>
   wrapWithRules(checkCodec("ClaimCheck.wrap", "the codec", codec), (delegate) => new Wrapped(delegate, options))
 
 /**

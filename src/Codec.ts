@@ -14,6 +14,7 @@
 import * as Effect from "effect/Effect"
 import * as Result from "effect/Result"
 import type * as Schema from "effect/Schema"
+import type { StandardSchemaV1 } from "effect/StandardSchema"
 import { checkCodec, isCodec, isEffectSchema, isStandardSchema, refuse } from "./Codec/arguments.ts"
 import { type Auto, autoDecoder } from "./Codec/auto.ts"
 import { type AvroDefinition, type AvroOptions, makeAvro } from "./Codec/avro/codec.ts"
@@ -28,6 +29,7 @@ import * as Primitives from "./Codec/primitives.ts"
 import { makeProtobuf, type ProtobufType, type ProtobufValue } from "./Codec/protobuf/codec.ts"
 import { faultOf } from "./Codec/registration.ts"
 import type { DecodeContext, SchemaInfo, SchemaType } from "./Codec/schemaInfo.ts"
+import { makeStandard, type StandardOptions } from "./Codec/standard/codec.ts"
 import { wrapWithRules } from "./Codec/topicRules.ts"
 import { marked, markOf } from "./Codec/unionCases.ts"
 import type { Lenient } from "./internal/lenient.ts"
@@ -51,10 +53,13 @@ export type {
   ProtobufValue,
   SchemaInfo,
   SchemaType,
+  StandardOptions,
   Unsent
 }
 
 const essence = (contentType: string): string => contentType.split(";", 1)[0].trim().toLowerCase()
+
+const isJson = (contentType: string): boolean => /^application\/(.*\+)?json$/.test(essence(contentType))
 
 /**
  * Creates a custom codec from an `encode` and a `decode` function.
@@ -301,11 +306,49 @@ export const localDateTime: Codec<string> = primitive("LOCAL_DATE_TIME", Primiti
  * @category constructors
  */
 export const json = <A, I>(schema: Schema.Codec<A, I>, options: Lenient<JsonOptions> = {}): Codec<A> => {
-  if (!isEffectSchema(schema)) refuse("Codec.json", "the schema", schema, "an Effect Schema, such as Schema.Struct")
+  if (!isEffectSchema(schema)) {
+    const hint = isStandardSchema(schema) ? ". Use Codec.standard(schema) for this one" : ""
+    refuse("Codec.json", "the schema", schema, `an Effect Schema, such as Schema.Struct${hint}`)
+  }
   return make<A>({
     ...construct("Codec.json", () => makeJson(schema, Rules.checkJson(options))),
-    canDecode: (contentType) => /^application\/(.*\+)?json$/.test(essence(contentType))
+    canDecode: isJson
   })
+}
+
+/**
+ * Creates a JSON codec from a Standard Schema, such as one of zod, valibot or ArkType. `send` takes the schema's input
+ * type, and a message has its output type. The schema may be asynchronous.
+ *
+ * A message holds the input as JSON, and each consumer runs the schema's transforms. A `Date` and a `bigint` are written
+ * as text. A send fails with an `EncodeError` unless the schema accepts that JSON, so write `z.coerce.date()` for
+ * `z.date()`. Defaults are filled in and unknown keys are left out, unless the schema would then give another output,
+ * as after a transform that renames a key or makes an instance of a class.
+ *
+ * An error names the field and the failed check, and never a value. A key that the schema doesn't declare is shown as `*`.
+ *
+ * Nothing is registered with the broker, unless you give a `definition`.
+ *
+ * @example A codec from a zod schema
+ * ```ts
+ * import { Codec } from "effect-pulsar"
+ * import { z } from "zod"
+ *
+ * const codec = Codec.standard(z.object({ id: z.string(), total: z.number().default(0) }))
+ * ```
+ *
+ * @category constructors
+ */
+export const standard = <I, A>(
+  schema: StandardSchemaV1<I, A>,
+  options: Lenient<StandardOptions> = {}
+): Codec<A, I> => {
+  if (!isStandardSchema(schema) || typeof schema["~standard"]?.validate !== "function") {
+    const hint = isEffectSchema(schema) ? ". Use Codec.json(schema) for this one" : ""
+    refuse("Codec.standard", "the schema", schema, `a Standard Schema, such as one of zod, valibot or ArkType${hint}`)
+  }
+  const parts = construct("Codec.standard", () => makeStandard(schema, Rules.checkStandard(options)))
+  return make<any>({ ...parts, canDecode: isJson })
 }
 
 /**
@@ -372,14 +415,14 @@ export const protobuf = <T extends ProtobufType, A = ProtobufValue<T>>(
  *
  * @category combinators
  */
-export const keyValue = <K, V>(
-  key: Codec<K>,
-  value: Codec<V>,
+export const keyValue = <K, V, KI = K, VI = V>(
+  key: Codec<K, KI>,
+  value: Codec<V, VI>,
   options: KeyValueOptions = {}
-): Codec<KeyValue<K, V>> => {
+): Codec<KeyValue<K, V>, KeyValue<KI, VI>> => {
   checkCodec("Codec.keyValue", "the key codec", key)
   checkCodec("Codec.keyValue", "the value codec", value)
-  return construct("Codec.keyValue", () => make<KeyValue<K, V>>(makeKeyValue(key, value, Rules.checkKeyValue(options))))
+  return construct("Codec.keyValue", () => make(makeKeyValue<any, any>(key, value, Rules.checkKeyValue(options))))
 }
 
 /**
@@ -501,10 +544,10 @@ export const encodedAs: {
  *
  * @category combinators
  */
-export const nullable = <A>(codec: Codec<A>): Codec<A | null> =>
+export const nullable = <A, I = A>(codec: Codec<A, I>): Codec<A | null, I | null> =>
   wrapWithRules(checkCodec("Codec.nullable", "the codec", codec), withTombstones)
 
-const withTombstones = <A>(codec: Codec<A>): Codec<A | null> => ({
+const withTombstones = <A, I>(codec: Codec<A, I>): Codec<A | null, I | null> => ({
   ...codec,
   encode: (value) => value === null ? Effect.succeed(null) : codec.encode(value),
   encodeKey: codec.encodeKey && ((value) => value === null ? Effect.succeed(undefined) : codec.encodeKey!(value)),
@@ -525,7 +568,7 @@ const withTombstones = <A>(codec: Codec<A>): Codec<A | null> => ({
  *
  * @category combinators
  */
-export const withoutSchema = <A>(codec: Codec<A>): Codec<A> => ({
+export const withoutSchema = <A, I = A>(codec: Codec<A, I>): Codec<A, I> => ({
   ...checkCodec("Codec.withoutSchema", "the codec", codec),
   schemaInfo: undefined
 })
@@ -536,7 +579,7 @@ export const withoutSchema = <A>(codec: Codec<A>): Codec<A> => ({
  *
  * @category combinators
  */
-export const encoded = <A>(codec: Codec<A>): Codec<Uint8Array | null> => {
+export const encoded = <A, I = A>(codec: Codec<A, I>): Codec<Uint8Array | null> => {
   const { canDecode, contentType, schemaInfo } = checkCodec("Codec.encoded", "the codec", codec)
   return { ...nullable(bytes), contentType, schemaInfo, canDecode }
 }

@@ -81,13 +81,13 @@ const waitingSends = Effect.flatMap(CurrentTransaction, (transaction) => transac
  *
  * @category constructors
  */
-export const make = <A>(
-  options: Lenient<Options<A>>
+export const make = <A, Read = A>(
+  options: Lenient<Options<A, Read>>
 ): Effect.Effect<Producer<A>, PulsarError.PulsarError, PulsarClient | Scope.Scope> =>
   Supervisor.allOrNothing(makeAll(options))
 
 const makeAll = Effect.fnUntraced(function*<A>(
-  given: Lenient<Options<A>>
+  given: Lenient<Options<A, any>>
 ): Effect.fn.Return<Producer<A>, PulsarError.PulsarError, PulsarClient | Scope.Scope> {
   const options = yield* withTopicDefinition(given)
   const { internals } = yield* PulsarClient
@@ -137,9 +137,9 @@ const makeAll = Effect.fnUntraced(function*<A>(
  *
  * @category layers
  */
-export const layer = <I, A>(
+export const layer = <I, A, Read = A>(
   service: Context.Key<I, Producer<A>>,
-  options: Lenient<Options<A>>
+  options: Lenient<Options<A, Read>>
 ): Layer.Layer<I, PulsarError.PulsarError, PulsarClient> => Layer.effect(service, make(options))
 
 /**
@@ -160,8 +160,8 @@ export const layer = <I, A>(
  *
  * @category layers
  */
-export const layerConfig = <I, A>(
+export const layerConfig = <I, A, Read = A>(
   service: Context.Key<I, Producer<A>>,
-  options: Config.Config<Lenient<Options<A>>>
+  options: Config.Config<Lenient<Options<A, Read>>>
 ): Layer.Layer<I, PulsarError.PulsarError | Config.ConfigError, PulsarClient> =>
   Layer.effect(service, Effect.flatMap(options, (options) => make(options)))

@@ -42,9 +42,9 @@ export type { RemovedRow, WaitingOptions, WaitingRow } from "./SqlOutbox/waiting
  * @category models
  * @since 0.1.0
  */
-export interface Options<A> {
+export interface Options<A, Read = A> {
   /** The topic to publish to. It must be persistent. */
-  readonly topic: Topic<A>
+  readonly topic: Topic<Read, A>
   /** The table's name, as `name` or `schema.name`. Several topics can share a table. Default `"pulsar_outbox"`. */
   readonly table?: string | undefined
   /**
@@ -150,8 +150,8 @@ export const createTableSql = (options?: Pick<Options<unknown>, "table">): strin
  * @category constructors
  * @since 0.1.0
  */
-export const make = Effect.fnUntraced(function*<A>(
-  options: Options<A>
+export const make = Effect.fnUntraced(function*<A, Read = A>(
+  options: Options<A, Read>
 ): Effect.fn.Return<SqlOutbox<A>, PulsarError.PulsarError | SqlError, SqlClient> {
   const { table } = yield* O.check(rules, options, { operation: "SqlOutbox", topic: options?.topic?.name })
   const { encodeAll, topic } = yield* Producer.makeEncoder({
@@ -234,7 +234,7 @@ export const make = Effect.fnUntraced(function*<A>(
  * @category layers
  * @since 0.1.0
  */
-export const layer = <I, A>(
+export const layer = <I, A, Read = A>(
   service: Context.Key<I, SqlOutbox<A>>,
-  options: Options<A>
+  options: Options<A, Read>
 ): Layer.Layer<I, PulsarError.PulsarError | SqlError, SqlClient> => Layer.effect(service, make(options))

@@ -7,15 +7,15 @@ import { aCodec, checkCodec, problemWith } from "./Codec/arguments.ts"
 import { logWarning } from "./Warnings/log.ts"
 
 /**
- * A topic whose messages have values of type `A`. {@link make} creates it.
+ * A topic whose messages have values of type `A`. `I` is the type that is sent, if it differs. {@link make} creates it.
  *
  * @category models
  */
-export interface Topic<A> {
+export interface Topic<A, I = A> {
   /** The topic's name, in full or short form. */
   readonly name: string
   /** The codec that encodes and decodes the topic's values. */
-  readonly codec: Codec.Codec<A>
+  readonly codec: Codec.Codec<A, I>
 }
 
 /**
@@ -68,7 +68,7 @@ const codecOf = <C>(operation: string, options: { readonly codec: C }): C => {
  *
  * @category constructors
  */
-export const make = <A>(name: string, options: { readonly codec: Codec.Codec<A> }): Topic<A> => ({
+export const make = <A, I = A>(name: string, options: { readonly codec: Codec.Codec<A, I> }): Topic<A, I> => ({
   name,
   codec: codecOf("Topic.make", options)
 })
@@ -88,7 +88,7 @@ export const make = <A>(name: string, options: { readonly codec: Codec.Codec<A> 
  *
  * @category constructors
  */
-export const matching = <A>(pattern: string, options: { readonly codec: Codec.Codec<A> }): Pattern<A> => ({
+export const matching = <A, I = A>(pattern: string, options: { readonly codec: Codec.Codec<A, I> }): Pattern<A> => ({
   pattern,
   codec: codecOf("Topic.matching", options)
 })

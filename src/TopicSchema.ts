@@ -95,8 +95,8 @@ export const policy: (topic: string) => Effect.Effect<Policy, PulsarError.Pulsar
  *
  * @category checks
  */
-export const check = <A>(
-  topic: Topic<A>,
+export const check = <A, I = A>(
+  topic: Topic<A, I>,
   policy: Policy = {}
 ): Effect.Effect<Report, PulsarError.PulsarError, PulsarClient> =>
   Effect.map(versions(topic.name), (all) => checkVersions(topic.codec, all, policy))
@@ -108,8 +108,8 @@ export const check = <A>(
  *
  * @category checks
  */
-export const checkDefinitions = <A>(
-  codec: Codec<A>,
+export const checkDefinitions = <A, I = A>(
+  codec: Codec<A, I>,
   definitions: ReadonlyArray<AvroDefinition>,
   policy: Policy = {}
 ): Report => {

@@ -342,6 +342,11 @@ const tables = [
     ...naming,
     javaForms: flag
   }),
+  table<Codec.StandardOptions>(
+    "Codec.standard",
+    (options) => Effect.sync(() => Codec.standard(Schema.toStandardSchemaV1(Schema.Struct({})), options)),
+    { maxDecodedSize: format.maxDecodedSize, register: flag, definition: [5, false, "{", { type: "string" }] }
+  ),
   table<Codec.AvroOptions>("Codec.avro", (options) => Effect.sync(() => Codec.avro(Order, options)), {
     ...format,
     ...naming,

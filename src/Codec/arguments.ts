@@ -32,7 +32,8 @@ export const refuse = (operation: string, name: string, value: unknown, allowed:
   throw invalidConfig(operation, problemWith(name, value, allowed))
 }
 
-export const aCodec = "a codec, such as Codec.string or Codec.json(schema) with an Effect Schema"
+export const aCodec = "a codec, such as Codec.string or Codec.json(schema) with an Effect Schema, " +
+  "or Codec.standard(schema) with one of zod, valibot or ArkType"
 
 /** A program that only reads or only writes may leave out the other parts. A zod schema also has `encode` and `decode`. */
 export const isCodec = (value: unknown): boolean =>

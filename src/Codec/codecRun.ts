@@ -64,7 +64,7 @@ const settled = <I, A, E, E2, J = void>(
 
 /** Makes the function that encodes a value. If `kept` is given, each encoded payload is appended to it. */
 export const encoder = <A>(
-  codec: Codec<A>,
+  codec: Codec<unknown, A>,
   made: Services,
   fail: (reason: PulsarError.EncodeError) => PulsarError.PulsarError
 ) => {
@@ -91,7 +91,7 @@ export const encoder = <A>(
  * The message key of a value, for a codec that sets one. The key chooses the partition, so it must be computed
  * synchronously.
  */
-export const keyEncoder = <A>({ encodeKey }: Codec<A>, made: Services) => {
+export const keyEncoder = <A>({ encodeKey }: Codec<unknown, A>, made: Services) => {
   if (encodeKey === undefined) return undefined
   const encode = settled((value: A) => encodeKey(value), made, (cause) => typed(cause, PulsarError.EncodeError))
   return (value: A): Uint8Array | null | undefined | PulsarError.EncodeError => {
@@ -110,7 +110,7 @@ export const keyEncoder = <A>({ encodeKey }: Codec<A>, made: Services) => {
  * list `kept`, for the codec's `onUnsent`.
  */
 export const streamEncoder = <A>(
-  { encodeStream }: Codec<A>,
+  { encodeStream }: Codec<unknown, A>,
   made: Services,
   fail: (reason: PulsarError.EncodeError) => PulsarError.PulsarError
 ) =>
@@ -153,7 +153,7 @@ const isRefused = ({ reason }: PulsarError.PulsarError, count: number): boolean 
 }
 
 /** Runs a send, and calls the codec's `onUnsent` for payloads that may not have been sent. */
-export const watcher = <A>(codec: Codec<A>, made: Services) => {
+export const watcher = <A>(codec: Codec<unknown, A>, made: Services) => {
   const { onUnsent } = codec
   return <B, E, R>(
     send: (kept: Array<Uint8Array | null> | undefined) => Effect.Effect<B, E, R>

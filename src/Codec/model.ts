@@ -7,11 +7,12 @@ import type { DecodeError, EncodeError, InvalidConfigError, PulsarError } from "
 import type { DecodeContext, SchemaInfo } from "./schemaInfo.ts"
 
 /**
- * Encodes values of type `A` to message payloads and decodes them, and describes their schema to the broker.
+ * Encodes values of type `A` to message payloads and decodes them, and describes their schema to the broker. `I` is
+ * the type that is sent. It differs from `A` only for a Standard Schema with defaults or transforms.
  *
  * @category models
  */
-export interface Codec<A> {
+export interface Codec<A, I = A> {
   /** The media type of the encoded bytes, for people and tools. */
   readonly contentType: string
   /**
@@ -20,7 +21,7 @@ export interface Codec<A> {
    */
   readonly schemaInfo: SchemaInfo | undefined
   /** Encodes a value to a payload. `null` sends a message without a value (a tombstone). */
-  readonly encode: (value: A) => Effect.Effect<Uint8Array | null, EncodeError>
+  readonly encode: (value: I) => Effect.Effect<Uint8Array | null, EncodeError>
   /**
    * Whether `encode` limits its own duration, for example by a timeout on a service that it calls. The producer's
    * `sendTimeout` then starts when `encode` ends. Default `false`: it starts when `send` is called.
@@ -38,7 +39,7 @@ export interface Codec<A> {
    * Derives the message key from a value, for a codec that stores a part of the value in the key. `null` is a null key.
    * `undefined` keeps the key given to `send`. The effect must be synchronous, because the key chooses the partition.
    */
-  readonly encodeKey?: ((value: A) => Effect.Effect<Uint8Array | null | undefined, EncodeError>) | undefined
+  readonly encodeKey?: ((value: I) => Effect.Effect<Uint8Array | null | undefined, EncodeError>) | undefined
   /** @internal Loads the package that the codec needs. A producer runs this effect before it encodes. */
   readonly loaded?: Effect.Effect<void, InvalidConfigError> | undefined
   /** @internal Set by `encodedAs`: where the producer finds the schema of each value. */

@@ -5,6 +5,7 @@ import type { JsonOptions } from "./json/codec.ts"
 import type { KeyValueOptions } from "./keyValue.ts"
 import { mismatch } from "./mismatch.ts"
 import type { DecodeLimit, FormatOptions } from "./options.ts"
+import type { StandardOptions } from "./standard/codec.ts"
 
 const checker = <A>(codec: string, table: O.Rule<A | undefined>) => (given: unknown): A =>
   O.checkSync(table, given, codec, mismatch)
@@ -31,6 +32,11 @@ export const checkJson = checker(
     definition: O.orFalse(definition<JsonOptions>()),
     javaForms: O.flag
   })
+)
+
+export const checkStandard = checker(
+  "Codec.standard",
+  O.struct<StandardOptions>()({ ...limit, register: O.flag, definition: definition<StandardOptions>() })
 )
 
 export const checkAvro = checker(

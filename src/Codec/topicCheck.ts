@@ -160,7 +160,7 @@ const joined = (use: Finding["use"], found: ReadonlyArray<Found>): ReadonlyArray
 }
 
 /** Checks a codec against a topic's schema versions. `versions` has the oldest first. */
-export const checkVersions = <A>(codec: Codec<A>, versions: ReadonlyArray<Version>, policy: Policy): Report => {
+export const checkVersions = <A>(codec: Codec<any, A>, versions: ReadonlyArray<Version>, policy: Policy): Report => {
   const [read, write] = ([["read", reading], ["write", writing]] as const).map(([use, find]) =>
     joined(use, versions.length === 0 ? [[undefined, [noSchema]]] : find(codec, versions.toReversed(), policy))
   )

@@ -99,7 +99,7 @@ export const encodeNeedsTopic = <A>(): Codec<A>["encode"] => () =>
   )
 
 /** Wraps a codec, and carries its `TopicRules` over to the result. */
-export const wrapWithRules = <A, C extends Defined<any>>(inner: Codec<A>, wrap: (inner: Codec<A>) => C): C => {
+export const wrapWithRules = <A, I, C extends Defined<any>>(inner: Codec<A, I>, wrap: (inner: Codec<A, I>) => C): C => {
   const rules = rulesOf(inner)
   if (rules === undefined) return wrap(inner)
   return withRules(wrap(inner), {

@@ -51,9 +51,9 @@ export interface Encoder<A> {
  * @category models
  * @since 0.1.0
  */
-export interface EncoderOptions<A> {
+export interface EncoderOptions<A, Read = A> {
   /** The topic, whose codec encodes the values. */
-  readonly topic: Topic<A>
+  readonly topic: Topic<Read, A>
   /** Properties for every message. The message's own property of the same name wins. Default: none. */
   readonly messageProperties?: MessageProperties | undefined
 }
@@ -67,8 +67,8 @@ const rules = O.struct<EncoderOptions<unknown>>()({ topic: O.topic, messagePrope
  * @category constructors
  * @since 0.1.0
  */
-export const makeEncoder = Effect.fnUntraced(function*<A>(
-  given: EncoderOptions<A>
+export const makeEncoder = Effect.fnUntraced(function*<A, Read = A>(
+  given: EncoderOptions<A, Read>
 ): Effect.fn.Return<Encoder<A>, PulsarError.PulsarError> {
   const { messageProperties = {} } = yield* O.check(rules, given, { operation: "encode", topic: given?.topic?.name })
   const name = TopicName.parse(String(given.topic.name ?? ""))

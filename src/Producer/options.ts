@@ -120,13 +120,13 @@ export type SendingOptions = {
 }
 
 /**
- * The options of a producer.
+ * The options of a producer that sends values of type `A`. `Read` is the type that the topic's consumers get.
  *
  * @category models
  */
-export type Options<A> = SendingOptions & {
+export type Options<A, Read = A> = SendingOptions & {
   /** The topic to send to, with its codec. */
-  readonly topic: Topic<A>
+  readonly topic: Topic<Read, A>
   /** The producer's name, unique on the topic. Needed for deduplication across restarts. Default: the broker's choice. */
   readonly name?: string | undefined
   /** Whether other producers may write to the topic at the same time. Default `"shared"`: any number may. */

@@ -116,7 +116,7 @@ const reconnected = ({ connection }: Sender, duration: Duration.Duration) =>
     }
   )
 
-export const relay = <A>(rows: Rows, codec: Codec.Codec<A>, given: RelayOptions | undefined) =>
+export const relay = <A>(rows: Rows, codec: Codec.Codec<any, A>, given: RelayOptions | undefined) =>
   Effect.gen(function*() {
     const { table, topic } = rows
     const options = yield* O.check(rules, given, { operation: "relay", topic })

@@ -1,0 +1,18 @@
+/** Shows a path in an error. The key of a record is data, and so is an unknown key, so only declared names are shown. */
+import { outlineOf } from "./outline.ts"
+
+const maxKeys = 24
+
+const partOf = (value: unknown, key: unknown): unknown =>
+  typeof value === "object" && value !== null ? Object.getOwnPropertyDescriptor(value, String(key))?.value : undefined
+
+export const valueAt = (root: unknown, keys: ReadonlyArray<unknown>): unknown => keys.reduce(partOf, root)
+
+/** Joins the keys with dots. Any key but a declared field or an index of an array in `root` is a `*`. */
+export const shownPath = (schema: object, keys: ReadonlyArray<unknown>, root: unknown): string => {
+  const { fields } = outlineOf(schema)
+  const shown = keys.slice(0, maxKeys).map((key, i) =>
+    (typeof key === "number" ? Array.isArray(valueAt(root, keys.slice(0, i))) : fields.has(key as string)) ? key : "*"
+  )
+  return shown.join(".") + (keys.length > maxKeys ? "…" : "")
+}
