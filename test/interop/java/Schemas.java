@@ -28,6 +28,8 @@ import org.apache.pulsar.client.api.SubscriptionInitialPosition;
  * definition                  prints the definition that Schema.JSON registers for the class Order
  * </pre>
  *
+ * A TYPE as the last argument limits produce and consume to that type.
+ *
  * As text, dates are milliseconds and an instant nanoseconds since 1970, floating point numbers what JavaScript reads,
  * an Order its fields in the order of the class, separated by '|'.
  */
@@ -136,6 +138,10 @@ public final class Schemas {
         }
         PulsarClient client = PulsarClient.builder().serviceUrl(args[1]).operationTimeout(15, TimeUnit.SECONDS).build();
         for (Map.Entry<String, Kind<?>> kind : KINDS.entrySet()) {
+            String last = args[args.length - 1];
+            if (KINDS.containsKey(last) && !last.equals(kind.getKey())) {
+                continue;
+            }
             String topic = args[2] + "-" + kind.getKey();
             if (args[0].equals("produce")) {
                 produce(client, topic, kind.getKey(), kind.getValue());
