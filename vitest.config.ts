@@ -69,6 +69,7 @@ export default defineConfig({
         test: {
           name: "install",
           include: ["test/install/*.test.ts"],
+          globalSetup: ["test/support/globalSetup.ts"],
           testTimeout: 300_000,
           hookTimeout: 480_000,
           maxWorkers: 2,

@@ -14,6 +14,8 @@ export interface Clients {
   readonly peers: (driver: "bytes" | "service") => ReadonlyArray<Client>
   /** This checkout, and those that are measured beside it. */
   readonly own: (driver: "bytes" | "service") => ReadonlyArray<Client>
+  /** The typed service of this checkout with `effect-pulsar/promises`. */
+  readonly byPromises: Client
   /** A program that does the work without a client. */
   readonly floor: (driver: "chunks" | "service") => Command
   readonly stubBroker: string | undefined
@@ -75,6 +77,7 @@ export const buildClients = async (checkouts: ReadonlyArray<string>): Promise<Cl
         label,
         command: [process.execPath, join(folder, `${driver}.js`)]
       })),
+    byPromises: { label: "by promises", command: [process.execPath, join(drivers, "servicePromises.js")] },
     floor: (driver) => [process.execPath, join(drivers, `${driver}Floor.js`)],
     stubBroker: await optional("The stub broker", () => buildGo("stub-broker"))
   }

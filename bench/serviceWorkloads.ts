@@ -21,8 +21,9 @@ export const compareServices = async ({ clients, only, rounds, scale }: Settings
     const count = Math.ceil(workload.count * scale)
     const [url, ...caFile] = kind === "-tls" ? [broker.tlsServiceUrl!, broker.caFile!] : [broker.serviceUrl]
     const results = Object.entries({ produce: new Results(), consume: new Results() })
-    // The Java driver has no tracing.
-    const drivers = [...kind === "-traced" ? [] : clients.peers("service"), ...clients.own("service")]
+    // Only the driver with Effect has tracing.
+    const own = clients.own("service")
+    const drivers = kind === "-traced" ? own : [...clients.peers("service"), ...own, clients.byPromises]
     for (let round = 0; round < rounds; round++) {
       for (const { command, label } of drivers) {
         const topic = `bench-${randomUUID()}`

@@ -8,6 +8,8 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { fileURLToPath } from "node:url"
+import { startTestBroker } from "../src/testing/promises.ts"
+import { start } from "./install/shell.ts"
 
 const fromSources = new URL("../scripts/from-sources.ts", import.meta.url).href
 
@@ -62,5 +64,41 @@ describe("examples", () => {
     } finally {
       rmSync(folder, { recursive: true, force: true })
     }
+  })
+})
+
+describe("examples with promises", () => {
+  const launch = (example: string, serviceUrl: string) =>
+    start(join(import.meta.dirname, "../examples"), [process.execPath, "--import", fromSources, example], {
+      PULSAR_URL: serviceUrl,
+      HTTP_PORT: "0",
+      NODE_COMPILE_CACHE: process.env.NODE_COMPILE_CACHE!
+    })
+
+  it("fastify.ts: refuses a bad order, takes a good one, and finishes it at SIGTERM", async () => {
+    await using broker = await startTestBroker()
+    const service = launch("fastify.ts", broker.serviceUrl)
+    const url = await service.printed(/http:\/\/127\.0\.0\.1:\d+/)
+    const post = async (cents: unknown) => {
+      const body = JSON.stringify({ id: "1", customer: "c7", cents })
+      return (await fetch(`${url}/orders`, { method: "POST", body, headers: { "content-type": "application/json" } }))
+        .status
+    }
+    assert.strictEqual((await fetch(`${url}/ready`)).status, 200)
+    assert.deepStrictEqual([await post("many"), await post(950)], [400, 202])
+    assert.match(await (await fetch(`${url}/metrics`)).text(), /^pulsar_producer_receipts_total\{.*\} 1$/m)
+    await service.printed(/charging order 1/)
+    assert.strictEqual(await service.stop(), 0)
+    await service.printed(/^(?![^]*pulsar_code)[^]*charged order 1/)
+    assert.strictEqual(broker.backlog("web-orders", "billing"), 0)
+  })
+
+  it("nestjs.ts: receives its greeting, and closes the client at SIGTERM", async () => {
+    await using broker = await startTestBroker()
+    const service = launch("nestjs.ts", broker.serviceUrl)
+    await service.printed(/received hello/)
+    await service.stop()
+    assert.strictEqual(broker.backlog("greetings", "greeter"), 0)
+    assert.includeMembers(broker.commands.map(({ type }) => type), ["CLOSE_CONSUMER", "CLOSE_PRODUCER"])
   })
 })

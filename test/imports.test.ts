@@ -7,7 +7,7 @@ import { posix } from "node:path"
 
 /** From the top. A name is a module of `src` with its folder; it may import from the lines below its own. */
 const layers = [
-  "index cli",
+  "index cli promises",
   "S3ClaimStore SqlInbox SqlOutbox",
   "Sql",
   "testing Inspector Readiness TableView TopicSchema",
@@ -29,7 +29,8 @@ const layers = [
 const homes: Readonly<Record<string, string>> = {
   Message: "Consumer",
   ClaimCheckStore: "ClaimCheck",
-  Warnings: "internal"
+  Warnings: "internal",
+  "testing/promises.ts": "promises"
 }
 
 const src = `${import.meta.dirname}/../src`
@@ -44,7 +45,7 @@ const imports = new Map(
 )
 const moduleOf = (file: string) => {
   const [name] = file.split(/[/.]/)
-  return homes[name] ?? name
+  return homes[file] ?? homes[name] ?? name
 }
 const depthOf = (file: string) => layers.findIndex((layer) => layer.includes(moduleOf(file)))
 

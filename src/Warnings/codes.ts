@@ -17,6 +17,7 @@ export const codes = [
   "nobody_receives",
   "handler_failed",
   "handler_defect",
+  "drain_timed_out",
   "ack_timeout",
   "stream_blocked",
   "redelivered_without_limit",

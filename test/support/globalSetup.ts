@@ -2,6 +2,7 @@
  * One real broker for all `*.broker.test.ts` of a run: the one that PULSAR_URL and PULSAR_ADMIN_URL name, or a fresh
  * Pulsar from Maven Central. Without Java or Maven these tests are skipped, and the summary says so; in CI that is a failure.
  */
+import type { ProvidedContext } from "vitest"
 import type { TestProject } from "vitest/node"
 import { startBroker } from "../pulsar/broker.ts"
 import { parseVersion } from "../pulsar/versions.ts"
@@ -13,7 +14,11 @@ declare module "vitest" {
   }
 }
 
+/** The projects `broker` and `install` each load this file, and share the broker that the first of them starts. */
+const shared = globalThis as { pulsarOfTheRun?: ProvidedContext["broker"] }
+
 export default async (project: TestProject) => {
+  if (shared.pulsarOfTheRun !== undefined) return project.provide("broker", shared.pulsarOfTheRun)
   const { CI, PULSAR_ADMIN_URL, PULSAR_TEST_VERSION, PULSAR_URL } = process.env
   if (PULSAR_URL !== undefined && PULSAR_URL !== "") {
     project.provide("broker", { serviceUrl: PULSAR_URL, adminUrl: PULSAR_ADMIN_URL ?? "http://127.0.0.1:8080" })
@@ -24,7 +29,7 @@ export default async (project: TestProject) => {
       version: PULSAR_TEST_VERSION ? parseVersion(PULSAR_TEST_VERSION) : undefined,
       settings: { acknowledgmentAtBatchIndexLevelEnabled: "true" }
     })
-    project.provide("broker", { serviceUrl: broker.serviceUrl, adminUrl: broker.adminUrl })
+    project.provide("broker", shared.pulsarOfTheRun = { serviceUrl: broker.serviceUrl, adminUrl: broker.adminUrl })
     return () => broker.stop()
   } catch (error) {
     const missing = error instanceof Error ? error.message : String(error)

@@ -1,0 +1,63 @@
+/**
+ * The typed service of `service.ts` with `effect-pulsar/promises`. It takes the same arguments, and has no tracing.
+ */
+import { Client, Codec, Topic } from "effect-pulsar/promises"
+import { readFileSync } from "node:fs"
+import { Order, orders } from "./orders.js"
+import { startRound } from "./round.js"
+
+const [serviceUrl, name, mode, format, countText, caFile] = process.argv.slice(2)
+const count = Number(countText)
+const byKey = mode.endsWith("by-key")
+const topic = Topic.make(name, { codec: format === "avro" ? Codec.avro(Order) : Codec.json(Order) })
+
+const client = new Client({
+  serviceUrl,
+  tls: caFile === undefined ? undefined : { ca: readFileSync(caFile, "utf8") },
+  // The form in which `table.ts` looks for warnings.
+  logger: ({ code }) => code && console.log({ pulsar_code: code })
+})
+
+const produce = async () => {
+  const producer = await client.createProducer({
+    topic,
+    batching: { byKey },
+    compression: "lz4",
+    maxPendingMessages: 1000
+  })
+  let next = 0
+  const sendUntil = (end: number) =>
+    Promise.all(Array.from({ length: 1000 }, async () => {
+      while (next < end) {
+        const order = orders[next++ % orders.length]
+        await producer.send(order, { key: order.customer, properties: { tenant: "north", source: "shop" } })
+      }
+    }))
+  await sendUntil(count)
+  const endRound = startRound(count)
+  await sendUntil(2 * count)
+  endRound()
+}
+
+const consume = async () => {
+  const consumer = await client.subscribe({
+    topic,
+    subscription: `s${process.pid}`,
+    type: byKey ? "keyShared" : "shared",
+    initialPosition: "earliest",
+    deadLetter: { maxRedeliverCount: 5 }
+  })
+  let seen = 0
+  let endRound = () => {}
+  const check = async (isRight: boolean) => isRight
+  await consumer.run(async (message) => {
+    if (!await check(message.value.customer === message.key && message.properties.tenant === "north")) process.exit(1)
+    if (++seen === count) endRound = startRound(count)
+    if (seen !== 2 * count) return
+    endRound()
+    void consumer.close()
+  }, { concurrency: 64, ordering: "none" })
+}
+
+await (mode.startsWith("produce") ? produce() : consume())
+await client.close()

@@ -1,0 +1,249 @@
+/**
+ * The client with promises. It starts at its first use, owns what it creates, and sets the order of closing.
+ */
+import * as Context from "effect/Context"
+import * as Effect from "effect/Effect"
+import * as Exit from "effect/Exit"
+import * as Scope from "effect/Scope"
+import type * as Stream from "effect/Stream"
+import type { ClusterInUse } from "../Clusters.ts"
+import type { SchemaInfo } from "../Codec.ts"
+import * as CoreConsumer from "../Consumer.ts"
+import type { Envelope } from "../Message.ts"
+import * as CoreProducer from "../Producer.ts"
+import * as PulsarClient from "../PulsarClient.ts"
+import * as PulsarError from "../PulsarError.ts"
+import * as CoreReader from "../Reader.ts"
+import * as Readiness from "../Readiness.ts"
+import * as CoreView from "../TableView.ts"
+import * as Transaction from "../Transaction.ts"
+import { type Cluster, toEffectCluster } from "./clusters.ts"
+import { Consumer, type ConsumerOptions } from "./consumer.ts"
+import type { HandlerContext } from "./handlers.ts"
+import { Lifetime } from "./lifetime.ts"
+import { type Plain, toEffectOptions } from "./options.ts"
+import { Producer, type ProducerOptions } from "./producer.ts"
+import { Reader, type ReaderOptions, TableView, type TableViewOptions } from "./reader.ts"
+import type { Connection } from "./resource.ts"
+import { type ClientOptions, start } from "./start.ts"
+import { fromAsync, transactions } from "./userCode.ts"
+
+const closedError = (operation: string) => PulsarError.alreadyClosed(operation, "the client is closed")
+
+/**
+ * A Pulsar client. Make one for the whole process. It connects when its first producer or consumer is created, and a call
+ * that fails then can be repeated.
+ */
+export class Client implements AsyncDisposable {
+  /** The combined connection state of all its producers and consumers. It is `Idle` while there are none. */
+  readonly connection: Connection
+  readonly #options: ClientOptions
+  readonly #owned = new Set<Lifetime>()
+  readonly #transactions = new Set<Promise<unknown>>()
+  readonly #abandonStart = new AbortController()
+  #starting: Promise<Lifetime> | undefined
+  #life: Lifetime | undefined
+  #closing: Promise<void> | undefined
+  /** Set once the handlers have ended. Until then they may still create a producer, or begin a transaction. */
+  #isShut = false
+
+  /** Does no work yet. Invalid options reject the first call with an `InvalidConfigError`. */
+  constructor(options: ClientOptions) {
+    this.#options = options
+    const state = () => this.#life?.read(this.#core!.connection.state) ?? { _tag: this.#isShut ? "Closed" : "Idle" }
+    this.connection = {
+      get state() {
+        return state()
+      },
+      changes: () => this.#stream("connection", "iterate", ({ connection }) => connection.changes)
+    }
+  }
+
+  get #core(): PulsarClient.PulsarClient | undefined {
+    return this.#life && Context.get(this.#life.context, PulsarClient.PulsarClient)
+  }
+
+  async #start(): Promise<Lifetime> {
+    const scope = Scope.makeUnsafe()
+    const started = Effect.onError(Scope.provide(start(this.#options), scope), () => Scope.close(scope, Exit.void))
+    const { context, drainTimeout } = await Effect.runPromise(started, { signal: this.#abandonStart.signal })
+    return this.#life = new Lifetime("client", context, drainTimeout, scope)
+  }
+
+  /** Starts the client if need be. A failed start is forgotten, so that the next call tries again. */
+  async #use<A>(operation: string, work: (life: Lifetime) => Promise<A>): Promise<A> {
+    if (this.#life === undefined && !this.#isShut) {
+      await (this.#starting ??= this.#start().finally(() => this.#starting = undefined)).catch((error) => {
+        if (!this.#isShut) throw error
+      })
+    }
+    if (this.#isShut) throw closedError(operation)
+    return work(this.#life!)
+  }
+
+  #call<A>(operation: string, effect: Effect.Effect<A, unknown, PulsarClient.PulsarClient>): Promise<A> {
+    return this.#use(operation, (life) => life.interruptibly(operation, effect))
+  }
+
+  async *#stream<A>(
+    operation: string,
+    how: "iterate" | "follow",
+    streamOf: (core: PulsarClient.PulsarClient) => Stream.Stream<A>
+  ): AsyncIterable<A> {
+    yield* await this.#use(operation, async (life) => life[how](streamOf(this.#core!)))
+  }
+
+  #open<Core, Wrapped>(
+    operation: string,
+    kind: Lifetime["kind"],
+    make: () => Effect.Effect<Core, unknown, PulsarClient.PulsarClient | Scope.Scope>,
+    Wrapper: new(core: Core, life: Lifetime) => Wrapped
+  ): Promise<Wrapped> {
+    return this.#use(operation, async ({ context, drainTimeout }) => {
+      const life = new Lifetime(kind, context, drainTimeout)
+      this.#owned.add(life)
+      void life.closed.then(() => this.#owned.delete(life))
+      if (this.#closing !== undefined) void life.drain()
+      try {
+        // It outlives the transaction in which it is made.
+        const made = transactions.run(undefined, () => life.interruptibly(operation, Scope.provide(make(), life.scope)))
+        return new Wrapper(await made, life)
+      } catch (error) {
+        await life.close()
+        throw error
+      }
+    })
+  }
+
+  /** Creates a producer. Connection errors are retried for the `operationTimeout`. */
+  createProducer<A, Read = A>(options: ProducerOptions<A, Read>): Promise<Producer<A>> {
+    return this.#open("createProducer", "producer", () => CoreProducer.make<A>(toEffectOptions(options)), Producer<A>)
+  }
+
+  /** Creates a consumer. Connection errors are retried for the `operationTimeout`. */
+  subscribe<A, S extends "whole" | "stream" = "whole">(
+    options: (ConsumerOptions<A> | Plain<CoreConsumer.StreamOptions>) & { readonly assembly?: S | undefined }
+  ): Promise<Consumer<S extends "stream" ? CoreConsumer.ByteStream : A>> {
+    // The addon's option would only be warned of, and nothing would receive.
+    const make = () =>
+      "listener" in Object(options)
+        ? Effect.fail(PulsarError.invalidConfig("subscribe", "there is no option listener; call consumer.run(handler)"))
+        : CoreConsumer.make<any>(toEffectOptions(options))
+    return this.#open("subscribe", "consumer", make, Consumer<any>)
+  }
+
+  /** Creates a reader at the position `start`. */
+  createReader<A>(options: ReaderOptions<A>): Promise<Reader<A>> {
+    return this.#open("createReader", "reader", () => CoreReader.make<A>(toEffectOptions(options)), Reader<A>)
+  }
+
+  /** Creates a table view. Resolves when it has read the topic to its end. */
+  createTableView<A>(options: TableViewOptions<A>): Promise<TableView<A>> {
+    return this.#open("createTableView", "table view", () => CoreView.make<A>(toEffectOptions(options)), TableView<A>)
+  }
+
+  /**
+   * Runs `work` in a transaction, which includes every send and acknowledgement that `work` makes, however deep in its calls.
+   * It commits when `work` resolves. Otherwise it aborts, and rejects with the error of `work` or a `TransactionError`.
+   */
+  withTransaction<A>(
+    work: (context: Pick<HandlerContext, "signal">) => A | PromiseLike<A>,
+    options?: Transaction.Options
+  ): Promise<A> {
+    const result = this.#call("transaction", Transaction.withTransaction(fromAsync(work), options))
+    this.#transactions.add(result)
+    return result.finally(() => this.#transactions.delete(result))
+  }
+
+  /** Runs `work` outside the current transaction. Its sends and acknowledgements survive an abort. */
+  outsideTransaction<A>(work: () => A): A {
+    return transactions.run(undefined, work)
+  }
+
+  /** Runs `work` once the current transaction has committed, and only logs its failure. Without one, runs it at once. */
+  afterCommit(work: () => unknown): Promise<void> {
+    return this.#call("afterCommit", Transaction.afterCommit(Effect.orDie(fromAsync(() => work()))))
+  }
+
+  /** Lists the full names of a topic's partitions, or the topic's own name if it has none. */
+  partitions(topic: string | { readonly name: string }): Promise<ReadonlyArray<string>> {
+    return this.#call("partitions", PulsarClient.partitions(topic))
+  }
+
+  /** Gets the schema that a message was written with, or `undefined` if its producer registered none. */
+  schemaOf(message: Envelope): Promise<SchemaInfo | undefined> {
+    return this.#call("schema", Effect.suspend(() => message.schema))
+  }
+
+  /** Moves all producers, consumers and readers to another cluster, and waits until it answers. */
+  switchTo(cluster: Cluster): Promise<void> {
+    return this.#call("switchTo", Effect.flatMap(toEffectCluster(cluster), (to) => this.#core!.switchTo(to)))
+  }
+
+  /** The cluster that is in use, and then each switch. */
+  cluster(): AsyncIterable<ClusterInUse> {
+    return this.#stream("cluster", "follow", ({ cluster }) => cluster)
+  }
+
+  /** The service URL that is in use. With `clusters` it is `undefined` before the first call. */
+  get serviceUrl(): string | undefined {
+    return this.#core?.serviceUrl ?? (this.#options as Partial<Cluster>).serviceUrl
+  }
+
+  /** The payload bytes that await receipts, and count against `memoryLimit`. */
+  get memoryUsed(): number {
+    return this.#life?.read(this.#core!.memoryUsed) ?? 0
+  }
+
+  /**
+   * For a readiness probe. False from the call of `close` on, and if a producer or consumer has failed for good or has had no
+   * connection for `tolerance` (default 30 seconds).
+   */
+  async isReady(options?: Readiness.Options): Promise<boolean> {
+    return this.#closing === undefined && this.#call("isReady", Readiness.isReady(options))
+  }
+
+  /** This client's metrics, in the text format of Prometheus. */
+  async metrics(): Promise<string> {
+    const { formatUnsafe } = await import("effect/observability/PrometheusMetrics")
+    return this.#life === undefined ? "" : formatUnsafe(this.#life.context)
+  }
+
+  /**
+   * Closes everything that the client has created. It takes no more messages, and waits up to `drainTimeout` for handlers,
+   * the bodies of loops and transactions. Then it waits for the pending sends, and then sends the acknowledgements.
+   *
+   * A second call waits for the first. Inside a handler, call it without `await`, because it waits for that handler.
+   */
+  close(): Promise<void> {
+    return this.#closing ??= this.#close()
+  }
+
+  async #close(): Promise<void> {
+    const life = this.#life
+    if (life === undefined) {
+      this.#isShut = true
+      this.#abandonStart.abort()
+      return this.#starting?.then((life) => life.close(), () => {})
+    }
+    for (const each of [life, ...this.#owned]) each.ownerClosed = life.closed
+    const transactionsEnded = async () => {
+      while (this.#transactions.size > 0) await Promise.allSettled(this.#transactions)
+    }
+    await Promise.all([
+      ...Array.from([life, ...this.#owned], (each) => each.drain()),
+      life.waitFor(transactionsEnded(), "a transaction")
+    ])
+    this.#isShut = true
+    await life.interruptAll()
+    const closeAll = (some: Iterable<Lifetime>) => Promise.allSettled(Array.from(some, (each) => each.close()))
+    await closeAll([...this.#owned].filter(({ kind }) => kind === "producer"))
+    await closeAll(this.#owned)
+    await life.close()
+  }
+
+  /** Closes the client at the end of an `await using` block. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+}

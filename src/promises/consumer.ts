@@ -1,0 +1,175 @@
+/**
+ * A consumer with promises.
+ */
+import type * as Duration from "effect/Duration"
+import * as Effect from "effect/Effect"
+import type * as Core from "../Consumer.ts"
+import type { Lenient } from "../internal/lenient.ts"
+import * as O from "../internal/options.ts"
+import type { Delivery, Envelope, Message } from "../Message.ts"
+import type { MessageId } from "../MessageId.ts"
+import { type Handler, type HandlerOptions, toEffectHandler } from "./handlers.ts"
+import type { Plain } from "./options.ts"
+import { Resource, waitFor, type WaitOptions } from "./resource.ts"
+
+/** The options of `client.subscribe`. Only `topic` and `subscription` are required. */
+export type ConsumerOptions<A> = Plain<Core.Options<A>>
+
+/** A message, or its id. */
+export type Acknowledgeable = Envelope | MessageId | Core.TopicMessageId
+
+/** Receives the messages of one subscription. It reconnects by itself. `for await` over it gives {@link messages}. */
+export class Consumer<A> extends Resource implements AsyncIterable<Message<A>> {
+  /** @internal */
+  declare protected readonly core: Core.Consumer<A>
+
+  /** The subscription name. */
+  get subscription(): string {
+    return this.core.subscription
+  }
+
+  /** The same as {@link messages}. */
+  [Symbol.asyncIterator](): AsyncIterator<Message<A>> {
+    return this.messages()[Symbol.asyncIterator]()
+  }
+
+  /**
+   * Calls the handler for every message. When it resolves, the message is acknowledged. When it rejects, the error is logged
+   * and the message is redelivered after `nackDelay`, unless `onFailure` chooses another action.
+   *
+   * Resolves when the consumer is closed, `signal` has stopped it, or a terminated topic is read to its end. Rejects when
+   * the consumer fails for good, so await the result.
+   */
+  readonly run = (
+    handler: Handler<Message<A>>,
+    options?: Core.RunOptions<A, unknown> & HandlerOptions
+  ): Promise<void> => this.#loop("run", handler, options, this.core.run)
+
+  /**
+   * Like {@link run}, with groups of messages. After a failure the handler is called with each half, until the bad messages
+   * fail alone. An error whose `isRetryable` is true fails the whole group instead.
+   */
+  readonly runBatches = (
+    handler: Handler<ReadonlyArray<Message<A>>>,
+    options?: Lenient<Core.RunBatchesOptions<A, unknown>> & HandlerOptions
+  ): Promise<void> => this.#loop("runBatches", handler, options, this.core.runBatches)
+
+  /**
+   * Like {@link runBatches}, with each group in a transaction. The handler's sends commit together with the
+   * acknowledgements. A close aborts the open transactions.
+   */
+  runTransactions(
+    handler: Handler<ReadonlyArray<Message<A>>>,
+    options?: Lenient<Core.RunTransactionsOptions> & Pick<HandlerOptions, "signal">
+  ): Promise<void> {
+    const { signal, ...rest } = options ?? {}
+    const call = { operation: "runTransactions", topic: this.topic }
+    const loop = Effect.flatMap(toEffectHandler(handler, {}, call), (each) => this.core.runTransactions(each, rest))
+    return this.life.loop(call.operation, loop, this.life.drainTimeout, signal)
+  }
+
+  #loop<Input extends Envelope | ReadonlyArray<Envelope>>(
+    operation: string,
+    handler: Handler<Input>,
+    options: HandlerOptions & Pick<Core.RunOptions<A, unknown>, "drainTimeout"> | undefined,
+    run: (handler: (input: Input) => Effect.Effect<unknown, unknown>, options: object) => Effect.Effect<void, unknown>
+  ): Promise<void> {
+    const { drainTimeout = this.life.drainTimeout, retry, signal, timeout, ...rest } = options ?? {}
+    const each = toEffectHandler(handler, { retry, timeout }, { operation, topic: this.topic })
+    const loop = Effect.flatMap(each, (each) => run(each, { ...rest, drainTimeout }))
+    return this.life.loop(operation, loop, O.durationOf(drainTimeout) ?? this.life.drainTimeout, signal)
+  }
+
+  /**
+   * The messages, which you must acknowledge. The loop ends when the consumer is closed, and throws when it fails for good.
+   * After `break` or `throw`, the unacknowledged messages go to the next loop.
+   */
+  readonly messages = (): AsyncIterable<Message<A>> => this.life.follow(this.core.messages)
+
+  /** Like {@link messages}, with the undecodable messages and, with `deliverIncomplete`, the incomplete ones. */
+  readonly deliveries = (): AsyncIterable<Delivery<A>> => this.life.follow(this.core.deliveries)
+
+  /** The payload of a message, for a consumer with `assembly: "stream"`. It is complete only if the loop doesn't throw. */
+  readonly bytesOf = (message: Message<Core.ByteStream>): AsyncIterable<Uint8Array> => this.life.iterate(message.value)
+
+  /** Waits for the next message, which you must acknowledge. A close rejects it with an `AlreadyClosedError`. */
+  readonly receive = (options?: WaitOptions): Promise<Message<A>> =>
+    waitFor(this.life, this.core.receive, { operation: "receive", topic: this.topic }, options)
+
+  /** Receives messages until `maxMessages`, `maxBytes` or `maxWait` is reached. The result may be empty. */
+  readonly receiveBatch = (options?: Lenient<Core.ReceiveBatchOptions>): Promise<ReadonlyArray<Message<A>>> =>
+    this.life.call(this.core.receiveBatch(options))
+
+  /** Acknowledges a message. It waits for the broker only with the option `ackReceipt`. */
+  readonly ack = (message: Acknowledgeable): Promise<void> => this.life.call(this.core.ack(message))
+
+  /** Acknowledges several messages. If one is refused, none is acknowledged. */
+  readonly ackAll = (messages: Iterable<Acknowledgeable>): Promise<void> => this.life.call(this.core.ackAll(messages))
+
+  /** Acknowledges a message and all earlier ones of its partition. Needs an Exclusive or Failover subscription. */
+  readonly ackCumulative = (message: Acknowledgeable): Promise<void> => this.life.call(this.core.ackCumulative(message))
+
+  /** Requests the redelivery of a message after `nackDelay` or `nackBackoff`. */
+  readonly nack = (message: Acknowledgeable): Promise<void> => this.life.call(this.core.nack(message))
+
+  /** Writes a message to the retry topic, and acknowledges it. Needs the option `deadLetter.retryTopic`. */
+  readonly reconsumeLater = (
+    message: Envelope,
+    delay: Duration.Input,
+    properties?: Readonly<Record<string, string>>
+  ): Promise<void> => this.life.call(this.core.reconsumeLater(message, delay, properties))
+
+  /** Writes a message to the dead letter topic, and acknowledges it. Needs the option `deadLetter`. */
+  readonly deadLetter = (message: Envelope, properties?: Readonly<Record<string, string>>): Promise<void> =>
+    this.life.call(this.core.deadLetter(message, properties))
+
+  /** Requests the immediate redelivery of all unacknowledged messages of this consumer. */
+  readonly redeliverUnacknowledged = (): Promise<void> => this.life.call(this.core.redeliverUnacknowledged)
+
+  /** Sends the grouped acknowledgements now. */
+  readonly flushAcks = (): void => this.life.read(this.core.flushAcks)
+
+  /** Stops asking the broker for messages. Those that were already requested still arrive. */
+  readonly pause = (): void => this.life.read(this.core.pause)
+
+  /** Asks the broker for messages again, after `pause` or `startPaused`. */
+  readonly resume = (): void => this.life.read(this.core.resume)
+
+  /** Moves the subscription to `"earliest"`, `"latest"`, a time, or after a message id (with `inclusive`: to it). */
+  readonly seek = (to: Core.Destination, options?: { readonly inclusive?: boolean | undefined }): Promise<void> =>
+    this.life.call(this.core.seek(to, options))
+
+  /** Gets the id of the last message of each partition from the broker. */
+  readonly lastMessageIds = (): Promise<ReadonlyArray<Core.TopicMessageId>> => this.life.call(this.core.lastMessageIds)
+
+  /** Deletes the subscription, and closes the consumer. With `force`, also if other consumers use the subscription. */
+  async unsubscribe(options: { readonly force?: boolean | undefined } = {}): Promise<void> {
+    this.life.isLeaving = true
+    try {
+      await this.life.call(this.core.unsubscribeWith(options))
+    } catch (error) {
+      this.life.isLeaving = false
+      throw error
+    }
+    // Not awaited, because the caller may be a handler, for which the close waits.
+    void this.close()
+  }
+
+  /** Whether the consumer is active, now and after each change. A Failover consumer is active on its assigned partitions. */
+  readonly active = (): AsyncIterable<Core.ActiveState> => this.life.iterate(this.core.active)
+
+  /** The partitions on which the consumer is active now. */
+  get activeState(): Core.ActiveState {
+    return this.life.read(this.core.activeState)
+  }
+
+  /** The bytes in the receiver queue. */
+  get queuedBytes(): number {
+    return this.life.read(this.core.queuedBytes)
+  }
+
+  /** The flow control state of each partition. */
+  get permits(): ReadonlyArray<Core.PermitAccount> {
+    return this.life.read(this.core.permits)
+  }
+}

@@ -1,0 +1,108 @@
+/**
+ * Turns an async handler into one of the Effect API, with a time limit and retries in place.
+ */
+import * as Duration from "effect/Duration"
+import * as Effect from "effect/Effect"
+import * as O from "../internal/options.ts"
+import type { Envelope } from "../Message.ts"
+import * as PulsarError from "../PulsarError.ts"
+import { logWarning } from "../Warnings/log.ts"
+import { handlerErrors } from "./logging.ts"
+import { fromAsync } from "./userCode.ts"
+
+/** The second argument of a handler. */
+export interface HandlerContext {
+  /** Aborts when the client stops waiting for this call: after `timeout`, or after `drainTimeout` at a close. */
+  readonly signal: AbortSignal
+  /** 1 at first, and one more for each retry in place. A redelivery begins at 1 again. */
+  readonly attempt: number
+}
+
+/** Handles a message or a group of them. It succeeds by returning or resolving, and fails by throwing or rejecting. */
+export type Handler<Input> = (input: Input, context: HandlerContext) => unknown
+
+/** How a failed handler is called again, while the later messages of its key or partition wait. */
+export interface RetryOptions {
+  /** The most retries after the first call, or `Infinity`. After them the message has failed. */
+  readonly times: number
+  /** The pause before the first retry. Default 100 milliseconds. */
+  readonly min?: Duration.Input | undefined
+  /** The longest pause. Default 10 seconds. */
+  readonly max?: Duration.Input | undefined
+  /** The factor by which each retry lengthens the pause. Default 2. */
+  readonly multiplier?: number | undefined
+  /** Whether this error is worth a retry. Default: every error is. */
+  readonly when?: ((error: unknown) => boolean) | undefined
+}
+
+/** The options that `run` and `runBatches` have beside those of the Effect API. */
+export interface HandlerOptions {
+  /** Calls a failed handler again before it counts as failed, which keeps the order. Default: no retry. */
+  readonly retry?: RetryOptions | undefined
+  /** How long one call may take. Then its signal aborts, and it fails with a `TimeoutError`. Default: no limit. */
+  readonly timeout?: Duration.Input | undefined
+  /** Stops this loop as a close does, and leaves the consumer open. */
+  readonly signal?: AbortSignal | undefined
+}
+
+export const functionRule = O.required(O.callback<unknown>())
+
+const rules = O.struct<Omit<HandlerOptions, "signal">>()({
+  retry: O.struct<RetryOptions>()({
+    times: O.required(O.number(0)),
+    min: O.withDefault(O.duration, 100),
+    max: O.withDefault(O.duration, "10 seconds"),
+    multiplier: O.withDefault(O.number(1), 2),
+    when: O.callback<(error: unknown) => boolean>()
+  }),
+  timeout: O.positiveDuration
+})
+
+/** Fails with a `TimeoutError` if the effect takes longer than `limit`. */
+export const within = <A, E>(
+  effect: Effect.Effect<A, E>,
+  limit: Duration.Duration | undefined,
+  { operation, topic }: O.Call,
+  problem: string
+): Effect.Effect<A, E | PulsarError.PulsarError> =>
+  limit === undefined ? effect : Effect.timeoutOrElse(effect, {
+    duration: limit,
+    orElse: () => {
+      const afterMillis = Duration.toMillis(limit)
+      const reason = new PulsarError.TimeoutError({ message: `${problem} within ${afterMillis} ms`, afterMillis })
+      return Effect.fail(PulsarError.make(operation, reason, topic))
+    }
+  })
+
+export const toEffectHandler = Effect.fnUntraced(function*<Input extends Envelope | ReadonlyArray<Envelope>>(
+  handler: Handler<Input>,
+  options: Omit<HandlerOptions, "signal">,
+  call: O.Call
+) {
+  // Refuse before the first call, or every message would fail, and might become a dead letter.
+  const callable = O.read(functionRule, handler, "the handler")
+  if (callable._tag === "Failure") return yield* PulsarError.invalidConfig(call.operation, callable.failure, call.topic)
+  const { retry, timeout } = yield* O.check(rules, options, call)
+
+  const handle = (input: Input, attempt = 1): Effect.Effect<unknown, unknown> => {
+    // Each attempt gets its own array, because the handler may empty it.
+    const once = fromAsync((context) => handler(Array.isArray(input) ? [...input] as never : input, context), attempt)
+    return Effect.catch(
+      within(once, timeout, call, "the handler has not ended"),
+      (error) =>
+        Effect.withFiber((fiber) => {
+          handlerErrors.set(fiber, error)
+          if (retry === undefined || attempt > retry.times || retry.when?.(error) === false) return Effect.fail(error)
+          const growing = Duration.toMillis(retry.min) * retry.multiplier ** (attempt - 1)
+          const pause = Math.round(Math.min(growing || 0, Duration.toMillis(retry.max)))
+          const [{ messageId, topic }] = [input].flat() as ReadonlyArray<Envelope>
+          const line = `${topic}: the handler failed on message ${messageId}; retry ${attempt} follows in ${pause} ms`
+          return Effect.flatMap(
+            Effect.andThen(logWarning("handler_failed", topic, line), Effect.sleep(pause)),
+            () => handle(input, attempt + 1)
+          )
+        })
+    )
+  }
+  return (input: Input) => handle(input)
+})

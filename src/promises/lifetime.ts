@@ -1,0 +1,211 @@
+/**
+ * Runs the Effects and Streams of one client, producer, consumer or reader, and closes it in two steps. `drain` stops its
+ * loops and waits for the application's code in them. `close` then closes its scope.
+ */
+import * as Cause from "effect/Cause"
+import type * as Context from "effect/Context"
+import * as Duration from "effect/Duration"
+import * as Effect from "effect/Effect"
+import * as Exit from "effect/Exit"
+import * as Fiber from "effect/Fiber"
+import * as Scope from "effect/Scope"
+import * as Stream from "effect/Stream"
+import type { PulsarClient } from "../PulsarClient.ts"
+import * as PulsarError from "../PulsarError.ts"
+import { CurrentTransaction } from "../Transaction/openTransaction.ts"
+import { logWarning } from "../Warnings/log.ts"
+import { transactions } from "./userCode.ts"
+
+type Work<A> = Effect.Effect<A, unknown, PulsarClient>
+
+/** A `run` or a `for await` loop. Calling it stops the loop, and resolves when the application's code has left it. */
+type Stop = () => Promise<unknown>
+
+const done: IteratorReturnResult<undefined> = { done: true, value: undefined }
+
+export class Lifetime {
+  readonly scope: Scope.Closeable
+  readonly kind: "client" | "producer" | "consumer" | "reader" | "table view"
+  readonly context: Context.Context<PulsarClient>
+  readonly drainTimeout: Duration.Duration
+  /** Set while the consumer unsubscribes. The error that this gives its loops is no failure. */
+  isLeaving = false
+  /** Set when the client closes. A loop ends only after that, because the program may exit then. */
+  ownerClosed: Promise<void> | undefined
+  readonly #runFork: <A>(effect: Work<A>) => Fiber.Fiber<A, unknown>
+  readonly #loops = new Set<Stop>()
+  readonly #interruptible = new Set<Fiber.Fiber<unknown, unknown>>()
+  readonly #closed = Promise.withResolvers<void>()
+  readonly closed = this.#closed.promise
+  #draining: Promise<unknown> | undefined
+  #closing: Promise<void> | undefined
+
+  constructor(
+    kind: Lifetime["kind"],
+    context: Context.Context<PulsarClient>,
+    drainTimeout: Duration.Duration,
+    scope = Scope.makeUnsafe()
+  ) {
+    this.scope = scope
+    this.kind = kind
+    this.context = context
+    this.drainTimeout = drainTimeout
+    this.#runFork = Effect.runForkWith(context)
+  }
+
+  closedError(operation: string): PulsarError.PulsarError {
+    return PulsarError.alreadyClosed(operation, `the ${this.kind} is closed`)
+  }
+
+  /** Starts an effect in the caller's transaction, if there is one. */
+  #fork<A>(effect: Work<A>): Fiber.Fiber<A, unknown> {
+    const transaction = transactions.getStore()
+    return this.#runFork(
+      transaction === undefined ? effect : Effect.provideService(effect, CurrentTransaction, transaction)
+    )
+  }
+
+  #resultOf<A>(fiber: Fiber.Fiber<A, unknown>, operation: string, signal?: AbortSignal): Promise<A> {
+    return new Promise((resolve, reject) =>
+      fiber.addObserver((exit) => {
+        if (exit._tag === "Success") resolve(exit.value)
+        else if (!Cause.hasInterruptsOnly(exit.cause)) reject(Cause.squash(exit.cause))
+        else reject(signal?.aborted ? signal.reason : this.closedError(operation))
+      })
+    )
+  }
+
+  /** Runs an effect that the Effect API itself ends at a close. It starts at once, so calls keep their order. */
+  call<A>(effect: Work<A>): Promise<A> {
+    return this.#resultOf(this.#fork(effect), "call")
+  }
+
+  /** Runs an effect that never waits. */
+  read<A>(effect: Work<A>): A {
+    return Effect.runSyncWith(this.context)(effect)
+  }
+
+  /** Runs an effect that `signal` and `close` interrupt. */
+  async interruptibly<A>(operation: string, effect: Work<A>, signal?: AbortSignal): Promise<A> {
+    signal?.throwIfAborted()
+    const fiber = this.#fork(effect)
+    const interrupt = () => fiber.interruptUnsafe()
+    signal?.addEventListener("abort", interrupt)
+    this.#interruptible.add(fiber)
+    try {
+      return await this.#resultOf(fiber, operation, signal)
+    } finally {
+      signal?.removeEventListener("abort", interrupt)
+      this.#interruptible.delete(fiber)
+    }
+  }
+
+  /** Waits for the application's code, and warns if that takes longer than `limit`. */
+  async waitFor(work: Promise<unknown>, what: string, limit = this.drainTimeout): Promise<void> {
+    const line = `the ${this.kind} is closing, and ${what} has not ended within the drainTimeout of ` +
+      `${Duration.toMillis(limit)} ms; if it awaits close(), leave out the await`
+    await this.call(Effect.timeoutOrElse(Effect.promise(() => work), {
+      duration: limit,
+      orElse: () => Duration.isPositive(limit) ? logWarning("drain_timed_out", undefined, line) : Effect.void
+    }))
+  }
+
+  /** Waits until the close that has stopped a loop is complete, if there is one. */
+  async #afterClose(): Promise<void> {
+    if (this.#draining !== undefined) await (this.ownerClosed ?? this.closed)
+  }
+
+  /** Runs `run`, `runBatches` or `runTransactions`. Interrupting those lets their handlers finish. */
+  async loop(operation: string, effect: Work<void>, drain: Duration.Duration, signal?: AbortSignal): Promise<void> {
+    if (this.#draining !== undefined) throw this.closedError(operation)
+    if (signal?.aborted) return
+    const fiber = this.#fork(effect)
+    const ended = new Promise<Exit.Exit<void, unknown>>((resolve) => fiber.addObserver(resolve))
+    const interrupt = () => fiber.interruptUnsafe()
+    const stop = () => {
+      // Start the timer first, so that it fires before the loop's own.
+      const waited = this.waitFor(ended, `a handler of ${operation}`, drain)
+      interrupt()
+      return Promise.all([waited, ended])
+    }
+    signal?.addEventListener("abort", interrupt)
+    this.#loops.add(stop)
+    const exit = await ended
+    signal?.removeEventListener("abort", interrupt)
+    this.#loops.delete(stop)
+    if (exit._tag === "Failure" && !Cause.hasInterruptsOnly(exit.cause) && !this.isLeaving) {
+      throw Cause.squash(exit.cause)
+    }
+    await this.#afterClose()
+  }
+
+  /** A Stream with an end of its own. A close makes it fail, so that a part doesn't look like the whole. */
+  iterate<A>(stream: Stream.Stream<A, unknown>): AsyncIterable<A> {
+    return Stream.toAsyncIterableWith(stream, this.context)
+  }
+
+  /** An endless Stream. A close waits for the loop's body, which may still send and acknowledge, and then ends the loop. */
+  follow<A>(stream: Stream.Stream<A, unknown>): AsyncIterable<A> {
+    return { [Symbol.asyncIterator]: () => this.#follow(this.iterate(stream)[Symbol.asyncIterator]()) }
+  }
+
+  #follow<A>(source: AsyncIterator<A>): AsyncIterator<A> {
+    let isInBody = false
+    let onBodyEnded: (() => void) | undefined
+    const leaveBody = () => {
+      isInBody = false
+      onBodyEnded?.()
+    }
+    const stop = async () => {
+      if (isInBody) await this.waitFor(new Promise<void>((resolve) => onBodyEnded = resolve), "the body of a loop")
+      await source.return!()
+    }
+    const end = async () => {
+      leaveBody()
+      await source.return!()
+      this.#loops.delete(stop)
+      return done
+    }
+    const wasClosed = this.#draining !== undefined
+    this.#loops.add(stop)
+    return {
+      next: async () => {
+        if (wasClosed) throw this.closedError("receive")
+        leaveBody()
+        try {
+          const result = this.#draining === undefined ? await source.next() : done
+          // A message that arrives together with the close stays unacknowledged, and is redelivered.
+          isInBody = result.done !== true && this.#draining === undefined
+          if (isInBody) return result
+        } catch (error) {
+          await end()
+          if (!this.isLeaving) throw error
+        }
+        await end()
+        await this.#afterClose()
+        return done
+      },
+      return: end
+    }
+  }
+
+  drain(): Promise<unknown> {
+    if (this.#draining === undefined) {
+      // Stopping a loop can run the application's code, which must already see that the close has begun.
+      this.#draining = Promise.resolve()
+      this.#draining = Promise.all(Array.from(this.#loops, (stop) => stop()))
+    }
+    return this.#draining
+  }
+
+  interruptAll(): Promise<void> {
+    return this.call(Fiber.interruptAll([...this.#interruptible]))
+  }
+
+  close(): Promise<void> {
+    return this.#closing ??= this.drain()
+      .then(() => this.interruptAll())
+      .then(() => this.call(Scope.close(this.scope, Exit.void)))
+      .finally(this.#closed.resolve)
+  }
+}

@@ -1,0 +1,88 @@
+/**
+ * Passes the client's log lines to the application's logger.
+ */
+import * as Cause from "effect/Cause"
+import * as Context from "effect/Context"
+import * as EffectLogger from "effect/Logger"
+import * as References from "effect/References"
+import { format } from "node:util"
+import * as O from "../internal/options.ts"
+import { muteIfPromise } from "../internal/userResult.ts"
+import { annotation, type Code } from "../Warnings.ts"
+
+/** The level of a log line. */
+export type LogLevel = "debug" | "info" | "warn" | "error"
+
+/** One log line. */
+export interface LogEntry {
+  /** How serious the line is. */
+  readonly level: LogLevel
+  /** The text. */
+  readonly message: string
+  /** The code of a warning or an error, which the manual's page "Warnings" explains. */
+  readonly code: Code | undefined
+  /** The error behind the line, such as what a handler has thrown. */
+  readonly error: unknown
+}
+
+/** A function for each line, or an object like pino's, which gets `({ pulsar_code, err }, message)`. */
+export type Logger =
+  | ((entry: LogEntry) => unknown)
+  | Readonly<Record<LogLevel, (fields: object, message: string) => unknown>>
+
+/** The client's options for logging. */
+export interface LogOptions {
+  /** Where the client logs. Default: the console. */
+  readonly logger?: Logger | undefined
+  /** The lowest level that is logged. Default `"info"`. */
+  readonly logLevel?: LogLevel | "silent" | undefined
+  /** The codes of warnings to keep out of the log. Default: none. */
+  readonly silence?: ReadonlyArray<Code> | undefined
+}
+
+const levels = { debug: "Debug", info: "Info", warn: "Warn", error: "Error", silent: "None" } as const
+const lineLevels = ["debug", "info", "warn", "error"] as const
+
+const toConsole: Logger = ({ code, error, level, message }) =>
+  console[level](
+    "%s",
+    `pulsar ${level}: ${message}${code === undefined ? "" : ` (${annotation}: ${code})`}`,
+    ...error === undefined ? [] : [error]
+  )
+
+export const logRules = {
+  logger: O.withDefault(
+    O.shaped<Logger>(
+      "a function, or an object with the functions debug, info, warn and error",
+      (logger) => typeof logger === "function" || lineLevels.every((level) => typeof logger[level] === "function")
+    ),
+    toConsole
+  ),
+  logLevel: O.withDefault(O.oneOf([...lineLevels, "silent"]), "info"),
+  silence: O.withDefault(O.listOf(O.text), [])
+}
+
+/** The last error of each fiber that calls a handler. The line about a failed handler has only the error's text. */
+export const handlerErrors = new WeakMap<object, unknown>()
+
+export const loggingContext = (logger: Logger, lowest: LogLevel | "silent"): Context.Context<never> => {
+  const adapter = EffectLogger.make(({ cause, fiber, logLevel, message: parts }) => {
+    const level = lineLevels.find((level) => levels[level] === logLevel) ?? (logLevel === "Fatal" ? "error" : "debug")
+    const code = fiber.getRef(References.CurrentLogAnnotations)[annotation] as Code | undefined
+    const handlerError = code === "handler_failed" ? handlerErrors.get(fiber) : undefined
+    const error = cause.reasons.length > 0 ? Cause.squash(cause) : handlerError
+    const message = [parts].flat().map((part) => format("%s", part)).join(" ")
+    try {
+      muteIfPromise(
+        typeof logger === "function"
+          ? logger({ level, message, code, error })
+          : logger[level]({ [annotation]: code, err: error }, message)
+      )
+    } catch {
+      // A broken logger must not stop the fiber that logs, which may be one that reconnects.
+    }
+  })
+  return Context.make(EffectLogger.CurrentLoggers, new Set([adapter])).pipe(
+    Context.add(References.MinimumLogLevel, levels[lowest])
+  )
+}

@@ -1,0 +1,64 @@
+/**
+ * Makes the Effect client of a `Client`, with the services that its options stand for.
+ */
+import * as Context from "effect/Context"
+import type * as Duration from "effect/Duration"
+import * as Effect from "effect/Effect"
+import * as Layer from "effect/Layer"
+import * as Metric from "effect/Metric"
+import * as O from "../internal/options.ts"
+import * as NodeTransport from "../NodeTransport.ts"
+import * as PulsarClient from "../PulsarClient.ts"
+import * as Telemetry from "../Telemetry.ts"
+import * as Warnings from "../Warnings.ts"
+import { type Cluster, type ClusterSource, toEffectCluster, toEffectSource } from "./clusters.ts"
+import { loggingContext, type LogOptions, logRules } from "./logging.ts"
+import { type Plain, toEffectOptions } from "./options.ts"
+import { fromAsync } from "./userCode.ts"
+
+/** The options that a {@link Client} has beside those of the Effect API. */
+export interface OwnOptions extends LogOptions {
+  /** How long `close` waits for a running handler, the body of a `for await` loop or a transaction. Default 10 seconds. */
+  readonly drainTimeout?: Duration.Input | undefined
+  /** Gets the telemetry events, one after the other. A slow or failing function delays no message. */
+  readonly onEvent?: ((event: Telemetry.Event) => unknown) | undefined
+}
+
+/** The options of a {@link Client}. It needs `serviceUrl` or `clusters`. */
+export type ClientOptions =
+  & Plain<Omit<PulsarClient.Options, "serviceUrl" | "auth" | "tls">>
+  & OwnOptions
+  & ({ readonly clusters: ClusterSource } | Cluster)
+
+/** The transport and the clock of each running test broker, by its service URL. */
+export const testServices = new Map<string | undefined, Context.Context<never>>()
+
+const rules = O.struct<OwnOptions>()({
+  ...logRules,
+  drainTimeout: O.withDefault(O.duration, "10 seconds"),
+  onEvent: O.callback<NonNullable<OwnOptions["onEvent"]>>()
+})
+
+export const start = Effect.fnUntraced(function*(options: ClientOptions) {
+  const { clusters, drainTimeout, logger, logLevel, onEvent, silence, ...rest }:
+    & OwnOptions
+    & Partial<Cluster>
+    & { readonly clusters?: ClusterSource } = options ?? {}
+  const own = yield* O.check(rules, { drainTimeout, logger, logLevel, onEvent, silence }, { operation: "client" })
+  const client = Layer.unwrap(Effect.gen(function*() {
+    const source = clusters && (yield* toEffectSource(clusters))
+    return PulsarClient.layer(toEffectOptions({ ...yield* toEffectCluster(rest), clusters: source }))
+  }))
+  const base = loggingContext(own.logger, own.logLevel).pipe(
+    Context.add(Metric.MetricRegistry, new Map()),
+    Context.add(Telemetry.MetricConvention, "prometheus"),
+    Context.merge(testServices.get(rest.serviceUrl) ?? Context.empty())
+  )
+  const context = yield* Layer.build(client.pipe(
+    Layer.provideMerge(onEvent == null ? Layer.empty : Telemetry.layer((event) => fromAsync(() => onEvent(event)))),
+    Layer.provideMerge(Warnings.silence(...own.silence as ReadonlyArray<Warnings.Code>)),
+    Layer.provideMerge(Layer.succeedContext(base)),
+    Layer.provide(NodeTransport.layer)
+  ))
+  return { context, drainTimeout: own.drainTimeout }
+})

@@ -1,0 +1,42 @@
+/**
+ * Calls the application's functions from Effect.
+ */
+import * as Effect from "effect/Effect"
+import * as Fiber from "effect/Fiber"
+import { AsyncLocalStorage } from "node:async_hooks"
+import { CurrentTransaction, type OpenTransaction } from "../Transaction/openTransaction.ts"
+
+/** Carries a fiber's transaction through the application's promises, to the sends and acknowledgements that they make. */
+export const transactions = new AsyncLocalStorage<OpenTransaction | undefined>()
+
+export class Call {
+  #controller: AbortController | undefined
+  readonly attempt: number
+
+  constructor(attempt: number) {
+    this.attempt = attempt
+  }
+
+  // A signal costs more than the rest of a handler's call, so it is made only for a handler that asks for it.
+  get signal(): AbortSignal {
+    return (this.#controller ??= new AbortController()).signal
+  }
+
+  abort(): void {
+    ;(this.#controller ??= new AbortController()).abort()
+  }
+}
+
+/** Fails with whatever `work` throws or rejects with. An interruption aborts the signal, and doesn't wait for `work`. */
+export const fromAsync = <A>(work: (call: Call) => A | PromiseLike<A>, attempt = 1): Effect.Effect<A, unknown> =>
+  Effect.callback<A, unknown>((resume) => {
+    const call = new Call(attempt)
+    const fail = (error: unknown) => resume(Effect.fail(error))
+    try {
+      const result = transactions.run(Fiber.getCurrent()!.getRef(CurrentTransaction), work, call)
+      Promise.resolve(result).then((value) => resume(Effect.succeed(value)), fail)
+    } catch (error) {
+      fail(error)
+    }
+    return Effect.sync(() => call.abort())
+  })
