@@ -214,6 +214,11 @@ export class Envelope {
     return this.metadata.producerName
   }
 
+  /** The cluster from which geo-replication copied the message. `undefined` if it was sent to this cluster. */
+  get replicatedFrom(): string | undefined {
+    return this.metadata.replicatedFrom || undefined
+  }
+
   /** The sequence id that the producer assigned to the message. */
   get sequenceId(): number {
     return this.ownSequenceId >= 0
@@ -275,7 +280,7 @@ export class Envelope {
 
   /** Returns the metadata for logs. It omits the value and the payload, which may be large or confidential. */
   toJSON(): object {
-    const { _tag, chunk, eventTime, key, messageId, payload, producerName, properties } = this
+    const { _tag, chunk, eventTime, key, messageId, payload, producerName, properties, replicatedFrom } = this
     return {
       _id: "Message",
       _tag,
@@ -286,6 +291,7 @@ export class Envelope {
       publishTime: this.publishTime,
       ...(eventTime === undefined ? undefined : { eventTime }),
       producerName,
+      ...(replicatedFrom === undefined ? undefined : { replicatedFrom }),
       sequenceId: this.sequenceId,
       redeliveryCount: this.redeliveryCount,
       ...(payload === null ? undefined : { size: payload.length }),

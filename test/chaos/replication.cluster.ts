@@ -55,7 +55,9 @@ it.live(
       yield* eventually("subscriptions", subscriptions, (found) => String(found) === "gap,whole")
       for (const [subscription, firstOpen] of [["whole", 40], ["gap", 20]] as const) {
         const consumer = yield* west.on(subscribe(subscription))
-        const first = Number((yield* consumer.receive).value)
+        const { replicatedFrom, value } = yield* consumer.receive
+        assert.strictEqual(replicatedFrom, "east")
+        const first = Number(value)
         assert.isAtMost(first, firstOpen)
         assert.isAtLeast(first, firstOpen - 10)
         for (let i = first + 1; i < 50; i++) assert.strictEqual((yield* consumer.receive).value, String(i))
