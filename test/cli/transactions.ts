@@ -2,6 +2,7 @@
 import { assert } from "@effect/vitest"
 import { Effect, Layer } from "effect"
 import { Producer, Transaction } from "../../src/index.ts"
+import { isBefore } from "../conformance/support.ts"
 import { freePort } from "../pulsar/ports.ts"
 import { clientsOf } from "../PulsarAdmin/real.ts"
 import { eventually, tester, texts } from "../PulsarAdmin/suite.ts"
@@ -30,7 +31,8 @@ export const commandLine = (broker: () => { readonly adminUrl: string; readonly 
     assert.include(yield* plan(""), "4 entries with 2 messages")
     assert.include(
       yield* plan(`pulsar://127.0.0.1:${yield* Effect.promise(() => freePort())}`),
-      "with at most 5 messages"
+      // Before Pulsar 3.3, the admin API can't count messages without harm.
+      (yield* isBefore("3.3")) ? "s loses 4 entries\n" : "with at most 5 messages"
     )
   })
 

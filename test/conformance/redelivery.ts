@@ -158,7 +158,7 @@ export const redelivery = (name: string, getBroker: () => Broker) =>
 
     test("a closed consumer's messages reach the next one with their redelivery count unchanged", () =>
       Effect.gen(function*() {
-        yield* needs("4.0", "a consumer's leaving counts as a redelivery")
+        yield* needs("3.0.7", "a consumer's leaving counts as a redelivery")
         const topic = textTopic()
         const scope = yield* Scope.make()
         const options = { topic, subscription: "s", type: "shared", nackDelay: 100 } as const

@@ -29,7 +29,7 @@ export const subscriptions = (name: string, getBroker: () => Broker) =>
 
     test("failover: the lower priority level is active first, and the next one when it leaves", () =>
       Effect.gen(function*() {
-        yield* needs("4.0", "priorityLevel is ignored on a topic without partitions")
+        yield* needs("3.0.7", "priorityLevel is ignored on a topic without partitions")
         const topic = textTopic()
         const options = { topic, subscription: "s", type: "failover" } as const
         const second = yield* Consumer.make({ ...options, consumerName: "a", priorityLevel: 1 })

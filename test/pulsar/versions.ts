@@ -6,7 +6,7 @@ import { rm, writeFile } from "node:fs/promises"
 import { join } from "node:path"
 import { cached, dependencyPlugin, maven, run } from "./cache.ts"
 
-export const pulsarVersions = ["2.10.5", "4.0.8", "4.2.4", "5.0.1"] as const
+export const pulsarVersions = ["2.10.5", "3.0.7", "4.0.8", "4.2.4", "5.0.1"] as const
 
 export type PulsarVersion = typeof pulsarVersions[number]
 
@@ -30,6 +30,7 @@ interface Build {
 
 const builds = {
   "2.10.5": { boms: ["org.apache.pulsar:pulsar:2.10.5"], slf4j: "1.7.32" },
+  "3.0.7": { boms: ["org.apache.pulsar:pulsar:3.0.7"], slf4j: "1.7.32" },
   "4.2.4": { boms: ["io.opentelemetry:opentelemetry-bom:1.62.0"], slf4j: "2.0.17" },
   "5.0.1": {
     boms: ["io.netty:netty-bom:4.2.19.Final", "com.fasterxml.jackson:jackson-bom:2.21.7"],
