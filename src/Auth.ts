@@ -8,13 +8,15 @@ import type * as HttpClient from "effect/http/HttpClient"
 import * as Redacted from "effect/Redacted"
 import { unavailable } from "./Auth/errors.ts"
 import { readKeyFile } from "./Auth/keyFile.ts"
-import { makeLazyIssuer } from "./Auth/lazyIssuer.ts"
+import { makeLazyIssuer, makeLazyTlsIssuer } from "./Auth/lazyIssuer.ts"
 import { secretText } from "./Auth/secretText.ts"
 import { makeTokenCache } from "./Auth/tokenCache.ts"
 import { readCredentialFile } from "./internal/credentialFile.ts"
 import { cleanToken, decodeText } from "./internal/credentialText.ts"
 import * as O from "./internal/options.ts"
-import type * as PulsarError from "./PulsarError.ts"
+import * as PulsarError from "./PulsarError.ts"
+import type { TlsOptions } from "./Transport.ts"
+import { tlsRule } from "./Transport/tlsRule.ts"
 
 /**
  * An authentication method: its protocol name and its credentials.
@@ -230,4 +232,51 @@ export const oauth2KeyFile = Effect.fnUntraced(function*(
   })
   const credentials = readKeyFile(yield* FileSystem.FileSystem, file, options.issuerUrl || options.tokenEndpoint)
   return { method: "token", ...makeTokenCache(Effect.flatMap(credentials, fetchToken)) }
+})
+
+/**
+ * The options of {@link oauth2Certificate}.
+ *
+ * @category models
+ */
+export interface OAuth2CertificateOptions extends Omit<OAuth2Options, "clientSecret" | "allowInsecure"> {
+  /**
+   * The TLS settings for the issuer: `cert` and `key`, and `ca` for a private authority. An Effect runs for every request,
+   * so renewed certificates need no restart. Brokers never see these settings, and the issuer never sees the client's `tls`.
+   */
+  readonly tls: TlsOptions | Effect.Effect<TlsOptions, unknown>
+}
+
+const { allowInsecure: _, ...certificateFields } = issuerFields
+const certificateRules = O.struct<OAuth2CertificateOptions>()({ ...certificateFields, clientId: O.text, tls: tlsRule })
+
+/**
+ * Like {@link oauth2}, but the client proves who it is by a TLS certificate instead of a secret (`tls_client_auth` of RFC
+ * 8705). It needs no `HttpClient`.
+ *
+ * @example A certificate in files
+ * ```ts
+ * import { Effect } from "effect"
+ * import { Auth, Transport } from "effect-pulsar"
+ *
+ * const auth = Effect.flatMap(
+ *   Transport.tlsFiles({ cert: "client.pem", key: "key.pem" }),
+ *   (tls) => Auth.oauth2Certificate({ issuerUrl: "https://login.example", clientId: "billing", tls })
+ * )
+ * ```
+ *
+ * @category constructors
+ */
+export const oauth2Certificate = Effect.fnUntraced(function*(
+  given: OAuth2CertificateOptions
+): Effect.fn.Return<Auth, PulsarError.PulsarError> {
+  const operation = "Auth.oauth2Certificate"
+  const { clientId, issuerUrl = "", tls = {}, ...options } = yield* O.check(certificateRules, given, { operation })
+  if (!clientId) return yield* PulsarError.invalidConfig(operation, "the option clientId is missing")
+  const withCertificate = Effect.filterOrFail(
+    Effect.isEffect(tls) ? tls : Effect.succeed<TlsOptions>(tls),
+    (settings) => Boolean(settings?.cert),
+    () => PulsarError.invalidConfig(operation, `${operation} needs cert and key in its own option tls`)
+  )
+  return { method: "token", ...makeTokenCache(makeLazyTlsIssuer(options, withCertificate)({ clientId, issuerUrl })) }
 })

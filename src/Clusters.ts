@@ -17,7 +17,7 @@ import { logWarning } from "./Warnings/log.ts"
  * @category models
  */
 export interface Cluster {
-  /** `pulsar://host:port` or `pulsar+ssl://host:port`. Separate several hosts with commas. */
+  /** As the client's option `serviceUrl`, such as `pulsar+ssl://host:port`. Separate several hosts with commas. */
   readonly serviceUrl: string
   /** The authentication for this cluster. Default `Auth.none`. */
   readonly auth?: Auth | undefined

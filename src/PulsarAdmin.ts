@@ -100,7 +100,7 @@ export const layerHttpClient = (
   options?: { readonly tls?: TlsOptions | Effect.Effect<TlsOptions, unknown> | undefined }
 ): Layer.Layer<HttpClient> =>
   Layer.unwrap(
-    Effect.map(Effect.promise(() => import("./PulsarAdmin/nodeHttp.ts")), ({ layer }) => layer(options?.tls))
+    Effect.map(Effect.promise(() => import("./NodeTransport/httpClient.ts")), ({ layer }) => layer(options?.tls))
   )
 
 /**

@@ -50,12 +50,15 @@ export type { Lenient, Size } from "./internal/lenient.ts"
  * @category models
  */
 export interface Options {
-  /** The cluster's address: `pulsar://host:port` or `pulsar+ssl://host:port`. Separate several hosts with commas. */
+  /**
+   * The cluster's address: `pulsar://host:port` or `pulsar+ssl://host:port`, or `http://` or `https://` for lookups by
+   * REST. Separate several hosts with commas.
+   */
   readonly serviceUrl: string
   /** The authentication method. Default `Auth.none`. */
   readonly auth?: Auth.Auth | undefined
   /**
-   * The TLS settings, for `pulsar+ssl://` only. Default: trust the system's certificates, and verify host names. An
+   * The TLS settings, for `pulsar+ssl://` and `https://`. Default: trust the system's certificates, and verify host names. An
    * Effect runs for every connection, so renewed certificates need no restart. If it fails, the connection fails with
    * an `AuthenticationError`.
    */

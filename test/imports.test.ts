@@ -17,9 +17,11 @@ const layers = [
   "Transaction",
   "PulsarClient",
   "ClaimCheck Telemetry Topic Tracing",
-  "Client Chunking Codec Encryption NodeTransport",
+  "Client Chunking Codec Encryption",
   "Clusters",
-  "Auth ConnectionState MessageId Transport",
+  "Auth",
+  "NodeTransport",
+  "ConnectionState MessageId Transport",
   "Protocol",
   "internal",
   "PulsarError TopicName"

@@ -105,7 +105,7 @@ const transactionTime = [...positiveTime, Infinity]
 
 const tables = [
   table<PulsarClient.Options | PulsarClient.ClustersOptions>("client", client, {
-    serviceUrl: [5, "", "http://a"],
+    serviceUrl: [5, "", "ftp://a"],
     clusters: object,
     auth: object,
     tls: object,
@@ -397,6 +397,11 @@ const tables = [
     "Auth.oauth2KeyFile",
     (options) => Auth.oauth2KeyFile("key.json", options),
     issuer
+  ),
+  table<Omit<Auth.OAuth2CertificateOptions, "issuerUrl">>(
+    "Auth.oauth2Certificate",
+    (options) => Auth.oauth2Certificate({ issuerUrl: adminUrl, clientId: "a", tls: {}, ...options }),
+    { clientId: text, tls: object, audience: text, scope: text, wellKnownPath: text, tokenEndpoint: text }
   ),
   table<PulsarAdmin.Options>("admin", (options) => PulsarAdmin.make({ adminUrl, ...options }), {
     adminUrl: [5, "", "pulsar://a"],

@@ -1,25 +1,33 @@
 /**
- * Runs the conformance suite on real brokers of each supported version, one after the other:
+ * Runs the conformance suite on real brokers of each supported version, one after the other, and then once more on
+ * 4.0.8 through an `http://` service URL. With `--version` or `--http`, it makes only the runs that they name:
  *
- *     npm run test:brokers -- [--version 2.10.5|4.0.8|4.2.4|5.0.1]... [-t PATTERN]
+ *     npm run test:brokers -- [--version 2.10.5|3.0.7|4.0.8|4.2.4|5.0.1]... [--http] [-t PATTERN]
  *
  * A test that an old broker can't pass is listed as skipped, with the reason.
  */
 import { spawn } from "node:child_process"
 import { once } from "node:events"
 import { parseArgs } from "node:util"
+import { pulsarVersion } from "../../test/pulsar/broker.ts"
 import { parseVersion, pulsarVersions } from "../../test/pulsar/versions.ts"
 
 const { values } = parseArgs({
   options: {
-    version: { type: "string", multiple: true, default: [...pulsarVersions] },
+    version: { type: "string", multiple: true },
+    http: { type: "boolean", default: false },
     test: { type: "string", short: "t" }
   }
 })
 
+const versions = values.version?.map(parseVersion) ?? (values.http ? [pulsarVersion] : pulsarVersions)
+const runs = versions.map((version) => ({ version, isHttp: values.http }))
+if (values.version === undefined && !values.http) runs.push({ version: pulsarVersion, isHttp: true })
+
 const results: Array<string> = []
-for (const version of values.version.map(parseVersion)) {
-  console.log(`\nPulsar ${version}`)
+for (const { isHttp, version } of runs) {
+  const name = `Pulsar ${version}${isHttp ? " through http://" : ""}`
+  console.log(`\n${name}`)
   const vitest = spawn(process.execPath, [
     "node_modules/vitest/vitest.mjs",
     ...[
@@ -35,10 +43,16 @@ for (const version of values.version.map(parseVersion)) {
   ], {
     stdio: "inherit",
     // With CI set, a broker that doesn't start fails the run.
-    env: { ...process.env, CI: "true", PULSAR_URL: "", PULSAR_TEST_VERSION: version }
+    env: {
+      ...process.env,
+      CI: "true",
+      PULSAR_URL: "",
+      PULSAR_TEST_VERSION: version,
+      PULSAR_TEST_HTTP: isHttp ? "true" : ""
+    }
   })
   const [code] = await once(vitest, "exit")
-  results.push(`Pulsar ${version}: ${code === 0 ? "passed" : "FAILED"}`)
+  results.push(`${name}: ${code === 0 ? "passed" : "FAILED"}`)
   if (code !== 0) process.exitCode = 1
 }
 console.log(results.join("\n"))

@@ -22,7 +22,8 @@ import { executeWithoutRedirects } from "./singleRequest.ts"
 export interface ClientCredentials {
   readonly issuerUrl: string
   readonly clientId: string
-  readonly clientSecret: Redacted.Redacted
+  /** Absent for a client that shows a certificate instead. */
+  readonly clientSecret?: Redacted.Redacted
   /** The scope to request when the user has not set the OAuth 2 option `scope`. */
   readonly scope?: string | undefined
 }
@@ -43,6 +44,8 @@ export interface IssuerOptions {
    * warning.
    */
   readonly allowInsecure?: boolean | undefined
+  /** Whether the HTTP client shows a certificate, which replaces the secret (RFC 8705). */
+  readonly hasCertificate?: boolean | undefined
 }
 
 interface Endpoint {
@@ -92,12 +95,14 @@ const quoted = (text: string, secrets: ReadonlyArray<string> = []): string =>
 
 const shown = (url: URL): string => url.origin + url.pathname
 
+export const httpClientOf = (services: Context.Context<HttpClient.HttpClient>): HttpClient.HttpClient =>
+  Context.get(services, HttpClient.HttpClient)
+
 /** Makes the function that fetches tokens. It remembers the token endpoint until a request to it fails. */
 export const makeIssuer = (
-  services: Context.Context<HttpClient.HttpClient>,
+  http: HttpClient.HttpClient,
   options: IssuerOptions
 ): (credentials: ClientCredentials) => Effect.Effect<IssuedToken, PulsarError.PulsarError> => {
-  const http = Context.get(services, HttpClient.HttpClient)
   let known: { readonly issuerUrl: string; readonly endpoint: Endpoint } | undefined
   const warned = new Set<string>()
 
@@ -108,6 +113,10 @@ export const makeIssuer = (
   }
 
   const checkEncrypted = (url: URL): Effect.Effect<void, PulsarError.PulsarError> => {
+    if (options.hasCertificate && url.protocol !== "https:") {
+      const message = `the OAuth 2 issuer ${url.origin} has no TLS, so it can't see a certificate; write https://`
+      return Effect.fail(PulsarError.invalidConfig("connect", message))
+    }
     if (url.protocol === "https:" || isLoopback(url.hostname) || options.allowInsecure === true) return Effect.void
     const message = `the OAuth 2 issuer ${url.origin} has no TLS, so others can read the client secret; ` +
       advice.useTlsForIssuer
@@ -136,9 +145,16 @@ export const makeIssuer = (
         const url = new URL(request.url)
         yield* checkEncrypted(url)
         const response = yield* Effect.mapError(execute(request), ({ reason }) => {
+          if (options.hasCertificate && PulsarError.isPulsarError(reason.cause)) {
+            return PulsarError.make("connect", reason.cause.reason)
+          }
           const why = quoted(rootCause(reason), secrets)
-          const isUntrusted = /certificate/i.test(why)
-          const hint = isUntrusted ? "; the HttpClient must trust its authority (NODE_EXTRA_CA_CERTS)" : ""
+          const isUntrusted = /certificate|unknown ca/i.test(why)
+          const hint = !isUntrusted
+            ? ""
+            : options.hasCertificate
+            ? `; ${advice.checkIssuerTls}`
+            : "; the HttpClient must trust its authority (NODE_EXTRA_CA_CERTS)"
           return failure(`could not be asked for ${what}: ${why}${hint}`, !isUntrusted)
         })
         const { headers: { location }, status } = response
@@ -202,7 +218,9 @@ export const makeIssuer = (
         `the OAuth 2 configuration at ${shown(location)} belongs to the issuer ${quoted(shown(named))}; check issuerUrl`
       )
     }
-    const url = httpUrl(token_endpoint) ??
+    // An issuer may ask for certificates at another address only, so that browsers at the usual one aren't asked.
+    const aliases = options.hasCertificate ? configuration["mtls_endpoint_aliases"] : undefined
+    const url = httpUrl(Predicate.isObject(aliases) && aliases["token_endpoint"]) ?? httpUrl(token_endpoint) ??
       (yield* unavailable(`the configuration of the OAuth 2 issuer ${location.origin} names no token_endpoint`))
     const listsMethods = Array.isArray(methods) && methods.length > 0
     return { url, takesSecretInBody: !listsMethods || methods.includes("client_secret_post") }
@@ -210,17 +228,20 @@ export const makeIssuer = (
 
   return Effect.fnUntraced(function*({ clientId, clientSecret, issuerUrl, scope }) {
     // Strip only a byte order mark and trailing line breaks: a secret may begin or end with any other character.
-    const secret = (yield* secretText("clientSecret", clientSecret)).replace(/^\ufeff|[\r\n]+$/g, "")
+    const secret = options.hasCertificate
+      ? ""
+      : (yield* secretText("clientSecret", clientSecret)).replace(/^\ufeff|[\r\n]+$/g, "")
     const endpoint = known?.issuerUrl === issuerUrl ? known.endpoint : yield* findEndpoint(issuerUrl)
-    const { takesSecretInBody, url } = endpoint
+    const { url } = endpoint
+    const isInBody = options.hasCertificate || endpoint.takesSecretInBody
     known = undefined
     const id = unquote(clientId)
     const basic = btoa(`${formEncoded(id)}:${formEncoded(secret)}`)
     const request = HttpClientRequest.bodyUrlParams(
-      HttpClientRequest.post(url.href, { headers: takesSecretInBody ? {} : { authorization: `Basic ${basic}` } }),
+      HttpClientRequest.post(url.href, { headers: isInBody ? {} : { authorization: `Basic ${basic}` } }),
       {
         grant_type: "client_credentials",
-        ...(takesSecretInBody && { client_id: id, client_secret: secret }),
+        ...(isInBody && { client_id: id, client_secret: options.hasCertificate ? undefined : secret }),
         audience: unquote(options.audience ?? "") || undefined,
         scope: unquote(options.scope ?? scope ?? "") || undefined
       }

@@ -14,6 +14,7 @@ import type { Transport } from "../Transport.ts"
 import * as ConnectionPool from "./connectionPool.ts"
 import * as Coordinators from "./coordinators.ts"
 import * as Lookup from "./lookup.ts"
+import type { Rest } from "./rest/rest.ts"
 import * as ServiceUrl from "./serviceUrl.ts"
 import type * as Supervisor from "./supervisor.ts"
 
@@ -33,12 +34,13 @@ export const checkCluster = (cluster: Cluster): Effect.Effect<CheckedCluster, Pu
   const url = parsed.success
   if (!url.tls && cluster.tls !== undefined) {
     // Refuse TLS settings with a plain URL, so that a user who asked for encryption never gets plain text.
-    return Effect.fail(PulsarError.invalidConfig("client", "tls is set, and pulsar:// has none; write pulsar+ssl://"))
+    const [plain, secure] = url.webPath === undefined ? ["pulsar", "pulsar+ssl"] : ["http", "https"]
+    return Effect.fail(PulsarError.invalidConfig("client", `tls is set, and ${plain}:// has none; write ${secure}://`))
   }
   return Effect.succeed({
     serviceUrl: cluster.serviceUrl,
     url,
-    key: [url.tls, ...url.hosts.map(ServiceUrl.format).sort()].join().toLowerCase(),
+    key: [url.tls, url.webPath ?? "binary", ...url.hosts.map(ServiceUrl.format).sort()].join().toLowerCase(),
     auth: cluster.auth ?? Auth.none,
     tls: url.tls ? cluster.tls ?? {} : undefined,
     listenerName: cluster.listenerName
@@ -62,13 +64,30 @@ export interface ClusterLink extends Supervisor.Route {
   readonly update: (cluster: CheckedCluster) => void
 }
 
+/**
+ * The REST client of a cluster, or undefined if its service URL is not `http://` or `https://`. Its code is loaded only
+ * for such a URL. Its requests fail once `left` is done.
+ */
+export const openRest = (
+  cluster: () => CheckedCluster,
+  { connections, lookups }: Pick<LinkSettings, "connections" | "lookups">,
+  left = new Completion()
+): Effect.Effect<Rest | undefined, never, Scope.Scope | Transport> =>
+  cluster().url.webPath === undefined ? Effect.undefined : Effect.flatMap(
+    Effect.promise(() => import("./rest/rest.ts")),
+    ({ make }) => make({ ...connections, ...lookups, cluster, left })
+  )
+
 export const makeLink = Effect.fnUntraced(function*(
   cluster: CheckedCluster,
   { connections, lookups, ...shared }: LinkSettings
 ): Effect.fn.Return<ClusterLink, never, Scope.Scope | Transport> {
+  const left = new Completion()
+  const rest = yield* openRest(() => cluster, { connections, lookups }, left)
   const pool = yield* ConnectionPool.make({
     ...connections,
     serviceHosts: cluster.url.hosts,
+    schemasByRest: rest?.schema,
     get auth() {
       return cluster.auth
     },
@@ -76,13 +95,14 @@ export const makeLink = Effect.fnUntraced(function*(
       return cluster.tls
     }
   })
-  const lookup = Lookup.make(pool, {
+  const binary = Lookup.make(pool, {
     ...lookups,
     serviceUrl: cluster.url,
     get listenerName() {
       return cluster.listenerName ?? lookups.listenerName
     }
   })
+  const lookup = rest?.lookup(binary, pool) ?? binary
   return {
     get cluster() {
       return cluster
@@ -90,7 +110,7 @@ export const makeLink = Effect.fnUntraced(function*(
     pool,
     lookup,
     coordinators: yield* Coordinators.make({ ...shared, lookup, pool, operationTimeout: connections.operationTimeout }),
-    left: new Completion(),
+    left,
     update: (next) => {
       cluster = next
     }

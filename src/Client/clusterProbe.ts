@@ -3,6 +3,7 @@
  * enough, because a load balancer in front of dead brokers has one too.
  *
  * Every probe opens a new connection and keeps it until the next probe, so an outage between two probes is detected.
+ * A web server closes idle connections, so with an `http://` URL only the probes themselves count.
  */
 import * as Clock from "effect/Clock"
 import * as Duration from "effect/Duration"
@@ -13,7 +14,7 @@ import { monotonicMillis } from "../internal/monotonicMillis.ts"
 import * as Frame from "../Protocol/frame.ts"
 import type { PulsarError } from "../PulsarError.ts"
 import type { Transport } from "../Transport.ts"
-import type { CheckedCluster, LinkSettings } from "./clusterLink.ts"
+import { type CheckedCluster, type LinkSettings, openRest } from "./clusterLink.ts"
 import * as Connection from "./connection.ts"
 import { unanswered } from "./connectionErrors.ts"
 import { isMissingListener } from "./serverError.ts"
@@ -55,16 +56,21 @@ export const makeProbe = Effect.fnUntraced(function*(
   /** The hosts to probe, starting with the one that answered last. */
   let hosts: ReadonlyArray<HostPort> = cluster().url.hosts
 
-  const ask = Effect.fnUntraced(function*(address: HostPort) {
-    yield* Scope.close(scope, Exit.void)
-    scope = yield* Scope.fork(parent)
+  const lookUp = Effect.fnUntraced(function*(address: HostPort) {
+    const rest = yield* openRest(cluster, { connections, lookups })
+    if (rest !== undefined) return yield* rest.probe(address, topic)
     const { auth, listenerName = lookups.listenerName, tls } = cluster()
-    const options = { ...connections, address, auth, tls, proxyToBroker: undefined, onLost: () => {} }
-    kept = yield* Scope.provide(Connection.make(options), scope)
+    kept = yield* Connection.make({ ...connections, address, auth, tls, proxyToBroker: undefined, onLost: () => {} })
     yield* kept.request("lookup", undefined, (requestId) => ({
       type: Frame.CommandType.LOOKUP,
       lookupTopic: { topic, requestId, advertisedListenerName: listenerName }
-    })).pipe(Effect.catchIf(provesBrokerUp, () => Effect.void))
+    }))
+  })
+
+  const ask = Effect.fnUntraced(function*(address: HostPort) {
+    yield* Scope.close(scope, Exit.void)
+    scope = yield* Scope.fork(parent)
+    yield* Effect.catchIf(Scope.provide(lookUp(address), scope), provesBrokerUp, () => Effect.void)
     hosts = [address, ...hosts.filter((host) => host !== address)]
   }, Effect.timeoutOrElse({ duration: timeout, orElse: () => Effect.fail(unanswered("probe", undefined, timeout)) }))
 

@@ -23,12 +23,14 @@ import type { BaseCommand, BaseCommandInput } from "../Protocol/PulsarApiGenerat
 import * as Uint64 from "../Protocol/uint64.ts"
 import * as PulsarError from "../PulsarError.ts"
 import { type TlsOptions, Transport } from "../Transport.ts"
+import { tlsOf } from "../Transport/tlsOf.ts"
 import type { CloseRequests } from "./closeRequests.ts"
 import * as Errors from "./connectionErrors.ts"
-import { Credentials, tlsOf } from "./credentials.ts"
+import { Credentials } from "./credentials.ts"
 import { Handlers } from "./handlers.ts"
 import { Outbox } from "./outbox.ts"
 import { type Answer, answerTypeOf, readAnswer, type Request } from "./requests.ts"
+import type { SchemasByRest } from "./rest/schemas.ts"
 import { explainRefusal } from "./scalableTopics.ts"
 import * as ServerError from "./serverError.ts"
 import * as ServiceUrl from "./serviceUrl.ts"
@@ -56,6 +58,8 @@ export interface ConnectionOptions {
   readonly clientVersion: string
   /** Shared by all connections of a client. */
   readonly closeRequests: CloseRequests
+  /** With an `http://` or `https://` service URL: where `getSchema` asks first. */
+  readonly schemasByRest?: SchemasByRest | undefined
   /** Called once, when the connection is lost or closed. */
   readonly onLost: () => void
 }

@@ -24,13 +24,10 @@ export const nonsense = (name: string, what: string): PulsarError.PulsarError =>
     new PulsarError.ProtocolError({ message: `${name} sent invalid protocol data: ${what}` })
   )
 
-/**
- * Extends a failure to reach a broker's advertised address: says that a lookup returned the address, and how to fix it.
- */
-export const ofAdvertised = (address: string, error: PulsarError.PulsarError): PulsarError.PulsarError => {
+/** Extends the message of a failure to reach a host. */
+export const withHint = (hint: string) => (error: PulsarError.PulsarError): PulsarError.PulsarError => {
   const { operation, reason, topic } = error
-  const message = `${reason.message}; a lookup gave the address ${address}, and if this client can't use it, ` +
-    "correct the broker's advertisedAddress or set the option listenerName"
+  const message = `${reason.message}; ${hint}`
   const explained = reason._tag === "ConnectionError"
     ? new PulsarError.ConnectionError({ message, cause: reason.cause })
     : reason._tag === "TimeoutError"
@@ -41,13 +38,29 @@ export const ofAdvertised = (address: string, error: PulsarError.PulsarError): P
   return explained === undefined ? error : PulsarError.make(operation, explained, topic)
 }
 
+/**
+ * Extends a failure to reach a broker's advertised address: says that a lookup returned the address, and how to fix it.
+ */
+export const ofAdvertised = (
+  address: string,
+  error: PulsarError.PulsarError,
+  isByRest: boolean
+): PulsarError.PulsarError =>
+  withHint(
+    `a lookup gave the address ${address}, and if this client can't use it, ` +
+      "correct the broker's advertisedAddress or set the option listenerName" +
+      // A proxy passes a REST lookup on unchanged, so the answer names the broker behind it.
+      (isByRest ? "; a Pulsar proxy needs its pulsar:// or pulsar+ssl:// URL" : "")
+  )(error)
+
 /** The ASCII bytes `HTTP`, as they appear when an HTTP response is read as a frame size. */
 const http = 0x48_54_54_50
 
 /** The error for bytes that can't be split into frames. It recognizes an HTTP server. */
 export const notFrames = (name: string, { message, size }: FrameError): PulsarError.PulsarError => {
   if (size !== http) return nonsense(name, message)
-  const text = `${name} speaks HTTP; the service URL needs the port for clients, 6650 by default, or 6651 with TLS`
+  const text = `${name} speaks HTTP; the service URL needs the port for clients, 6650 by default, or 6651 with TLS, ` +
+    "or must begin with http:// or https://"
   return PulsarError.make("connect", new PulsarError.ProtocolError({ message: text }))
 }
 
@@ -72,8 +85,8 @@ const certificateCode = new RegExp(
 )
 
 /** Classifies a socket failure as a network error, or as a certificate error, which a retry won't fix. */
-export const ofSocket = (name: string, error: Socket.SocketError): PulsarError.PulsarError => {
-  const text = describe(error)
+export const ofSocket = (name: string, error: Socket.SocketError, plainScheme = "pulsar"): PulsarError.PulsarError => {
+  const text = describe(error, plainScheme)
   const cause = "cause" in error.reason ? error.reason.cause : undefined
   const code = cause instanceof Error && "code" in cause ? String(cause.code) : ""
   if (!certificateCode.test(code)) return lost(name, text, error.reason)
@@ -94,7 +107,7 @@ export const ofHandshake = (name: string, error: Socket.SocketError, hasTls: boo
 /** The errors that TLS reports when the peer doesn't speak TLS. A plain broker port just closes the connection. */
 const withoutTls = /before secure TLS connection|wrong version number|packet length too long/
 
-const describe = (error: Socket.SocketError): string => {
+const describe = (error: Socket.SocketError, plainScheme: string): string => {
   switch (error.reason._tag) {
     case "SocketCloseError":
       return "the broker closed the connection"
@@ -107,7 +120,7 @@ const describe = (error: Socket.SocketError): string => {
       const first = cause instanceof AggregateError ? cause.errors[0] : cause
       // OpenSSL ends its messages with a line break.
       const text = (first instanceof Error ? first.message : String(first)).split("\n")[0].trim()
-      return withoutTls.test(text) ? `${text}; a port without TLS does that, write pulsar:// for one` : text
+      return withoutTls.test(text) ? `${text}; a port without TLS does that, write ${plainScheme}:// for one` : text
     }
   }
 }

@@ -34,6 +34,7 @@ export interface Options {
   readonly connectionMaxIdle: Duration.Duration
   readonly clientVersion: string
   readonly closeRequests: Connection.ConnectionOptions["closeRequests"]
+  readonly schemasByRest?: Connection.ConnectionOptions["schemasByRest"]
 }
 
 /** How to reach a broker: the address to connect to and, if that address is a proxy, the broker behind it. */
@@ -54,6 +55,8 @@ export interface ConnectionPool {
   readonly recheck: () => void
   /** The number of connections in the pool, including those still connecting. */
   readonly size: () => number
+  /** False while the pool has a connection to a broker that is too old to report a missing topic. */
+  readonly reportsMissingTopics: () => boolean
   /** The connection to a broker, held until the caller's scope closes. Fails at once when the pool's scope has closed. */
   readonly get: (
     target: Target,
@@ -117,7 +120,9 @@ export const make = Effect.fnUntraced(function*(
   const written = new Set(options.serviceHosts.map((host) => ServiceUrl.format(host).toLowerCase()))
   const explain: ConnectionPool["explain"] = (target, error) => {
     const address = ServiceUrl.format(target.address)
-    return written.has(address.toLowerCase()) ? error : Errors.ofAdvertised(address, error)
+    return written.has(address.toLowerCase())
+      ? error
+      : Errors.ofAdvertised(address, error, options.schemasByRest !== undefined)
   }
   const leave = (key: ConnectionKey): void => {
     const name = nameOf(key.target, key.owner)
@@ -173,6 +178,7 @@ export const make = Effect.fnUntraced(function*(
     },
     recheck: () => open.forEach((connection) => connection.recheck()),
     size: () => currentKeys.size,
+    reportsMissingTopics: () => [...open].every((connection) => connection.reportsMissingTopics),
     explain,
     release: (owner) =>
       Effect.suspend(() =>

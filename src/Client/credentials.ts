@@ -9,7 +9,6 @@ import * as Redacted from "effect/Redacted"
 import type * as Auth from "../Auth.ts"
 import { runDetached } from "../internal/runDetached.ts"
 import * as PulsarError from "../PulsarError.ts"
-import type { TlsOptions } from "../Transport.ts"
 
 /** The credential fields of CONNECT and AUTH_RESPONSE. */
 export interface Shown {
@@ -90,16 +89,3 @@ export class Credentials {
     return this.last !== undefined && this.auth.forget?.(this.last) === true
   }
 }
-
-/** Resolves the `tls` option for one connection. If the option is an Effect, it runs each time. */
-export const tlsOf = (
-  tls: TlsOptions | Effect.Effect<TlsOptions, unknown> | undefined
-): Effect.Effect<TlsOptions | undefined, PulsarError.PulsarError> =>
-  Effect.isEffect(tls)
-    ? Effect.catchCause(runDetached(tls), (cause) => {
-      const error = Cause.squash(cause)
-      if (PulsarError.isPulsarError(error) && error.reason._tag === "InvalidConfigError") return Effect.fail(error)
-      const reason = new PulsarError.AuthenticationError({ message: "could not load the TLS settings", cause })
-      return Effect.fail(PulsarError.make("connect", reason))
-    })
-    : Effect.succeed(tls)

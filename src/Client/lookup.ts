@@ -1,9 +1,9 @@
 /**
  * The lookup service: finds a topic's broker, its number of partitions, and the topics of a namespace.
  *
- * Each request goes to a host of the service URL, or of the cluster that the topic has migrated to. `serviceHosts.ts`
+ * Each request goes to a host of the service URL, or of the cluster that the topic has migrated to. `anyHost.ts`
  * chooses the host. Redirects are followed with the broker's `authoritative` flag, up to a limit, so a redirect loop
- * ends in an error.
+ * ends in an error. `rest/rest.ts` asks the same questions of an `http://` or `https://` URL.
  */
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
@@ -14,6 +14,7 @@ import * as Frame from "../Protocol/frame.ts"
 import { type BaseCommand, type CommandTopicMigrated, pulsar } from "../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../PulsarError.ts"
 import * as TopicName from "../TopicName.ts"
+import { anyHost, type Cluster, type Path } from "./anyHost.ts"
 import type * as Connection from "./connection.ts"
 import type { ConnectionPool, Target } from "./connectionPool.ts"
 import type { TopicWatcher } from "./handlers.ts"
@@ -22,10 +23,7 @@ import * as ServerError from "./serverError.ts"
 import * as ServiceHosts from "./serviceHosts.ts"
 import * as ServiceUrl from "./serviceUrl.ts"
 
-/** The service hosts of a cluster, with their recent failures. */
-export interface Cluster {
-  hosts: ServiceHosts.ServiceHosts
-}
+export type { Cluster }
 
 /** Selects a namespace's persistent or non-persistent topics, by a regular expression that the broker evaluates. */
 export interface TopicQuery {
@@ -97,6 +95,13 @@ const modes = pulsar.proto.CommandGetTopicsOfNamespace.Mode
 /** A partition count above this is treated as corrupt, because each partition would open a session. */
 const maxPartitions = 100_000
 
+export const checkPartitions = (topic: string, partitions: number): Effect.Effect<number, PulsarError.PulsarError> =>
+  partitions <= maxPartitions ? Effect.succeed(partitions) : Effect.fail(PulsarError.make(
+    "partitions",
+    new PulsarError.ProtocolError({ message: `the broker said that the topic has ${partitions} partitions` }),
+    topic
+  ))
+
 export const make = (pool: ConnectionPool, options: Options): Lookup => {
   const { tls } = options.serviceUrl
   const turns = Semaphore.makeUnsafe(options.maxConcurrent)
@@ -131,42 +136,14 @@ export const make = (pool: ConnectionPool, options: Options): Lookup => {
       )
     }))
 
-  /** Tries a request on one service host after another, until one responds. It fails when each host has failed once. */
-  const anyHost = <A, R = never>(
-    cluster: Cluster,
-    attempt: (target: Target, path: Path) => Effect.Effect<A, PulsarError.PulsarError, R>
-  ): Effect.Effect<A, PulsarError.PulsarError, R> =>
-    Effect.clockWith((clock) => {
-      const note = (host: number, outcome: ServiceHosts.Outcome) => {
-        cluster.hosts = ServiceHosts.after(cluster.hosts, host, outcome, monotonicMillis(clock))
-      }
-      const tryHosts = ([host, ...others]: ReadonlyArray<number>): Effect.Effect<A, PulsarError.PulsarError, R> => {
-        const path: Path = { redirects: 0 }
-        return Effect.matchEffect(
-          attempt({ address: cluster.hosts.addresses[host], proxyToBroker: undefined }, path),
-          {
-            onSuccess: (answer) => {
-              note(host, "answered")
-              return Effect.succeed(answer)
-            },
-            onFailure: (error) => {
-              note(host, outcomeOf(error, path))
-              const isOfNoUse = cluster.hosts.failedAt[host] !== undefined
-              return isOfNoUse && others.length > 0 ? tryHosts(others) : Effect.fail(error)
-            }
-          }
-        )
-      }
-      return tryHosts(ServiceHosts.inOrder(cluster.hosts, monotonicMillis(clock)))
-    })
-
   /**
    * Parses the hosts of a URL, which must match this client's use of TLS. With `anyKind` any scheme is accepted: behind
    * a proxy the URL is only a name, and the proxy knows how to reach it.
    */
   const hostsOf = (url: string | null | undefined, anyKind: boolean): ServiceUrl.ServiceUrl["hosts"] | undefined => {
     const parsed = ServiceUrl.parse(url ?? "")
-    return parsed._tag === "Success" && (anyKind || parsed.success.tls === tls) ? parsed.success.hosts : undefined
+    if (parsed._tag === "Failure" || parsed.success.webPath !== undefined) return undefined
+    return anyKind || parsed.success.tls === tls ? parsed.success.hosts : undefined
   }
 
   /** Picks the usable hosts from a pair of plain and TLS URLs. */
@@ -240,14 +217,9 @@ export const make = (pool: ConnectionPool, options: Options): Lookup => {
         connection.request("partitions", topic, (requestId) => ({
           type: Frame.CommandType.PARTITIONED_METADATA,
           partitionMetadata: { topic, requestId, ...(mayCreate ? undefined : { metadataAutoCreationEnabled: false }) }
-        })), inBackground)).pipe(Effect.flatMap((answer) => {
-          const { partitions } = answer.partitionMetadataResponse!
-          return partitions <= maxPartitions ? Effect.succeed(partitions) : Effect.fail(PulsarError.make(
-            "partitions",
-            new PulsarError.ProtocolError({ message: `the broker said that the topic has ${partitions} partitions` }),
-            topic
-          ))
-        }))
+        })), inBackground)).pipe(
+        Effect.flatMap((answer) => checkPartitions(topic, answer.partitionMetadataResponse!.partitions))
+      )
 
   const isListed = makeIsListed((namespace) =>
     Effect.map(self.topics({ namespace, isPersistent: true, expression: ".*" }), ({ topics }) => topics)
@@ -331,16 +303,4 @@ export const make = (pool: ConnectionPool, options: Options): Lookup => {
     }
   }
   return self
-}
-
-/** The redirects that a lookup has followed. After a redirect, an unreachable broker isn't the service host's fault. */
-interface Path {
-  redirects: number
-}
-
-const outcomeOf = (error: PulsarError.PulsarError, { redirects }: Path): ServiceHosts.Outcome => {
-  if (redirects === 0 && ServerError.isHostFailure(error)) return "failed"
-  // A permanent error (rejected credentials, a missing topic) would be the same on every host, so it is no reason to
-  // try another host.
-  return error.isRetryable ? "refused" : "answered"
 }

@@ -36,8 +36,7 @@ export interface Stored {
   readonly version: bigint | undefined
 }
 
-/** The schema of a version, by default the latest. Undefined when the broker has none. */
-export const getSchema = (
+const askConnection = (
   connection: Connection,
   topic: string,
   version?: bigint
@@ -55,6 +54,21 @@ export const getSchema = (
       () => Effect.succeed(undefined)
     )
   )
+
+/** The schema of a version, by default the latest. Undefined when the broker has none. */
+export const getSchema = (
+  connection: Connection,
+  topic: string,
+  version?: bigint
+): Effect.Effect<Stored | undefined, PulsarError> => {
+  const { schemasByRest } = connection.options
+  if (schemasByRest === undefined) return askConnection(connection, topic, version)
+  return Effect.flatMap(schemasByRest(topic, version), (answer) =>
+    // After a lost connection the client may be on another cluster, where the version names another schema.
+    answer === "unknown" || connection.lost !== undefined
+      ? askConnection(connection, topic, version)
+      : Effect.succeed(answer))
+}
 
 /** Registers an additional schema for a producer, and returns its version. */
 export const getOrCreateSchema = (

@@ -29,11 +29,16 @@ const permanentRejections: ReadonlyArray<readonly [words: RegExp, remedy: string
   [/reserved subscription name/, "choose another name for the subscription"]
 ]
 
+export const permanentRejectionOf = (message: string): PulsarError.Reason | undefined => {
+  const remedy = permanentRejections.find(([words]) => words.test(message))?.[1]
+  return remedy === undefined ? undefined : new PulsarError.NotAllowedError({ message: `${message}; ${remedy}` })
+}
+
 /** Converts a broker's error code and text, which may be empty, to a reason. */
 export const toReason = (code: number, text: string): PulsarError.Reason => {
   const message = tidyText(text) || (names.get(code) ?? `unknown error ${code}`)
-  const remedy = permanentRejections.find(([words]) => words.test(message))?.[1]
-  if (remedy !== undefined) return new PulsarError.NotAllowedError({ message: `${message}; ${remedy}` })
+  const rejection = permanentRejectionOf(message)
+  if (rejection !== undefined) return rejection
   // Pulsar 2.10 reports a missing namespace as a failure of its metadata store.
   if (code === codes.MetadataError && message.endsWith("Namespace not found")) {
     return new PulsarError.TopicNotFoundError({ message })

@@ -1,5 +1,5 @@
 /**
- * Parses service URLs: `pulsar://host:port,host:port` and `pulsar+ssl://...`.
+ * Parses service URLs: `pulsar://host:port,host:port`, `pulsar+ssl://...`, `http://...` and `https://...`.
  */
 import * as Result from "effect/Result"
 import { unquote } from "../internal/credentialText.ts"
@@ -14,13 +14,16 @@ export interface HostPort {
 export interface ServiceUrl {
   readonly tls: boolean
   readonly hosts: readonly [HostPort, ...Array<HostPort>]
+  /** Present if the hosts are web servers: the path before Pulsar's own paths, which is usually empty. */
+  readonly webPath?: string
 }
 
 /** Formats an address as `host:port`, with an IPv6 address in brackets. */
 export const format = (address: HostPort): string =>
   `${address.host.includes(":") ? `[${address.host}]` : address.host}:${address.port}`
 
-const scheme = /^pulsar(\+ssl)?:\/\/\s*/i
+const scheme = /^(pulsar|pulsar\+ssl|https?):\/\/\s*/i
+const defaultPorts: Readonly<Record<string, number>> = { "pulsar": 6650, "pulsar+ssl": 6651, "http": 80, "https": 443 }
 const hostPort = /^(\[[0-9a-fA-F:.]+\]|[^:[\]/\s"']+)(?::(\d{1,5}))?\/?$/
 
 /**
@@ -39,22 +42,33 @@ export const parse = (url: string): Result.Result<ServiceUrl, string> => {
     // Hide the URL's query in the error, because it may contain a token.
     const shown = url.replace(/([?#=]).*/s, "$1...")
     return Result.fail(
-      `${JSON.stringify(shown)} is not a service URL; write pulsar://host:6650 or pulsar+ssl://host:6651`
+      `${JSON.stringify(shown)} is not a service URL; write pulsar://host:6650, pulsar+ssl://host:6651, ` +
+        "http://host:8080 or https://host:8443"
     )
   }
-  const tls = match[1] !== undefined
+  const kind = match[1].toLowerCase()
+  const isWeb = kind.startsWith("http")
   const hosts: Array<HostPort> = []
+  let webPath = ""
   for (const part of list) {
-    const own = scheme.exec(part)
-    if (own !== null && (own[1] !== undefined) !== tls) {
-      return Result.fail("the service URL mixes pulsar:// and pulsar+ssl://; all its hosts need the same")
-    }
-    const parts = hostPort.exec(part.replace(scheme, ""))
-    const port = parts?.[2] === undefined ? (tls ? 6651 : 6650) : Number(parts[2])
-    if (parts === null || port < 1 || port > 65535) {
+    const own = scheme.exec(part)?.[1].toLowerCase() ?? kind
+    if (own !== kind) return Result.fail(`the service URL mixes ${kind}:// and ${own}://; all its hosts need the same`)
+    const [, address, tail] = /^([^/]*)(.*)$/s.exec(part.replace(scheme, ""))!
+    const path = isWeb ? tail.replace(/(\/admin\/v2)?\/*$/, "") : ""
+    const parts = hostPort.exec(isWeb ? address : address + tail)
+    const port = parts?.[2] === undefined ? defaultPorts[kind] : Number(parts[2])
+    if (parts === null || port < 1 || port > 65535 || (isWeb && !URL.canParse(`http://${address}`))) {
       return Result.fail(`${JSON.stringify(part)} in the service URL is not host:port`)
     }
+    if (path !== "" && webPath !== "" && path !== webPath) {
+      return Result.fail("the hosts of the service URL have different paths; write one path, after the last host")
+    }
+    webPath ||= path
     hosts.push({ host: parts[1].replace(/^\[|\]$/g, ""), port })
   }
-  return Result.succeed({ tls, hosts: hosts as [HostPort, ...Array<HostPort>] })
+  return Result.succeed({
+    tls: kind === "pulsar+ssl" || kind === "https",
+    hosts: hosts as [HostPort, ...Array<HostPort>],
+    ...(isWeb && { webPath })
+  })
 }

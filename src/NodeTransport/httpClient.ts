@@ -7,10 +7,10 @@ import * as HttpClient from "effect/http/HttpClient"
 import * as HttpClientError from "effect/http/HttpClientError"
 import * as Layer from "effect/Layer"
 import { Agent } from "node:https"
-import { tlsOf } from "../Client/credentials.ts"
-import { makeSecureContext } from "../NodeTransport/secureContext.ts"
 import { invalidConfig } from "../PulsarError.ts"
 import type { TlsOptions } from "../Transport.ts"
+import { tlsOf } from "../Transport/tlsOf.ts"
+import { makeSecureContext } from "./secureContext.ts"
 
 type Tls = TlsOptions | Effect.Effect<TlsOptions, unknown>
 
@@ -27,7 +27,7 @@ const agentFor = Effect.fnUntraced(function*(url: string, source: Tls) {
   })
 })
 
-const withTls = (tls: Tls): HttpClient.HttpClient =>
+export const withTls = (tls: Tls): HttpClient.HttpClient =>
   HttpClient.makeWith<never, never, HttpClientError.HttpClientError, never>(
     Effect.flatMap((request) =>
       agentFor(request.url, tls).pipe(

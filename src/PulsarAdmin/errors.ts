@@ -1,5 +1,5 @@
 /**
- * The guards that tell why an admin call failed. They test the error reasons that `refusals.ts` chooses.
+ * The guards that tell why an admin call failed. They test the error reasons that `Client/rest/status.ts` chooses.
  */
 import type { PulsarError } from "../PulsarError.ts"
 

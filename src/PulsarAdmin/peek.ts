@@ -4,6 +4,7 @@
 import * as Option from "effect/Option"
 import * as Result from "effect/Result"
 import * as Schema from "effect/Schema"
+import { wordless } from "../Client/rest/status.ts"
 import { fromPairs } from "../internal/properties.ts"
 import { MessageId } from "../MessageId.ts"
 import { readBatch } from "../Protocol/batchView.ts"
@@ -11,7 +12,7 @@ import * as Uint64 from "../Protocol/uint64.ts"
 import * as PulsarError from "../PulsarError.ts"
 import type { PeekedMessage } from "./admin.ts"
 import type { Target } from "./names.ts"
-import { headersTooLarge, wordless } from "./refusals.ts"
+import { headersTooLarge } from "./refusals.ts"
 import type { Answer } from "./rest.ts"
 
 const parseProperties = Schema.decodeUnknownOption(Schema.fromJsonString(Schema.Record(Schema.String, Schema.String)))

@@ -16,13 +16,15 @@ import { Buffer } from "node:buffer"
 import * as Auth from "../Auth.ts"
 import * as Backoff from "../Client/backoff.ts"
 import { Credentials, type Shown } from "../Client/credentials.ts"
+import { headersOf, redirectOf } from "../Client/rest/requestRules.ts"
+import { reasonOfStatus } from "../Client/rest/status.ts"
 import { formatJson, parseJson } from "../Codec/plainData.ts"
 import { advice } from "../internal/advice.ts"
 import { tooLate } from "../internal/withTimeLimit.ts"
 import * as PulsarError from "../PulsarError.ts"
 import type { Call, Method, Options } from "./admin.ts"
 import { checkClient } from "./optionRules.ts"
-import { mayRepeat, reasonOfFailure, reasonOfStatus, type RequestKind } from "./refusals.ts"
+import { mayRepeat, reasonOfFailure, type RequestKind } from "./refusals.ts"
 
 export interface Answer {
   readonly status: number
@@ -71,18 +73,6 @@ export const parseAdminUrl = (
   return scheme !== "" && !hosts.endsWith(":") && bases.every((base) => URL.canParse(base))
     ? Result.succeed(bases)
     : Result.fail(`${name} is not the address of an admin API; write http://host:8080 or https://host:8443`)
-}
-
-const headersOf = ({ authData, authMethodName }: Shown): Call<Record<string, string>> => {
-  if (authMethodName === "none") return Effect.succeed({})
-  const method = { "x-pulsar-auth-method-name": authMethodName }
-  if (authData === undefined || authData.length === 0) return Effect.succeed(method)
-  const secret = Buffer.from(authData)
-  const authorization = authMethodName === "basic" ? `Basic ${secret.toString("base64")}` : `Bearer ${secret}`
-  // Check the header here, because an HTTP client would quote the whole token in its error.
-  return /[^ -~]/.test(authorization)
-    ? invalid("the token of auth has characters that an HTTP header cannot hold")
-    : Effect.succeed({ ...method, authorization })
 }
 
 const withoutNulls = (value: unknown): unknown =>
@@ -148,26 +138,18 @@ export const makeRest = Effect.fnUntraced(function*(
   })
 
   const follow = Effect.fnUntraced(function*(method: Method, url: URL, shown: Shown, json: string | undefined) {
-    const headers = yield* headersOf(shown)
+    const headers = yield* Effect.catch(Effect.fromResult(headersOf(shown)), invalid)
     for (let redirects = 0; redirects <= maxRedirects; redirects++) {
       const request = HttpClientRequest.make(method)(url, { headers })
       const answer: Answer = yield* Effect.catch(
         execute(json === undefined ? request : HttpClientRequest.bodyText(request, json, "application/json")),
         (error) => fail(reasonOfFailure(url.host, error))
       )
-      const { location } = answer.headers
-      const isRedirect = location !== undefined && answer.status >= 300 && answer.status < 400
-      const next = isRedirect ? URL.parse(location, url.href) : null
-      if (next === null) return answer
-      if (answer.status < 307) {
-        const message = `${url.host} answers ${answer.status} and points to ${next.origin}${next.pathname}, ` +
-          `which no broker does; ${advice.checkAdminUrl}`
-        return yield* fail(new PulsarError.NotAllowedError({ message }))
-      }
-      if (next.protocol !== "https:" && next.protocol !== url.protocol) {
-        const message = `${url.host} redirects to ${next.origin}, which has no TLS; give the brokers a TLS web port`
-        return yield* fail(new PulsarError.NotAllowedError({ message }))
-      }
+      const next = yield* Effect.catch(
+        Effect.fromResult(redirectOf(url, answer, advice.checkAdminUrl)),
+        (message) => fail(new PulsarError.NotAllowedError({ message }))
+      )
+      if (next === undefined) return answer
       url = next
     }
     const message = `no broker took the request after ${maxRedirects} redirects`

@@ -33,7 +33,9 @@ const circumstancesOf = (
   timeoutSeconds: timeout
 })
 
-/** The cluster's address for the binary protocol. */
+const hasTls = (url: string): boolean => /^(pulsar\+ssl|https):/i.test(url)
+
+/** The cluster's service URL. */
 export const urlOf = (input: Connection) => setting(input.url, "PULSAR_URL")
 
 /** The send timeout: `--timeout`, but at least 30 seconds, because a receipt may take longer than other responses. */
@@ -51,9 +53,12 @@ export const run = <A, E, R>(command: string, input: Connection & Subject, work:
       if (url === undefined) {
         return yield* Errors.usage("no broker is named: pass --url pulsar://HOST:6650, or set PULSAR_URL")
       }
-      const isSecure = /^pulsar\+ssl:/i.test(url)
+      const isSecure = hasTls(url)
       const connection = yield* withTlsVariables(input, isSecure)
-      const tls = yield* tlsOf(connection, isSecure ? undefined : "use a --url that begins with pulsar+ssl://")
+      const tls = yield* tlsOf(
+        connection,
+        isSecure ? undefined : "use a --url that begins with pulsar+ssl:// or https://"
+      )
       const { auth, secret, source } = yield* authOf(connection)
       circumstances = { ...circumstances, url, credentials: source, secret }
       const client = PulsarClient.layer({
@@ -108,7 +113,7 @@ export const runAdmin = <A, E, R>(command: string, input: AdminConnection & Subj
       }
       yield* Effect.mapError(Effect.fromResult(parseAdminUrl(adminUrl, "--admin-url", "--basic-auth")), Errors.usage)
       const isSecure = /^https:/i.test(adminUrl)
-      const isTlsForClient = !isSecure && /^pulsar\+ssl:/i.test((yield* urlOf(input)) ?? "")
+      const isTlsForClient = !isSecure && hasTls((yield* urlOf(input)) ?? "")
       const hint = isSecure ? undefined : "use an --admin-url that begins with https://"
       const connection = yield* withTlsVariables(input, isSecure)
       const tls = isTlsForClient ? undefined : yield* tlsOf(connection, hint)

@@ -67,12 +67,19 @@ const loginOf = (plugin: string, text: string): Variables => {
       return { PULSAR_BASIC_AUTH: `${userId}:${password}` }
     }
     case "AuthenticationOAuth2": {
-      const { audience, issuerUrl, privateKey, scope } = params("privateKey")
+      const byCertificate = params()["tokenEndpointAuthMethod"]?.toLowerCase() === "tls_client_auth"
+      const all = byCertificate ? params("issuerUrl", "tlsCertFile", "tlsKeyFile") : params("privateKey")
       return {
-        PULSAR_OAUTH2_KEY_FILE: privateKey,
-        PULSAR_OAUTH2_ISSUER: issuerUrl,
-        PULSAR_OAUTH2_AUDIENCE: audience,
-        PULSAR_OAUTH2_SCOPE: scope
+        ...(!byCertificate ? { PULSAR_OAUTH2_KEY_FILE: all["privateKey"] } : {
+          // The default of Pulsar's Java client.
+          PULSAR_OAUTH2_CLIENT_ID: all["clientId"] || "pulsar-client",
+          PULSAR_OAUTH2_CERT_FILE: all["tlsCertFile"],
+          PULSAR_OAUTH2_CERT_KEY_FILE: all["tlsKeyFile"],
+          PULSAR_OAUTH2_CA_FILE: all["trustCertsFilePath"]
+        }),
+        PULSAR_OAUTH2_ISSUER: all["issuerUrl"],
+        PULSAR_OAUTH2_AUDIENCE: all["audience"],
+        PULSAR_OAUTH2_SCOPE: all["scope"]
       }
     }
     default:
@@ -98,7 +105,7 @@ export const variablesOf = (text: string): Result.Result<Variables, string> =>
         throw new Error("it has neither brokerServiceUrl nor webServiceUrl")
       }
       return {
-        PULSAR_URL: get("brokerServiceUrl"),
+        PULSAR_URL: get("brokerServiceUrl") || adminUrl,
         PULSAR_ADMIN_URL: adminUrl,
         PULSAR_CA_FILE: get("tlsTrustCertsFilePath"),
         PULSAR_CERT_FILE: get("tlsCertificateFilePath"),

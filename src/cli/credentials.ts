@@ -16,11 +16,12 @@ import * as Errors from "./errors.ts"
 import type { Connection } from "./flags.ts"
 import { ConfigFile, setting } from "./variables.ts"
 
+const orVariable = (flag: Option.Option<string>, name: string) =>
+  Option.isSome(flag) ? Effect.succeed(flag) : Effect.map(setting(flag, name), Option.fromUndefinedOr)
+
 /** The flags, with the variables of TLS filled in. An address without TLS ignores those variables. */
 export const withTlsVariables = Effect.fnUntraced(function*(input: Connection, isSecure: boolean) {
   if (!isSecure) return input
-  const orVariable = (flag: Option.Option<string>, name: string) =>
-    Option.isSome(flag) ? Effect.succeed(flag) : Effect.map(setting(flag, name), Option.fromUndefinedOr)
   return {
     ...input,
     ca: yield* orVariable(input.ca, "PULSAR_CA_FILE"),
@@ -46,6 +47,23 @@ const readPemFile = Effect.fnUntraced(function*(flag: string, what: string, give
     : yield* Errors.failure(`${shownName(given.value)} holds no ${what} in PEM form; check ${flag}`)
 })
 
+/** Reads the files of the flags `ca`, `cert` and `cert-key`, whose names begin with `prefix`. */
+const readTls = Effect.fnUntraced(function*(
+  prefix: string,
+  { allowInsecure, ca, cert, certKey }: Pick<Connection, "allowInsecure" | "ca" | "cert" | "certKey">
+) {
+  const certificates = {
+    ca: yield* readPemFile(`${prefix}ca`, "certificate", ca),
+    cert: yield* readPemFile(`${prefix}cert`, "certificate", cert)
+  }
+  const key = yield* readPemFile(`${prefix}cert-key`, "private key", Option.orElse(certKey, () => cert))
+  const tls: TlsOptions = { ...certificates, key: key === undefined ? undefined : Redacted.make(key), allowInsecure }
+  const checked = makeSecureContext(tls)
+  return checked._tag === "Success"
+    ? tls
+    : yield* Errors.failure(checked.failure.replaceAll("tls.key", `${prefix}cert-key`).replaceAll("tls.", prefix))
+})
+
 /** Builds the TLS options. `hint` tells the user how to turn TLS on, and is undefined if the URL already uses TLS. */
 export const tlsOf = Effect.fnUntraced(function*(input: Connection, hint: string | undefined) {
   const { allowInsecure, ca, cert, certKey } = input
@@ -54,16 +72,7 @@ export const tlsOf = Effect.fnUntraced(function*(input: Connection, hint: string
     const flag = allowInsecure ? "--allow-insecure" : flags.find(([, value]) => Option.isSome(value))?.[0]
     return flag === undefined ? undefined : yield* Errors.usage(`${flag} is about TLS; ${hint}`)
   }
-  const certificates = {
-    ca: yield* readPemFile("--ca", "certificate", ca),
-    cert: yield* readPemFile("--cert", "certificate", cert)
-  }
-  const key = yield* readPemFile("--cert-key", "private key", Option.orElse(certKey, () => cert))
-  const tls: TlsOptions = { ...certificates, key: key === undefined ? undefined : Redacted.make(key), allowInsecure }
-  const checked = makeSecureContext(tls)
-  return checked._tag === "Success"
-    ? tls
-    : yield* Errors.failure(checked.failure.replaceAll("tls.key", "--cert-key").replaceAll("tls.", "--"))
+  return yield* readTls("--", input)
 })
 
 /** Chooses the authentication method. A method given by a flag overrides the variables of the other methods. */
@@ -87,6 +96,30 @@ const choose = Effect.fnUntraced(function*(input: Connection) {
   return chosen.at(0)
 })
 
+/** The certificate for the issuer, if any. `--oauth2-client-secret` overrides one from the environment. */
+const issuerTlsOf = Effect.fnUntraced(
+  function*({ oauth2Ca, oauth2Cert, oauth2CertKey, oauth2ClientSecret }: Connection) {
+    const cert = Option.isSome(oauth2ClientSecret)
+      ? oauth2Cert
+      : yield* orVariable(oauth2Cert, "PULSAR_OAUTH2_CERT_FILE")
+    if (Option.isNone(cert)) {
+      if (Option.isNone(oauth2Ca) && Option.isNone(oauth2CertKey)) return undefined
+      return yield* Errors.usage("--oauth2-ca and --oauth2-cert-key need --oauth2-cert")
+    }
+    if (Option.isSome(oauth2ClientSecret)) {
+      return yield* Errors.usage("--oauth2-cert and --oauth2-client-secret exclude each other")
+    }
+    return yield* readTls("--oauth2-", {
+      cert,
+      certKey: Option.isSome(oauth2Cert)
+        ? oauth2CertKey
+        : yield* orVariable(oauth2CertKey, "PULSAR_OAUTH2_CERT_KEY_FILE"),
+      ca: yield* orVariable(oauth2Ca, "PULSAR_OAUTH2_CA_FILE"),
+      allowInsecure: false
+    })
+  }
+)
+
 const oauth2Of = Effect.fnUntraced(function*(input: Connection, flag: string, value: string) {
   // With --oauth2-issuer, ignore the token endpoint from the environment. It belongs to another issuer, and must not get this
   // client secret.
@@ -97,17 +130,32 @@ const oauth2Of = Effect.fnUntraced(function*(input: Connection, flag: string, va
   const options = {
     tokenEndpoint,
     audience: yield* setting(input.oauth2Audience, "PULSAR_OAUTH2_AUDIENCE"),
-    scope: yield* setting(input.oauth2Scope, "PULSAR_OAUTH2_SCOPE"),
-    allowInsecure: input.allowInsecure
+    scope: yield* setting(input.oauth2Scope, "PULSAR_OAUTH2_SCOPE")
   }
-  if (flag === "--oauth2-key-file") return yield* Auth.oauth2KeyFile(Redacted.make(value), { ...options, issuerUrl })
+  const { allowInsecure } = input
+  if (flag === "--oauth2-key-file") {
+    if (Option.isSome(input.oauth2Cert)) {
+      return yield* Errors.usage("--oauth2-cert needs --oauth2-client-id, and no key file")
+    }
+    return yield* Auth.oauth2KeyFile(Redacted.make(value), { ...options, allowInsecure, issuerUrl })
+  }
+  const tls = yield* issuerTlsOf(input)
+  if (issuerUrl !== undefined && tls !== undefined) {
+    return yield* Auth.oauth2Certificate({ ...options, issuerUrl, clientId: value, tls })
+  }
   const secret = yield* setting(input.oauth2ClientSecret, "PULSAR_OAUTH2_CLIENT_SECRET")
   if (issuerUrl === undefined || secret === undefined) {
     return yield* Errors.usage(
-      `${flag} needs --oauth2-issuer and --oauth2-client-secret (or PULSAR_OAUTH2_CLIENT_SECRET)`
+      `${flag} needs --oauth2-issuer and --oauth2-client-secret (or PULSAR_OAUTH2_CLIENT_SECRET, or --oauth2-cert)`
     )
   }
-  return yield* Auth.oauth2({ ...options, issuerUrl, clientId: value, clientSecret: Redacted.make(secret) })
+  return yield* Auth.oauth2({
+    ...options,
+    allowInsecure,
+    issuerUrl,
+    clientId: value,
+    clientSecret: Redacted.make(secret)
+  })
 }, Effect.provide(FetchHttpClient.layer))
 
 /** Builds the client's `auth`. `source` is the flag or variable that supplied the credentials. */
@@ -119,7 +167,10 @@ export const authOf = Effect.fnUntraced(function*(input: Connection) {
     input.oauth2TokenEndpoint,
     input.oauth2Audience,
     input.oauth2Scope,
-    input.oauth2ClientSecret
+    input.oauth2ClientSecret,
+    input.oauth2Cert,
+    input.oauth2CertKey,
+    input.oauth2Ca
   ]
   if (!isOAuth2 && details.some(({ _tag }) => _tag === "Some")) {
     return yield* Errors.usage("OAuth 2 needs --oauth2-key-file or --oauth2-client-id")

@@ -237,6 +237,7 @@ const flagAdvice: Readonly<Record<Advice, string>> = {
   checkAdminUrl: "check --admin-url",
   useTlsForIssuer: "write https://, or pass --allow-insecure",
   trustTokenEndpoint: "if you trust that address, pass it as --oauth2-token-endpoint",
+  checkIssuerTls: "check --oauth2-ca and --oauth2-cert",
   nameIssuer: "add the field, or pass --oauth2-issuer",
   registerNothing: fitSchema,
   changeCodec: fitSchema,

@@ -152,7 +152,8 @@ export const connection = {
   url: Flag.String("url").pipe(
     Flag.withMetavar("URL"),
     Flag.withDescription(
-      "The broker: pulsar://HOST:6650, or pulsar+ssl://HOST:6651; several hosts with commas. Default: PULSAR_URL"
+      "The broker: pulsar://HOST:6650, pulsar+ssl://HOST:6651, or its http(s):// URL; several hosts with commas. " +
+        "Default: PULSAR_URL"
     ),
     Flag.optional
   ),
@@ -182,6 +183,17 @@ export const connection = {
     Flag.withDescription("OAuth 2 without a key file. Better in PULSAR_OAUTH2_CLIENT_SECRET"),
     Flag.optional
   ),
+  oauth2Cert: text(
+    "oauth2-cert",
+    "FILE",
+    "OAuth 2: a certificate in place of the secret. Default: PULSAR_OAUTH2_CERT_FILE"
+  ),
+  oauth2CertKey: text(
+    "oauth2-cert-key",
+    "FILE",
+    "The private key of --oauth2-cert. Default: PULSAR_OAUTH2_CERT_KEY_FILE, or the key in the same file"
+  ),
+  oauth2Ca: text("oauth2-ca", "FILE", "With --oauth2-cert: the issuer's authority. Default: PULSAR_OAUTH2_CA_FILE"),
   oauth2Audience: text("oauth2-audience", "TEXT", "OAuth 2: the audience. Default: PULSAR_OAUTH2_AUDIENCE"),
   oauth2Scope: text("oauth2-scope", "TEXT", "OAuth 2: the scopes. Default: PULSAR_OAUTH2_SCOPE"),
   ca: text("ca", "FILE", "Certificates to trust instead of the system's, for TLS. Default: PULSAR_CA_FILE"),

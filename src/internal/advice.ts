@@ -5,6 +5,7 @@ export const advice = {
   checkAdminUrl: "check adminUrl",
   useTlsForIssuer: "write https://, or set allowInsecure",
   trustTokenEndpoint: "if you trust that address, set tokenEndpoint to it",
+  checkIssuerTls: "check ca, cert and key in the option tls of Auth.oauth2Certificate",
   nameIssuer: "add the field, or set the option issuerUrl",
   registerNothing: "change the codec, or register nothing (Codec.withoutSchema)",
   // Keep this after `registerNothing`, which begins with the same words: the command line replaces the texts in this order.

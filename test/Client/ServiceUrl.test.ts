@@ -23,7 +23,13 @@ const wrong: ReadonlyArray<unknown> = [
   "pulsar:///",
   "pulsar+ssl://",
   "http://",
-  "http://host:8080",
+  "ftp://host:8080",
+  "http://a,https://b",
+  "http://a,pulsar://b",
+  "http://a/x,b/y",
+  "http://a%b",
+  "https://user:s3cret@host",
+  "https://host/?token=s3cret",
   "pulsar://host:0",
   "pulsar://host:65536",
   "pulsar://host:-1",
@@ -69,6 +75,15 @@ describe("ServiceUrl", () => {
       { host: "b", port: 6651 },
       { host: "127.0.0.1", port: 3 }
     ])
+  })
+
+  it("parses the hosts and the path of an http:// or https:// URL", () => {
+    assert.deepStrictEqual(parsed("http://a/"), { tls: false, hosts: [{ host: "a", port: 80 }], webPath: "" })
+    assert.deepStrictEqual(parsed("HTTPS://a:8443,[::1]/pulsar/admin/v2/"), {
+      tls: true,
+      hosts: [{ host: "a", port: 8443 }, { host: "::1", port: 443 }],
+      webPath: "/pulsar"
+    })
   })
 
   it.each([

@@ -56,6 +56,7 @@ const rig = Effect.fnUntraced(function*(
       outages: yield* Outages.make,
       pool: {
         abandon: () => {},
+        reportsMissingTopics: () => true,
         explain: (_, error) => error,
         recheck: () => {},
         release: () => Effect.void,

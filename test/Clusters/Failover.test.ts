@@ -294,7 +294,7 @@ describe("switching clusters from the application", () => {
       const { a, b, client } = yield* startPair({ token: "secret" })
       const outcomeOf = (to: Clusters.Cluster) =>
         Effect.map(Effect.flip(client.switchTo(to)), ({ reason }) => [reason._tag, client.serviceUrl])
-      assert.deepStrictEqual(yield* outcomeOf({ serviceUrl: "http://b" }), ["InvalidConfigError", a.serviceUrl])
+      assert.deepStrictEqual(yield* outcomeOf({ serviceUrl: "ftp://b" }), ["InvalidConfigError", a.serviceUrl])
       assert.deepStrictEqual(yield* outcomeOf(b), ["AuthenticationError", b.serviceUrl])
       const away = yield* Effect.andThen(a.stop, fork(outcomeOf(a)))
       yield* TestClock.adjust("31 seconds")

@@ -15,7 +15,7 @@ export type Tap = Effect.Success<ReturnType<typeof tap>>
 
 export const tap = Effect.fnUntraced(function*(
   serviceUrl: string,
-  options: Omit<PulsarClient.Options, "serviceUrl"> = {}
+  options: Partial<PulsarClient.Options> = {}
 ) {
   const { hostname, port } = new URL(serviceUrl)
   const passed: Array<{ readonly name: CommandName; readonly command: BaseCommand }> = []
@@ -56,16 +56,20 @@ export const tap = Effect.fnUntraced(function*(
     () => Effect.sync(stop)
   )
   const own = { host: "127.0.0.1", port: (server.address() as Net.AddressInfo).port }
+  const webPort = options.serviceUrl?.startsWith("http") ? Number(new URL(options.serviceUrl).port) : undefined
   // Whichever address a lookup names, the connection goes through here.
   const transport = Layer.effect(
     Transport.Transport,
     Effect.map(
       Transport.Transport,
-      ({ connect }) => Transport.Transport.of({ connect: (address) => connect({ ...address, ...own }) })
+      ({ connect }) =>
+        Transport.Transport.of({
+          connect: (address) => connect(address.port === webPort ? address : { ...address, ...own })
+        })
     )
   ).pipe(Layer.provide(NodeTransport.layer))
   return {
-    client: yield* Effect.provide(PulsarClient.make({ ...options, serviceUrl }), transport),
+    client: yield* Effect.provide(PulsarClient.make({ serviceUrl, ...options }), transport),
     /** Cuts the client off for good, as a crash of its process does. */
     stop,
     /** The names of the commands that have passed, in both directions. */

@@ -45,7 +45,7 @@ describe.skipIf("missing" in given)("a real Pulsar", () => {
   transactions("transactions on Pulsar", () => broker)
   describe.skipIf(because(version === "2.10.5", "before Pulsar 3.2.3: a topic's last id may name a marker"))(
     "the command line",
-    () => commandLine(() => running)
+    () => commandLine(() => ({ ...running, serviceUrl: broker.clientUrl }))
   )
 
   test("every way of sending gets the client's messageProperties", () => everyWayOfSending, {
@@ -105,7 +105,7 @@ describe.skipIf("missing" in given)("a real Pulsar", () => {
   test("a coordinator with too many transactions doesn't respond, and the error names the setting", () =>
     Effect.gen(function*() {
       yield* needs("2.11", "a coordinator has no limit")
-      const impatient = PulsarClient.layer({ serviceUrl: broker.serviceUrl, operationTimeout: "3 seconds" })
+      const impatient = PulsarClient.layer({ serviceUrl: broker.clientUrl, operationTimeout: "3 seconds" })
       // Any of them may be the one too many: a loop that another test interrupted while it began still holds a place.
       let nested: Effect.Effect<void, Error, PulsarClient.PulsarClient> = Effect.void
       for (let open = 0; open <= maxOpen; open++) nested = committed(Transaction.outside(nested))

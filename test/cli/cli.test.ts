@@ -326,13 +326,13 @@ describe.concurrent("the command line without a broker", () => {
   const failures: ReadonlyArray<readonly [title: string, code: number, message: RegExp, args: ReadonlyArray<string>]> =
     [
       ["no URL", 2, /--url pulsar:\/\/HOST:6650, or set PULSAR_URL/, ["produce", "t", "-m", "x"]],
-      ["a URL of the web", 2, /not a service URL; write pulsar:\/\//, [
+      ["a URL of another scheme", 2, /not a service URL; write pulsar:\/\//, [
         "produce",
         "t",
         "-m",
         "x",
         "--url",
-        "http://a:1"
+        "ftp://a:1"
       ]],
       [
         "a host that doesn't exist",

@@ -34,7 +34,7 @@ export const activity = (name: string, getBroker: () => Broker) =>
 
     test("the consumer with the lowest priority level is active, and each change is reported once", () =>
       Effect.gen(function*() {
-        yield* needs("4.0", "priorityLevel is ignored on a topic without partitions")
+        yield* needs("3.0.7", "priorityLevel is ignored on a topic without partitions")
         const topic = textTopic()
         const second = yield* watched({ topic, priorityLevel: 1 })
         const third = yield* watched({ topic, priorityLevel: 2 })
@@ -63,7 +63,7 @@ export const activity = (name: string, getBroker: () => Broker) =>
     for (const [way, consume] of Object.entries(ways)) {
       test(`${way}: a Failover consumer that turns passive starts no further handler`, (broker) =>
         Effect.gen(function*() {
-          yield* needs("4.0", "priorityLevel is ignored on a topic without partitions")
+          yield* needs("3.0.7", "priorityLevel is ignored on a topic without partitions")
           const topic = textTopic()
           const old = yield* watched({ topic, priorityLevel: 1 })
           const producer = yield* Producer.make({ topic, batching: false })
@@ -92,7 +92,7 @@ export const activity = (name: string, getBroker: () => Broker) =>
     test("a Failover consumer that has lost its connection gives no queued message", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()
-        const wire = yield* tap(broker.serviceUrl)
+        const wire = yield* tap(broker.serviceUrl, { serviceUrl: broker.clientUrl })
         const old = yield* Effect.provideService(watched({ topic }), PulsarClient.PulsarClient, wire.client)
         yield* (yield* Producer.make({ topic })).sendAll(["0", "1"])
         yield* old.consumer.receive
@@ -144,7 +144,7 @@ export const activity = (name: string, getBroker: () => Broker) =>
 
     test("asking for the partitions of a topic doesn't create it", () =>
       Effect.gen(function*() {
-        yield* needs("3.3.1", "the broker answers for a topic that doesn't exist")
+        yield* needs("3.0.7", "the broker answers for a topic that doesn't exist")
         const topic = textTopic()
         assert.strictEqual((yield* Effect.flip(PulsarClient.partitions(topic))).reason._tag, "TopicNotFoundError")
         assert.strictEqual((yield* Effect.flip(PulsarClient.partitions("a/b"))).reason._tag, "InvalidConfigError")

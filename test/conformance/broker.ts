@@ -8,6 +8,8 @@ import { admin } from "../pulsar/admin.ts"
 /** A broker under test. Topics are full names. */
 export interface Broker extends SchemaAdmin {
   readonly serviceUrl: string
+  /** The service URL for clients under test: `serviceUrl`, or with PULSAR_TEST_HTTP the broker's `http://` URL. */
+  readonly clientUrl: string
   /** In a process of its own: this one's memory is the client's. */
   readonly isElsewhere: boolean
   readonly createPartitionedTopic: (topic: string, partitions: number) => Promise<void>
@@ -34,6 +36,7 @@ export interface Broker extends SchemaAdmin {
 
 export const ofTestBroker = (broker: TestBroker.TestBroker): Broker => ({
   serviceUrl: broker.serviceUrl,
+  clientUrl: broker.serviceUrl,
   isElsewhere: false,
   setSchemaPolicy: async (namespace, policy) => {
     broker.createNamespace(namespace)
@@ -65,6 +68,7 @@ export const ofPulsar = (serviceUrl: string, adminUrl: string): Broker => {
   const api = admin(adminUrl)
   return {
     serviceUrl,
+    clientUrl: process.env["PULSAR_TEST_HTTP"] ? adminUrl : serviceUrl,
     isElsewhere: true,
     ...pulsarSchemaAdmin(adminUrl),
     createPartitionedTopic: async (topic, partitions) => void await api.createPartitionedTopic(topic, partitions),

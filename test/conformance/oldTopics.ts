@@ -10,7 +10,7 @@ import { logs } from "../support/logs.ts"
 import { logged } from "../Warnings/support.ts"
 import type { Broker } from "./broker.ts"
 import { across, behindAddress, numbers, readAll, readN, values, viewBecomes } from "./continuity.ts"
-import { eventually, idOf, needs, receiveN, testOn, topicName } from "./support.ts"
+import { eventually, idOf, isBefore, needs, receiveN, testOn, topicName } from "./support.ts"
 
 export const oldTopics = (name: string, getBroker: () => Broker, getAdmin: () => Admin) =>
   describe(name, () => {
@@ -174,9 +174,11 @@ export const oldTopics = (name: string, getBroker: () => Broker, getAdmin: () =>
         const keys = ["a", "b", "a", undefined, "c", "c", "d", "d"]
         yield* producer.sendAll(["a1", "b1", "a2", "no key", "c1", null, "d1", ""], (_, i) => ({ key: keys[i] }))
         const read = Effect.flatMap(Reader.make({ topic, start: "earliest", readCompacted: true }), readAll)
-        assert.deepStrictEqual(yield* Effect.andThen(compact, read), ["b1", "a2"])
+        // Older brokers have topicCompactionRetainNullKey on.
+        const keyless = (yield* isBefore("3.2")) ? ["no key"] : []
+        assert.deepStrictEqual(yield* Effect.andThen(compact, read), ["b1", "a2", ...keyless])
         yield* producer.send("b2", { key: "b" })
-        assert.deepStrictEqual(yield* Effect.andThen(compact, read), ["a2", "b2"])
+        assert.deepStrictEqual(yield* Effect.andThen(compact, read), ["a2", ...keyless, "b2"])
       }))
 
     test("a table view keeps its keys and warns when the topic is trimmed between two unloads", () =>
@@ -258,7 +260,7 @@ export const oldTopics = (name: string, getBroker: () => Broker, getAdmin: () =>
         )
         const reader = yield* Effect.provide(Reader.make({ topic, start: "earliest", readCompacted: true }), client)
         assert.deepStrictEqual(yield* readAll(reader), ["a"])
-        yield* Context.get(client, PulsarClient.PulsarClient).switchTo({ serviceUrl: broker.serviceUrl })
+        yield* Context.get(client, PulsarClient.PulsarClient).switchTo({ serviceUrl: broker.clientUrl })
         assert.deepStrictEqual(yield* readAll(reader), ["a", "b"])
       }))
 

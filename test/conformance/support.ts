@@ -64,7 +64,7 @@ export const testOn = (getBroker: () => Broker, timeout = 60_000) =>
   it.live(title, (context) =>
     Effect.suspend(() => {
       const broker = getBroker()
-      const client = PulsarClient.layer({ serviceUrl: broker.serviceUrl, ...options }).pipe(
+      const client = PulsarClient.layer({ serviceUrl: broker.clientUrl, ...options }).pipe(
         Layer.provide(NodeTransport.layer)
       )
       return Effect.provide(Effect.scoped(body(broker)), client).pipe(

@@ -90,8 +90,10 @@ export const topics = (name: string, getBroker: () => Broker) =>
         yield* send("other", "not this one")
         const consumer = yield* Consumer.make({
           topic: Topic.matching(`${prefix}-(old|parts|new.*)`, { codec: Codec.string }),
-          // An older broker announces no topics.
-          partitionUpdateInterval: (yield* isBefore("2.11")) ? "200 millis" : undefined,
+          // An older broker announces no topics, and neither does a web server.
+          partitionUpdateInterval: broker.clientUrl.startsWith("http") || (yield* isBefore("2.11"))
+            ? "200 millis"
+            : undefined,
           subscription: "s",
           type: "shared"
         })

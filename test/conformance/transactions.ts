@@ -27,9 +27,11 @@ export const transactions = (name: string, getBroker: () => Broker) =>
       body: (broker: Broker, wire: Tap) => Effect.gen.Return<unknown, unknown, PulsarClient.PulsarClient | Scope.Scope>
     ) =>
       testOn(getBroker)(title, (broker) =>
-        Effect.flatMap(tap(broker.serviceUrl), (wire) =>
+        Effect.flatMap(tap(broker.serviceUrl, { serviceUrl: broker.clientUrl }), (wire) =>
           Effect.provideService(
-            Effect.gen(() => body(broker, wire)),
+            Effect.gen(() =>
+              body(broker, wire)
+            ),
             PulsarClient.PulsarClient,
             wire.client
           )))
@@ -57,7 +59,7 @@ export const transactions = (name: string, getBroker: () => Broker) =>
     testOn(getBroker)("a switch of clusters leaves no transaction open on the old one", (broker) =>
       Effect.gen(function*() {
         const standby = yield* TestBroker.make()
-        const client = yield* Effect.provide(PulsarClient.make({ serviceUrl: broker.serviceUrl }), NodeTransport.layer)
+        const client = yield* Effect.provide(PulsarClient.make({ serviceUrl: broker.clientUrl }), NodeTransport.layer)
         const use = Effect.provideService(PulsarClient.PulsarClient, client)
         const { consumer, consumerOptions, feed, move, output } = yield* use(pipeline())
         yield* feed("a")
@@ -97,7 +99,8 @@ export const transactions = (name: string, getBroker: () => Broker) =>
       yield* Effect.promise(() =>
         broker.createPartitionedTopic(topic.name, 3)
       )
-      const consumers = yield* Effect.forEach(["s", "t"], (subscription) => Consumer.make({ topic, subscription }))
+      const consumers = yield* Effect.forEach(["s", "t"], (subscription) =>
+        Consumer.make({ topic, subscription }))
       const producer = yield* Producer.make({ topic, batching: false })
       yield* committed(Effect.andThen(producer.sendAll(numbered(6)), producer.send("last")))
       yield* committed(Effect.forEach(consumers, (consumer) => Effect.flatMap(receiveN(consumer, 7), consumer.ackAll)))
@@ -297,7 +300,7 @@ export const transactions = (name: string, getBroker: () => Broker) =>
       yield* feed("0", "1")
       if (isInNewLedger) yield* Effect.promise(() => broker.unload(input.name))
       yield* feed("2", "3")
-      const doomed = yield* tap(broker.serviceUrl, { operationTimeout: "3 seconds" })
+      const doomed = yield* tap(broker.serviceUrl, { serviceUrl: broker.clientUrl, operationTimeout: "3 seconds" })
       yield* Effect.gen(function*() {
         const consumer = yield* Consumer.make({ topic: input, subscription: "s" })
         const producer = yield* Producer.make({ topic: output })
@@ -372,7 +375,7 @@ export const transactions = (name: string, getBroker: () => Broker) =>
       const when = isRestFirst ? "after" : "before"
       test(`a part of a batch comes back when its transaction aborts ${when} the rest commits`, function*(broker) {
         const { consumer, consumerOptions, input, move, output, source } = yield* pipeline({ batchIndexAck: true })
-        const wire = yield* tap(broker.serviceUrl)
+        const wire = yield* tap(broker.serviceUrl, { serviceUrl: broker.clientUrl })
         const elsewhere = Effect.provideService(PulsarClient.PulsarClient, wire.client)
         const rivalScope = yield* Scope.fork(yield* Effect.scope)
         const rival = yield* Consumer.make({ ...consumerOptions, startPaused: true }).pipe(

@@ -53,7 +53,7 @@ describe.skipIf("missing" in given)("versions of Pulsar", () => {
       )
     }))
 
-  test("a pattern matches no system topic, and a long pattern with character classes and quantifiers works", () =>
+  test("a pattern matches no system topic, and a long pattern with character classes and quantifiers works", (broker) =>
     Effect.gen(function*() {
       const namespace = yield* newNamespace
       const [wanted, other] = [`orders-2024.${"x".repeat(60)}`, "other"].map((name) =>
@@ -68,7 +68,8 @@ describe.skipIf("missing" in given)("versions of Pulsar", () => {
       const pattern = `\\w+-\\d{4}[\\w.-]${"x".repeat(60)}`
       assert.deepStrictEqual(yield* topicsOf(pattern), [`${wanted}-partition-0`])
       assert.deepStrictEqual(yield* topicsOf(".*"), [`${wanted}-partition-0`, other])
-      if (yield* isBefore("2.11")) return
+      // Neither an old broker nor the REST API filters the list.
+      if (broker.clientUrl.startsWith("http") || (yield* isBefore("2.11"))) return
       const { lookup } = (yield* PulsarClient.PulsarClient).internals
       const { topics } = yield* lookup.topics({ namespace, isPersistent: true, expression: brokerPattern(pattern) })
       assert.deepStrictEqual(topics, [`${wanted}-partition-0`])

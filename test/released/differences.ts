@@ -33,6 +33,23 @@ const ackForEachEntry: ReadonlyArray<AcceptedFailure> = [
 export const differences: ReadonlyArray<Difference> = [
   {
     kind: "decision",
+    reason: "A service URL may begin with http://. These tests use one as an invalid URL.",
+    failures: {
+      "0fbd6d1": [
+        ["Client/ServiceUrl", "a client with such a URL fails typed", /PulsarClient/],
+        ["Clusters/Failover", "switchTo switches nothing for a wrong URL", /Test timed out/],
+        ["cli/cli", "a URL of the web", /not a service URL/]
+      ],
+      "ae51ba5": [
+        ["Client/ServiceUrl", "PulsarClient.make fails with InvalidConfigError", /PulsarClient/],
+        ["Clusters/Failover", "switchTo rejects an invalid URL", /Test timed out/],
+        ["cli/cli", "a URL of the web", /not a service URL/],
+        ["options", "an invalid value is refused: client", /http:\/\/a/]
+      ]
+    }
+  },
+  {
+    kind: "decision",
     reason: "A probable mistake logs a warning. These programs never acknowledge, or repeat a sequence id.",
     failures: {
       "ae51ba5": [

@@ -2,6 +2,7 @@
  * TestBroker's admin API: the same paths, statuses and JSON as Pulsar's, so that tests run the real admin client.
  */
 import { policiesOf } from "../../../PulsarAdmin/policies.ts"
+import * as TopicName from "../../../TopicName.ts"
 import type { Broker } from "../broker.ts"
 import { parseTopic } from "../cluster.ts"
 import { makeVerbs } from "../verbs.ts"
@@ -51,8 +52,10 @@ const answerNamespace = (request: AdminRequest, namespace: string, verb: string)
       return refuse(409, "Namespace already exists")
     case "GET ":
       return broker.cluster.policies.get(namespace) ?? {}
-    case "GET topics":
-      return topics
+    case "GET topics": {
+      const mode = request.query.get("mode") ?? "ALL"
+      return topics.filter((topic) => mode === "ALL" || TopicName.isPersistent(topic) === (mode === "PERSISTENT"))
+    }
     case "PUT unload":
       return topics.forEach((topic) => makeVerbs(broker).unload(topic))
     case "DELETE ":
@@ -65,10 +68,21 @@ const answerNamespace = (request: AdminRequest, namespace: string, verb: string)
     : storePolicy(request, namespace, policy.namespace![1])
 }
 
+const answerLookup = ({ broker, query }: AdminRequest, topic: string): unknown => {
+  const listener = query.get("listenerName")
+  if (listener !== null && !broker.options.listeners.includes(listener)) {
+    refuse(500, `the broker do not have ${listener} listener`)
+  }
+  const name = broker.cluster.resolve(topic)
+  return typeof name === "string"
+    ? { brokerUrl: broker.serviceUrl, brokerUrlTls: broker.tlsServiceUrl }
+    : refuse(404, name.message)
+}
+
 const route = (request: AdminRequest, path: ReadonlyArray<string>): unknown => {
   const { broker, method } = request
   const [api, , kind, tenant, local, name = "", ...rest] = path
-  if (api === "lookup") return { brokerUrl: broker.serviceUrl, brokerUrlTls: broker.tlsServiceUrl }
+  if (api === "lookup") return answerLookup(request, `${tenant}://${local}/${name}/${rest[0]}`)
   if (kind === "clusters" && method === "GET") {
     if (tenant === undefined) return [clusterName]
     return tenant === clusterName ? { brokerServiceUrl: broker.serviceUrl } : refuse(404, "Cluster does not exist")
@@ -86,7 +100,7 @@ const route = (request: AdminRequest, path: ReadonlyArray<string>): unknown => {
     return isCreation ? void broker.cluster.namespaces.add(namespace) : refuse(404, "Namespace does not exist")
   }
   if (kind === "namespaces") return answerNamespace(request, namespace, name)
-  if (kind === "schemas") return answerSchema(request, `persistent://${namespace}/${decodeAgain(name)}`, rest[0])
+  if (kind === "schemas") return answerSchema(request, `persistent://${namespace}/${decodeAgain(name)}`, rest)
   if (name === "partitioned" && method === "GET" && rest.length === 0) {
     return partitionedOf(broker, namespace).filter((topic) => topic.startsWith(kind))
   }

@@ -1,6 +1,7 @@
 /**
  * The paths of TestBroker's admin API for one topic and its schemas.
  */
+import { versionOf } from "../../../Client/schemas.ts"
 import * as SchemaInfo from "../../../Codec/schemaInfo.ts"
 import { policiesOf } from "../../../PulsarAdmin/policies.ts"
 import * as TopicName from "../../../TopicName.ts"
@@ -29,6 +30,9 @@ export const answerTopic = (
   if (route === "PUT " || route === "PUT partitions") {
     if (cluster.exists(name)) refuse(409, "This topic already exists")
     return verb === "" ? void cluster.create(name) : cluster.setPartitions(name, Number(body))
+  }
+  if (route === "GET partitions" && request.query.get("checkAllowAutoCreation") === "true" && cluster.mayCreate(name)) {
+    return { partitions: cluster.partitioned.get(name) ?? 0 }
   }
   const parts = partsOf(cluster, name, route === "PUT subscription" && cluster.mayCreate(name))
   if (verb === "subscription") return answerSubscription(request, parts, rest)
@@ -85,7 +89,7 @@ export const answerTopic = (
   return method === "GET" ? cluster.policies.get(name)?.[field] : storePolicy(request, name, field)
 }
 
-export const answerSchema = (request: AdminRequest, name: string, verb: string): unknown => {
+export const answerSchema = (request: AdminRequest, name: string, [verb, asked]: ReadonlyArray<string>): unknown => {
   const registry = request.broker.cluster.schemas
   const given = () => {
     const body = request.body as Pick<SchemaInfo.SchemaInfo, "type" | "properties"> & { readonly schema: string }
@@ -102,6 +106,13 @@ export const answerSchema = (request: AdminRequest, name: string, verb: string):
           data: new TextDecoder().decode(info?.data)
         }))
       }
+    }
+    case "GET schema": {
+      const found = registry.get(name, asked === undefined ? undefined : Number(asked))
+      const info = found && SchemaInfo.fromWire(found.schema)
+      return found === undefined || info === undefined
+        ? refuse(404, "Schema not found")
+        : { ...info, version: Number(versionOf(found.schemaVersion)), data: new TextDecoder().decode(info.data) }
     }
     case "POST compatibility":
       return { compatibility: registry.isCompatible(name, given()) }

@@ -1,0 +1,99 @@
+/**
+ * Lookups, partitions, topic lists and schemas for an `http://` or `https://` service URL. Messages still use the binary
+ * protocol, at the addresses that these lookups give.
+ */
+import * as Duration from "effect/Duration"
+import * as Effect from "effect/Effect"
+import type * as Scope from "effect/Scope"
+import * as PulsarError from "../../PulsarError.ts"
+import type { Transport } from "../../Transport.ts"
+import { anyHost, type Cluster } from "../anyHost.ts"
+import type { ConnectionPool, Target } from "../connectionPool.ts"
+import { checkPartitions, type Lookup, type TopicQuery } from "../lookup.ts"
+import * as ServiceHosts from "../serviceHosts.ts"
+import * as ServiceUrl from "../serviceUrl.ts"
+import * as Questions from "./questions.ts"
+import * as Request from "./request.ts"
+import { hasPlainName, readSchema, type SchemasByRest } from "./schemas.ts"
+
+export interface Rest {
+  /** `binary` serves the topics that have migrated to another cluster, which names only its ports for clients. */
+  readonly lookup: (binary: Lookup, pool: Pick<ConnectionPool, "reportsMissingTopics">) => Lookup
+  readonly schema: SchemasByRest
+  /** Looks a topic up on one host. */
+  readonly probe: (host: ServiceUrl.HostPort, topic: string) => Effect.Effect<void, PulsarError.PulsarError>
+}
+
+export const make = Effect.fnUntraced(function*(
+  options: Request.Options & { readonly listenerName: string | undefined }
+): Effect.fn.Return<Rest, never, Scope.Scope | Transport> {
+  const { hosts, tls } = options.cluster().url
+  const home: Cluster = { hosts: ServiceHosts.make(hosts) }
+  const askHost = yield* Request.make(options)
+
+  const ask = <A>(question: Request.Question<A>): Effect.Effect<A, PulsarError.PulsarError> =>
+    Questions.hasPath(question.about)
+      ? anyHost(home, ({ address }, path) => askHost(address, question, path))
+      : Effect.fail(PulsarError.invalidConfig(
+        question.operation,
+        `${question.about} has no URL, because a part of its name is . or ..; use a pulsar:// service URL`
+      ))
+
+  const ownerOf = (topic: string) => Questions.owner(topic, options.cluster().listenerName ?? options.listenerName)
+
+  const targetOf =
+    (topic: string) => (owner: Readonly<Record<string, unknown>>): Effect.Effect<Target, PulsarError.PulsarError> => {
+      const parsed = ServiceUrl.parse(String(owner[tls ? "brokerUrlTls" : "brokerUrl"]))
+      if (parsed._tag === "Success" && parsed.success.tls === tls && parsed.success.webPath === undefined) {
+        return Effect.succeed({ address: parsed.success.hosts[0], proxyToBroker: undefined })
+      }
+      const message = tls
+        ? "the topic's broker names no TLS address, and https:// uses no other; give the brokers a brokerServicePortTls"
+        : "the topic's broker names no address without TLS; write https:// with the brokers' TLS web port"
+      return Effect.fail(PulsarError.make("connect", new PulsarError.ProtocolError({ message }), topic))
+    }
+
+  const partitions = (mayCreate: boolean) => (topic: string) =>
+    Effect.flatMap(ask(Questions.partitions(topic, mayCreate)), (count) => checkPartitions(topic, count))
+
+  /** As in the binary protocol, a missing namespace has no topics yet. */
+  const list = (query: TopicQuery) =>
+    Effect.catchReason(ask(Questions.topics(query)), "PulsarError", "TopicNotFoundError", () => Effect.succeed([]))
+
+  return {
+    lookup: (binary, pool) => ({
+      broker: (topic, migrated) =>
+        migrated === undefined
+          ? Effect.flatMap(Effect.suspend(() => ask(ownerOf(topic))), targetOf(topic))
+          : binary.broker(topic, migrated),
+      partitions: partitions(true),
+      existingPartitions: partitions(false),
+      // An old broker does report a missing topic here, but not one that it is still deleting.
+      reportsMissingTopics: pool.reportsMissingTopics,
+      topics: (query, known) =>
+        Effect.map(list(query), (listed) => {
+          const topics = listed.toSorted()
+          const isSame = known?.topics.length === topics.length && topics.every((it, i) => it === known.topics[i])
+          return isSame ? known : { topics, hash: "" }
+        }),
+      watchTopics: () => Effect.void,
+      // A gateway may rewrite the addresses of lookups, so the address that a broker announces may be unreachable.
+      assigned: () => undefined,
+      migrated: binary.migrated
+    }),
+    schema: (topic, version) =>
+      !hasPlainName(topic) ? Effect.succeed("unknown") : ask(Questions.schema(topic, version)).pipe(
+        Effect.match({
+          onSuccess: (json) => readSchema(topic, json),
+          onFailure: ({ reason }) => reason.message.startsWith("Schema not found") ? undefined : "unknown" as const
+        }),
+        // Messages wait for their schema, and leave time for the broker's connection to answer.
+        Effect.timeoutOrElse({
+          duration: Duration.toMillis(options.operationTimeout) / 10,
+          orElse: () => Effect.succeed("unknown" as const)
+        })
+      ),
+    probe: (host, topic) =>
+      Effect.asVoid(Effect.flatMap(askHost(host, ownerOf(topic), { redirects: 0 }), targetOf(topic)))
+  }
+})
