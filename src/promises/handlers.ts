@@ -53,7 +53,7 @@ const rules = O.struct<Omit<HandlerOptions, "signal">>()({
     min: O.withDefault(O.duration, 100),
     max: O.withDefault(O.duration, "10 seconds"),
     multiplier: O.withDefault(O.number(1), 2),
-    when: O.callback<(error: unknown) => boolean>()
+    when: O.withDefault(O.callback<(error: unknown) => boolean>(), () => true)
   }),
   timeout: O.positiveDuration
 })
@@ -92,7 +92,7 @@ export const toEffectHandler = Effect.fnUntraced(function*<Input extends Envelop
       (error) =>
         Effect.withFiber((fiber) => {
           handlerErrors.set(fiber, error)
-          if (retry === undefined || attempt > retry.times || retry.when?.(error) === false) return Effect.fail(error)
+          if (retry === undefined || attempt > retry.times || !retry.when(error)) return Effect.fail(error)
           const growing = Duration.toMillis(retry.min) * retry.multiplier ** (attempt - 1)
           const pause = Math.round(Math.min(growing || 0, Duration.toMillis(retry.max)))
           const [{ messageId, topic }] = [input].flat() as ReadonlyArray<Envelope>

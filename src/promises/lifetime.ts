@@ -119,16 +119,16 @@ export class Lifetime {
   async loop(operation: string, effect: Work<void>, drain: Duration.Duration, signal?: AbortSignal): Promise<void> {
     if (this.#draining !== undefined) throw this.closedError(operation)
     if (signal?.aborted) return
+    const interrupt = () => fiber.interruptUnsafe()
+    signal?.addEventListener("abort", interrupt)
     const fiber = this.#fork(effect)
     const ended = new Promise<Exit.Exit<void, unknown>>((resolve) => fiber.addObserver(resolve))
-    const interrupt = () => fiber.interruptUnsafe()
     const stop = () => {
       // Start the timer first, so that it fires before the loop's own.
       const waited = this.waitFor(ended, `a handler of ${operation}`, drain)
       interrupt()
       return Promise.all([waited, ended])
     }
-    signal?.addEventListener("abort", interrupt)
     this.#loops.add(stop)
     const exit = await ended
     signal?.removeEventListener("abort", interrupt)
@@ -190,12 +190,7 @@ export class Lifetime {
   }
 
   drain(): Promise<unknown> {
-    if (this.#draining === undefined) {
-      // Stopping a loop can run the application's code, which must already see that the close has begun.
-      this.#draining = Promise.resolve()
-      this.#draining = Promise.all(Array.from(this.#loops, (stop) => stop()))
-    }
-    return this.#draining
+    return this.#draining ??= Promise.all(Array.from(this.#loops, (stop) => stop()))
   }
 
   interruptAll(): Promise<void> {

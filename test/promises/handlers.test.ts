@@ -68,7 +68,7 @@ describe("an async handler", () => {
     await fill("busy", "invalid")
     const [calls, failed]: Array<Array<unknown>> = [[], []]
     void (await client.subscribe(work)).run(({ value }) => (calls.push(value), Promise.reject(value)), {
-      retry: { times: 2, min: 0, when: (error) => error === "busy" },
+      retry: { times: 2, min: 0, when: (error) => (error === "busy" || undefined)! },
       onFailure: (error) => (failed.push(error), "ack")
     })
     await soon(() => assert.deepStrictEqual(failed, ["busy", "invalid"]))
