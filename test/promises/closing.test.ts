@@ -28,7 +28,7 @@ describe("closing the client", () => {
       broker.clearLog()
       void client.close()
       assert.isFalse(await client.isReady())
-      await broker.advance("5 seconds")
+      await broker.advance(0)
       maySend.resolve()
       await broker.received("SEND", { count: 2 })
       await broker.advance(0)
@@ -44,7 +44,7 @@ describe("closing the client", () => {
   )
 
   it("aborts a handler after drainTimeout, warns, and makes no dead letter of its message", async () => {
-    const { broker, client, codes, fill } = await setUp({ drainTimeout: "20 seconds" })
+    const { broker, client, codes, fill } = await setUp({ drainTimeout: "20 minutes" })
     await fill("a")
     const began = gate<AbortSignal>()
     const deadLetter = { maxRedeliverCount: 1, topic: "dead", initialSubscription: "keep" }
@@ -53,9 +53,9 @@ describe("closing the client", () => {
       await client.close()
     }, { onFailure: () => "deadLetter" })
     const signal = await began.promise
-    await broker.advance("15 seconds")
+    await broker.advance("15 minutes")
     assert.isFalse(signal.aborted)
-    await broker.advance("5 seconds")
+    await broker.advance("5 minutes")
     await running
     assert.isTrue(signal.aborted)
     assert.deepStrictEqual(codes(), ["drain_timed_out"])

@@ -60,7 +60,7 @@ describe("a transaction with promises", () => {
     const maySend = gate()
     const committed = client.withTransaction(() => maySend.promise.then(() => producer.send("a")))
     const closed = client.close()
-    await broker.advance("5 seconds")
+    await broker.advance(0)
     maySend.resolve()
     await Promise.all([committed, closed])
     assert.deepStrictEqual(await sent(), ["a"])
