@@ -7,6 +7,7 @@ import type { FileSystem } from "effect/FileSystem"
 import type { HttpClient } from "effect/http/HttpClient"
 import * as Redacted from "effect/Redacted"
 import * as Core from "../Auth.ts"
+import { type TlsSource, toEffectTls } from "./tls.ts"
 import { fromAsync } from "./userCode.ts"
 
 /** An authentication method. Only the functions of this module create one. */
@@ -62,3 +63,8 @@ export const oauth2 = (options: OAuth2Options): Auth =>
 /** Like {@link oauth2}, with the key file of a hosted Pulsar. `file` is a path, a `file:` or `data:` URL, or the JSON. */
 export const oauth2KeyFile = (file: string, options?: Core.OAuth2KeyFileOptions): Auth =>
   withIssuer(Core.oauth2KeyFile(file, options))
+
+/** Like {@link oauth2}, with a certificate instead of a secret. `tls` has `cert` and `key`, and is for the issuer only. */
+export const oauth2Certificate = (
+  options: Omit<Core.OAuth2CertificateOptions, "tls"> & { readonly tls: TlsSource }
+): Auth => method(Effect.orDie(Core.oauth2Certificate({ ...options, tls: toEffectTls(options?.tls) })))

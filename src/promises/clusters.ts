@@ -3,26 +3,19 @@
  */
 import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
-import * as Redacted from "effect/Redacted"
 import * as Clusters from "../Clusters.ts"
 import * as O from "../internal/options.ts"
 import * as PulsarError from "../PulsarError.ts"
-import type * as Transport from "../Transport.ts"
 import type { Auth } from "./auth.ts"
+import { type TlsSource, toEffectTls } from "./tls.ts"
 import { fromAsync } from "./userCode.ts"
-
-/** The TLS settings of a connection. Certificates and the key are PEM texts. */
-export interface TlsOptions extends Omit<Transport.TlsOptions, "key"> {
-  /** The private key (PEM) of `cert`. */
-  readonly key?: string | undefined
-}
 
 /** The address of a cluster, with its credentials. */
 export interface Cluster extends Omit<Clusters.Cluster, "auth" | "tls"> {
   /** The authentication method, such as `Auth.token(text)`. Default: none. */
   readonly auth?: Auth | undefined
   /** The TLS settings. A function is called for every connection, so renewed certificates need no restart. */
-  readonly tls?: TlsOptions | (() => TlsOptions | PromiseLike<TlsOptions>) | undefined
+  readonly tls?: TlsSource | undefined
 }
 
 /**
@@ -35,19 +28,15 @@ export type ClusterSource = Clusters.FailoverOptions & { readonly failover: Read
   readonly timeout?: Duration.Input | undefined
 }
 
-export const toEffectTls = (tls: TlsOptions): Transport.TlsOptions =>
-  tls?.key == null ? tls as Transport.TlsOptions : { ...tls, key: Redacted.make(tls.key) }
-
 const authRule = O.shaped<Auth>(`a value of Auth from "effect-pulsar/promises"`, ({ _tag }) => _tag === "Auth")
 
 export const toEffectCluster = Effect.fnUntraced(function*(cluster: Partial<Cluster>) {
-  const { tls } = cluster
   const auth = O.read(authRule, cluster.auth, "auth")
   if (auth._tag === "Failure") return yield* PulsarError.invalidConfig("client", auth.failure)
   return {
     ...cluster,
     auth: auth.success && (yield* auth.success.load()),
-    tls: typeof tls === "function" ? Effect.map(fromAsync(() => tls()), toEffectTls) : tls && toEffectTls(tls)
+    tls: toEffectTls(cluster.tls)
   } as Clusters.Cluster
 })
 

@@ -5,6 +5,7 @@
 import type { Duration, Effect, Redacted, Stream } from "effect"
 import * as Runtime from "effect/Effect"
 import { globSync, readFileSync } from "node:fs"
+import { stripTypeScriptTypes } from "node:module"
 import { assert, describe, expectTypeOf, it } from "vitest"
 import manifest from "../../package.json" with { type: "json" }
 import * as Core from "../../src/index.ts"
@@ -144,6 +145,7 @@ describe("the counterparts of the Effect API", () => {
       | Gaps<Core.Transport.TlsOptions, Promises.TlsOptions>
       | Gaps<Core.Auth.OAuth2Options, Promises.Auth.OAuth2Options>
       | Gaps<Core.Auth.OAuth2KeyFileOptions, Parameters<typeof Promises.Auth.oauth2KeyFile>[1]>
+      | Gaps<Core.Auth.OAuth2CertificateOptions, Parameters<typeof Promises.Auth.oauth2Certificate>[0]>
       | Gaps<Core.Producer.Options<string>, Promises.ProducerOptions<string>>
       | Gaps<Core.Producer.SendOptions, Promises.SendOptions>
       | Gaps<Core.Consumer.Options<string> | Core.Consumer.StreamOptions, Parameters<Promises.Client["subscribe"]>[0]>
@@ -160,13 +162,12 @@ describe("the counterparts of the Effect API", () => {
       .toEqualTypeOf<"added" | ".auth.data" | ".tls" | ".tls.key">()
   })
 
-  it("the wrapper stays thin: at most about 800 lines of code, without imports", () => {
-    const text = globSync(["promises.ts", "promises/*.ts"], { cwd: src })
+  it("the wrapper stays thin: at most 800 lines of code, without imports, types and comments", () => {
+    const lines = globSync(["promises.ts", "promises/*.ts"], { cwd: src })
+      // That clock is a part of the test broker.
       .filter((file) => !file.includes("skippingClock"))
-      .map((file) => readFileSync(`${src}/${file}`, "utf8")).join("")
-    const code = text.replace(/\/\*[^]*?\*\/|^\s*\/\/.*|^import [^]*?"$/gm, "").split("\n").filter((line) =>
-      line.trim() !== ""
-    )
-    assert.isAtMost(code.length, 850)
+      .map((file) => stripTypeScriptTypes(readFileSync(`${src}/${file}`, "utf8").replace(/^import [^]*?"$/gm, "")))
+      .flatMap((code) => code.replace(/\/\*[^]*?\*\/|^\s*\/\/.*/gm, "").split("\n"))
+    assert.isAtMost(lines.filter((line) => /[^\s;]/.test(line)).length, 800)
   })
 })

@@ -1,9 +1,13 @@
 /** The options and calls that take or give plain values, where the Effect API has Effects, Streams and secrets. */
 import { AsyncLocalStorage } from "node:async_hooks"
 import { generateKeyPairSync, randomBytes } from "node:crypto"
+import { once } from "node:events"
 import { createReadStream, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
+import { createServer } from "node:https"
+import type { AddressInfo } from "node:net"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
+import type { TLSSocket } from "node:tls"
 import { inspect } from "node:util"
 import { assert, describe, it, onTestFinished } from "vitest"
 import { z } from "zod"
@@ -43,17 +47,30 @@ describe("plain secrets", () => {
     assert.include(inspect(await rejectionOf(failing.client.subscribe(work)), { depth: 10 }), "the vault is sealed")
   })
 
-  it.skipIf(lacksOpenssl())("tls takes the key as text, also from an async function", async () => {
-    const files = await makeTlsFiles(folderForTest())
-    const [ca, cert, key] = [files.caFile, files.serverCertFile, files.serverKeyFile].map((it) =>
-      readFileSync(it, "utf8")
-    )
-    const { broker } = await setUp({}, { tls: { cert, key } })
-    for (const tls of [{ ca, cert, key }, async () => ({ ca, cert, key })]) {
-      await using client = new Client({ serviceUrl: broker.tlsServiceUrl!, tls })
-      assert.strictEqual((await client.subscribe(work)).connection.state._tag, "Connected")
+  it.skipIf(lacksOpenssl())(
+    "tls takes the key as text, also from an async function and for an OAuth 2 issuer",
+    async () => {
+      const files = await makeTlsFiles(folderForTest())
+      const [ca, cert, key] = [files.caFile, files.serverCertFile, files.serverKeyFile].map((it) =>
+        readFileSync(it, "utf8")
+      )
+      const { broker } = await setUp({}, { tls: { cert, key }, token: "issued" })
+      await using issuer = createServer(
+        { cert, key, requestCert: true, rejectUnauthorized: false },
+        (request, response) => {
+          const hasCertificate = (request.socket as TLSSocket).getPeerX509Certificate() !== undefined
+          response.end(JSON.stringify({ access_token: hasCertificate ? "issued" : "other" }))
+        }
+      )
+      await once(issuer.listen(0, "127.0.0.1"), "listening")
+      const issuerUrl = `https://127.0.0.1:${(issuer.address() as AddressInfo).port}`
+      for (const tls of [{ ca, cert, key }, async () => ({ ca, cert, key })]) {
+        const auth = Auth.oauth2Certificate({ issuerUrl, tokenEndpoint: issuerUrl, clientId: "shop", tls })
+        await using client = new Client({ serviceUrl: broker.tlsServiceUrl!, tls, auth })
+        assert.strictEqual((await client.subscribe(work)).connection.state._tag, "Connected")
+      }
     }
-  })
+  )
 
   it("encryption takes keys from texts and from files", async () => {
     const { broker, client } = await setUp()
