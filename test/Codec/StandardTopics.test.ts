@@ -104,6 +104,21 @@ describe("a topic of a Standard Schema", () => {
       assert.deepStrictEqual(letters.map(({ value }) => value), [{ total: 200 }])
     }).pipe(onBroker))
 
+  it.effect("transforms a retried message only once", () =>
+    Effect.gen(function*() {
+      const consumer = yield* Consumer.make({
+        topic,
+        subscription: "s",
+        type: "shared",
+        deadLetter: { retryTopic: "again" }
+      })
+      yield* (yield* Producer.make({ topic })).send({ total: "2" })
+      yield* consumer.reconsumeLater(yield* consumer.receive, 0)
+      const again = yield* Effect.tap(consumer.receive, (it) => consumer.ack(it))
+      assert.include(again.topic, "again")
+      assert.deepStrictEqual(again.value, { total: 200 })
+    }).pipe(onBroker))
+
   it.live("keeps the order of messages whose checks end in another order", () =>
     Effect.gen(function*() {
       const slow = z.number().refine(async (turns) => {
