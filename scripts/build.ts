@@ -10,6 +10,8 @@ import { chmodSync, copyFileSync, globSync, readFileSync, rmSync, writeFileSync 
 import { createRequire } from "node:module"
 import { dirname, isAbsolute, join, relative } from "node:path"
 import { build } from "rolldown"
+import { buildCommonJs } from "./build/commonjs.ts"
+import { writeNode10Types } from "./build/node10.ts"
 
 const root = join(import.meta.dirname, "..")
 const sources = join(root, "src")
@@ -68,6 +70,8 @@ await build({
 })
 chmodSync(join(dist, "cli/main.js"), 0o755)
 
+await buildCommonJs(sources, dist, ["promises", "testing/promises"])
+
 // The index is not bundled. Its names stay real module namespaces, from which users' bundlers can drop what isn't used.
 const namespaces = index.match(/^export \* .*\n/gm)!
 writeFileSync(join(dist, "index.js"), namespaces.join("").replaceAll(`.ts"`, `.js"`))
@@ -75,3 +79,4 @@ writeFileSync(join(dist, "index.js"), namespaces.join("").replaceAll(`.ts"`, `.j
 const run = spawnSync(process.execPath, [tsc, "-p", "tsconfig.build.json"], { cwd: root, stdio: "inherit" })
 if (run.status !== 0) process.exit(run.status ?? 1)
 copyFileSync(join(sources, "Protocol/PulsarApiGenerated.d.ts"), join(dist, "Protocol/PulsarApiGenerated.d.ts"))
+writeNode10Types(dist, ["index", ...entries.map((file) => file.replace(/\.ts$/, "").replaceAll("\\", "/"))])

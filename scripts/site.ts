@@ -8,6 +8,7 @@ import { execFileSync, execSync } from "node:child_process"
 import { cpSync, existsSync, globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { createRequire } from "node:module"
 import { dirname, join } from "node:path"
+import { exportedFiles } from "./build/exports.ts"
 import { deadLinks } from "./site/deadLinks.ts"
 import { inlineTypes } from "./site/inlineTypes.ts"
 
@@ -32,7 +33,7 @@ const groups = Array.from(readme.matchAll(/^\| ([\w ]+) \| (\[.*\.md\)) \|$/gm),
 }))
 const pages = [...groups.flatMap(({ pages }) => pages.map(({ file }) => file)), "AGENTS.md"]
 
-const modules = Object.values<string>(JSON.parse(read("package.json")).exports)
+const modules = Object.values(exportedFiles(read("package.json")))
   .filter((file) => file.endsWith(".js") && !file.endsWith("index.js"))
   .map((file) => file.replace(/^\.\/dist\/(.*)\.js$/, "src/$1.d.ts"))
 

@@ -5,11 +5,12 @@
 import { assert, describe, it } from "@effect/vitest"
 import { readFileSync } from "node:fs"
 import { posix } from "node:path"
+import { exportedFiles } from "../scripts/build/exports.ts"
 
 const root = `${import.meta.dirname}/..`
 const read = (file: string) => readFileSync(`${root}/${file}`, "utf8")
 
-const publicModules = Object.values<string>(JSON.parse(read("package.json")).exports)
+const publicModules = Object.values(exportedFiles(read("package.json")))
   .filter((path) => path.endsWith(".js"))
   .map((path) => path.replace("./dist/", "src/").replace(/\.js$/, ".ts"))
 

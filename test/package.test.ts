@@ -14,7 +14,7 @@ const folder = join(root, ".cache/package")
 const installed = join(folder, "node_modules/effect-pulsar")
 const manifest = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as {
   readonly files: ReadonlyArray<string>
-  readonly exports: Readonly<Record<string, string>>
+  readonly exports: Readonly<Record<string, unknown>>
 }
 /** As they are imported, but for the package itself, which is all of them. */
 const modules = Object.keys(manifest.exports).filter((name) => name !== "." && name !== "./package.json")

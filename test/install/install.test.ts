@@ -6,7 +6,17 @@
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { Effect, Exit, Scope } from "effect"
 import { once } from "node:events"
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
+import {
+  cpSync,
+  globSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  writeFileSync
+} from "node:fs"
 import { createServer } from "node:http"
 import type { AddressInfo } from "node:net"
 import { tmpdir } from "node:os"
@@ -18,7 +28,7 @@ import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { makeTlsFiles } from "../pulsar/tls.ts"
 import { findProgram } from "../servers/process.ts"
 import { isMissing, lacksOpenssl } from "../support/skipping.ts"
-import { run, start } from "./shell.ts"
+import { run, runWith, start } from "./shell.ts"
 
 const root = join(import.meta.dirname, "../..")
 const home = mkdtempSync(join(tmpdir(), "effect-pulsar-install-"))
@@ -26,6 +36,23 @@ const [fromTarball, fromGit, clone, tools] = ["tarball", "git", "clone", "tools"
 const tool = (name: string) => join(tools, "node_modules/.bin", name)
 const read = (...path: ReadonlyArray<string>) => readFileSync(join(...path), "utf8")
 const oldest = (range: string) => range.replace(/^\D+/, "")
+
+/** The manual's command that begins with these words. */
+const documented = (words: string) => new RegExp(`^${words}[^\`]*`, "m").exec(read(root, "docs/install.md"))![0].trim()
+
+/** Runs a command of the manual, whose `npx` would look for the tool in the application. */
+const runDocumented = (folder: string, command: string) =>
+  runWith({ PULSAR_URL: broker.serviceUrl }, folder, "sh", "-c", command.replace("npx ", tool("") + "/"))
+
+/** Makes a folder in the application with the tarball, so that it finds the same packages. */
+const project = (name: string, files: Readonly<Record<string, string | object>>) => {
+  const folder = join(fromTarball, name)
+  mkdirSync(folder, { recursive: true })
+  for (const [file, content] of Object.entries(files)) {
+    writeFileSync(join(folder, file), typeof content === "string" ? content : JSON.stringify(content))
+  }
+  return folder
+}
 
 const install = async (folder: string, packages: ReadonlyArray<string>, settings: object = {}) => {
   mkdirSync(folder)
@@ -36,7 +63,13 @@ const install = async (folder: string, packages: ReadonlyArray<string>, settings
 
 const installTarball = async () => {
   await run(root, "npm", "pack", "--pack-destination", home)
-  await install(fromTarball, [join(home, `effect-pulsar-${manifest.version}.tgz`), "effect", "@effect/platform-node"])
+  await install(fromTarball, [
+    join(home, `effect-pulsar-${manifest.version}.tgz`),
+    "effect",
+    "@effect/platform-node",
+    "zod@4",
+    "@types/node@24"
+  ])
 }
 
 /** The repository is made from the working tree, so the test sees changes that are not committed yet. */
@@ -61,7 +94,10 @@ const installTools = () =>
     `node@${oldest(manifest.engines.node)}`,
     "bun@1.5.0",
     "deno@2.9.6",
-    "esbuild@0.28.2"
+    "esbuild@0.28.2",
+    "jest@30.5.2",
+    "typescript@5.9.3",
+    "webpack@5.114.4"
   ], {
     allowScripts: { node: true, bun: true, deno: true, esbuild: true }
   })
@@ -137,34 +173,141 @@ describe.skipIf(isSkipped)("the smoke test", () => {
   })
 })
 
-describe.skipIf(isSkipped)("a copy of the service example", () => {
-  it("takes an order, exports metrics and one trace, and finishes the order at SIGTERM", async () => {
-    const spans: Array<{ readonly name: string; readonly traceId: string }> = []
-    await using collector = createServer(async (request, response) => {
-      spans.push(...JSON.parse(await text(request)).resourceSpans[0].scopeSpans[0].spans)
-      response.end("{}")
-    })
-    await once(collector.listen(0, "127.0.0.1"), "listening")
-    const example = join(fromTarball, "node_modules/effect-pulsar/examples/service")
-    cpSync(example, join(fromTarball, "service"), { recursive: true })
-    const service = start(fromTarball, ["node", "service/main.ts"], {
-      PULSAR_URL: broker.serviceUrl,
-      HTTP_PORT: "0",
-      OTEL_TRACES_EXPORTER: "otlp",
-      OTEL_EXPORTER_OTLP_ENDPOINT: `http://127.0.0.1:${(collector.address() as AddressInfo).port}`
-    })
-    const url = await service.printed(/http:\/\/127\.0\.0\.1:\d+/)
+describe.skipIf(isSkipped)("the set-ups of plain Node", () => {
+  const promised = read(import.meta.dirname, "promised.ts")
+  const withEffect = read(import.meta.dirname, "withEffect.ts")
+  const withBroker = (folder: string, ...command: ReadonlyArray<string>) =>
+    runWith({ PULSAR_URL: broker.serviceUrl }, folder, ...command)
+  const cache = `--cacheDirectory=${join(home, "jest")}`
+  const jestTest = (load: string) =>
+    `test("receives", async () => expect(await (${load}).run()).toBe("received"), 60_000)`
 
-    const body = JSON.stringify({ id: "1", customer: "c7", cents: 950 })
-    assert.strictEqual((await fetch(`${url}/orders`, { method: "POST", body })).status, 202)
-    assert.match(await (await fetch(`${url}/metrics`)).text(), /^pulsar_producer_receipts_total\{.*\} 1$/m)
-    await service.printed(/charging order 1/)
-    await service.stop()
-    await service.printed(/charged order 1/)
-    assert.strictEqual(broker.backlog("shop-orders", "billing"), 0)
+  /** A project with both programs as JavaScript of the given format. */
+  const compiled = async (name: string, format: "cjs" | "esm", files: Readonly<Record<string, string>>) => {
+    const type = format === "cjs" ? "commonjs" : "module"
+    const folder = project(name, {
+      "package.json": { type },
+      "promised.ts": promised,
+      "withEffect.ts": withEffect,
+      ...files
+    })
+    await run(folder, tool("esbuild"), "promised.ts", "withEffect.ts", `--format=${format}`, "--outdir=.")
+    return folder
+  }
 
-    const { traceId } = spans.find(({ name }) => name === "charge")!
-    const trace = spans.filter((span) => span.traceId === traceId).map(({ name }) => name)
-    for (const name of [/POST/, /^send /, /^process /]) assert.isTrue(trace.some((it) => name.test(it)), `${trace}`)
+  it.each([["5", tool("tsc")], ["7", join(root, "node_modules/.bin/tsc")]])(
+    "TypeScript %s with module: commonjs has the types of both APIs, and Node runs the result",
+    async (version, tsc) => {
+      const compilerOptions = {
+        module: "commonjs",
+        target: "es2022",
+        strict: true,
+        esModuleInterop: true,
+        skipLibCheck: true,
+        types: ["node"]
+      }
+      const folder = project(`typescript-${version}`, {
+        "package.json": {},
+        "tsconfig.json": { compilerOptions },
+        "promised.ts": promised,
+        "withEffect.ts": withEffect
+      })
+      await run(folder, tsc, "-p", ".")
+      const main =
+        `Promise.all(["./promised", "./withEffect"].map((it) => require(it).run())).then((it) => console.log(...it))`
+      assert.strictEqual(await withBroker(folder, tool("node"), "--eval", main), "received received")
+    }
+  )
+
+  it("require gets the ES modules wherever they load, so that a program has one Effect", async () => {
+    const folder = project("one-copy", {
+      "main.cjs": `const { Client } = require("effect-pulsar/promises")
+        import("effect-pulsar/promises").then((it) => console.log(String(it.Client === Client)))`
+    })
+    await run(folder, tool("esbuild"), "main.cjs", "--bundle", "--platform=node", "--outfile=bundle.cjs")
+    for (
+      const command of [[tool("node"), "main.cjs"], ["node", "bundle.cjs"], [tool("bun"), "--no-install", "main.cjs"], [
+        tool("deno"),
+        "run",
+        "--allow-all",
+        "main.cjs"
+      ]]
+    ) {
+      assert.strictEqual(await run(folder, ...command), "true", command[0])
+    }
   })
+
+  it("jest runs the API with promises without any setting, also on the oldest Node", async () => {
+    const folder = await compiled("jest-plain", "cjs", { "a.test.js": jestTest(`require("./promised.js")`) })
+    for (const node of ["node", tool("node")]) await withBroker(folder, node, tool("jest"), cache)
+  })
+
+  it("jest runs both APIs with the manual's line", async () => {
+    const folder = await compiled("jest-line", "cjs", {
+      "a.test.js": ["promised", "withEffect"].map((it) => jestTest(`require("./${it}.js")`)).join("\n")
+    })
+    await runDocumented(folder, `${documented("NODE_OPTIONS")} ${cache}`)
+  })
+
+  it("jest runs the Effect API on the oldest Node with the manual's line, as an ES module", async () => {
+    const folder = await compiled("jest-esm", "esm", { "a.test.js": jestTest(`await import("./withEffect.js")`) })
+    await runDocumented(folder, `PATH=${tool("")}:$PATH ${documented("NODE_OPTIONS")} ${cache}`)
+  })
+
+  it("a webpack bundle that is moved uses the LZ4 beside it", async () => {
+    const modes = ["production", "development"]
+    const folder = await compiled("webpack", "esm", {
+      "main.js": `import { run } from "./promised.js"
+        run().then(() => console.log(process.report.getReport().sharedObjects.find((file) => /lz4-napi/.test(file))))`,
+      "build.cjs": `const configs = ${JSON.stringify(modes)}.map((mode) => (
+          { mode, target: "node", entry: "./main.js", output: { path: __dirname + "/out/" + mode }, optimization: { minimize: false } }
+        ))
+        require(${JSON.stringify(join(tools, "node_modules/webpack"))})(configs, (error, stats) => {
+          if (error || stats.hasErrors()) throw error ?? new Error(stats.toString("errors-only"))
+        })`
+    })
+    await run(folder, "node", "build.cjs")
+    const moved = join(realpathSync(home), "moved")
+    renameSync(join(folder, "out"), moved)
+    for (const name of globSync(["lz4-napi", "*/lz4-napi-*"], { cwd: join(fromTarball, "node_modules") })) {
+      cpSync(join(fromTarball, "node_modules", name), join(moved, "node_modules", name), { recursive: true })
+    }
+    for (const mode of modes) assert.include(await withBroker(home, "node", join(moved, mode, "main.js")), moved)
+  })
+})
+
+describe.skipIf(isSkipped)("a copy of the service example", () => {
+  it.each(["as it is", "bundled by the manual's command"])(
+    "serves an order up to SIGTERM, with metrics and one trace: %s",
+    async (how) => {
+      const spans: Array<{ readonly name: string; readonly traceId: string }> = []
+      await using collector = createServer(async (request, response) => {
+        spans.push(...JSON.parse(await text(request)).resourceSpans[0].scopeSpans[0].spans)
+        response.end("{}")
+      })
+      await once(collector.listen(0, "127.0.0.1"), "listening")
+      const example = join(fromTarball, "node_modules/effect-pulsar/examples/service")
+      cpSync(example, join(fromTarball, "service"), { recursive: true })
+      if (how !== "as it is") await runDocumented(join(fromTarball, "service"), documented("npx esbuild"))
+      const service = start(fromTarball, ["node", how === "as it is" ? "service/main.ts" : "service/main.mjs"], {
+        PULSAR_URL: broker.serviceUrl,
+        HTTP_PORT: "0",
+        OTEL_TRACES_EXPORTER: "otlp",
+        OTEL_EXPORTER_OTLP_ENDPOINT: `http://127.0.0.1:${(collector.address() as AddressInfo).port}`
+      })
+      const url = await service.printed(/http:\/\/127\.0\.0\.1:\d+/)
+
+      const body = JSON.stringify({ id: "1", customer: "c7", cents: 950 })
+      assert.strictEqual((await fetch(`${url}/orders`, { method: "POST", body })).status, 202)
+      assert.match(await (await fetch(`${url}/metrics`)).text(), /^pulsar_producer_receipts_total\{.*\} 1$/m)
+      await service.printed(/charging order 1/)
+      await service.stop()
+      await service.printed(/charged order 1/)
+      assert.strictEqual(broker.backlog("shop-orders", "billing"), 0)
+
+      const { traceId } = spans.find(({ name }) => name === "charge")!
+      const trace = spans.filter((span) => span.traceId === traceId).map(({ name }) => name)
+      for (const name of [/POST/, /^send /, /^process /]) assert.isTrue(trace.some((it) => name.test(it)), `${trace}`)
+    }
+  )
 })

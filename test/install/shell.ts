@@ -31,8 +31,14 @@ const launch = (cwd: string, [command, ...args]: ReadonlyArray<string>, variable
 }
 
 /** Runs a command to a good end, and gives its standard output. */
-export const run = async (cwd: string, ...command: ReadonlyArray<string>): Promise<string> => {
-  const { exit, output } = launch(cwd, command)
+export const run = (cwd: string, ...command: ReadonlyArray<string>): Promise<string> => runWith({}, cwd, ...command)
+
+export const runWith = async (
+  variables: Variables,
+  cwd: string,
+  ...command: ReadonlyArray<string>
+): Promise<string> => {
+  const { exit, output } = launch(cwd, command, variables)
   if (await exit !== 0) throw new Error(`${command.join(" ")} has failed:\n${output.stdout}${output.stderr}`)
   return output.stdout.trim()
 }

@@ -5,14 +5,17 @@ import { globSync, readFileSync } from "node:fs"
 import { join } from "node:path"
 import { pathToFileURL } from "node:url"
 import { isModuleNamespaceObject } from "node:util/types"
+import { exportedFiles } from "../../scripts/build/exports.ts"
 
 export type Module = Readonly<Record<string, unknown>>
 
 export const load = (file: string): Promise<Module> => import(pathToFileURL(file).href)
 
 /** The built files of a package, by their keys in `exports` and `bin`. */
-export const entriesOf = (folder: string): Record<"exports" | "bin", Readonly<Record<string, string | undefined>>> =>
-  JSON.parse(readFileSync(join(folder, "package.json"), "utf8"))
+export const entriesOf = (folder: string): Record<"exports" | "bin", Readonly<Record<string, string | undefined>>> => {
+  const manifest = readFileSync(join(folder, "package.json"), "utf8")
+  return { exports: exportedFiles(manifest), bin: JSON.parse(manifest).bin }
+}
 
 /** Holds for the releases. Today's package is read from its build. */
 export const sourceOf = (built: string): string => built.replace("./dist/", "src/").replace(/\.js$/, ".ts")
