@@ -460,11 +460,15 @@ const open = Effect.fnUntraced(function*<A>(
     }))
 
   const forEach: Internals<A>["forEach"] = (use, toEnd) =>
-    Stream.runDrain(stream((delivery) => {
-      const admitted = admitDecoded(delivery)
-      if (admitted !== undefined && !PulsarError.isPulsarError(admitted)) use(admitted)
-      return admitted
-    }, toEnd))
+    Stream.runForEachArray(
+      stream((delivery) => {
+        const admitted = admitDecoded(delivery)
+        if (admitted !== undefined && !PulsarError.isPulsarError(admitted)) use(admitted)
+        return admitted
+        // A backlog would otherwise keep the event loop until the queue is empty.
+      }, toEnd),
+      (used) => used.length < 100 ? Effect.void : Effect.yieldNow
+    )
 
   const reader = withInspection<Reader<A>>({
     topic,

@@ -84,7 +84,8 @@ export class Follower<A> {
       const { replacements, trims } = this.counts
       const { state } = this.source.reader.connection
       const before = yield* state
-      const found = new Map<string, A | null>()
+      const found = new Map<string, A>()
+      const deleted = new Set<string>()
       const oldest = new Map<string, EntryId>()
       let count = 0
       let keyless = 0
@@ -92,9 +93,10 @@ export class Follower<A> {
         count++
         if (!oldest.has(received.topic)) oldest.set(received.topic, received.entries[0])
         if (key === undefined) return void keyless++
+        if (value !== null) return void found.set(key, value)
+        found.delete(key)
         // A tombstone matters only for a key that the table has.
-        if (value === null && !this.table.has(key)) found.delete(key)
-        else found.set(key, value)
+        if (this.table.has(key)) deleted.add(key)
       }
       yield* this.source.forEach(note, true)
       // Read to the end a second time: more messages may have been sent, compacted and trimmed during a long first
@@ -115,10 +117,11 @@ export class Follower<A> {
       const isInterrupted = (yield* state) !== before && this.stored.length > 0
       const dropsKeys = this.isCompacted || this.isProvisional || replacements !== this.known.replacements
       this.known = this.counts
-      this.isReloading = isInterrupted
       this.isProvisional = isInterrupted && dropsKeys
       if (count > 0 && keyless === count) yield* this.warnOfKeyless
-      return yield* this.adopt(found, dropsKeys)
+      const missing = yield* this.table.replace(found, deleted, dropsKeys)
+      this.isReloading = isInterrupted
+      return yield* this.warnOfMissing(missing, dropsKeys)
     }
   })
 
@@ -130,21 +133,18 @@ export class Follower<A> {
     return logWarning("view_without_keys", topic, `${topic}: ${text}`)
   })
 
-  /** Puts the result of a load into the table, and warns of the table's keys that are not in it. */
-  private adopt(found: ReadonlyMap<string, A | null>, dropsKeys: boolean): Effect.Effect<void> {
-    const { source: { reader: { topic } }, table, unfound } = this
-    const missing = table.keysBeside(found)
-    if (dropsKeys) { for (const key of missing) table.set(key, null) }
-    for (const [key, value] of found) table.set(key, value)
-    this.unfound = dropsKeys ? 0 : missing.length
-    if (missing.length === 0 || this.unfound === unfound && !dropsKeys) return Effect.void
+  /** Warns of the table's keys that a load has not found. */
+  private warnOfMissing(missing: number, dropsKeys: boolean): Effect.Effect<void> {
+    const { source: { reader: { topic } }, unfound } = this
+    this.unfound = dropsKeys ? 0 : missing
+    if (missing === 0 || this.unfound === unfound && !dropsKeys) return Effect.void
     return logWarning(
       "view_keys_missing",
       topic,
       dropsKeys
-        ? `${topic}: the table view has lost ${missing.length} of its keys, because it had to read the topic anew ` +
+        ? `${topic}: the table view has lost ${missing} of its keys, because it had to read the topic anew ` +
           "and the broker no longer has them; if nobody has deleted them, compact the topic or raise its retention"
-        : `${topic}: the table view keeps ${missing.length} of its keys that the broker no longer has, and that a new view ` +
+        : `${topic}: the table view keeps ${missing} of its keys that the broker no longer has, and that a new view ` +
           "would lack; if they or the topic were deleted, make the view anew, and otherwise compact the topic or raise its retention"
     )
   }

@@ -47,8 +47,11 @@ class Listener<A> {
   })
 }
 
+/** How many keys `replace` compares in one turn of the event loop. */
+const keysPerTurn = 20_000
+
 export class Table<A> {
-  private readonly values = new Map<string, A>()
+  private values = new Map<string, A>()
   private readonly listeners = new Set<Listener<A>>()
   private failure: PulsarError | undefined
 
@@ -89,14 +92,42 @@ export class Table<A> {
     const existed = this.values.has(key)
     if (value !== null) this.values.set(key, value)
     else if (!this.values.delete(key)) return
-    if (this.listeners.size === 0) return
+    if (this.listeners.size > 0) this.announce(key, value, existed)
+  }
+
+  private announce(key: string, value: A | null, existed: boolean): void {
     const change: Change<A> = value === null ? { _tag: "Delete", key } : { _tag: "Set", key, value }
     for (const listener of this.listeners) listener.add(key, change, existed)
   }
 
-  /** The keys that a new read of the topic has not found. */
-  keysBeside(found: ReadonlyMap<string, unknown>): ReadonlyArray<string> {
-    return [...this.values.keys()].filter((key) => !found.has(key))
+  /**
+   * Takes over the map of a new read of the topic, in which the keys in `deleted` had tombstones. Gives the number of keys that
+   * it knows nothing of, and keeps them unless `dropsKeys`. Readers see the old contents until the last step, and nothing may call
+   * `set` meanwhile.
+   */
+  replace(found: Map<string, A>, deleted: ReadonlySet<string>, dropsKeys: boolean): Effect.Effect<number> {
+    return Effect.gen({ self: this }, function*() {
+      const old = this.values
+      const gone: Array<string> = []
+      const kept = new Set<string>()
+      let [compared, missing] = [0, 0]
+      for (const [key, value] of old) {
+        if (++compared % keysPerTurn === 0) yield* Effect.yieldNow
+        if (found.has(key)) continue
+        if (!deleted.has(key)) missing++
+        if (dropsKeys || deleted.has(key)) gone.push(key)
+        else {
+          found.set(key, value)
+          kept.add(key)
+        }
+      }
+      this.values = found
+      if (this.listeners.size > 0) {
+        for (const key of gone) this.announce(key, null, true)
+        for (const [key, value] of found) if (!kept.has(key)) this.announce(key, value, old.has(key))
+      }
+      return missing
+    })
   }
 
   /** Fails all later reads, and the running Streams. */
