@@ -37,6 +37,12 @@ export class MessageQueue {
    */
   private returned: Array<Undecoded> = []
   private isSorted = true
+  /** The messages that `skipTo` has passed over or chosen, by partition. Each is older than its partition's others in `messages`. */
+  private readonly aside = new Map<string, Fifo<Queued>>()
+  /** The partition that `skipTo` has chosen. */
+  private chosen = ""
+  /** Called after messages have arrived, whether or not the queue was empty. */
+  readonly onArrival = new Set<() => void>()
   private readonly takers = new Set<() => void>()
   private isWakeScheduled = false
   private isShut = false
@@ -46,7 +52,7 @@ export class MessageQueue {
   }
 
   get isEmpty(): boolean {
-    return this.messages.length === 0 && this.returned.length === 0
+    return this.messages.length === 0 && this.returned.length === 0 && this.aside.size === 0
   }
 
   offer(messages: ReadonlyArray<Queued>): void {
@@ -73,15 +79,38 @@ export class MessageQueue {
 
   peek(): Undecoded | undefined {
     if (this.returned.length > 0) return this.sortedReturned.at(-1)
-    const first = this.messages.peek()
+    const first = this.front.peek()
     return first?._tag === "Batch" ? first.peek() : first
   }
 
   shift(): Undecoded | undefined {
     if (this.returned.length > 0) return this.sortedReturned.pop()
-    const first = this.messages.peek()
-    if (first?._tag !== "Batch" || first.length === 1) this.messages.shift()
+    const { front } = this
+    const first = front.peek()
+    if (first?._tag !== "Batch" || first.length === 1) front.shift()
+    if (front !== this.messages && front.length === 0) this.aside.delete(first!.received.topic)
     return first?._tag === "Batch" ? first.shift() : first
+  }
+
+  private get front(): Fifo<Queued> {
+    return this.aside.size === 0 ? this.messages : this.aside.get(this.chosen) ?? this.aside.values().next().value!
+  }
+
+  /**
+   * Lets the oldest message of a partition that `isWanted` leave next, and returns false if there is none. The messages that it
+   * passes stay queued and undecoded, so they free no permits. Messages that were put back are never passed.
+   */
+  skipTo(isWanted: (topic: string) => boolean): boolean {
+    if (this.returned.length > 0) return true
+    for (this.chosen of this.aside.keys()) if (isWanted(this.chosen)) return true
+    while (this.messages.length > 0) {
+      const next = this.messages.shift()!
+      this.chosen = next.received.topic
+      if (!this.aside.has(this.chosen)) this.aside.set(this.chosen, new Fifo())
+      this.aside.get(this.chosen)!.push(next)
+      if (isWanted(this.chosen)) return true
+    }
+    return false
   }
 
   /** Waits until the queue has a message or has ended. It takes nothing, so an interruption loses nothing. */
@@ -97,10 +126,11 @@ export class MessageQueue {
    * of a socket read.
    */
   private scheduleWake(): void {
-    if (this.isWakeScheduled || this.takers.size === 0) return
+    if (this.isWakeScheduled || this.takers.size + this.onArrival.size === 0) return
     this.isWakeScheduled = true
     this.dispatcher.scheduleTask(() => {
       this.isWakeScheduled = false
+      for (const listener of this.onArrival) listener()
       for (const wake of this.takers) {
         if (this.isEmpty) return
         this.takers.delete(wake)
@@ -132,6 +162,7 @@ export class MessageQueue {
   shut(error: PulsarError.PulsarError): void {
     this.isShut = true
     this.messages.clear()
+    this.aside.clear()
     this.returned = []
     this.fail(error)
   }
@@ -141,6 +172,9 @@ export class MessageQueue {
     const isOthers = ({ received }: Queued) => received.session !== session
     const returned = this.sortedReturned.filter((message) => !isOthers(message)).reverse()
     if (returned.length > 0) this.returned = this.returned.filter(isOthers)
-    return [...returned, ...this.messages.removeUnless(isOthers)]
+    const { topic } = session.settings
+    const aside = this.aside.get(topic)?.removeUnless(isOthers) ?? []
+    if (this.aside.get(topic)?.length === 0) this.aside.delete(topic)
+    return [...returned, ...aside, ...this.messages.removeUnless(isOthers)]
   }
 }

@@ -58,6 +58,9 @@ export class HandlerOrder<A> {
     return this.ready.length === 0 && this.waiting < this.maxWaiting
   }
 
+  /** Whether a message of this key or partition could start at once. */
+  readonly isFree = (lane: string): boolean => !this.lanes.has(lane)
+
   get hasReady(): boolean {
     return this.ready.length > 0
   }

@@ -5,6 +5,7 @@ import { Buffer } from "node:buffer"
 import { handlerEffect } from "../../internal/userResult.ts"
 import type { Envelope, Message } from "../../Message.ts"
 import { raise, stateOf } from "../messages/deliveredEntry.ts"
+import type { MessageQueue } from "../messages/messageQueue.ts"
 import { Event, State } from "../messages/messageState.ts"
 import type { RunOptions } from "../options.ts"
 import { traceHandler } from "../tracing.ts"
@@ -28,7 +29,7 @@ export const laneOf: Record<Ordering, (message: Envelope) => string | undefined>
 }
 
 export const messageJobs = <A, E, R>(
-  deps: LoopDeps<A> & { readonly traps: ReceiveTraps },
+  deps: LoopDeps<A> & { readonly queue: MessageQueue; readonly traps: ReceiveTraps },
   handler: (message: Message<A>) => Effect.Effect<unknown, E, R>,
   ordering: Ordering,
   onFailure: RunOptions<A, E>["onFailure"]
@@ -39,6 +40,7 @@ export const messageJobs = <A, E, R>(
     next: messageDelivery.next,
     poll: () => messageDelivery.poll(),
     laneOf: laneOf[ordering],
+    partitions: ordering === "partition" ? deps.queue : undefined,
     messagesOf: (message) => [message],
     // Each worker builds the effects that call the handler only once, so that a message allocates none.
     handler: (goOn) => {

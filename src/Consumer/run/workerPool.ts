@@ -16,6 +16,7 @@ import { Fifo } from "../../internal/fifo.ts"
 import type { Envelope } from "../../Message.ts"
 import type { PulsarError } from "../../PulsarError.ts"
 import type { Taking } from "../delivery/delivery.ts"
+import type { MessageQueue } from "../messages/messageQueue.ts"
 import { HandlerOrder } from "./handlerOrder.ts"
 import type { Turn } from "./turn.ts"
 
@@ -31,6 +32,8 @@ export interface Jobs<J, R> {
   /** Returns the next message or group of messages to handle, if one is available without waiting. */
   readonly poll: () => J | undefined
   readonly laneOf: (job: J) => string | undefined
+  /** Set if the lanes are partitions. Idle workers then skip the queued messages of busy partitions, however many they are. */
+  readonly partitions?: Pick<MessageQueue, "onArrival" | "skipTo"> | undefined
   readonly messagesOf: (job: J) => ReadonlyArray<Envelope>
   /**
    * Builds the function with which a worker handles and settles a job. That function must end by calling `goOn`, which
@@ -112,7 +115,9 @@ export class WorkerPool<J, R> implements Loop {
   private readonly take: Effect.Effect<void>
 
   private get mayTake(): boolean {
-    return this.end === undefined && this.taker === undefined && this.order.wantsMore
+    const { jobs, order } = this
+    if (this.end !== undefined || this.taker !== undefined || order.hasReady) return false
+    return order.wantsMore || jobs.partitions?.skipTo(order.isFree) === true
   }
 
   private admit(job: J): void {
@@ -132,6 +137,7 @@ export class WorkerPool<J, R> implements Loop {
 
   private stopTaking(): void {
     this.end ??= Exit.void
+    this.jobs.partitions?.onArrival.delete(this.scheduleWake)
     this.jobs.putBack(this.order.clear())
     this.wakeAll()
     this.taker?.interruptUnsafe()
@@ -150,7 +156,7 @@ export class WorkerPool<J, R> implements Loop {
    * Wakes idle workers once the current worker suspends. So handlers start in job order, and never inside another
    * handler.
    */
-  private scheduleWake(): void {
+  private readonly scheduleWake = (): void => {
     if (this.isWakeScheduled || this.idle.length === 0) return
     this.isWakeScheduled = true
     queueMicrotask(this.wakeWhileWork)
@@ -255,6 +261,7 @@ export class WorkerPool<J, R> implements Loop {
     Effect.gen({ self: this }, function*() {
       const { concurrency, drainMillis, ending, graceMillis } = this.settings
       this.hasBegun = true
+      this.jobs.partitions?.onArrival.add(this.scheduleWake)
       const workers: Array<Fiber.Fiber<void>> = []
       for (let i = 0; i < concurrency; i++) {
         this.slots.push({ job: undefined })
