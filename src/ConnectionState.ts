@@ -256,6 +256,10 @@ export class Board extends Inspectable.Class implements Connection {
     )
   }
 
+  get hasFailed(): boolean {
+    return this.counts.Failed > 0
+  }
+
   toJSON(): ConnectionState {
     return this.current
   }

@@ -2,17 +2,16 @@
  * Producers send typed messages to a topic. A producer is scoped: closing its scope waits for the pending sends, and
  * then closes the producer on the broker.
  */
-import * as Clock from "effect/Clock"
 import type * as Config from "effect/Config"
 import type * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
-import * as Exit from "effect/Exit"
 import * as Layer from "effect/Layer"
-import * as Scope from "effect/Scope"
-import * as Sink from "effect/Sink"
+import type * as Scope from "effect/Scope"
 import * as Supervisor from "./Client/supervisor.ts"
 import type { Lenient } from "./internal/lenient.ts"
-import { withInspection } from "./internal/withInspection.ts"
+import type { MultiOptions, MultiProducer } from "./Producer/multi/multiProducer.ts"
+import { openMulti } from "./Producer/multi/open.ts"
+import { openProducer } from "./Producer/open.ts"
 import {
   type BatchOptions,
   type Options,
@@ -22,16 +21,10 @@ import {
   settingsOf
 } from "./Producer/options.ts"
 import type { Deduplicated, SendReceipt } from "./Producer/pipeline/pendingSend.ts"
-import { makeSender } from "./Producer/prepareMessage.ts"
 import type { Producer } from "./Producer/producer.ts"
-import { openSessions } from "./Producer/sessions.ts"
-import * as SendSink from "./Producer/sink.ts"
 import { withTopicDefinition } from "./Producer/topicDefinition.ts"
-import { traceSends } from "./Producer/tracing.ts"
-import { SendTraps } from "./Producer/traps.ts"
 import { PulsarClient } from "./PulsarClient.ts"
-import * as PulsarError from "./PulsarError.ts"
-import { CurrentTransaction } from "./Transaction/openTransaction.ts"
+import type * as PulsarError from "./PulsarError.ts"
 
 export type { Deduplicated, SendReceipt }
 
@@ -42,16 +35,7 @@ export type { CompressionType } from "./Protocol/compression.ts"
 
 export type { BatchOptions, Options, SendingOptions, SendOptions, SendStreamOptions }
 
-export type { Producer }
-
-/** How many messages of a `sink` may be in flight when `maxPendingMessages` sets no limit. */
-const sinkMessages = 1000
-
-/**
- * Waits for the caller's transactional sends that are still held back while their partition is registered with the
- * transaction. A flush of the pipelines alone would miss them.
- */
-const waitingSends = Effect.flatMap(CurrentTransaction, (transaction) => transaction?.gate.passed ?? Effect.void)
+export type { MultiOptions, MultiProducer, Producer }
 
 /**
  * Creates a producer. It succeeds when the broker has accepted the producer on each partition, and from then on it
@@ -86,38 +70,12 @@ export const make = <A, Read = A>(
 ): Effect.Effect<Producer<A>, PulsarError.PulsarError, PulsarClient | Scope.Scope> =>
   Supervisor.allOrNothing(makeAll(options))
 
-const makeAll = Effect.fnUntraced(function*<A>(
-  given: Lenient<Options<A, any>>
-): Effect.fn.Return<Producer<A>, PulsarError.PulsarError, PulsarClient | Scope.Scope> {
-  const options = yield* withTopicDefinition(given)
+const makeAll = Effect.fnUntraced(function*<A>(given: Lenient<Options<A, any>>) {
   const { internals } = yield* PulsarClient
+  yield* internals.pace.step
+  const options = yield* withTopicDefinition(given)
   const settings = yield* settingsOf(options, internals.longestGathering)
-  const { loaded = Effect.void } = options.topic.codec
-  yield* Effect.mapError(loaded, (reason) => PulsarError.make("createProducer", reason, settings.topic))
-  const traps = new SendTraps(settings, internals, yield* Clock.Clock, yield* Effect.context<never>())
-  const { board, sessions } = yield* openSessions(settings, traps)
-  traps.onOpened(options.topic.codec)
-  const plain = yield* makeSender(options.topic.codec, settings, sessions, traps)
-  const calls = settings.tracing ?? internals.tracing
-    ? traceSends(settings.baseTopic, () => internals.clusters.link.cluster.serviceUrl, plain)
-    : plain
-
-  return withInspection<Producer<A>>({
-    topic: settings.topic,
-    connection: board,
-    name: sessions[0].name,
-    ...calls,
-    // With `onQueueFull: "fail"` the sink sends one array at a time, so that it doesn't fill the queue by itself.
-    sink: settings.onQueueFull === "fail"
-      ? Sink.forEachArray((values) => calls.sendAll(values))
-      : SendSink.make(calls.sendAll, settings.maxPendingMessages || sinkMessages),
-    flush: Effect.flatMap(waitingSends, () => {
-      const each = Effect.forEach(sessions, ({ pipeline }) => Effect.exit(pipeline.flush), { concurrency: "unbounded" })
-      return Effect.flatMap(each, (exits) => exits.find(Exit.isFailure) ?? Effect.void)
-    }),
-    lastSequenceId: Effect.sync(() => Math.max(...sessions.map((session) => session.pipeline.sequenceIds.last))),
-    pendingMessages: Effect.sync(() => sessions.reduce((sum, session) => sum + session.pipeline.pendingMessages, 0))
-  }, () => ({ _id: "Producer", topic: settings.topic, name: sessions[0].name, connection: board }))
+  return (yield* openProducer<A>(settings, options.topic.codec, internals.board)).producer
 })
 
 /**
@@ -165,3 +123,34 @@ export const layerConfig = <I, A, Read = A>(
   options: Config.Config<Lenient<Options<A, Read>>>
 ): Layer.Layer<I, PulsarError.PulsarError | Config.ConfigError, PulsarClient> =>
   Layer.effect(service, Effect.flatMap(options, (options) => make(options)))
+
+/**
+ * Creates a producer that takes the topic with each send, as for a topic for each tenant. A topic's producer opens at its first
+ * send, and closes when it is idle, has failed, or has to make room. Closing the scope waits for the sends under way.
+ *
+ * @example A topic for each tenant
+ * ```ts
+ * import { Effect } from "effect"
+ * import { Codec, Producer } from "effect-pulsar"
+ *
+ * const program = Effect.scoped(Effect.gen(function*() {
+ *   const events = yield* Producer.makeMulti({ codec: Codec.string, namespace: "shop/events" })
+ *   yield* events.send("tenant-7", "signed up")
+ * }))
+ * ```
+ *
+ * @category constructors
+ */
+export const makeMulti = <A, Read = A>(
+  options: Lenient<MultiOptions<A, Read>>
+): Effect.Effect<MultiProducer<A>, PulsarError.PulsarError, PulsarClient | Scope.Scope> => openMulti(options)
+
+/**
+ * Creates a layer that provides a producer for many topics as the given service. See {@link makeMulti}.
+ *
+ * @category layers
+ */
+export const layerMulti = <I, A, Read = A>(
+  service: Context.Key<I, MultiProducer<A>>,
+  options: Lenient<MultiOptions<A, Read>>
+): Layer.Layer<I, PulsarError.PulsarError, PulsarClient> => Layer.effect(service, makeMulti(options))

@@ -7,6 +7,7 @@ import * as Context from "effect/Context"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Layer from "effect/Layer"
+import * as Scheduler from "effect/Scheduler"
 import type * as Scope from "effect/Scope"
 import type * as Stream from "effect/Stream"
 import type * as Auth from "./Auth.ts"
@@ -24,8 +25,11 @@ import { MemoryBudget } from "./Client/memoryBudget.ts"
 import { MetricScope } from "./Client/metricScope.ts"
 import { clusterFields, clusterRules } from "./Client/optionRules.ts"
 import * as Outages from "./Client/outages.ts"
+import { Pace } from "./Client/pace.ts"
 import * as Parts from "./Client/parts.ts"
 import { Pulse } from "./Client/pulse.ts"
+import { SharedRequests } from "./Client/sharedRequests.ts"
+import { SharedTimers } from "./Client/sharedTimer.ts"
 import * as Supervisor from "./Client/supervisor.ts"
 import type * as Clusters from "./Clusters.ts"
 import * as ConnectionState from "./ConnectionState.ts"
@@ -192,6 +196,9 @@ export interface Internals {
   readonly metrics: MetricScope
   readonly traps: Traps
   readonly pulse: Pulse
+  readonly pace: Pace
+  readonly requests: SharedRequests
+  readonly timers: SharedTimers
   readonly nextProducerId: () => number
   readonly nextConsumerId: () => number
 }
@@ -353,6 +360,9 @@ export const make = Effect.fnUntraced(function*(
       metrics: new MetricScope(checked.metrics),
       traps: new Traps(),
       pulse,
+      pace: new Pace((yield* Scheduler.Scheduler).makeDispatcher()),
+      requests: new SharedRequests(),
+      timers: new SharedTimers(Effect.runForkWith(yield* Effect.context<never>())),
       nextProducerId: () => producerId++,
       nextConsumerId: () => consumerId++
     }

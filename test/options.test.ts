@@ -176,11 +176,17 @@ const tables = [
     hashingScheme: [...choice, "BoostHash"],
     initialSubscription: name,
     partitionUpdateInterval: positiveTime,
+    lazyPartitions: flag,
     dedicatedConnection: flag,
     tracing: flag,
     messageProperties: properties,
     properties
   }),
+  table<Omit<Producer.MultiOptions<string>, keyof Producer.Options<string>>>(
+    "Producer.makeMulti",
+    (options) => Producer.makeMulti({ codec: Codec.string, ...options }),
+    { codec: ["t", 5], namespace: ["shop", "a/b/c", 5], maxOpen: positiveCount, idleTimeout: positiveTime }
+  ),
   table<Producer.BatchOptions>("producer", (batching) => producer({ batching }), {
     maxMessages: positiveCount,
     maxBytes: positiveSize,

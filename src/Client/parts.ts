@@ -16,6 +16,7 @@ import * as PulsarError from "../PulsarError.ts"
 import * as TopicName from "../TopicName.ts"
 import { logWarning } from "../Warnings/log.ts"
 import type { Lookup } from "./lookup.ts"
+import type { SharedRequests } from "./sharedRequests.ts"
 import * as Supervisor from "./supervisor.ts"
 import * as TopicList from "./topicList.ts"
 
@@ -181,12 +182,32 @@ const countUnlessDeleted = (
 /** @internal Opens the session of a part, and keeps it open. See `Supervisor.run`. */
 export const supervise = (
   part: Part,
-  client: Client,
-  own: Omit<Supervisor.Options, keyof Client | "topic" | "verify">
+  client: Client & { readonly requests: SharedRequests },
+  own: Omit<Supervisor.Options, keyof Client | "topic" | "share" | "verify" | "verifyQuickly">
 ) => {
-  const { backoff, clusters, lookup, operationTimeout, outages, pool } = client
-  const [topic, verify] = [part.topic, guardOf(lookup, part)]
-  return Supervisor.run({ backoff, clusters, lookup, operationTimeout, outages, pool, topic, verify, ...own })
+  const { backoff, clusters, lookup, operationTimeout, outages, pool, requests } = client
+  const { baseTopic, partitions, topic } = part
+  const share: NonNullable<Supervisor.Options["share"]> = (key, request) =>
+    requests.ask(`${lookup.clusterKey?.()} ${key}`, request)
+  const verifyQuickly = partitions === undefined ?
+    undefined :
+    Effect.suspend(() =>
+      Effect.asVoid(share(`partitions ${partitions} ${baseTopic}`, countUnlessDeleted(lookup, baseTopic, partitions)))
+    )
+  const verify = verifyQuickly && guardOf(lookup, part, verifyQuickly)
+  return Supervisor.run({
+    backoff,
+    clusters,
+    lookup,
+    operationTimeout,
+    outages,
+    pool,
+    topic,
+    share,
+    verify,
+    verifyQuickly,
+    ...own
+  })
 }
 
 /** How long a partition must stay missing, while its topic still exists, before the session may recreate it. */
@@ -194,18 +215,19 @@ const deletionMillis = 10_000
 const lookMillis = 500
 
 /**
- * @internal The check before a session reconnects, so that it doesn't recreate a deleted topic. Undefined for a part that was not
- * found through its topic.
+ * @internal The check before a session reconnects, so that it doesn't recreate a deleted topic. `verifyTopic` fails if the
+ * whole topic is gone.
  */
 export const guardOf = (
   lookup: Pick<Lookup, "existingPartitions" | "reportsMissingTopics">,
-  { baseTopic, isPersistent, partitions: known, topic }: Part
+  { baseTopic, isPersistent, partitions: known = 0, topic }: Part,
+  verifyTopic: Effect.Effect<unknown, PulsarError.PulsarError> = countUnlessDeleted(lookup, baseTopic, known)
 ) =>
-  known === undefined ? undefined : Effect.gen(function*() {
+  Effect.gen(function*() {
     // If the partition is missing, poll to learn why. The whole topic may be being deleted, which removes its
     // partitions first. Or the broker has deleted just this idle partition, which may be recreated.
     for (let waited = 0; waited < deletionMillis; waited += lookMillis) {
-      yield* countUnlessDeleted(lookup, baseTopic, known)
+      yield* verifyTopic
       if (known === 0 || !isPersistent) return
       const isThere = yield* lookup.existingPartitions(topic).pipe(
         Effect.as(true),

@@ -83,6 +83,14 @@ export interface Options {
    * topic.
    */
   readonly verify?: Effect.Effect<void, PulsarError> | undefined
+  /** A cheaper check in place of `verify`, for a session that no broker has closed or refused, as a deletion would. */
+  readonly verifyQuickly?: Effect.Effect<void, PulsarError> | undefined
+  /** For a session that first opens long after its topic was looked up: the cluster of that lookup. It is verified too. */
+  readonly foundOn?: Route | undefined
+  /** Shares the lookups of a reconnect with the client's other sessions. */
+  readonly share?:
+    | (<A>(key: string, request: Effect.Effect<A, PulsarError>) => Effect.Effect<A, PulsarError>)
+    | undefined
   /**
    * Lets the session end the backoff after a failure early: the next attempt starts when the returned effect completes.
    */
@@ -178,170 +186,213 @@ const verifyOnArrival = (lookup: Lookup, topic: string, verify: Effect.Effect<vo
       return Effect.fail(make("partitions", new TopicNotFoundError({ message }), topic))
     }))
 
-/** Succeeds when the session is first open. It then keeps the session connected until it ends or the scope closes. */
-export const run = Effect.fnUntraced(function*(
-  options: Options
-): Effect.fn.Return<void, PulsarError, Scope.Scope> {
-  const clock = yield* Clock.Clock
-  const now = () => monotonicMillis(clock)
-  const {
-    isFinal = (error: PulsarError) => ServerError.retryPolicyOf(error).reconnect === "ends",
-    sessionState,
-    onState = () => {},
-    outages,
-    topic
-  } = options
-  const created = yield* Deferred.make<void, PulsarError>()
+const endsReconnects = (error: PulsarError): boolean => ServerError.retryPolicyOf(error).reconnect === "ends"
+
+type Steps<A, E = never, R = never> = Effect.fn.Return<A, E, R>
+
+/** A class, because a generator function that is made for each session takes a kilobyte. */
+class Supervision {
+  readonly created = Deferred.makeUnsafe<void, PulsarError>()
+  private readonly options: Options
+  private readonly clock: Clock.Clock
   /** The deadline for creating the producer or consumer. Undefined once the session has opened for the first time. */
-  let deadline = options.deadline
+  private deadline: Deadline | undefined
   /** Whether the latest attempt opened the session. */
-  let isOpen = false
-  let wasOpen = false
-  let attempt = 0
+  private isOpen = false
+  private wasOpen = false
+  /** Whether nothing but connections has failed since the topic was last known to exist. */
+  private isOnlyCutOff = true
+  private attempt = 0
   /** Whether the last state reported to `onState` was Connected. */
-  let isReportedConnected = false
-  let cluster: Cluster | undefined
-  let route: Route = options.clusters?.link ?? { ...options, left: new Completion() }
-  const hasSwitched = () => options.clusters !== undefined && options.clusters.link !== route
+  private isReportedConnected = false
+  private cluster: Cluster | undefined
+  private route: Route
   /** True from a cluster switch until the session is open on the new cluster. */
-  let isArriving = false
-  let failure: PulsarError | undefined
+  private isArriving = false
+  private failure: PulsarError | undefined
 
-  const deadlineFromNow = (after: Duration.Duration): Deadline => ({ at: now() + Duration.toMillis(after), after })
+  constructor(options: Options, clock: Clock.Clock) {
+    this.options = options
+    this.clock = clock
+    this.deadline = options.deadline
+    this.route = options.foundOn ?? options.clusters?.link ?? { ...options, left: new Completion() }
+  }
 
-  const locate = (assigned: Target | undefined) =>
-    assigned === undefined ? route.lookup.broker(topic, cluster) : Effect.succeed(assigned)
-  const connect = (target: Target) => route.pool.get(target, options.owner)
+  private now(): number {
+    return monotonicMillis(this.clock)
+  }
 
-  const open = Effect.fnUntraced(function*(assigned: Target | undefined) {
-    if (deadline === undefined) {
-      const connection = yield* connect(yield* locate(assigned))
+  private hasSwitched(): boolean {
+    const { clusters } = this.options
+    return clusters !== undefined && clusters.link !== this.route
+  }
+
+  private deadlineFromNow(after: Duration.Duration): Deadline {
+    return { at: this.now() + Duration.toMillis(after), after }
+  }
+
+  private locate(assigned: Target | undefined): Effect.Effect<Target, PulsarError> {
+    if (assigned !== undefined) return Effect.succeed(assigned)
+    const { cluster, options: { share, topic } } = this
+    const lookUp = this.route.lookup.broker(topic, cluster)
+    return this.wasOpen && cluster === undefined ? share?.(`broker ${topic}`, lookUp) ?? lookUp : lookUp
+  }
+
+  private connect(target: Target) {
+    return this.route.pool.get(target, this.options.owner)
+  }
+
+  private *open(assigned: Target | undefined): Steps<boolean, PulsarError, Scope.Scope> {
+    const { options, options: { topic } } = this
+    if (this.deadline === undefined) {
+      const connection = yield* this.connect(yield* this.locate(assigned))
       // Check that the topic still exists before reopening. Skip that if the broker named a new owner (so the topic
       // exists), or if the topic migrated to another cluster (where it may have to be created).
-      if (options.verify !== undefined && wasOpen && (assigned ?? cluster) === undefined) {
-        yield* isArriving ? verifyOnArrival(route.lookup, topic, options.verify) : options.verify
+      const verify = this.isOnlyCutOff ? options.verifyQuickly ?? options.verify : options.verify
+      if (
+        verify !== undefined && (this.wasOpen || options.foundOn !== undefined) &&
+        (assigned ?? this.cluster) === undefined
+      ) {
+        yield* this.isArriving ? verifyOnArrival(this.route.lookup, topic, verify) : verify
       }
       return yield* options.open(connection, options.operationTimeout)
     }
     // The lookup, the connect and the open share the time that remains until the deadline.
-    const { after } = deadline
-    const end = endOf(deadline, clock)
-    const late = (operation: string) => failure ?? tooLate(operation, after, topic)
-    const target = yield* until(end, locate(assigned), clock, () => late("lookup"))
-    const unreached = () => failure ?? route.pool.explain(target, tooLate("lookup", after, topic))
-    const connection = yield* until(end, connect(target), clock, unreached)
-    return yield* options.open(connection, Duration.millis(Math.max(0, end - now()))).pipe(
+    const { after } = this.deadline
+    const end = endOf(this.deadline, this.clock)
+    const late = (operation: string) => this.failure ?? tooLate(operation, after, topic)
+    const target = yield* until(end, this.locate(assigned), this.clock, () => late("lookup"))
+    const unreached = () => this.failure ?? this.route.pool.explain(target, tooLate("lookup", after, topic))
+    const connection = yield* until(end, this.connect(target), this.clock, unreached)
+    return yield* options.open(connection, Duration.millis(Math.max(0, end - this.now()))).pipe(
       Effect.mapError((error) => {
         if (error.reason._tag === "TimeoutError") return late(error.operation)
         // A producer that waits for exclusive access may legitimately wait past the deadline. If that wait fails, give
         // its retries a new deadline.
-        if (now() > end) deadline = deadlineFromNow(after)
+        if (this.now() > end) this.deadline = this.deadlineFromNow(after)
         return error
       })
     )
-  })
+  }
 
-  const session = (assigned: Target | undefined) =>
-    Effect.scoped(Effect.gen(function*() {
-      isOpen = false
-      isOpen = yield* open(assigned)
-      const since = now()
-      if (isOpen) {
-        wasOpen = true
-        isArriving = false
-        deadline = undefined
-        if (!isReportedConnected) onState({ _tag: "Connected" })
-        isReportedConnected = true
-        outages.back(options)
-        yield* Deferred.succeed(created, undefined)
-      }
-      const lost = yield* sessionState.untilLost()
-      // Don't report Reconnecting for a deliberate reopen, or when the client is closing.
-      if (isOpen && lost.error?.reason._tag !== "AlreadyClosedError" && lost.onPurpose !== true) {
-        isReportedConnected = false
-        onState({ _tag: "Reconnecting", error: lost.error, failed: false })
-      }
-      // Reset the backoff only if the session stayed open for a while.
-      if (now() - since >= settledMillis) attempt = 0
-      return lost
-    }))
+  private *openUntilLost(assigned: Target | undefined): Steps<Lost, PulsarError, Scope.Scope> {
+    const { options, options: { outages, sessionState } } = this
+    this.isOpen = false
+    this.isOpen = yield* Effect.gen(() => this.open(assigned))
+    const since = this.now()
+    if (this.isOpen) {
+      this.wasOpen = true
+      this.isArriving = false
+      this.deadline = undefined
+      if (!this.isReportedConnected) options.onState?.({ _tag: "Connected" })
+      this.isReportedConnected = true
+      outages.back(options)
+      yield* Deferred.succeed(this.created, undefined)
+    }
+    const lost = yield* sessionState.untilLost()
+    // Don't report Reconnecting for a deliberate reopen, or when the client is closing.
+    if (this.isOpen && lost.error?.reason._tag !== "AlreadyClosedError" && lost.onPurpose !== true) {
+      this.isReportedConnected = false
+      options.onState?.({ _tag: "Reconnecting", error: lost.error, failed: false })
+    }
+    // Reset the backoff only if the session stayed open for a while.
+    if (this.now() - since >= settledMillis) this.attempt = 0
+    return lost
+  }
 
-  const loop = Effect.gen(function*() {
+  *loop(): Steps<unknown> {
+    const { options, options: { outages, topic } } = this
     let assigned: Target | undefined
     while (true) {
-      while (hasSwitched()) {
-        yield* route.left.await
-        route = options.clusters!.link
-        assigned = cluster = failure = undefined
-        attempt = 0
-        isArriving = true
+      while (this.hasSwitched()) {
+        yield* this.route.left.await
+        this.route = options.clusters!.link
+        assigned = this.cluster = this.failure = undefined
+        this.attempt = 0
+        this.isArriving = true
+        this.isOnlyCutOff = false
       }
-      const result = yield* Effect.result(
-        Effect.catchCauseIf(session(assigned), (cause) => !Cause.hasFails(cause), retryDefect)
-      )
-      if (hasSwitched()) continue
+      const session = Effect.scoped(Effect.gen(() => this.openUntilLost(assigned)))
+      const result = yield* Effect.result(Effect.catchCauseIf(session, (cause) => !Cause.hasFails(cause), retryDefect))
+      if (this.hasSwitched()) continue
       const lost: Lost = result._tag === "Success" ? result.success : { error: result.failure }
-      failure = isOpen || lost.onPurpose === true ? undefined : lost.error ?? closedAtOnce(topic)
-      if (failure !== undefined) {
-        if (deadline === undefined) {
-          if (isFinal(failure) && !(isArriving && isUnprepared(failure))) return options.fail(failure)
-        } else if (now() >= deadline.at || failsAtOnce(failure, options.clusters)) {
-          return yield* Deferred.fail(created, failure)
+      this.isOnlyCutOff = (this.isOpen || this.isOnlyCutOff) && lost.error !== undefined &&
+        ServerError.isHostFailure(lost.error)
+      this.failure = this.isOpen || lost.onPurpose === true ? undefined : lost.error ?? closedAtOnce(topic)
+      if (this.failure !== undefined) {
+        if (this.deadline === undefined) {
+          if ((options.isFinal ?? endsReconnects)(this.failure) && !(this.isArriving && isUnprepared(this.failure))) {
+            return options.fail(this.failure)
+          }
+        } else if (this.now() >= this.deadline.at || failsAtOnce(this.failure, options.clusters)) {
+          return yield* Deferred.fail(this.created, this.failure)
         }
       }
       assigned = lost.migrated === undefined ? lost.assigned : undefined
-      cluster = lost.migrated ?? cluster
+      this.cluster = lost.migrated ?? this.cluster
       if (lost.onPurpose === true) {
-        attempt = 0
-        if (deadline !== undefined) deadline = deadlineFromNow(deadline.after)
+        this.attempt = 0
+        if (this.deadline !== undefined) this.deadline = this.deadlineFromNow(this.deadline.after)
         continue
       }
       // The broker named the topic's new owner, so skip the backoff. Do that only once, in case the topic bounces
       // between brokers.
-      if ((assigned ?? lost.migrated) !== undefined && attempt++ === 0) continue
-      if (failure !== undefined && deadline === undefined) {
-        isReportedConnected = false
-        onState({ _tag: "Reconnecting", error: failure, failed: true })
+      if ((assigned ?? lost.migrated) !== undefined && this.attempt++ === 0) continue
+      if (this.failure !== undefined && this.deadline === undefined) {
+        this.isReportedConnected = false
+        options.onState?.({ _tag: "Reconnecting", error: this.failure, failed: true })
       }
-      outages.lost(options, topic, failure ?? lost.error)
-      yield* Effect.logDebug(`${topic}: not connected, trying again`, (failure ?? lost.error)?.message ?? "")
-      const delay = Backoff.delayMillis(options.backoff, attempt++, yield* Random.next)
+      outages.lost(options, topic, this.failure ?? lost.error)
+      yield* Effect.logDebug(`${topic}: not connected, trying again`, (this.failure ?? lost.error)?.message ?? "")
+      const delay = Backoff.delayMillis(options.backoff, this.attempt++, yield* Random.next)
       // Shorten the backoff so that it ends at the deadline, which leaves one last attempt.
-      const wait = deadline === undefined ? delay : Math.min(delay, Math.max(0, deadline.at - now()))
+      const wait = this.deadline === undefined ? delay : Math.min(delay, Math.max(0, this.deadline.at - this.now()))
       // If the broker was unreachable, end the backoff early when another session connects. Keep a minimum wait: with a
       // broker that accepts and drops connections, two sessions would otherwise wake each other forever.
-      const pause = deadline === undefined && failure !== undefined && ServerError.isHostFailure(failure)
+      const pause = this.deadline === undefined && this.failure !== undefined && ServerError.isHostFailure(this.failure)
         ? Effect.raceFirst(
           Effect.sleep(wait),
-          Effect.andThen(Effect.sleep(wait * leastWait), route.pool.nextConnection())
+          Effect.andThen(Effect.sleep(wait * leastWait), this.route.pool.nextConnection())
         )
         : Effect.sleep(wait)
-      const wanted = (failure && options.untilWanted?.(failure)) ?? Effect.never
-      yield* Effect.raceAllFirst([pause, wanted, route.left.await])
+      const wanted = (this.failure && options.untilWanted?.(this.failure)) ?? Effect.never
+      yield* Effect.raceAllFirst([pause, wanted, this.route.left.await])
     }
-  })
+  }
 
-  // Stop the reconnect loop as soon as the session ends, whichever step the loop is in.
-  const supervise = Effect.gen(function*() {
-    yield* Effect.raceFirst(loop, sessionState.ended.await)
+  /** Reports how the session has ended, if it has. */
+  *report(): Steps<void> {
+    const { created, options, options: { sessionState, subscription, topic } } = this
+    options.outages.gone(options)
     if (!sessionState.ended.isDone) return
     const error = yield* sessionState.ended.await
     if (error !== undefined) {
-      onState({ _tag: "Failed", error })
+      options.onState?.({ _tag: "Failed", error })
       // Log the failure, because the application may not use the session for a while and so not see the error.
       if (Deferred.isDoneUnsafe(created)) {
-        const who = options.subscription === undefined ? "the producer" : `the consumer of ${options.subscription}`
+        const who = subscription === undefined ? "the producer" : `the consumer of ${subscription}`
         yield* logError("failed_for_good", topic, `${topic}: ${who} has failed for good: ${whyOf(error)}`)
       }
     }
     const reason = new AlreadyClosedError({ message: "it was closed while it was being made" })
     yield* Deferred.fail(created, error ?? make("session", reason, topic))
+  }
+}
+
+/** Succeeds when the session is first open. It then keeps the session connected until it ends or the scope closes. */
+export const run = Effect.fnUntraced(function*(options: Options): Steps<void, PulsarError, Scope.Scope> {
+  const supervision = new Supervision(options, yield* Clock.Clock)
+  const { created } = supervision
+  if (options.deadline === undefined) yield* Deferred.succeed(created, undefined)
+  const supervise = Effect.withFiber((fiber) => {
+    // Stop the reconnect loop as soon as the session ends, whichever step the loop is in.
+    const forget = options.sessionState.ended.listen(() => fiber.interruptUnsafe())
+    return Effect.onExit(options.sessionState.ended.isDone ? Effect.void : Effect.gen(() => supervision.loop()), () => {
+      forget()
+      return Effect.gen(() => supervision.report())
+    })
   })
-  if (deadline === undefined) yield* Deferred.succeed(created, undefined)
-  const supervisor = yield* Effect.forkScoped(
-    Effect.ensuring(supervise, Effect.sync(() => outages.gone(options))),
-    { startImmediately: true }
-  )
+  const supervisor = yield* Effect.forkScoped(supervise, { startImmediately: true })
   // If the fiber that creates the producer or consumer is interrupted before the session opens, stop trying, even
   // though the scope stays open.
   yield* Effect.onInterrupt(Deferred.await(created), () => Fiber.interrupt(supervisor))

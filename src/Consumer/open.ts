@@ -61,6 +61,7 @@ export const open = Effect.fnUntraced(function*<A>(
   reading?: Reading
 ): Effect.fn.Return<Opened<A>, PulsarError.PulsarError, PulsarClient | Scope.Scope> {
   const { internals } = yield* PulsarClient
+  yield* internals.pace.step
   const topics = Topics.resolve(given?.topic as Topics.Topics<A>)
   const call = { operation: "subscribe", topic: topics._tag === "Success" ? topics.success.name : undefined }
   const options = yield* O.check(consumerRules, given, call)
@@ -143,7 +144,8 @@ export const open = Effect.fnUntraced(function*<A>(
     scope: yield* Scope.fork(yield* Effect.scope, "parallel"),
     isOfRetry,
     open: openSession,
-    queue
+    queue,
+    pace: internals.pace
   })
   yield* sessions.openAll(parts)
   traps.onOpened(

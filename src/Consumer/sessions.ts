@@ -7,6 +7,7 @@
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Scope from "effect/Scope"
+import type { Pace } from "../Client/pace.ts"
 import * as Parts from "../Client/parts.ts"
 import type { Part } from "../Client/parts.ts"
 import type { Deadline } from "../Client/supervisor.ts"
@@ -54,10 +55,11 @@ interface Options {
   ) => Effect.Effect<ConsumerSession, PulsarError.PulsarError, Scope.Scope>
   readonly isOfRetry: (part: Part) => boolean
   readonly queue: MessageQueue
+  readonly pace: Pace
 }
 
 const maxQueueOverPartitions = 50_000
-/** The most sessions to open or close in one turn of the event loop. Thousands at once would block it for seconds. */
+/** The most sessions that wait for their broker to open them. */
 const openedAtOnce = 500
 
 export class Sessions implements Parts.Listener {
@@ -137,17 +139,14 @@ export class Sessions implements Parts.Listener {
   }
 
   private open(part: Part, opening: Opening): Effect.Effect<ConsumerSession, PulsarError.PulsarError> {
+    const { pace } = this.options
     return Effect.flatMap(
       Scope.fork(this.options.scope),
       (scope) =>
-        Effect.tap(Scope.provide(this.options.open(part, opening), scope), (session) => {
-          const turns = Math.floor(this.scopes.size / openedAtOnce)
+        Effect.tap(Effect.andThen(pace.step, Scope.provide(this.options.open(part, opening), scope)), (session) => {
           this.scopes.set(session, scope)
           this.known.add(session)
-          return Scope.addFinalizer(
-            scope,
-            Effect.suspend(() => Effect.replicateEffect(Effect.yieldNow, this.isClosed ? turns : 0))
-          )
+          return Scope.addFinalizer(scope, Effect.suspend(() => this.isClosed ? pace.step : Effect.void))
         })
     )
   }

@@ -172,6 +172,11 @@ export type Options<A, Read = A> = SendingOptions & {
    */
   readonly partitionUpdateInterval?: Duration.Input | undefined
   /**
+   * Opens only the first partition at once, and each other at its first send, which waits for that. It needs `accessMode:
+   * "shared"`. Default false.
+   */
+  readonly lazyPartitions?: boolean | undefined
+  /**
    * Gives the producer its own connection to each of its brokers. A broker enforces a topic's publish rate by not
    * reading the connection, which stalls everything else on it. Default false: the client shares one connection per
    * broker.
@@ -367,6 +372,7 @@ export interface Checked extends Omit<Settings, "producerId" | "instance"> {
   readonly routing: Router.Routing
   readonly hashingScheme: Router.HashingScheme
   readonly partitionUpdateInterval: Duration.Duration
+  readonly lazyPartitions: boolean
   readonly dedicatedConnection: boolean
   readonly tracing: boolean | undefined
   readonly messageProperties: MessageProperties | undefined
@@ -396,20 +402,18 @@ const routingRule = O.oneOf(["roundRobin", "single"], {
   UseSinglePartition: "single"
 })
 
-const rules = O.struct<Options<unknown>>()({
-  topic: O.topic,
+/** The rules for the options that a producer for many topics has too. */
+export const commonRules = {
   name: O.nonEmptyText,
   sending: O.withDefault(O.oneOf(["batch", "chunk", "auto"]), "batch"),
   batching: O.orFlag(batchRules),
   maxMessageSize: O.byteSize(1),
-  accessMode: O.withDefault(O.oneOf(["shared", "exclusive", "waitForExclusive", "exclusiveWithFencing"]), "shared"),
   compression: O.withDefault(O.oneOf(Compression.types), "none"),
   encryption: encryptionRules,
   maxPendingMessages: O.withDefault(O.integer(0), 1000),
   onQueueFull: O.withDefault(O.oneOf(["wait", "fail"]), "wait"),
   onSwitch: O.oneOf(["resend", "fail"]),
   sendTimeout: O.withDefault(O.duration, "30 seconds"),
-  initialSequenceId: O.integer(-1),
   routing: O.withDefault(
     O.or(routingRule, "a function", (value) => typeof value === "function" ? value as Router.Routing : undefined),
     "roundRobin"
@@ -417,42 +421,47 @@ const rules = O.struct<Options<unknown>>()({
   hashingScheme: O.withDefault(O.oneOf(["javaStringHash", "murmur3"], { Murmur3_32Hash: "murmur3" }), "javaStringHash"),
   initialSubscription: O.nonEmptyText,
   partitionUpdateInterval: updateIntervalRule,
+  lazyPartitions: O.withDefault(O.flag, false),
   dedicatedConnection: O.withDefault(O.flag, false),
   tracing: O.flag,
   messageProperties: messagePropertiesRule,
   properties: O.properties
+}
+
+const rules = O.struct<Options<unknown>>()({
+  topic: O.topic,
+  ...commonRules,
+  accessMode: O.withDefault(O.oneOf(["shared", "exclusive", "waitForExclusive", "exclusiveWithFencing"]), "shared"),
+  initialSequenceId: O.integer(-1)
 })
 
-/** Validates a producer's options, and fills in the defaults. */
-export const settingsOf = Effect.fnUntraced(function*<A>(
-  given: Lenient<Options<A>>,
-  longestGathering: Duration.Duration
-): Effect.fn.Return<Checked, PulsarError.PulsarError> {
-  const call = { operation: "createProducer", topic: given?.topic?.name }
-  const invalid = (message: string) => PulsarError.invalidConfig(call.operation, message, call.topic)
-  const { batching, encryption, sending, sendTimeout, ...options } = yield* O.check(rules, given, call)
-  const name = TopicName.parse(String(given.topic.name ?? ""))
-  if (name._tag === "Failure") return yield* invalid(name.failure)
-  if (sending === "chunk" && batching) {
-    return yield* invalid(`sending is "chunk" and batching is set; choose sending: "auto" to have both`)
-  }
-  if (sending === "batch" && options.maxMessageSize !== undefined) {
-    return yield* invalid(`maxMessageSize is the size of chunks; choose sending: "chunk" or "auto"`)
-  }
-  if (sending !== "batch" && !name.success.persistent) {
-    return yield* invalid(
-      "a non-persistent topic can't carry chunks: its entries may be lost one by one; choose sending: \"batch\""
-    )
-  }
-  const { autoProduce, schemaInfo } = given.topic.codec
-  const fault = Compression.missing(options.compression) ?? (schemaInfo && faultOf(schemaInfo))
-  if (fault !== undefined) return yield* invalid(fault)
+const operation = "createProducer"
+
+/** The settings that depend neither on the topic nor on the codec. */
+type Common = Omit<Checked, keyof Part | "schema" | "autoProduce">
+
+/** Checks the options against each other, and converts them. */
+export const commonSettingsOf = (
+  { batching, encryption, sending, sendTimeout, ...options }:
+    & O.Fields<typeof commonRules>
+    & { readonly accessMode: keyof typeof accessModes; readonly initialSequenceId?: number | undefined },
+  longestGathering: Duration.Duration,
+  topic?: string
+): Effect.Effect<Common, PulsarError.PulsarError> => {
+  const fault = sending === "chunk" && batching
+    ? `sending is "chunk" and batching is set; choose sending: "auto" to have both`
+    : sending === "batch" && options.maxMessageSize !== undefined
+    ? `maxMessageSize is the size of chunks; choose sending: "chunk" or "auto"`
+    : options.lazyPartitions && options.accessMode !== "shared"
+    ? `lazyPartitions would leave the unopened partitions to other producers; choose accessMode: "shared"`
+    : Compression.missing(options.compression)
+  if (fault !== undefined) return Effect.fail(PulsarError.invalidConfig(operation, fault, topic))
   const batch = typeof batching === "object" ? batching : defaultBatching
-  return {
+  return Effect.succeed({
     ...options,
+    initialSequenceId: options.initialSequenceId,
     encryptionSettings: encryption && { ...encryption, renewMillis: Duration.toMillis(encryption.renewAfter) },
     encrypted: encryption?.onFailure === "fail",
-    ...partOf(TopicName.format(name.success)),
     accessMode: accessModes[options.accessMode],
     properties: pairsOf(options.properties),
     chunking: sending !== "batch",
@@ -462,8 +471,49 @@ export const settingsOf = Effect.fnUntraced(function*<A>(
     // An infinite send timeout is stored as zero, which means no timeout.
     sendTimeout: Duration.isFinite(sendTimeout) ? sendTimeout : Duration.zero,
     chunkWindow: chunkWindowBytes,
-    streamWindow: streamWindowBytes,
+    streamWindow: streamWindowBytes
+  })
+}
+
+/** Completes the settings for a topic and its codec. */
+export const settingsOn = (
+  common: Common,
+  topic: string,
+  { autoProduce, schemaInfo }: Pick<Topic<unknown>["codec"], "autoProduce" | "schemaInfo">
+): Effect.Effect<Checked, PulsarError.PulsarError> => {
+  const invalid = (message: string) => Effect.fail(PulsarError.invalidConfig(operation, message, topic))
+  const name = TopicName.parse(String(topic ?? ""))
+  if (name._tag === "Failure") return invalid(name.failure)
+  if (common.chunking && !name.success.persistent) {
+    return invalid(
+      `a non-persistent topic can't carry chunks: its entries may be lost one by one; choose sending: "batch"`
+    )
+  }
+  const fault = schemaInfo && faultOf(schemaInfo)
+  return fault !== undefined ? invalid(fault) : Effect.succeed({
+    ...common,
+    ...partOf(TopicName.format(name.success)),
     schema: SchemaInfo.toWire(schemaInfo),
     autoProduce
-  }
-})
+  })
+}
+
+/** Validates a producer's options, and fills in the defaults. */
+export const settingsOf = <A>(
+  given: Lenient<Options<A, any>>,
+  longestGathering: Duration.Duration
+): Effect.Effect<Checked, PulsarError.PulsarError> =>
+  O.check(rules, given, { operation, topic: given?.topic?.name }).pipe(
+    Effect.flatMap((options) => commonSettingsOf(options, longestGathering, given.topic.name)),
+    Effect.flatMap((common) => settingsOn(common, given.topic.name, given.topic.codec))
+  )
+
+/** How long closing waits for sends. */
+export const longestClose = ({ sendTimeout }: Pick<Settings, "sendTimeout">): Duration.Duration =>
+  Duration.isZero(sendTimeout) ? Duration.seconds(30) : sendTimeout
+
+/** How often to look for sends that have timed out. Undefined without a timeout. */
+export const sweepMillisOf = ({ sendTimeout }: Pick<Settings, "sendTimeout">): number | undefined =>
+  Duration.isZero(sendTimeout)
+    ? undefined
+    : Math.min(1000, Math.max(10, Math.floor(Duration.toMillis(sendTimeout) / 8)))

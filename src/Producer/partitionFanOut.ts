@@ -81,7 +81,7 @@ interface Part {
   readonly indexes: ReadonlyArray<number> | undefined
 }
 
-const interruptedSend =
+export const interruptedSend =
   "a send was interrupted before all of it was queued, so its transaction is aborted; wait for the " +
   "send inside the transaction"
 

@@ -7,7 +7,6 @@
 import type * as Clock from "effect/Clock"
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
-import type * as Scope from "effect/Scope"
 import * as BrokerVersion from "../Client/brokerVersion.ts"
 import type { Connection } from "../Client/connection.ts"
 import type { ProducerHandler } from "../Client/handlers.ts"
@@ -16,6 +15,7 @@ import type { MemoryBudget } from "../Client/memoryBudget.ts"
 import { explainRefusal, mayBeScalable } from "../Client/scalableTopics.ts"
 import * as ServerError from "../Client/serverError.ts"
 import { SessionState } from "../Client/sessionState.ts"
+import type { SharedTimer } from "../Client/sharedTimer.ts"
 import type { Change } from "../ConnectionState.ts"
 import { monotonicMillis } from "../internal/monotonicMillis.ts"
 import type { RunFork } from "../internal/runFork.ts"
@@ -33,17 +33,14 @@ import {
 import * as Uint64 from "../Protocol/uint64.ts"
 import * as PulsarError from "../PulsarError.ts"
 import type { TelemetryEvent } from "../Telemetry.ts"
-import type { BatchTimer } from "./batchTimer.ts"
 import { ChunkEvents } from "./chunkEvents.ts"
 import type { PayloadEncryption } from "./encryption.ts"
 import { EntryWriter } from "./entryWriter.ts"
 import { isQuotaException, type Outage, whyNoReceipt } from "./failures.ts"
-import type { Settings } from "./options.ts"
+import { longestClose, type Settings } from "./options.ts"
 import { SendPipeline } from "./pipeline/pipeline.ts"
 import { ProducerSchemas } from "./schemas.ts"
 
-/** How long `close` waits for receipts if the producer has no send timeout. */
-const longestClose = Duration.seconds(30)
 /**
  * A producer that waits for exclusive access queues again after this time. An unloaded topic silently forgets its queue
  * (seen on 4.0.8), and no waiting producer would ever get access.
@@ -78,7 +75,12 @@ export class ProducerSession implements ProducerHandler {
   private hasTransactions = false
   /** True from a cluster switch until the producer is open on the new cluster. */
   private isSwitching = false
-  private readonly batchTimer: BatchTimer
+  private readonly batchTimer: SharedTimer
+  /** The timer that looks for sends that have timed out. It runs only while there are sends. */
+  private readonly sweepTimer: SharedTimer | undefined
+  private isSweepDue = false
+  /** Opens a lazy partition. Undefined once it has been called. */
+  private onFirstSend: (() => void) | undefined
   private readonly runFork: RunFork
   private outage: Outage | undefined
   /**
@@ -90,7 +92,8 @@ export class ProducerSession implements ProducerHandler {
   constructor(
     settings: Settings,
     deps: {
-      readonly batchTimer: BatchTimer
+      readonly batchTimer: SharedTimer
+      readonly sweepTimer?: SharedTimer | undefined
       readonly budget: MemoryBudget
       readonly clock: Clock.Clock
       readonly lookup: Lookup
@@ -101,6 +104,7 @@ export class ProducerSession implements ProducerHandler {
   ) {
     this.settings = settings
     this.batchTimer = deps.batchTimer
+    this.sweepTimer = deps.sweepTimer
     this.clock = deps.clock
     this.lookup = deps.lookup
     this.runFork = deps.runFork
@@ -118,7 +122,8 @@ export class ProducerSession implements ProducerHandler {
           ? this.enableTransactions()
           : this.sessionState.connection?.outbox.writeEntry(frame, onWritable) ?? false,
       whyNoReceipt: (since) => whyNoReceipt(this.sessionState, this.outage, since, settings),
-      afterBatchDelay: (f) => this.batchTimer.start(this, f)
+      afterBatchDelay: (f) => this.batchTimer.start(this, f),
+      onSend: () => this.onSend()
     })
     const { producerId } = settings
     this.sessionState = new SessionState({
@@ -136,6 +141,40 @@ export class ProducerSession implements ProducerHandler {
 
   private error(reason: PulsarError.Reason): PulsarError.PulsarError {
     return PulsarError.make("send", reason, this.settings.topic)
+  }
+
+  // ---- sends ---------------------------------------------------------------------------------------------------
+
+  /** Holds all sends back, and calls `open` at the first. */
+  openLazily(open: () => void): void {
+    this.pipeline.isHeld = true
+    this.onFirstSend = open
+  }
+
+  stopHolding(): void {
+    this.pipeline.isHeld = false
+    this.pipeline.run()
+  }
+
+  /** Begins to open a lazy partition, unless that has begun. */
+  wake(): void {
+    const open = this.onFirstSend
+    this.onFirstSend = undefined
+    open?.()
+  }
+
+  private onSend(): void {
+    if (this.isSweepDue) return
+    this.isSweepDue = true
+    this.sweepTimer?.start(this, () => this.sweep())
+    this.wake()
+  }
+
+  private sweep(): void {
+    this.isSweepDue = false
+    if (this.pipeline.hasSends) this.onSend()
+    this.pipeline.sweep()
+    this.reopenIfDue()
   }
 
   // ---- receipts ------------------------------------------------------------------------------------------------
@@ -180,6 +219,7 @@ export class ProducerSession implements ProducerHandler {
   private giveUp(error: PulsarError.PulsarError): void {
     this.pipeline.fail(error)
     this.batchTimer.cancel(this)
+    this.sweepTimer?.cancel(this)
     this.pipeline.run()
   }
 
@@ -343,6 +383,13 @@ export class ProducerSession implements ProducerHandler {
 
   // ---- close ---------------------------------------------------------------------------------------------------
 
+  /** Rejects new sends, as the first step of closing. */
+  refuse(): PulsarError.PulsarError {
+    const closed = this.error(new PulsarError.AlreadyClosedError({ message: "the producer is closed" }))
+    this.pipeline.refuse(closed)
+    return closed
+  }
+
   /**
    * Closes the producer. It rejects new sends, and waits up to the send timeout for outstanding receipts, also across a
    * reconnect. Then it closes the producer on the broker, and fails the remaining sends. Without pending sends it
@@ -350,13 +397,11 @@ export class ProducerSession implements ProducerHandler {
    */
   readonly close: Effect.Effect<void> = Effect.suspend(() => {
     if (this.sessionState.isClosed) return Effect.void
-    const closed = this.error(new PulsarError.AlreadyClosedError({ message: "the producer is closed" }))
-    this.pipeline.refuse(closed)
-    const { sendTimeout } = this.settings
+    const closed = this.refuse()
     return Effect.andThen(
       Effect.raceFirst(
         Effect.ignore(this.pipeline.flush),
-        Effect.sleep(Duration.isZero(sendTimeout) ? longestClose : sendTimeout)
+        Effect.sleep(longestClose(this.settings))
       ),
       Effect.suspend(() => {
         if (this.sessionState.isClosed) return Effect.void
@@ -365,19 +410,5 @@ export class ProducerSession implements ProducerHandler {
         return told
       })
     )
-  })
-
-  /** Periodically fails the sends that have timed out, until the scope closes. */
-  readonly sweeper: Effect.Effect<void, never, Scope.Scope> = Effect.suspend(() => {
-    const timeout = Duration.toMillis(this.settings.sendTimeout)
-    if (timeout === 0) return Effect.void
-    const interval = Math.min(1000, Math.max(10, timeout / 8))
-    const sweep = Effect.sync(() => {
-      this.pipeline.sweep()
-      this.reopenIfDue()
-    })
-    return Effect.asVoid(Effect.forkScoped(
-      Effect.forever(Effect.andThen(Effect.sleep(interval), sweep))
-    ))
   })
 }

@@ -4,32 +4,39 @@
  * No message passes through here; `prepareMessage.ts` chooses a session for each.
  */
 import * as Clock from "effect/Clock"
+import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Scope from "effect/Scope"
 import { v4 as uuidV4 } from "uuid"
 import * as Parts from "../Client/parts.ts"
+import { SharedTimer } from "../Client/sharedTimer.ts"
 import * as Supervisor from "../Client/supervisor.ts"
 import * as ConnectionState from "../ConnectionState.ts"
 import { PulsarClient } from "../PulsarClient.ts"
 import * as PulsarError from "../PulsarError.ts"
 import { emitter } from "../Telemetry.ts"
 import { logWarning } from "../Warnings/log.ts"
-import { BatchTimer } from "./batchTimer.ts"
 import { makePayloadEncryption } from "./encryption.ts"
 import * as Metrics from "./metrics.ts"
-import type { Checked } from "./options.ts"
+import { type Checked, sweepMillisOf } from "./options.ts"
 import { ProducerSession } from "./session.ts"
 import type { SendTraps } from "./traps.ts"
 
 export const openSessions = Effect.fnUntraced(
   function*(
     { dedicatedConnection, partitionUpdateInterval: updateInterval, encryptionSettings, ...settings }: Checked,
-    traps: SendTraps
+    traps: SendTraps,
+    combined: ConnectionState.Board
   ) {
     const { internals } = yield* PulsarClient
     const clock = yield* Clock.Clock
     const runFork = Effect.runForkWith(yield* Effect.context<never>())
-    const batchTimer = new BatchTimer(settings.batching?.maxDelay ?? 0, runFork)
+    const { pace, timers } = internals
+    const delay = Duration.toMillis(settings.batching?.maxDelay ?? 0)
+    // A shared timer ends a delay early, which would make the batches of a long one smaller.
+    const batchTimer = delay <= 1 ? timers.of(clock, delay) : new SharedTimer(Effect.sleep(delay), runFork)
+    const sweepMillis = sweepMillisOf(settings)
+    const sweepTimer = sweepMillis === undefined ? undefined : timers.of(clock, sweepMillis)
     const emit = yield* emitter
     const instance = uuidV4()
     const board = yield* ConnectionState.board({ canIdle: false })
@@ -44,7 +51,10 @@ export const openSessions = Effect.fnUntraced(
     // already.
     const scope = yield* Scope.make()
     const begun = new Set<ProducerSession>()
-    const closing = Effect.forEach(begun, (session) => session.close, { concurrency: "unbounded", discard: true })
+    const closing = Effect.forEach(begun, (session) => Effect.andThen(pace.step, session.close), {
+      concurrency: "unbounded",
+      discard: true
+    })
     const warnIfSlow = Effect.sleep("1 second").pipe(
       Effect.andThen(Effect.suspend(() => {
         const sending = [...begun].filter(({ pipeline }) => pipeline.hasSends)
@@ -59,37 +69,46 @@ export const openSessions = Effect.fnUntraced(
       Effect.andThen(Effect.never),
       Effect.interruptible
     )
-    yield* Effect.addFinalizer((exit) =>
-      Effect.andThen(
-        internals.ending(Effect.raceFirst(closing, warnIfSlow)),
-        Scope.close(scope, exit)
+    yield* Effect.addFinalizer((exit) => {
+      for (const session of begun) session.refuse()
+      return pace.step.pipe(
+        Effect.andThen(internals.ending(Effect.suspend(() => Effect.raceFirst(closing, warnIfSlow)))),
+        Effect.andThen(pace.step),
+        Effect.andThen(Scope.close(scope, exit))
       )
-    )
+    })
 
     const onDeleted = (error: PulsarError.PulsarError) => begun.forEach((session) => session.fail(error))
 
-    const openSession = (part: Parts.Part, deadline: Supervisor.Deadline) =>
-      Effect.gen(function*() {
-        const { topic } = part
-        const onState = yield* ConnectionState.entry([board, internals.board], topic, {
+    /** Makes a session that accepts sends, and isn't connected yet. */
+    const makeSession = Effect.fnUntraced(function*(part: Parts.Part) {
+      const { budget, lookup } = internals
+      const session = new ProducerSession(
+        { ...settings, ...part, instance, producerId: internals.nextProducerId() },
+        { batchTimer, sweepTimer, budget, clock, lookup, runFork, emit, encryption }
+      )
+      yield* Effect.acquireRelease(
+        Effect.sync(() => begun.add(session)),
+        () => Effect.andThen(session.close, Effect.sync(() => begun.delete(session)))
+      )
+      session.pipeline.stats.onNews = (news) => traps.onNews(session, news)
+      yield* internals.clusters.onSwitch(() => session.onSwitch())
+      return session
+    })
+
+    /** Opens a session on its broker. Without a deadline that is retried like a reconnect, until it works or fails for good. */
+    const connect = Effect.fnUntraced(
+      function*(session: ProducerSession, when: Pick<Supervisor.Options, "deadline" | "foundOn">) {
+        const { sessionState, settings: part, settings: { topic } } = session
+        const onState = yield* ConnectionState.entry([board, combined], topic, {
           kind: "producer",
           clock,
           emit: internals.activity.recording(emit)
         })
-        const session = new ProducerSession(
-          { ...settings, ...part, instance, producerId: internals.nextProducerId() },
-          { batchTimer, budget: internals.budget, clock, lookup: internals.lookup, runFork, emit, encryption }
-        )
-        yield* Effect.acquireRelease(
-          Effect.sync(() => begun.add(session)),
-          () => Effect.andThen(session.close, Effect.sync(() => begun.delete(session)))
-        )
-        session.pipeline.stats.onNews = (news) => traps.onNews(session, news)
-        yield* internals.clusters.onSwitch(() => session.onSwitch())
         yield* Parts.supervise(part, internals, {
+          ...when,
           owner,
-          deadline,
-          sessionState: session.sessionState,
+          sessionState,
           open: (connection, time) => session.attach(connection, time),
           untilWanted: (failure) => session.untilWanted(failure),
           onState: (change) => {
@@ -98,6 +117,7 @@ export const openSessions = Effect.fnUntraced(
           },
           fail: (error) => error.reason._tag === "TopicNotFoundError" ? onDeleted(error) : session.fail(error)
         })
+        if (when.deadline === undefined) yield* sessionState.ready
         const lastSequenceId = session.pipeline.sequenceIds.last
         if (lastSequenceId >= Number.MAX_SAFE_INTEGER) {
           // Above the largest safe integer, adding 1 no longer changes the id, so the broker would drop every message as a
@@ -109,16 +129,42 @@ export const openSessions = Effect.fnUntraced(
         }
         yield* Metrics.register(session, internals.metrics)
         yield* Metrics.inspect(session, internals.activity, internals.activity.idOf(settings))
-        yield* session.sweeper
+      }
+    )
+
+    const openSession = (part: Parts.Part, deadline: Supervisor.Deadline) =>
+      pace.step.pipe(Effect.andThen(makeSession(part)), Effect.tap((session) => connect(session, { deadline })))
+
+    /** A session that connects at its first send. Until then it takes the size limit of the first partition's broker. */
+    const lazySession = (part: Parts.Part, first: ProducerSession) =>
+      Effect.map(makeSession(part), (session) => {
+        const foundOn = internals.clusters.link
+        session.entries.maxMessageSize = first.entries.maxMessageSize
+        session.openLazily(() =>
+          pace.step.pipe(
+            Effect.andThen(connect(session, { deadline: undefined, foundOn })),
+            Effect.match({ onSuccess: () => session.stopHolding(), onFailure: (error) => session.fail(error) }),
+            Effect.forkIn(scope),
+            Scope.provide(scope),
+            runFork
+          )
+        )
         return session
       })
+
+    const eager = settings.lazyPartitions ? parts.slice(0, 1) : parts
     const sessions = yield* Scope.provide(
-      Effect.forEach(parts, (part) => openSession(part, deadline), { concurrency: "unbounded" }),
+      Effect.forEach(eager, (part) => openSession(part, deadline), { concurrency: "unbounded" }),
       scope
     )
+    for (const part of parts.slice(eager.length)) {
+      sessions.push(yield* Scope.provide(lazySession(part, sessions[0]), scope))
+    }
     const add = (part: Parts.Part) =>
       Supervisor.deadlineIn(internals.operationTimeout).pipe(
-        Effect.flatMap((deadline) => openSession(part, deadline)),
+        Effect.flatMap((deadline) =>
+          settings.lazyPartitions ? lazySession(part, sessions[0]) : openSession(part, deadline)
+        ),
         Supervisor.allOrNothing,
         Effect.map((session) => {
           sessions.push(session)
@@ -127,6 +173,12 @@ export const openSessions = Effect.fnUntraced(
         Scope.provide(scope)
       )
     yield* follow({ add, onDeleted }, updateInterval)
-    return { board, sessions }
+    /** Opens the partitions that wait for their first send, and waits until each is open or has failed. */
+    const openAll = Effect.suspend(() => {
+      const held = sessions.filter(({ pipeline }) => pipeline.isHeld)
+      for (const session of held) session.wake()
+      return Effect.forEach(held, ({ sessionState }) => Effect.ignore(sessionState.ready), { discard: true })
+    })
+    return { board, sessions, openAll }
   }
 )

@@ -41,6 +41,10 @@ const codecFor = Effect.fnUntraced(function*<A>(topic: string, codec: Codec<A>) 
   return fitted
 })
 
+/** The codec, adapted to the schema of the topic with this full name. */
+export const fittedCodec = <A>(topic: string, codec: Codec<any, A>) =>
+  dependsOnTopic(codec) ? codecFor<any>(topic, codec) : Effect.succeed(codec)
+
 /** Returns the producer's options with the codec adapted to the topic's schema. */
 export const withTopicDefinition = <O extends { readonly topic: Topic<any> }>(
   options: O

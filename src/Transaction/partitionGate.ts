@@ -5,6 +5,7 @@
  */
 import * as Effect from "effect/Effect"
 import { callUserCode, callUserCodeWith } from "../internal/callUserCode.ts"
+import type { Completion } from "../internal/completion.ts"
 import { Fifo } from "../internal/fifo.ts"
 import type { PulsarError } from "../PulsarError.ts"
 
@@ -24,6 +25,7 @@ export class PartitionGate {
   private readonly known = new Set<string>()
   private readonly asked = new Set<string>()
   private readonly waiters = new Fifo<Waiter>()
+  private readonly expected: Array<Completion> = []
 
   constructor(register: Register) {
     this.register = register
@@ -38,9 +40,17 @@ export class PartitionGate {
     if (fresh.length > 0) this.register(fresh, (error) => this.onAnswer(fresh, error))
   }
 
+  /** Announces a send that waits for its producer to open. `begun` completes when it has come here, or never will. */
+  expect(begun: Completion): void {
+    this.expected.push(begun)
+  }
+
   /** Waits until all sends that are held back now have reached their producers. */
-  readonly passed: Effect.Effect<void, PulsarError> = Effect.callback((resume) =>
-    this.pass([], (error) => resume(error === undefined ? Effect.void : Effect.fail(error)))
+  readonly passed: Effect.Effect<void, PulsarError> = Effect.andThen(
+    Effect.suspend(() => Effect.forEach([...this.expected], (begun) => begun.await, { discard: true })),
+    Effect.callback<void, PulsarError>((resume) =>
+      this.pass([], (error) => resume(error === undefined ? Effect.void : Effect.fail(error)))
+    )
   )
 
   /** Fails all waiting sends. */

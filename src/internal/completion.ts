@@ -16,13 +16,18 @@ export class Completion<A = void, E = never> {
   get await(): Effect.Effect<A, E> {
     return Effect.callback((resume) => {
       if (this.result !== undefined) return resume(this.result)
-      this.waiters ??= []
-      this.waiters.push(resume)
-      return Effect.sync(() => {
-        const at = this.waiters?.indexOf(resume) ?? -1
-        if (at >= 0) this.waiters!.splice(at, 1)
-      })
+      return Effect.sync(this.listen(resume))
     })
+  }
+
+  /** Calls back with a result that is still to come. Returns the function that cancels this. */
+  listen(waiter: (result: Effect.Effect<A, E>) => void): () => void {
+    this.waiters ??= []
+    this.waiters.push(waiter)
+    return () => {
+      const at = this.waiters?.indexOf(waiter) ?? -1
+      if (at >= 0) this.waiters!.splice(at, 1)
+    }
   }
 
   /** Sets the result, unless there is one, and resumes the waiters at once. */

@@ -28,7 +28,7 @@ describe("the deleted-topic check before a partition reconnects", () => {
             Effect.as(asked === topic ? 0 : 4)
           )
         const lookup = { existingPartitions, reportsMissingTopics: () => !isOld }
-        const check = yield* guardOf(lookup, { ...partOf(topic), partitions: 4 })!.pipe(
+        const check = yield* guardOf(lookup, { ...partOf(topic), partitions: 4 }).pipe(
           Effect.match({ onSuccess: () => "opens", onFailure: ({ reason }) => reason._tag }),
           Effect.zipWith(Clock.currentTimeMillis, (outcome, now) => `${outcome} at ${now}`),
           Effect.forkChild

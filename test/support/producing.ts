@@ -10,9 +10,9 @@ import type { Connection } from "../../src/Client/connection.ts"
 import type { Lookup } from "../../src/Client/lookup.ts"
 import type { MemoryBudget } from "../../src/Client/memoryBudget.ts"
 import { partOf } from "../../src/Client/parts.ts"
+import { SharedTimer } from "../../src/Client/sharedTimer.ts"
 import * as Codec from "../../src/Codec.ts"
 import * as Producer from "../../src/Producer.ts"
-import { BatchTimer } from "../../src/Producer/batchTimer.ts"
 import type { PayloadEncryption } from "../../src/Producer/encryption.ts"
 import type { Settings } from "../../src/Producer/options.ts"
 import type { Item, SendReceipt } from "../../src/Producer/pipeline/pendingSend.ts"
@@ -270,7 +270,7 @@ export const makeSession = (
       ...settings
     },
     {
-      batchTimer: new BatchTimer(0, runFork),
+      batchTimer: new SharedTimer(Effect.void, runFork),
       budget,
       clock: {
         currentTimeMillisUnsafe: () => now.millis,

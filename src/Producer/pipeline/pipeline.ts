@@ -41,6 +41,8 @@ export class SendPipeline {
   /** The error that ended the producer. Once set, nothing more is written. */
   private ended: PulsarError.PulsarError | undefined
   private running = false
+  /** While true, sends stay in the wait queue. A session that has never been open has no name and no sequence ids for them. */
+  isHeld = false
   /**
    * True while `run` resumes the callers of finished sends. The state is consistent then, so if they send again, their
    * messages can join the batch at once.
@@ -140,6 +142,7 @@ export class SendPipeline {
     } catch (defect) {
       this.recover(defect)
     }
+    if (hasJoined) this.deps.onSend()
     // The first message of a batch must start the batch timer.
     if (hasJoined && this.batch.container.count === 1) this.run()
     return hasJoined
@@ -147,7 +150,8 @@ export class SendPipeline {
 
   /** Whether a new message could skip the wait queue and go straight into the batch, provided that memory is free. */
   private get isClear(): boolean {
-    return this.refused === undefined && (!this.running || this.isResuming) && this.state.current === undefined &&
+    return this.refused === undefined && !this.isHeld && (!this.running || this.isResuming) &&
+      this.state.current === undefined &&
       this.state.queue.isEmpty && this.state.limits.hasSlot &&
       this.state.sequenceIds.next > this.state.sequenceIds.stored &&
       this.deps.encryption?.admits(this.admission) !== false
@@ -170,6 +174,7 @@ export class SendPipeline {
       (transaction && this.state.transactional.join(group, transaction))
     if (refused === undefined) {
       this.state.queue.push(group)
+      this.deps.onSend()
     } else {
       this.state.failGroup(group, refused)
       this.run()
@@ -340,7 +345,7 @@ export class SendPipeline {
    * three, or none. Returns false if the message must go on waiting.
    */
   private admit(group: SendGroup, now: number): boolean {
-    if (!this.state.limits.hasSlot) return false
+    if (this.isHeld || !this.state.limits.hasSlot) return false
     const item = group.item(group.next)
     if (hasChanged(item)) {
       this.state.failGroup(group, this.state.error(changedError()))

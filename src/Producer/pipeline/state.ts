@@ -38,6 +38,8 @@ export interface Deps {
   readonly whyNoReceipt: (since: number) => string
   /** Calls back once, at the latest when the batch delay is over. */
   readonly afterBatchDelay: (f: () => void) => void
+  /** Called when a send begins. The session must call `sweep` from then on, until the pipeline has no sends. */
+  readonly onSend: () => void
 }
 
 export class SendState {

@@ -1,18 +1,21 @@
 /**
- * The timer that the partitions of a producer share.
+ * The timer that sessions share.
  */
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, type Fiber } from "effect"
 import { TestClock } from "effect/testing"
-import { BatchTimer } from "../../src/Producer/batchTimer.ts"
+import { SharedTimer } from "../../src/Client/sharedTimer.ts"
 
 const start = Effect.map(Effect.context<never>(), (context) => {
   const fibers: Array<Fiber.Fiber<void>> = []
-  const timer = new BatchTimer(100, (effect) => fibers[fibers.push(Effect.runForkWith(context)(effect)) - 1])
+  const timer = new SharedTimer(
+    Effect.sleep(100),
+    (effect) => fibers[fibers.push(Effect.runForkWith(context)(effect)) - 1]
+  )
   return { timer, running: () => fibers.filter((fiber) => fiber.pollUnsafe() === undefined).length }
 })
 
-describe("BatchTimer", () => {
+describe("SharedTimer", () => {
   const [first, second] = [{}, {}]
 
   it.effect("goes on for the other partitions when the one that started it fails", () =>

@@ -1,0 +1,178 @@
+/**
+ * Opens a producer for many topics: runs the decisions of `producerPool.ts`, and passes each call to its topic's producer.
+ */
+import * as Cause from "effect/Cause"
+import * as Clock from "effect/Clock"
+import * as Duration from "effect/Duration"
+import * as Effect from "effect/Effect"
+import * as Exit from "effect/Exit"
+import * as Fiber from "effect/Fiber"
+import * as Result from "effect/Result"
+import * as Scheduler from "effect/Scheduler"
+import * as Scope from "effect/Scope"
+import type { Codec } from "../../Codec.ts"
+import * as ConnectionState from "../../ConnectionState.ts"
+import { Completion } from "../../internal/completion.ts"
+import type { Lenient } from "../../internal/lenient.ts"
+import { monotonicMillis } from "../../internal/monotonicMillis.ts"
+import * as O from "../../internal/options.ts"
+import { withInspection } from "../../internal/withInspection.ts"
+import { PulsarClient } from "../../PulsarClient.ts"
+import * as PulsarError from "../../PulsarError.ts"
+import { CurrentTransaction, type OpenTransaction } from "../../Transaction/openTransaction.ts"
+import { openProducer } from "../open.ts"
+import { commonRules, commonSettingsOf, longestClose, settingsOn, sweepMillisOf } from "../options.ts"
+import { interruptedSend } from "../partitionFanOut.ts"
+import type { Producer } from "../producer.ts"
+import { fittedCodec } from "../topicDefinition.ts"
+import type { MultiOptions, MultiProducer } from "./multiProducer.ts"
+import { ProducerPool, type Slot } from "./producerPool.ts"
+import { chooseTopic, namespaceRule } from "./topicChoice.ts"
+
+interface Member<A> {
+  readonly producer: Producer<A>
+  readonly board: ConnectionState.Board
+  readonly scope: Scope.Closeable
+}
+
+const rules = O.struct<MultiOptions<unknown>>()({
+  ...commonRules,
+  codec: O.required(O.shaped("a codec, such as Codec.json(schema)", ({ encode }) => typeof encode === "function")),
+  namespace: namespaceRule,
+  maxOpen: O.withDefault(O.integer(1), 1000),
+  idleTimeout: O.withDefault(O.positiveDuration, "5 minutes")
+})
+
+const closedError = (topic?: string) => PulsarError.alreadyClosed("send", "the producer is closed", topic)
+
+const errorOf = (cause: Cause.Cause<PulsarError.PulsarError>, topic: string): PulsarError.PulsarError => {
+  const error = Cause.findErrorOption(cause)
+  if (error._tag === "Some") return error.value
+  if (Cause.hasInterruptsOnly(cause)) return closedError(topic)
+  const defect = Cause.squash(cause)
+  const reason = new PulsarError.ConnectionError({ message: `opening the producer died: ${defect}`, cause: defect })
+  return PulsarError.make("createProducer", reason, topic)
+}
+
+export const openMulti = Effect.fnUntraced(function*<A>(
+  given: Lenient<MultiOptions<A, any>>
+): Effect.fn.Return<MultiProducer<A>, PulsarError.PulsarError, PulsarClient | Scope.Scope> {
+  const { internals } = yield* PulsarClient
+  const call = { operation: "createProducer" }
+  const { idleTimeout, maxOpen, namespace, ...options } = yield* O.check(rules, given, call)
+  const codec = given.codec as Codec<unknown, A>
+  const common = yield* commonSettingsOf({ ...options, accessMode: "shared" }, internals.longestGathering)
+  yield* Effect.mapError(codec.loaded ?? Effect.void, (reason) => PulsarError.make(call.operation, reason))
+  const clock = yield* Clock.Clock
+  const dispatcher = (yield* Scheduler.Scheduler).makeDispatcher()
+  const connection = yield* ConnectionState.board({ canIdle: true })
+  const producers = yield* Scope.fork(yield* Effect.scope, "parallel")
+  const work = yield* Scope.fork(yield* Effect.scope, "parallel")
+  const runFork = Effect.runForkWith(yield* Effect.context<PulsarClient>())
+  const fork = <B, E>(effect: Effect.Effect<B, E, PulsarClient>) => Fiber.runIn(runFork(effect), work)
+
+  const open = Effect.fnUntraced(function*(topic: string) {
+    yield* internals.pace.step
+    const fitted = yield* fittedCodec(topic, codec)
+    const settings = yield* settingsOn(common, topic, fitted)
+    const scope = yield* Scope.fork(producers)
+    const opened = Scope.provide(openProducer(settings, fitted, connection), scope)
+    return { ...yield* Effect.onError(opened, (cause) => Scope.close(scope, Exit.failCause(cause))), scope }
+  })
+  const pool = new ProducerPool<Member<A>>({
+    maxOpen,
+    idleMillis: Duration.toMillis(idleTimeout),
+    timeoutMillis: Duration.toMillis(common.sendTimeout) || Infinity,
+    now: () => monotonicMillis(clock),
+    later: (step) => dispatcher.scheduleTask(step, 0),
+    open: (topic, done) =>
+      fork(open(topic)).addObserver((exit) =>
+        done(Exit.isSuccess(exit) ? Result.succeed(exit.value) : Result.fail(errorOf(exit.cause, topic)))
+      ),
+    close: ({ scope }, done) => fork(Effect.uninterruptible(Scope.close(scope, Exit.void))).addObserver(done),
+    hasFailed: ({ board }) => board.hasFailed
+  })
+  fork(Effect.forever(Effect.map(Effect.sleep(sweepMillisOf(common) ?? 1000), () => pool.sweep())))
+
+  /** After a failure or an interruption, messages of the call may still be pending. Closing would have to wait for them. */
+  const release = (slot: Slot<Member<A>>, exit: Exit.Exit<unknown, unknown>): void => {
+    if (Exit.isSuccess(exit)) pool.release(slot)
+    else fork(slot.producer!.producer.flush).addObserver(() => pool.release(slot))
+  }
+
+  /** Runs a call with the topic's producer, after the earlier calls for that topic have begun. */
+  const using = <B, E, R>(
+    topic: string,
+    use: (producer: Producer<A>) => Effect.Effect<B, E, R>,
+    transaction?: OpenTransaction
+  ) => {
+    let slot: Slot<Member<A>> | undefined
+    const begin = Effect.callback<B, E | PulsarError.PulsarError, R>((resume) => {
+      slot = pool.take(topic)
+      if (slot !== undefined) return resume(use(slot.producer!.producer))
+      const begun = new Completion()
+      transaction?.gate.expect(begun)
+      const withdraw = pool.wait(topic, (result) => {
+        slot = Result.getOrUndefined(result)
+        resume(
+          Result.isFailure(result) ? Effect.fail(result.failure) : Effect.suspend(() => use(slot!.producer!.producer))
+        )
+        begun.resolve(Effect.void)
+      })
+      return Effect.sync(() => {
+        withdraw()
+        transaction?.doomBy(PulsarError.notAllowed("send", interruptedSend, topic))
+        begun.resolve(Effect.void)
+      })
+    })
+    return Effect.onExit(begin, (exit) => {
+      if (slot !== undefined) release(slot, exit)
+      return Effect.void
+    })
+  }
+
+  let isClosed = false
+  const sending = <B, E, R>(name: string, send: (producer: Producer<A>) => Effect.Effect<B, E, R>) =>
+    Effect.withFiber((fiber) => {
+      const topic = chooseTopic(name, namespace)
+      if (Result.isFailure(topic)) return Effect.fail(PulsarError.invalidConfig("send", topic.failure))
+      return isClosed
+        ? Effect.fail(closedError(topic.success))
+        : using(topic.success, send, fiber.getRef(CurrentTransaction))
+    })
+
+  /** Runs `use` for each topic, after the calls that wait for its producer now. */
+  const afterWaiting = (use: (producer: Producer<A>) => Effect.Effect<void, PulsarError.PulsarError>) =>
+    [...pool.slots.values()].flatMap(({ topic, waiting }) => waiting.size > 0 ? [using(topic, use)] : [])
+
+  const firstFailure = (effects: ReadonlyArray<Effect.Effect<void, PulsarError.PulsarError>>) =>
+    Effect.flatMap(
+      Effect.forEach(effects, Effect.exit, { concurrency: "unbounded" }),
+      (exits) => exits.find(Exit.isFailure) ?? Effect.void
+    )
+
+  // The producers close after this, and each waits for its own receipts.
+  yield* Effect.addFinalizer(() => {
+    isClosed = true
+    const served = Effect.timeoutOption(
+      Effect.ignore(firstFailure(afterWaiting(() => Effect.void))),
+      longestClose(common)
+    )
+    return Effect.map(internals.ending(served), () => pool.fail(({ topic }) => closedError(topic)))
+  })
+
+  return withInspection<MultiProducer<A>>({
+    connection,
+    send: (topic, value, options) => sending(topic, (producer) => producer.send(value, options)),
+    sendAll: (topic, values, options) => sending(topic, (producer) => producer.sendAll(values, options)),
+    sendStream: (topic, stream, options) => sending(topic, (producer) => producer.sendStream(stream, options)),
+    flush: Effect.suspend(() => {
+      if (isClosed) return Effect.fail(closedError())
+      const busy = [...pool.slots.values()].flatMap(({ producer, users }) =>
+        users > 0 ? [producer!.producer.flush] : []
+      )
+      return firstFailure([...busy, ...afterWaiting(({ flush }) => flush)])
+    }),
+    openTopics: Effect.sync(() => pool.size)
+  }, () => ({ _id: "MultiProducer", namespace, openTopics: pool.size, connection }))
+})

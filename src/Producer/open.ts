@@ -1,0 +1,65 @@
+/**
+ * Opens a producer with checked settings, and builds its public interface.
+ */
+import * as Clock from "effect/Clock"
+import * as Effect from "effect/Effect"
+import * as Exit from "effect/Exit"
+import * as Sink from "effect/Sink"
+import type { Codec } from "../Codec.ts"
+import type { Board } from "../ConnectionState.ts"
+import { withInspection } from "../internal/withInspection.ts"
+import { PulsarClient } from "../PulsarClient.ts"
+import * as PulsarError from "../PulsarError.ts"
+import { CurrentTransaction } from "../Transaction/openTransaction.ts"
+import type { Checked } from "./options.ts"
+import { makeSender } from "./prepareMessage.ts"
+import type { Producer } from "./producer.ts"
+import { openSessions } from "./sessions.ts"
+import * as SendSink from "./sink.ts"
+import { traceSends } from "./tracing.ts"
+import { SendTraps } from "./traps.ts"
+
+/** How many messages of a `sink` may be in flight when `maxPendingMessages` sets no limit. */
+const sinkMessages = 1000
+
+/**
+ * Waits for the caller's transactional sends that are still held back while their partition is registered with the
+ * transaction. A flush of the pipelines alone would miss them.
+ */
+const waitingSends = Effect.flatMap(CurrentTransaction, (transaction) => transaction?.gate.passed ?? Effect.void)
+
+/** `combined` gets the states of the producer's sessions, together with those of other producers. */
+export const openProducer = Effect.fnUntraced(function*<A>(settings: Checked, codec: Codec<any, A>, combined: Board) {
+  const { internals } = yield* PulsarClient
+  const { loaded = Effect.void } = codec
+  yield* Effect.mapError(loaded, (reason) => PulsarError.make("createProducer", reason, settings.topic))
+  const traps = new SendTraps(settings, internals, yield* Clock.Clock, yield* Effect.context<never>())
+  const { board, sessions, openAll } = yield* openSessions(settings, traps, combined)
+  traps.onOpened(codec)
+  const plain = yield* makeSender(codec, settings, sessions, traps)
+  const calls = settings.tracing ?? internals.tracing
+    ? traceSends(settings.baseTopic, () => internals.clusters.link.cluster.serviceUrl, plain)
+    : plain
+
+  const producer = withInspection<Producer<A>>({
+    topic: settings.topic,
+    connection: board,
+    name: sessions[0].name,
+    ...calls,
+    // With `onQueueFull: "fail"` the sink sends one array at a time, so that it doesn't fill the queue by itself.
+    sink: settings.onQueueFull === "fail"
+      ? Sink.forEachArray((values) => calls.sendAll(values))
+      : SendSink.make(calls.sendAll, settings.maxPendingMessages || sinkMessages),
+    flush: Effect.flatMap(waitingSends, () => {
+      const each = Effect.forEach(sessions, ({ pipeline }) => Effect.exit(pipeline.flush), { concurrency: "unbounded" })
+      return Effect.flatMap(each, (exits) => exits.find(Exit.isFailure) ?? Effect.void)
+    }),
+    // Only a named producer has ids from earlier runs. An application that went on below them would lose messages.
+    lastSequenceId: Effect.map(
+      settings.name === undefined ? Effect.void : openAll,
+      () => Math.max(...sessions.map((session) => session.pipeline.sequenceIds.last))
+    ),
+    pendingMessages: Effect.sync(() => sessions.reduce((sum, session) => sum + session.pipeline.pendingMessages, 0))
+  }, () => ({ _id: "Producer", topic: settings.topic, name: sessions[0].name, connection: board }))
+  return { producer, board }
+})

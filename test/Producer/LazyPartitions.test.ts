@@ -1,0 +1,94 @@
+import { assert, describe, it } from "@effect/vitest"
+import { Effect, Exit, Fiber, Scope } from "effect"
+import { TestClock } from "effect/testing"
+import { Codec, Producer, Topic } from "../../src/index.ts"
+import * as TestBroker from "../../src/testing/TestBroker.ts"
+import { numbered, program } from "../Warnings/support.ts"
+
+const topic = Topic.make("t", { codec: Codec.string })
+const routing: Producer.Routing = ({ key }) => Number(key)
+const lazy = { topic, routing, lazyPartitions: true }
+const start = <A, E, R>(effect: Effect.Effect<A, E, R>) => Effect.forkChild(effect, { startImmediately: true })
+const open = (broker: TestBroker.TestBroker, count: number) =>
+  Array.from({ length: count }, (_, i) => i).filter((i) => broker.stats(`t-partition-${i}`).publishers.length > 0)
+const stored = (broker: TestBroker.TestBroker) =>
+  Effect.map(broker.messages(topic), (messages) => messages.map(({ value }) => value))
+
+describe("the option lazyPartitions", () => {
+  it.effect(
+    "a partition opens at its first send, also an added one, and closing waits for those sends",
+    program(function*(_, broker) {
+      broker.createPartitionedTopic("t", 4)
+      const scope = yield* Scope.make()
+      const producer = yield* Scope.provide(Producer.make(lazy), scope)
+      broker.createPartitionedTopic("t", 6)
+      yield* TestClock.adjust("61 seconds")
+      assert.deepStrictEqual(open(broker, 6), [0])
+      yield* producer.send("first", { key: "2" })
+      assert.deepStrictEqual(open(broker, 6), [0, 2])
+      for (const value of numbered(20)) yield* start(producer.send(value, { key: "5" }))
+      yield* Scope.close(scope, Exit.void)
+      assert.deepStrictEqual(yield* stored(broker), ["first", ...numbered(20)])
+      assert.isEmpty(open(broker, 6))
+    })
+  )
+
+  it.effect(
+    "a named producer goes on after the sequence ids of its earlier run, and lastSequenceId knows those of all partitions",
+    program(function*(_, broker) {
+      broker.createPartitionedTopic("t", 3)
+      const run = (values: ReadonlyArray<string>) =>
+        Effect.scoped(Effect.flatMap(Producer.make({ ...lazy, name: "p" }), (it) => it.sendAll(values, { key: "2" })))
+      yield* run(["a", "b"])
+      yield* run(["c"])
+      assert.deepStrictEqual(yield* stored(broker), ["a", "b", "c"])
+      assert.strictEqual(yield* (yield* Producer.make({ ...lazy, name: "p" })).lastSequenceId, 2)
+    }, { deduplication: true })
+  )
+
+  it.effect(
+    "a first send may be as large as the broker allows",
+    program(function*(_, broker) {
+      broker.createPartitionedTopic("t", 2)
+      yield* (yield* Producer.make(lazy)).send("x".repeat(6_000_000), { key: "1" })
+      assert.lengthOf(broker.entries("t-partition-1"), 1)
+    }, { maxMessageSize: 8_000_000 })
+  )
+
+  it.effect(
+    "a partition that can't open times its sends out with the cause, and is tried until it opens",
+    program(function*(_, broker) {
+      broker.createPartitionedTopic("t", 2)
+      const producer = yield* Producer.make(lazy)
+      const allow = broker.on("PRODUCER", "always", TestBroker.replyError("ServiceNotReady", "still loading"))
+      const late = yield* start(Effect.flip(producer.send("late", { key: "1" })))
+      yield* producer.send("other", { key: "0" })
+      yield* TestClock.adjust("31 seconds")
+      assert.include((yield* Fiber.join(late)).message, "still loading")
+      allow()
+      yield* TestClock.adjust("1 minute")
+      yield* producer.send("next", { key: "1" })
+      assert.deepStrictEqual(yield* stored(broker), ["other", "next"])
+    })
+  )
+
+  it.effect(
+    "a first send doesn't recreate a partition of a deleted topic",
+    program(function*(_, broker) {
+      broker.createPartitionedTopic("t", 2)
+      const producer = yield* Producer.make(lazy)
+      broker.deleteTopic("t")
+      const { reason } = yield* Effect.flip(producer.send("a", { key: "1" }))
+      assert.strictEqual(reason._tag, "TopicNotFoundError")
+      assert.isEmpty(broker.topics())
+    })
+  )
+
+  it.effect(
+    "exclusive access is refused",
+    program(function*() {
+      const { message } = yield* Effect.flip(Producer.make({ ...lazy, accessMode: "exclusive" }))
+      assert.include(message, `choose accessMode: "shared"`)
+    })
+  )
+})
