@@ -9,15 +9,19 @@ import type { Client, Command } from "./table.ts"
 const root = join(import.meta.dirname, "..")
 export const buildFolder = join(root, ".cache/bench")
 
+type Driver = "bytes" | "service" | "scale"
+
+const javaClasses: Record<Driver, string> = { bytes: "Bytes", service: "Service", scale: "Scale" }
+
 export interface Clients {
   /** Java first, because the other rows are compared with it. */
-  readonly peers: (driver: "bytes" | "service") => ReadonlyArray<Client>
+  readonly peers: (driver: Driver) => ReadonlyArray<Client>
   /** This checkout, and those that are measured beside it. */
-  readonly own: (driver: "bytes" | "service") => ReadonlyArray<Client>
+  readonly own: (driver: Driver) => ReadonlyArray<Client>
   /** The typed service of this checkout with `effect-pulsar/promises`. */
   readonly byPromises: Client
   /** A program that does the work without a client. */
-  readonly floor: (driver: "chunks" | "service") => Command
+  readonly floor: (driver: "chunks" | "service" | "scale") => Command
   readonly stubBroker: string | undefined
 }
 
@@ -69,13 +73,13 @@ export const buildClients = async (checkouts: ReadonlyArray<string>): Promise<Cl
   const go = await optional("Go", () => buildGo("drivers/go"))
   return {
     peers: (driver) => [
-      ...java === undefined ? [] : [{ label: "Java", command: [...java, driver === "bytes" ? "Bytes" : "Service"] }],
+      ...java === undefined ? [] : [{ label: "Java", command: [...java, javaClasses[driver]] }],
       ...go === undefined || driver !== "bytes" ? [] : [{ label: "Go", command: [go] }]
     ],
     own: (driver) =>
       [{ label: "effect-pulsar", folder: drivers }, ...others].map(({ folder, label }) => ({
         label,
-        command: [process.execPath, join(folder, `${driver}.js`)]
+        command: [process.execPath, ...driver === "scale" ? ["--expose-gc"] : [], join(folder, `${driver}.js`)]
       })),
     byPromises: { label: "by promises", command: [process.execPath, join(drivers, "servicePromises.js")] },
     floor: (driver) => [process.execPath, join(drivers, `${driver}Floor.js`)],

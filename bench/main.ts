@@ -10,12 +10,13 @@ import { startBroker } from "../test/pulsar/broker.ts"
 import { exec } from "../test/pulsar/cache.ts"
 import { compareBytes } from "./bytesWorkloads.ts"
 import { buildClients, type Settings } from "./clients.ts"
+import { compareScale } from "./scaleWorkloads.ts"
 import { compareServices } from "./serviceWorkloads.ts"
 import { type Command, printHeader } from "./table.ts"
 
 const { values: args } = parseArgs({
   options: {
-    tables: { type: "string", default: "service,stub,real" },
+    tables: { type: "string", default: "service,stub,real,scale" },
     only: { type: "string", default: "" },
     rounds: { type: "string", default: "5" },
     scale: { type: "string", default: "1" },
@@ -65,6 +66,20 @@ if (tables.includes("service") || tables.includes("real")) {
   } finally {
     await broker.stop()
   }
+}
+if (tables.includes("scale")) {
+  // The table's topics are written once, and have no subscription that would keep their messages.
+  const broker = await startBroker({
+    memory: "-Xms1g -Xmx3g -XX:MaxDirectMemorySize=2g",
+    settings: {
+      brokerDeleteInactiveTopicsEnabled: "false",
+      defaultRetentionTimeInMinutes: "-1",
+      defaultRetentionSizeInMB: "-1",
+      schemaCompatibilityStrategy: "ALWAYS_COMPATIBLE",
+      loadBalancerEnabled: "false"
+    }
+  })
+  await compareScale(settings, broker).finally(() => broker.stop())
 }
 const { stubBroker } = settings.clients
 if (tables.includes("stub") && stubBroker !== undefined) await compareOnStub(stubBroker)

@@ -1,6 +1,5 @@
 /**
- * The cost of many producers, consumers, partitions and topics, each at two sizes, and the heap that a waiting message
- * takes. The broker is a TestBroker in a child process, so CPU time and memory are the client's.
+ * The heap that a waiting message takes. The broker is a TestBroker in a child process, so the memory is the client's.
  */
 import { Codec, Consumer, NodeTransport, Producer, PulsarClient, Topic } from "effect-pulsar"
 import * as TestBroker from "effect-pulsar/testing/TestBroker"
@@ -10,7 +9,6 @@ import * as Layer from "effect/Layer"
 import * as Scope from "effect/Scope"
 import { fork } from "node:child_process"
 import { once } from "node:events"
-import { monitorEventLoopDelay } from "node:perf_hooks"
 
 const range = (count: number) => Array.from({ length: count }, (_, i) => i)
 const topicOf = (name: string) => Topic.make(name, { codec: Codec.bytes })
@@ -18,15 +16,12 @@ const payload = new Uint8Array(100)
 
 const serve = Effect.gen(function*() {
   const broker = yield* TestBroker.make()
-  for (const count of [10, 100]) broker.createPartitionedTopic(`partitions${count}`, count)
-  for (const count of [1000, 10_000]) for (const i of range(count)) broker.createTopic(`of${count}-${i}`)
   broker.createTopic("pending")
   broker.withholdReceipts("pending")
   process.send!(broker.serviceUrl)
   yield* Effect.promise(() => once(process, "disconnect"))
 })
 
-const cpuMillis = () => Object.values(process.cpuUsage()).reduce((a, b) => a + b) / 1000
 const memory = Effect.map(Effect.andThen(Effect.sync(() => gc!()), Effect.sleep(50)), () => {
   gc!()
   const { arrayBuffers, heapUsed } = process.memoryUsage()
@@ -36,32 +31,11 @@ const memory = Effect.map(Effect.andThen(Effect.sync(() => gc!()), Effect.sleep(
 type Opening = Effect.Effect<unknown, unknown, PulsarClient.PulsarClient | Scope.Scope>
 
 const measure = Effect.fnUntraced(function*(what: string, count: number, open: Opening) {
-  const timed = Effect.fnUntraced(function*<R>(work: Effect.Effect<unknown, unknown, R>) {
-    const delays = monitorEventLoopDelay()
-    delays.enable()
-    // The monitor sees only a pause between two of its ticks.
-    yield* Effect.sleep(25)
-    const start = cpuMillis()
-    yield* work
-    const each = (cpuMillis() - start) / count
-    yield* Effect.sleep(25)
-    delays.disable()
-    return `${each.toPrecision(2)} ms of CPU (longest pause ${Math.round(delays.max / 1e6)} ms)`
-  })
   const scope = yield* Scope.make()
   const before = yield* memory
-  const opening = yield* timed(Scope.provide(open, scope))
-  const bytes = Math.round(((yield* memory) - before) / count)
-  const closing = yield* timed(Scope.close(scope, Exit.void))
-  console.log(`${count} ${what}, each: ${bytes} bytes, ${opening} to open, ${closing} to close`)
-})
-
-/** A producer, a consumer, and a message from one to the other. */
-const pair = Effect.fnUntraced(function*(name: string) {
-  const topic = topicOf(name)
-  const consumer = yield* Consumer.make({ topic, subscription: "s" })
-  yield* (yield* Producer.make({ topic })).send(payload)
-  yield* consumer.ack(yield* consumer.receive)
+  yield* Scope.provide(open, scope)
+  console.log(`${count} ${what}, each: ${Math.round(((yield* memory) - before) / count)} bytes`)
+  yield* Scope.close(scope, Exit.void)
 })
 
 const program = Effect.gen(function*() {
@@ -95,25 +69,6 @@ const program = Effect.gen(function*() {
         Producer.make({ topic: topicOf("pending"), maxPendingMessages: 0, sendTimeout: "5 seconds" }),
         (producer) => Effect.forkScoped(send(producer), { startImmediately: true })
       )
-    )
-  }
-  for (const count of [100, 1000]) {
-    yield* measure(
-      "pairs of a producer and a consumer",
-      count,
-      Effect.forEach(range(count), (i) => pair(`pair${count}-${i}`), { concurrency: 50 })
-    )
-  }
-  for (const count of [10, 100]) yield* measure("partitions of a pair", count, pair(`partitions${count}`))
-  for (const count of [1000, 10_000]) {
-    yield* measure(
-      "topics of a pattern",
-      count,
-      Consumer.make({
-        topic: Topic.matching(`persistent://public/default/of${count}-.*`, { codec: Codec.bytes }),
-        subscription: "s",
-        initialPosition: "earliest"
-      })
     )
   }
 })
