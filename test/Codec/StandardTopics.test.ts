@@ -110,7 +110,7 @@ describe("a topic of a Standard Schema", () => {
         topic,
         subscription: "s",
         type: "shared",
-        deadLetter: { retryTopic: "again" }
+        deadLetter: { retryTopic: "again", maxRedeliverCount: 1 }
       })
       yield* (yield* Producer.make({ topic })).send({ total: "2" })
       yield* consumer.reconsumeLater(yield* consumer.receive, 0)

@@ -50,7 +50,7 @@ export class Billing extends Context.Service<Billing, Consumer.Consumer<Order>>(
     Consumer.layer(this, { topic: orders, subscription, receiveQueueSize: 10 }),
     // @ts-expect-error Property 'subscription' is missing
     Consumer.layerConfig(this, Config.succeed({ topic: orders })),
-    // @ts-expect-error Type 'Topic<Uint8Array<ArrayBufferLike>>' is not assignable to type 'Topics<Order>'
+    // @ts-expect-error is not assignable to type 'Topics<Order>'
     Consumer.layer(this, { topic: files, subscription })
   ]
 }
