@@ -128,7 +128,7 @@ describe("the package", () => {
     assert.include(files, "dist/bundled/client.js")
     assert.notMatch(
       files,
-      /HttpClient|HttpRouter|Sql|S3|aws4fetch|\/cli\/|TestBroker|(effect|platform-node)\/dist\/index/
+      /HttpClient|bundled\/rest|HttpRouter|Sql|S3|aws4fetch|\/cli\/|TestBroker|(effect|platform-node)\/dist\/index/
     )
     assert.isBelow(files.split("\n").length, 90, files)
   })

@@ -141,7 +141,7 @@ afterAll(async () => {
 
 const assertSmoke = async (folder: string, ...command: ReadonlyArray<string>) => {
   const output = await run(folder, ...command, broker.serviceUrl, broker.tlsServiceUrl!, broker.adminUrl!, caFile)
-  assert.strictEqual(output.replaceAll("\n", " "), "lz4 snappy zlib zstd rsa ec avro tls admin")
+  assert.strictEqual(output.replaceAll("\n", " "), "lz4 snappy zlib zstd rsa ec avro tls admin http")
 }
 
 describe.skipIf(isSkipped).each([

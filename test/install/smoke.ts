@@ -55,6 +55,7 @@ const overHttp = Effect.gen(function*() {
   const admin = yield* PulsarAdmin.PulsarAdmin
   yield* admin.topics.create(randomUUID())
   yield* Console.log("admin")
+  yield* Effect.provide(roundTrip("http"), PulsarClient.layer({ serviceUrl: adminUrl }))
 }).pipe(Effect.provide(Layer.provide(PulsarAdmin.layer({ adminUrl }), PulsarAdmin.layerHttpClient())))
 
 NodeRuntime.runMain(Effect.provide(Effect.all([overTcp, overTls, overHttp]), NodeTransport.layer))

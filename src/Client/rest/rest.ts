@@ -10,6 +10,7 @@ import type { Transport } from "../../Transport.ts"
 import { anyHost, type Cluster } from "../anyHost.ts"
 import type { ConnectionPool, Target } from "../connectionPool.ts"
 import { checkPartitions, type Lookup, type TopicQuery } from "../lookup.ts"
+import { explainRefusal } from "../scalableTopics.ts"
 import * as ServiceHosts from "../serviceHosts.ts"
 import * as ServiceUrl from "../serviceUrl.ts"
 import * as Questions from "./questions.ts"
@@ -18,7 +19,7 @@ import { hasPlainName, readSchema, type SchemasByRest } from "./schemas.ts"
 
 export interface Rest {
   /** `binary` serves the topics that have migrated to another cluster, which names only its ports for clients. */
-  readonly lookup: (binary: Lookup, pool: Pick<ConnectionPool, "reportsMissingTopics">) => Lookup
+  readonly lookup: (binary: Lookup, pool: ConnectionPool) => Lookup
   readonly schema: SchemasByRest
   /** Looks a topic up on one host. */
   readonly probe: (host: ServiceUrl.HostPort, topic: string) => Effect.Effect<void, PulsarError.PulsarError>
@@ -30,6 +31,8 @@ export const make = Effect.fnUntraced(function*(
   const { hosts, tls } = options.cluster().url
   const home: Cluster = { hosts: ServiceHosts.make(hosts) }
   const askHost = yield* Request.make(options)
+  /** The time for a step that the client can do without. */
+  const optionalMillis = Duration.toMillis(options.operationTimeout) / 10
 
   const ask = <A>(question: Request.Question<A>): Effect.Effect<A, PulsarError.PulsarError> =>
     Questions.hasPath(question.about)
@@ -53,8 +56,29 @@ export const make = Effect.fnUntraced(function*(
       return Effect.fail(PulsarError.make("connect", new PulsarError.ProtocolError({ message }), topic))
     }
 
-  const partitions = (mayCreate: boolean) => (topic: string) =>
-    Effect.flatMap(ask(Questions.partitions(topic, mayCreate)), (count) => checkPartitions(topic, count))
+  const brokerOf = (topic: string) => Effect.flatMap(Effect.suspend(() => ask(ownerOf(topic))), targetOf(topic))
+
+  /**
+   * A scalable topic looks missing, and only a connection to some broker can tell the difference. Its name has no owner, so
+   * look up a neighbour's, which creates no topic.
+   */
+  const explainMissing = (pool: ConnectionPool, topic: string, error: PulsarError.PulsarError) =>
+    Effect.flatMap(brokerOf(`${topic}-neighbour`), (target) => pool.get(target)).pipe(
+      Effect.flatMap((connection) => explainRefusal(connection, error)),
+      Effect.scoped,
+      Effect.timeout(optionalMillis),
+      Effect.orElseSucceed(() => error),
+      Effect.flip
+    )
+
+  const partitions = (pool: ConnectionPool, mayCreate: boolean) => (topic: string) =>
+    ask(Questions.partitions(topic, mayCreate)).pipe(
+      Effect.flatMap((count) => checkPartitions(topic, count)),
+      Effect.catchIf(
+        ({ reason }) => reason._tag === "TopicNotFoundError",
+        (error) => explainMissing(pool, topic, error)
+      )
+    )
 
   /** As in the binary protocol, a missing namespace has no topics yet. */
   const list = (query: TopicQuery) =>
@@ -64,10 +88,10 @@ export const make = Effect.fnUntraced(function*(
     lookup: (binary, pool) => ({
       broker: (topic, migrated) =>
         migrated === undefined
-          ? Effect.flatMap(Effect.suspend(() => ask(ownerOf(topic))), targetOf(topic))
+          ? brokerOf(topic)
           : binary.broker(topic, migrated),
-      partitions: partitions(true),
-      existingPartitions: partitions(false),
+      partitions: partitions(pool, true),
+      existingPartitions: partitions(pool, false),
       // An old broker does report a missing topic here, but not one that it is still deleting.
       reportsMissingTopics: pool.reportsMissingTopics,
       topics: (query, known) =>
@@ -89,7 +113,7 @@ export const make = Effect.fnUntraced(function*(
         }),
         // Messages wait for their schema, and leave time for the broker's connection to answer.
         Effect.timeoutOrElse({
-          duration: Duration.toMillis(options.operationTimeout) / 10,
+          duration: optionalMillis,
           orElse: () => Effect.succeed("unknown" as const)
         })
       ),
