@@ -2,8 +2,6 @@
  * A client of Pulsar's admin API: clusters, tenants, namespaces, topics, subscriptions and schemas.
  *
  * The implementation is loaded at the first use, so that programs without an admin client do not pay for it.
- *
- * @since 0.1.0
  */
 import * as Config from "effect/Config"
 import * as Context from "effect/Context"
@@ -35,7 +33,6 @@ export type { SubscriptionState } from "./PulsarAdmin/verdict.ts"
  * The admin client: the calls of Pulsar's REST API, grouped by resource.
  *
  * @category models
- * @since 0.1.0
  */
 export interface PulsarAdmin extends Service {}
 
@@ -43,7 +40,6 @@ export interface PulsarAdmin extends Service {}
  * The service of the admin client, which `layer` provides.
  *
  * @category services
- * @since 0.1.0
  */
 export const PulsarAdmin: Context.Service<PulsarAdmin, PulsarAdmin> = Context.Service<PulsarAdmin>(
   "effect-pulsar/PulsarAdmin"
@@ -53,7 +49,6 @@ export const PulsarAdmin: Context.Service<PulsarAdmin, PulsarAdmin> = Context.Se
  * Makes an admin client. Sends no request. Fails with an `InvalidConfigError` for wrong options.
  *
  * @category constructors
- * @since 0.1.0
  */
 export const make = (options: Options): Effect.Effect<PulsarAdmin, PulsarError, HttpClient> =>
   Effect.flatMap(Effect.promise(() => import("./PulsarAdmin/service.ts")), ({ makeService }) => makeService(options))
@@ -73,7 +68,6 @@ export const make = (options: Options): Effect.Effect<PulsarAdmin, PulsarError, 
  * ```
  *
  * @category layers
- * @since 0.1.0
  */
 export const layer = (options: Options): Layer.Layer<PulsarAdmin, PulsarError, HttpClient> =>
   Layer.effect(PulsarAdmin, make(options))
@@ -82,7 +76,6 @@ export const layer = (options: Options): Layer.Layer<PulsarAdmin, PulsarError, H
  * The admin client as a layer. Each option, or the whole object, can be a Config.
  *
  * @category layers
- * @since 0.1.0
  */
 export const layerConfig = (
   options: Config.Wrap<Options>
@@ -94,7 +87,6 @@ export const layerConfig = (
  * request, so renewed certificates need no restart. With `tls`, a request to an `http://` address fails.
  *
  * @category layers
- * @since 0.1.0
  */
 export const layerHttpClient = (
   options?: { readonly tls?: TlsOptions | Effect.Effect<TlsOptions, unknown> | undefined }
@@ -108,7 +100,6 @@ export const layerHttpClient = (
  * timestamps with the local clock, so the two clocks should agree.
  *
  * @category getters
- * @since 0.1.0
  */
 export const diagnose = (
   topic: string,

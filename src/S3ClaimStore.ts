@@ -2,8 +2,6 @@
  * A claim check store in Amazon S3, or in an object store with the same API. Streams are uploaded in parts.
  *
  * Import this module as `effect-pulsar/S3ClaimStore`; the index doesn't load it.
- *
- * @since 0.1.0
  */
 import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
@@ -25,7 +23,6 @@ export type { Credentials } from "./S3ClaimStore/signing.ts"
  * The options of a store in a bucket.
  *
  * @category models
- * @since 0.1.0
  */
 export interface Options {
   /**
@@ -92,7 +89,6 @@ const rules = O.struct<Options>()({
  * The store's `removeUnused` removes nothing. Give the bucket a lifecycle rule instead.
  *
  * @category constructors
- * @since 0.1.0
  */
 export const make = Effect.fnUntraced(function*(options: Options): Effect.fn.Return<Store, PulsarError, HttpClient> {
   const { credentials, ...settings } = yield* O.check(rules, options, { operation: "S3ClaimStore" })
@@ -123,7 +119,6 @@ export const make = Effect.fnUntraced(function*(options: Options): Effect.fn.Ret
  * ```
  *
  * @category layers
- * @since 0.1.0
  */
 export const layer = (options: Options): Layer.Layer<ClaimCheckStore, PulsarError, HttpClient> =>
   Layer.effect(ClaimCheckStore, make(options))

@@ -3,8 +3,6 @@
  *
  * The inbox records a message's id in the same SQL transaction in which the handler runs. Import this module as
  * `effect-pulsar/SqlInbox`; the index doesn't load it.
- *
- * @since 0.1.0
  */
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
@@ -29,7 +27,6 @@ import { logWarning } from "./Warnings/log.ts"
  * The options of an inbox.
  *
  * @category models
- * @since 0.1.0
  */
 export interface Options<A = unknown> {
   /** The inbox's name. Inboxes of the same name share their record of handled ids, so give each subscription its own. */
@@ -55,7 +52,6 @@ export interface Options<A = unknown> {
  * `reconsumeLater` or `deadLetter` inside it, because its writes would commit, and it would be called again for the message.
  *
  * @category models
- * @since 0.1.0
  */
 export interface SqlInbox<A = unknown> {
   /** Wraps a handler for `consumer.run`. It calls the handler in an SQL transaction, unless the message is a duplicate. */
@@ -92,7 +88,6 @@ const rules = O.struct<Options>()({
  * one. Throws a `TypeError` for a wrong name.
  *
  * @category migrations
- * @since 0.1.0
  */
 export const createTableSql = (options?: Pick<Options, "table">): string =>
   createTable(layout, O.checkSync(tableRules, options, "SqlInbox").table)
@@ -117,7 +112,6 @@ export const createTableSql = (options?: Pick<Options, "table">): string =>
  * ```
  *
  * @category constructors
- * @since 0.1.0
  */
 export const make = Effect.fnUntraced(function*<A = unknown>(
   options: Options<A>

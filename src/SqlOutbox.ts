@@ -3,8 +3,6 @@
  *
  * `send` writes a row in your transaction, and a relay moves the rows to the topic. A message can arrive twice, so give its
  * consumer an `SqlInbox`. Import this module as `effect-pulsar/SqlOutbox`; the index doesn't load it.
- *
- * @since 0.1.0
  */
 import * as Arr from "effect/Array"
 import type * as Context from "effect/Context"
@@ -40,7 +38,6 @@ export type { RemovedRow, WaitingOptions, WaitingRow } from "./SqlOutbox/waiting
  * The options of an outbox.
  *
  * @category models
- * @since 0.1.0
  */
 export interface Options<A, Read = A> {
   /** The topic to publish to. It must be persistent. */
@@ -59,7 +56,6 @@ export interface Options<A, Read = A> {
  * from the call of `send`, not from the time of publishing.
  *
  * @category models
- * @since 0.1.0
  */
 export type SendOptions = Omit<Producer.SendOptions, "sequenceId">
 
@@ -67,7 +63,6 @@ export type SendOptions = Omit<Producer.SendOptions, "sequenceId">
  * The outbox of one topic.
  *
  * @category models
- * @since 0.1.0
  */
 export interface SqlOutbox<A> {
   /** The topic's full name. */
@@ -122,7 +117,6 @@ const tableRules = O.struct<Pick<Options<unknown>, "table">>()({ table })
  * one. Throws a `TypeError` for a wrong name.
  *
  * @category migrations
- * @since 0.1.0
  */
 export const createTableSql = (options?: Pick<Options<unknown>, "table">): string =>
   createTable(layout, O.checkSync(tableRules, options, "SqlOutbox").table)
@@ -148,7 +142,6 @@ export const createTableSql = (options?: Pick<Options<unknown>, "table">): strin
  * ```
  *
  * @category constructors
- * @since 0.1.0
  */
 export const make = Effect.fnUntraced(function*<A, Read = A>(
   options: Options<A, Read>
@@ -232,7 +225,6 @@ export const make = Effect.fnUntraced(function*<A, Read = A>(
  * ```
  *
  * @category layers
- * @since 0.1.0
  */
 export const layer = <I, A, Read = A>(
   service: Context.Key<I, SqlOutbox<A>>,

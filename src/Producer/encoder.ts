@@ -19,7 +19,6 @@ import { fieldsOf, keyGivenTwice, optionWarner, type SendOptions } from "./optio
  * `send(message, message.options)`.
  *
  * @category models
- * @since 0.1.0
  */
 export interface EncodedMessage extends Encoded {
   /**
@@ -33,7 +32,6 @@ export interface EncodedMessage extends Encoded {
  * Encodes messages for one topic.
  *
  * @category models
- * @since 0.1.0
  */
 export interface Encoder<A> {
   /** The topic's full name. */
@@ -49,7 +47,6 @@ export interface Encoder<A> {
  * The options of {@link makeEncoder}.
  *
  * @category models
- * @since 0.1.0
  */
 export interface EncoderOptions<A, Read = A> {
   /** The topic, whose codec encodes the values. */
@@ -65,7 +62,6 @@ const rules = O.struct<EncoderOptions<unknown>>()({ topic: O.topic, messagePrope
  * caller's trace context, unless it has one already.
  *
  * @category constructors
- * @since 0.1.0
  */
 export const makeEncoder = Effect.fnUntraced(function*<A, Read = A>(
   given: EncoderOptions<A, Read>

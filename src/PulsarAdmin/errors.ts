@@ -7,7 +7,6 @@ import type { PulsarError } from "../PulsarError.ts"
  * Whether an admin call failed because the cluster, tenant, namespace, topic, subscription or schema does not exist.
  *
  * @category guards
- * @since 0.1.0
  */
 export const isNotFound = ({ reason }: PulsarError): boolean => reason._tag === "TopicNotFoundError"
 
@@ -15,7 +14,6 @@ export const isNotFound = ({ reason }: PulsarError): boolean => reason._tag === 
  * Whether an admin call failed because the resource to create already exists.
  *
  * @category guards
- * @since 0.1.0
  */
 export const isAlreadyThere = ({ reason }: PulsarError): boolean =>
   reason._tag === "NotAllowedError" && reason.conflict === "exists"
@@ -25,7 +23,6 @@ export const isAlreadyThere = ({ reason }: PulsarError): boolean =>
  * conflicts.
  *
  * @category guards
- * @since 0.1.0
  */
 export const isConflict = ({ reason }: PulsarError): boolean =>
   reason._tag === "NotAllowedError" && reason.conflict === "state"
@@ -34,7 +31,6 @@ export const isConflict = ({ reason }: PulsarError): boolean =>
  * Whether an admin call failed because the role lacks a permission, or the broker doesn't support or allow the request.
  *
  * @category guards
- * @since 0.1.0
  */
 export const isNotAllowed = ({ reason }: PulsarError): boolean =>
   reason._tag === "AuthorizationError" || (reason._tag === "NotAllowedError" && reason.conflict === undefined)

@@ -17,7 +17,6 @@ import { type Headers, headersFor, methods, pathOf, type Request } from "./reque
  * The keys that sign requests.
  *
  * @category models
- * @since 0.1.0
  */
 export interface Credentials {
   /** The access key id, as in `AWS_ACCESS_KEY_ID`. */

@@ -13,7 +13,6 @@ import * as PulsarError from "../PulsarError.ts"
  * The name of the property in which the outbox gives each message its id, and by which the inbox recognises a duplicate.
  *
  * @category constants
- * @since 0.1.0
  */
 export const idProperty = "OUTBOX_ID"
 

@@ -15,7 +15,6 @@ import type { Rows } from "./rows.ts"
  * The committed rows of a topic that no relay has sent yet.
  *
  * @category models
- * @since 0.1.0
  */
 export interface Backlog {
   /** The number of waiting rows. */
@@ -28,7 +27,6 @@ export interface Backlog {
  * The options of `monitor`.
  *
  * @category models
- * @since 0.1.0
  */
 export interface MonitorOptions {
   /** How often the rows are counted. Each counted row adds a millisecond, up to a minute. Default 5 seconds. */

@@ -31,7 +31,6 @@ import { wakeOn } from "./wakeOn.ts"
  * The options of a relay.
  *
  * @category models
- * @since 0.1.0
  */
 export interface RelayOptions {
   /**

@@ -20,7 +20,6 @@ import { type BatchLimits, demandOf, endOfWave, larger, noDemand } from "./waves
  * The options of the relay's producer. The producer has no name, so that any number of relays can run.
  *
  * @category models
- * @since 0.1.0
  */
 export type ProducerOptions = Lenient<
   Omit<Producer.Options<Codec.Encoded>, "topic" | "name" | "initialSequenceId">

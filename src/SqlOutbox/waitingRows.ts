@@ -17,7 +17,6 @@ import { lastFailureOf } from "./running.ts"
  * A committed row that no relay has sent yet.
  *
  * @category models
- * @since 0.1.0
  */
 export interface WaitingRow {
   /** The row's id, as the relay's warning names it and `remove` takes it. */
@@ -41,7 +40,6 @@ export interface WaitingRow {
  * The options of `waiting`.
  *
  * @category models
- * @since 0.1.0
  */
 export interface WaitingOptions {
   /** The most rows to list, up to 10,000. Default 100. */
@@ -54,7 +52,6 @@ export interface WaitingOptions {
  * A row that `remove` has deleted, with its columns as they were stored.
  *
  * @category models
- * @since 0.1.0
  */
 export interface RemovedRow {
   /** The row's id. */
