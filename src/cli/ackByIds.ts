@@ -62,11 +62,11 @@ export const planDrop = Effect.fnUntraced(function*(
   )
   if (partitions.some(({ isConsumed, type }) => isConsumed && type === undefined)) {
     return yield* Errors.failure(
-      `${subscription} has an Exclusive consumer, beside which nobody can acknowledge a message; stop that consumer first`
+      `${subscription} has an Exclusive consumer, so no other client can acknowledge a message; stop that consumer first`
     )
   }
   const partsNote =
-    `${counted(parts.length, "message is", "messages are")} only a part of a batch, and may come again ` +
+    `${counted(parts.length, "message is", "messages are")} only a part of a batch, and may be redelivered ` +
     "unless the broker has batch index acknowledgement; an id without its fourth number drops the whole batch"
   return {
     entries: whole.reduce((sum, { chunks }) => sum + (chunks?.length ?? 1), 0),

@@ -15,7 +15,7 @@ import { type Look, openReader } from "./reading.ts"
 
 export const protectSystem = (subscription: string, isAllowed: boolean) =>
   subscription !== compactionSubscription || isAllowed ? Effect.void : Effect.fail(Errors.usage(
-    `${subscription} is the broker's own subscription, and a change of it destroys compacted messages for good; ` +
+    `${subscription} is a system subscription, and changing it permanently deletes compacted messages; ` +
       "pass --allow-system if you want that"
   ))
 

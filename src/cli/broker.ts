@@ -12,7 +12,7 @@ const defaultPort = 6650
 
 const flags = {
   port: Flag.withDefault(
-    Flags.port("port", "The port to listen on; 0 is any that is free. Default: 6650"),
+    Flags.port("port", "The port to listen on; 0 picks a free one. Default: 6650"),
     defaultPort
   ),
   adminPort: Flag.optional(
@@ -20,7 +20,7 @@ const flags = {
   ),
   maxMessageSize: Flags.size(
     "max-message-size",
-    "The largest message the broker accepts in one piece. Default: 5MiB",
+    "The broker's maximum message size. Default: 5MiB",
     0x3fff_ffff
   )
 }
@@ -52,7 +52,7 @@ export const broker = Command.make(
     yield* Client.frame(Effect.scoped(serve(input, quiet)), () => ({ command: "broker" }))
   })
 ).pipe(
-  Command.withShortDescription("Run a small broker in memory, to try things on"),
+  Command.withShortDescription("Run a small broker in memory, for experiments"),
   Command.withDescription(
     "Run the broker of this package's tests: it speaks the real protocol, listens on this machine only, and keeps " +
       "everything in memory. Its URL is the first line on standard output. Runs until interrupted."
@@ -61,7 +61,7 @@ export const broker = Command.make(
     { command: "effect-pulsar broker", description: "Listen on pulsar://127.0.0.1:6650" },
     {
       command: "effect-pulsar broker --port 0 --max-message-size 65536",
-      description: "Any free port; messages over 64 KiB have to come in chunks"
+      description: "Any free port; messages over 64 KiB need chunking"
     }
   ])
 )

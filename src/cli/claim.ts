@@ -167,7 +167,7 @@ const show = Command.make(
 )
 
 export const claim = Command.make("claim").pipe(
-  Command.withShortDescription("Look after the objects of claim-checked topics"),
+  Command.withShortDescription("Inspect and clean up the objects of claim-checked topics"),
   Command.withDescription("Show which stored objects messages need, and find those that none needs any more."),
   Command.withSubcommands([show, orphans])
 )

@@ -41,7 +41,7 @@ const orphansFlags = {
   ...storeFlags,
   olderThan: Flag.optional(Flags.age(
     "older-than",
-    "Only objects that were put longer ago, like 12h or 7d; more than a sender may take from storing to sending"
+    "Only objects that were put longer ago, like 12h or 7d; must exceed the time that a producer takes from the upload to the send"
   )),
   unframedUntil: Flag.optional(Flags.parsed(
     "unframed-until",
@@ -82,7 +82,7 @@ const leaveNeeded = Effect.fnUntraced(function*(input: OrphansInput, orphans: Ma
           "because an open transaction hides messages"
       )
     }
-    if (!quiet) yield* Output.note(`${Output.name}: ${topic}: ${scan.count()} messages looked at`)
+    if (!quiet) yield* Output.note(`${Output.name}: ${topic}: ${scan.count()} messages scanned`)
   }
   // Finish only now, to read the messages that arrived meanwhile. A retry, dead letter or resend may have moved a message from
   // an unread topic to one that was already read.
@@ -140,7 +140,7 @@ const runOrphans = Effect.fnUntraced(function*(input: OrphansInput, quiet: boole
   const act = Effect.forEach(orphans, (orphan) =>
     Effect.flatMap(
       store.removeUnused(orphan.key, putBefore),
-      (deleted) => print(deleted ? "deleted" : "kept: put again meanwhile", { ...orphan, deleted })
+      (deleted) => print(deleted ? "deleted" : "kept: stored again meanwhile", { ...orphan, deleted })
     ), { discard: true })
   // Ask no question, because --delete counts as the confirmation. No check follows either: the store checks each object as it
   // deletes it.
@@ -156,7 +156,7 @@ export const orphans = Command.make(
       Effect.gen(function*() {
         if (input.delete && isBucket(input.store)) {
           return yield* Errors.usage(
-            "--delete can't spare an object of a bucket that is put again meanwhile; use a lifecycle rule"
+            "--delete is unsafe for a bucket, because an object may be uploaded again meanwhile; use a lifecycle rule"
           )
         }
         if (input.delete && Option.isNone(input.olderThan)) {
@@ -173,12 +173,12 @@ export const orphans = Command.make(
   Command.withDescription(
     "Read everything that the topics retain, acknowledged or not, and write a line for each object that none of it " +
       "claims: orphan or deleted, the size in bytes, when it was put, and the key. Name every topic that shares the " +
-      "store, dead letter and retry topics too: what only a topic claims that isn't named is taken for an orphan."
+      "store, dead letter and retry topics too: an object that only an unlisted topic needs counts as an orphan."
   ),
   Command.withExamples([
     {
       command: "effect-pulsar claim orphans documents documents-app-DLQ --store /var/lib/claims",
-      description: "List them, and touch nothing"
+      description: "List the orphans, and delete nothing"
     },
     {
       command:

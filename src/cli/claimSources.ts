@@ -86,7 +86,7 @@ const openFolder = Effect.fnUntraced(function*(folder: string) {
   )
   if (info.type !== "Directory") return yield* Errors.failure(`${folder} is not a folder; check --store`)
   if (!(yield* Effect.orElseSucceed(fs.exists(FileSystemStore.markOf(folder)), () => false))) {
-    return yield* Errors.failure(`${folder} is not a folder of claims; check --store`)
+    return yield* Errors.failure(`${folder} is not a claim store; check --store`)
   }
   return ClaimCheckStore.make(yield* FileSystemStore.make({ folder }))
 })

@@ -51,7 +51,7 @@ export const run = <A, E, R>(command: string, input: Connection & Subject, work:
     Effect.gen(function*() {
       const url = yield* urlOf(input)
       if (url === undefined) {
-        return yield* Errors.usage("no broker is named: pass --url pulsar://HOST:6650, or set PULSAR_URL")
+        return yield* Errors.usage("no service URL: pass --url pulsar://HOST:6650, or set PULSAR_URL")
       }
       const isSecure = hasTls(url)
       const connection = yield* withTlsVariables(input, isSecure)
@@ -109,7 +109,7 @@ export const runAdmin = <A, E, R>(command: string, input: AdminConnection & Subj
     Effect.gen(function*() {
       const adminUrl = yield* adminUrlOf(input)
       if (adminUrl === undefined) {
-        return yield* Errors.usage("no admin API is named: pass --admin-url http://HOST:8080, or set PULSAR_ADMIN_URL")
+        return yield* Errors.usage("no admin URL: pass --admin-url http://HOST:8080, or set PULSAR_ADMIN_URL")
       }
       yield* Effect.mapError(Effect.fromResult(parseAdminUrl(adminUrl, "--admin-url", "--basic-auth")), Errors.usage)
       const isSecure = /^https:/i.test(adminUrl)

@@ -70,7 +70,7 @@ Exit codes:
   ]),
   Command.withGlobalFlags([Quiet, Verbose]),
   Command.withExamples([
-    { command: "effect-pulsar broker", description: "Have a broker to try things on" },
+    { command: "effect-pulsar broker", description: "Run a broker for experiments" },
     {
       command: "effect-pulsar produce greetings --message hello --url pulsar://127.0.0.1:6650",
       description: "Send a text"

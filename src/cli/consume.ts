@@ -40,18 +40,18 @@ const flags = {
   type: Flag.Literals("type", ["exclusive", "shared", "failover", "key_shared"]).pipe(
     Flag.withAlias("t"),
     Flag.withDescription(
-      "exclusive: nobody else may consume; failover: others wait to take over; shared: each message to one of all; " +
-        "key_shared: the same, a key always to the same one. Default: exclusive"
+      "exclusive: one consumer only; failover: one active consumer, the others stand by; shared: each message to one consumer; " +
+        "key_shared: each key to one consumer. Default: exclusive"
     ),
     Flag.withDefault("exclusive")
   ),
   position: Flag.Literals("position", ["earliest", "latest"]).pipe(
     Flag.withDescription(
-      "Where a new subscription begins: with the oldest message that is kept, or with what comes next. Default: latest"
+      "Where a new subscription begins: at the oldest stored message, or at the next new one. Default: latest"
     ),
     Flag.withDefault("latest")
   ),
-  count: Flags.count("End after so many messages. Default: wait for more until interrupted"),
+  count: Flags.count("End after this many messages. Default: wait for more until interrupted"),
   output: Flag.String("output").pipe(
     Flag.withAlias("o"),
     Flag.withMetavar("DIR"),
@@ -63,7 +63,7 @@ const flags = {
   json: Flags.toggle(
     "json",
     "Write one JSON object a line: messageId, key, properties, publishTime, eventTime, redeliveryCount, size, chunks, " +
-      "schema, value, and text, or base64 when the message is no UTF-8; with --output file instead of those"
+      "schema, value, and text, or base64 when the message is not UTF-8; with --output, file replaces the content"
   ),
   ...Flags.connection
 }
@@ -194,7 +194,7 @@ const receive = Effect.fnUntraced(function*(input: Input, quiet: boolean) {
           Effect.catchReason(
             "PulsarError",
             "IncompleteError",
-            ({ message }) => Effect.as(Effect.logWarning(`${message}; waiting for it to come again`), false)
+            ({ message }) => Effect.as(Effect.logWarning(`${message}; waiting for its redelivery`), false)
           )
         )
       const saved = Stream.filter(Stream.mapEffect(consumer.messages, save), (isSaved) => isSaved)
@@ -210,7 +210,7 @@ const receive = Effect.fnUntraced(function*(input: Input, quiet: boolean) {
   }
   if (insideBatch.size > 0) {
     yield* Effect.logWarning(
-      "--count ends inside a batch; its first messages come again, unless the broker has batch index acknowledgement"
+      "--count ends inside a batch; its first messages are redelivered, unless the broker has batch index acknowledgement"
     )
   }
   yield* progress.finish("received")
@@ -227,8 +227,8 @@ export const consume = Command.make(
   Command.withShortDescription("Write a subscription's messages to standard output or into a folder"),
   Command.withDescription(
     "Receive the messages of a subscription: as text, a line each, as JSON lines, or as files. A message is acknowledged " +
-      "when it has been written, never before; one that was written and could not be acknowledged comes again. " +
-      "The text of a message may hold line feeds: with --json a line is a message for sure."
+      "when it has been written, never before; one that was written and could not be acknowledged is redelivered. " +
+      "The text of a message may hold line feeds: with --json each line is exactly one message."
   ),
   Command.withExamples([
     {
@@ -241,7 +241,7 @@ export const consume = Command.make(
     },
     {
       command: "effect-pulsar consume orders -s audit --json | jq -r .properties.customer",
-      description: "Look at what came with the messages"
+      description: "Show a property of each message"
     },
     {
       command: "effect-pulsar consume backups -s restore --position earliest --count 1 --output ./restored",

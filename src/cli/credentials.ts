@@ -70,7 +70,7 @@ export const tlsOf = Effect.fnUntraced(function*(input: Connection, hint: string
   if (hint !== undefined) {
     const flags = Object.entries({ "--ca": ca, "--cert": cert, "--cert-key": certKey })
     const flag = allowInsecure ? "--allow-insecure" : flags.find(([, value]) => Option.isSome(value))?.[0]
-    return flag === undefined ? undefined : yield* Errors.usage(`${flag} is about TLS; ${hint}`)
+    return flag === undefined ? undefined : yield* Errors.usage(`${flag} needs TLS; ${hint}`)
   }
   return yield* readTls("--", input)
 })

@@ -52,9 +52,9 @@ export const usage = (message: string): Failure => new Failure({ message: oneLin
 export const ofListening = (flag: string, port: number, error: Error): Failure =>
   failure(
     /EADDRINUSE/.test(error.message)
-      ? `port ${port} is taken; use another ${flag}, or ${flag} 0 for any that is free`
+      ? `port ${port} is taken; use another ${flag}, or ${flag} 0 for a free port`
       : /EACCES/.test(error.message)
-      ? `port ${port} is not for everybody; use a ${flag} above 1023`
+      ? `port ${port} needs root privileges; use a ${flag} above 1023`
       : error.message,
     error
   )
@@ -151,7 +151,7 @@ const ofPulsar = (error: PulsarError.PulsarError, it: Circumstances): Failure =>
       return failure(
         it.credentials !== undefined
           ? `${it.url} refused the ${it.secret ?? "token"}: ${reason.message}; check ${it.credentials}`
-          : `${it.url} wants to know who you are; pass --token or set PULSAR_TOKEN`,
+          : `${it.url} requires authentication; pass --token or set PULSAR_TOKEN`,
         reason
       )
     case "AuthorizationError":
@@ -179,23 +179,23 @@ const ofPulsar = (error: PulsarError.PulsarError, it: Circumstances): Failure =>
       }
       return failure(
         reason.holder === "consumer"
-          ? `somebody else consumes subscription ${it.subscription} of ${topic}: ${reason.message}; ` +
+          ? `subscription ${it.subscription} of ${topic} already has a consumer: ${reason.message}; ` +
             `use another --subscription, or --type shared`
-          : `somebody else holds the place of the producer on ${topic}: ${reason.message}`,
+          : `another producer is connected to ${topic}: ${reason.message}`,
         reason
       )
     case "MessageTooLargeError":
       return failure(
         `a message of ${reason.size} bytes is over the limit of ${reason.limit} bytes; ${
           !TopicName.isPersistent(topic)
-            ? "use a persistent topic, which takes it"
+            ? "use a persistent topic, which allows chunking"
             : "use --sending auto (or chunk)"
         }`,
         reason
       )
     case "QuotaExceededError":
       return failure(
-        `${topic}: the backlog quota is used up: ${reason.message}; have somebody consume it, or the quota raised`,
+        `${topic}: the backlog quota is exceeded: ${reason.message}; consume the backlog, or raise the quota`,
         reason
       )
     case "ServiceNotReadyError":
@@ -221,17 +221,17 @@ const network = (message: string, source: string): string => {
       return `nothing listens on ${address}; start the broker, or ${url}`
     case "ENOTFOUND":
     case "EAI_AGAIN":
-      return `there is no host of the name in ${address}; ${url}`
+      return `can't resolve the host name of ${address}; ${url}`
   }
   if (message.includes("before secure TLS connection") || /wrong version number|packet length too long/.test(message)) {
     return `${address} does not speak TLS; ${url}`
   }
   return /certificate|altname|self.signed/i.test(message)
-    ? `${message}; name the authority to trust with --ca, or ${url}`
+    ? `${message}; pass the CA certificate with --ca, or ${url}`
     : `${message}; ${url}`
 }
 
-const fitSchema = "the topic takes only messages with a fitting schema, as produce --encode sends them"
+const fitSchema = "the topic takes only messages with a compatible schema, as produce --encode sends them"
 
 const flagAdvice: Readonly<Record<Advice, string>> = {
   checkAdminUrl: "check --admin-url",

@@ -56,7 +56,7 @@ export const find = Effect.fnUntraced(function*(
         const target = yield* Effect.result(one(path, name))
         if (target._tag === "Success" && target.success.type === "File") found.push(target.success.found)
         else if (target._tag === "Failure" && type === "File") return yield* target.failure
-        else yield* Effect.logWarning(`${path} is passed over: it is no file, but ${kind(type)}`)
+        else yield* Effect.logWarning(`${path} is skipped: it is ${kind(type)}, not a file`)
       }
       return found
     })
@@ -76,7 +76,7 @@ export const find = Effect.fnUntraced(function*(
 })
 
 const kind = (type: FileSystem.File.Type): string =>
-  type === "SymbolicLink" ? "a link to a folder or to nothing" : type === "FIFO" ? "a pipe" : `a ${type}`
+  type === "SymbolicLink" ? "a broken link or a link to a folder" : type === "FIFO" ? "a pipe" : `a ${type}`
 
 /** Reads a file. */
 export const read = (file: Found): Effect.Effect<Uint8Array, Errors.Failure, FileSystem.FileSystem> =>

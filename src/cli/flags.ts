@@ -21,7 +21,7 @@ export const Quiet = GlobalFlag.Setting("quiet")({
 
 /** Whether failures show their causes. */
 export const Verbose = GlobalFlag.Setting("verbose")({
-  flag: toggle("verbose", "Say what happens on the way, and what a failure was caused by")
+  flag: toggle("verbose", "Log each step, and the causes of a failure")
 })
 
 /** A whole number, written with digits alone. */
@@ -138,12 +138,12 @@ export const subscriptionPrefix = Flag.withDefault(
 
 export const allowSystem = toggle(
   "allow-system",
-  "Allow the broker's own subscription __compaction. A change of it destroys compacted messages"
+  "Allow the system subscription __compaction. Changing it deletes compacted messages"
 )
 
 export const stalledAfter = duration(
   "stalled-after",
-  "A subscription stands still after this time with a backlog and no acknowledgement. Default: 10s",
+  "A subscription counts as stalled after this time with a backlog and no acknowledgement. Default: 10s",
   10_000
 )
 
@@ -160,14 +160,14 @@ export const connection = {
   token: Flag.Redacted("token").pipe(
     Flag.withMetavar("TOKEN"),
     Flag.withDescription(
-      "The token to show the broker. Better in PULSAR_TOKEN, where a list of processes doesn't show it"
+      "The authentication token. Prefer PULSAR_TOKEN, which the process list doesn't show"
     ),
     Flag.optional
   ),
   tokenFile: text("token-file", "FILE", "A file that holds the token. Default: PULSAR_TOKEN_FILE"),
   basicAuth: Flag.Redacted("basic-auth").pipe(
     Flag.withMetavar("USER:PASSWORD"),
-    Flag.withDescription("Basic authentication. Better in PULSAR_BASIC_AUTH"),
+    Flag.withDescription("Basic authentication. Prefer PULSAR_BASIC_AUTH"),
     Flag.optional
   ),
   oauth2KeyFile: text("oauth2-key-file", "FILE", "OAuth 2: the key file (JSON). Default: PULSAR_OAUTH2_KEY_FILE"),
@@ -180,7 +180,7 @@ export const connection = {
   oauth2ClientId: text("oauth2-client-id", "ID", "OAuth 2 without a key file. Default: PULSAR_OAUTH2_CLIENT_ID"),
   oauth2ClientSecret: Flag.Redacted("oauth2-client-secret").pipe(
     Flag.withMetavar("SECRET"),
-    Flag.withDescription("OAuth 2 without a key file. Better in PULSAR_OAUTH2_CLIENT_SECRET"),
+    Flag.withDescription("OAuth 2 without a key file. Prefer PULSAR_OAUTH2_CLIENT_SECRET"),
     Flag.optional
   ),
   oauth2Cert: text(
@@ -205,7 +205,7 @@ export const connection = {
   ),
   allowInsecure: toggle(
     "allow-insecure",
-    "Accept any certificate of the broker. For tests: anybody in between can read along"
+    "Accept any certificate of the broker. For tests only: the connection can be intercepted"
   ),
   config: text("config", "FILE", "Pulsar's client.conf, in place of all variables. Default: PULSAR_CLIENT_CONF"),
   context: text("context", "NAME", "As --config ~/.config/effect-pulsar/NAME.conf. Default: PULSAR_CONTEXT"),

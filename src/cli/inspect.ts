@@ -14,7 +14,7 @@ import { openReader, topicOf } from "./reading.ts"
 
 const flags = {
   topic: Flags.topic,
-  port: Flag.withDefault(Flags.port("port", "The port of the page. Default: any that is free"), 0),
+  port: Flag.withDefault(Flags.port("port", "The port of the page. Default: a free port"), 0),
   from: Flag.withDefault(Flags.position("from", "Where the reader begins, by default at the end"), "latest" as const),
   json: Flags.toggle("json", "Write one JSON object: url, and the url of the page's data"),
   subscriptionPrefix: Flags.subscriptionPrefix,

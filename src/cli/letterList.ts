@@ -46,7 +46,7 @@ export const defaultKeeper = "letters"
 export const findKeeper = Effect.fnUntraced(function*({ subscription: given, topic }: Choice) {
   const { topics } = yield* PulsarAdmin.PulsarAdmin
   if (Option.contains(given, compactionSubscription)) {
-    return yield* Errors.usage(`${compactionSubscription} is the broker's own subscription, and keeps no letters`)
+    return yield* Errors.usage(`${compactionSubscription} is a system subscription, and keeps no dead letters`)
   }
   const { subscriptions } = yield* topics.stats(topic)
   const names = Object.keys(subscriptions).filter((name) =>
@@ -111,7 +111,7 @@ export const warnOfDoubts = Effect.fnUntraced(
     if (!hasStranger && !endsWith(input.topic, "-RETRY")) return
     const others = keeper === undefined ? [] : yield* Client.runAdmin("letters", input, deadLetterTopicsOf(input.topic))
     yield* Effect.logWarning(
-      `${input.topic} may be no dead letter topic, and its messages a backlog that is in use; ` +
+      `${input.topic} may not be a dead letter topic, and its messages may be a live backlog; ` +
         (others.length > 0
           ? `its dead letters are in ${others.join(", ")}`
           : "dead letters are in TOPIC-SUBSCRIPTION-DLQ")
@@ -165,12 +165,12 @@ export const chooseLetters = Effect.fnUntraced(
   function*(input: Choice & { readonly wholeBatches: boolean }, keeper: Backlog | undefined) {
     const chosen = yield* Stream.runCollect(chosenLetters(input, keeper))
     if (chosen.length === 0 && input.id.length > 0) {
-      return yield* Errors.failure(`no letter with this --id waits in ${input.topic}`)
+      return yield* Errors.failure(`no unacknowledged dead letter has this --id in ${input.topic}`)
     }
     const missing = input.id.filter((id) => !chosen.some(({ messageId }) => isMeant(id, messageId)))
     if (missing.length > 0) {
       yield* Effect.logWarning(
-        `no letter that waits and fits the flags has the id ${missing.map(formatId).join(" or ")}`
+        `no unacknowledged dead letter that matches the flags has the id ${missing.map(formatId).join(" or ")}`
       )
     }
     if (!input.wholeBatches || chosen.length === 0) return chosen

@@ -97,7 +97,7 @@ const showLetters = Effect.fnUntraced(function*(input: Command.Command.Config.In
 })
 
 const list = Command.make("list", listFlags, (input) => Client.run("letters", input, () => showLetters(input))).pipe(
-  Command.withShortDescription("Show the letters that wait; the word list may be left out"),
+  Command.withShortDescription("Show the unacknowledged dead letters; the word list may be left out"),
   Command.withDescription("Show the unacknowledged letters of a dead letter topic, with their origin and their error.")
 )
 
@@ -122,7 +122,7 @@ const dropLetters = Effect.fnUntraced(function*(input: Command.Command.Config.In
   const stranger = input.id.length > 0 ? undefined : letters.find(isStranger(input.topic))
   if (stranger !== undefined) {
     return yield* Errors.failure(
-      `message ${formatId(stranger.messageId)} names no origin, so ${input.topic} may be no dead letter topic; ` +
+      `message ${formatId(stranger.messageId)} names no origin, so ${input.topic} may not be a dead letter topic; ` +
         "check the name, choose letters with --id, or use skip"
     )
   }
@@ -131,7 +131,7 @@ const dropLetters = Effect.fnUntraced(function*(input: Command.Command.Config.In
   const [part] = splitBatches(ids).parts
   if (part !== undefined) {
     return yield* Errors.failure(
-      `letter ${part} shares a batch with letters that you did not choose, and a part of a batch would go on waiting; ` +
+      `letter ${part} shares a batch with letters that you did not choose, and a part of a batch would stay unacknowledged; ` +
         "pass --whole-batches"
     )
   }
@@ -149,7 +149,7 @@ const dropLetters = Effect.fnUntraced(function*(input: Command.Command.Config.In
 
 const drop = Command.make("drop", dropFlags, (input) => Client.run("letters", input, () => dropLetters(input))).pipe(
   Command.withShortDescription("Acknowledge letters without sending them back"),
-  Command.withDescription("Acknowledge the letters that the same flags of list show. Nobody gets a copy.")
+  Command.withDescription("Acknowledge the letters that the same flags of list show. Nothing is resent.")
 )
 
 export const letters = Command.make("letters").pipe(

@@ -58,7 +58,7 @@ const show = Effect.fnUntraced(function*(input: Input) {
 const warningsOf = ({ backlogAgeQuota, backlogQuota, retention, ttl }: Changes): ReadonlyArray<string> =>
   [
     ttl === null && "an inherited TTL then applies, and may drop the older messages of each backlog",
-    retention !== undefined && "acknowledged messages beyond the retention that then applies are deleted for good",
+    retention !== undefined && "acknowledged messages beyond the retention that then applies are deleted permanently",
     [backlogQuota, backlogAgeQuota].some((quota) => quota === null || quota?.policy === "consumer_backlog_eviction") &&
     "a subscription beyond the quota that then applies may lose its oldest messages"
   ].filter((line) => line !== false)

@@ -30,7 +30,7 @@ const flags = {
   topic: Flags.topic,
   more: Argument.String("more").pipe(
     Argument.withMetavar("PATH"),
-    Argument.withDescription("More files, behind --file: so that a shell may expand --file *.jpg"),
+    Argument.withDescription("More files after --file, so that a shell can expand --file *.jpg"),
     Argument.variadic()
   ),
   message: Flag.String("message").pipe(
@@ -43,7 +43,7 @@ const flags = {
     Flag.withAlias("f"),
     Flag.withMetavar("PATH"),
     Flag.withDescription(
-      "Send this file as one message; a folder: each file in it. The name travels as property filename. Repeatable"
+      "Send this file as one message; a folder: each file in it. The name is sent as the property filename. Repeatable"
     ),
     Flag.atLeast(0)
   ),
@@ -69,7 +69,7 @@ const flags = {
   ),
   sending: Flag.Literals("sending", ["batch", "chunk", "auto"]).pipe(
     Flag.withDescription(
-      "batch: small messages share an entry, a large one fails; chunk: a large message travels in pieces; auto: both. " +
+      "batch: small messages share an entry, a large one fails; chunk: a large message is split into chunks; auto: both. " +
         "Default: auto, for JSON lines chunk, on a non-persistent topic batch"
     ),
     Flag.optional
@@ -98,9 +98,11 @@ const validate = (input: Input): Effect.Effect<void, CliError.CliError> => {
     return invalid("--message and --file exclude each other; send one, then the other")
   }
   if (input.lines && (Option.isSome(input.message) || input.file.length > 0)) {
-    return invalid("--lines is about standard input; leave out --message and --file, and write < FILE behind it")
+    return invalid("--lines reads standard input; leave out --message and --file, and redirect with < FILE")
   }
-  if (input.encode && input.file.length > 0) return invalid("--encode takes no --file; write < FILE behind the command")
+  if (input.encode && input.file.length > 0) {
+    return invalid("--encode takes no --file; redirect standard input with < FILE")
+  }
   if (!TopicName.isPersistent(input.topic) && sendingOf(input).sending !== "batch") {
     return invalid("a non-persistent topic can't carry chunks; use --sending batch, and no --max-message-size")
   }
@@ -199,7 +201,7 @@ const makeSender = Effect.fnUntraced(function*(input: Input, onSent: OnSent) {
 const encoderOf = Effect.fnUntraced(function*({ key, topic }: Input) {
   const encoder = yield* makeEncoder(topic)
   return encoder.setsKey && Option.isSome(key)
-    ? yield* Errors.usage(`the key of a message of ${topic} is that of its pair; leave out --key`)
+    ? yield* Errors.usage(`the key of a message of ${topic} comes from its key/value pair; leave out --key`)
     : encoder
 })
 
@@ -389,8 +391,8 @@ export const produce = Command.make(
   Command.validate(validate),
   Command.withShortDescription("Send text, standard input, files or folders as messages"),
   Command.withDescription(
-    "Send messages to a topic: a text, standard input, files, or all files of a folder. A message of any size is taken: " +
-      "one that the broker can't store in one piece travels in chunks and arrives whole. " +
+    "Send messages to a topic: a text, standard input, files, or all files of a folder. A message may have any size: " +
+      "one above the broker's maximum message size is sent in chunks. " +
       "Ends when the broker has confirmed every message."
   ),
   Command.withExamples([

@@ -38,7 +38,7 @@ const flags = {
     Flag.optional
   ),
   follow: Flags.toggle("follow", "Wait for new messages at the end, until interrupted", "f"),
-  count: Flags.count("End after so many messages"),
+  count: Flags.count("End after this many messages"),
   compacted: Flags.toggle(
     "compacted",
     "Read the compacted topic: the last message of each key, also after the broker has deleted the original"

@@ -21,7 +21,7 @@ export const rawTopic = (name: string) => Topic.make(name, { codec: Codec.nullab
 export const patientOptions = (timeoutSeconds: number) => ({
   createTopic: false,
   encryption: {
-    keys: { privateKey: () => Effect.fail("the command line has no keys") },
+    keys: { privateKey: () => Effect.fail("the command line has no decryption keys") },
     onFailure: "consume"
   } satisfies Encryption.ConsumerOptions,
   chunks: {

@@ -150,7 +150,7 @@ const showingOf = ({ json, only, strict }: Input) => ({
 const ofFile = Effect.fnUntraced(function*(input: Input) {
   const text = (yield* (yield* FileSystem.FileSystem).readFileString(input.source)).trim()
   const data = new TextEncoder().encode(text)
-  yield* attempt(`${input.source} is no Avro definition`, () => parseType(data))
+  yield* attempt(`${input.source} is not an Avro definition`, () => parseType(data))
   if (Option.isSome(input.check)) {
     const codec = yield* loadCodec(input.check.value)
     return yield* showReport(TopicSchema.checkDefinitions(codec, [text]), showingOf(input))
@@ -168,7 +168,7 @@ const policyOf = Effect.fnUntraced(function*(input: Input, mayRegister: boolean)
   const circumstances = { ...input, topic: input.source }
   const assume = (why: string) =>
     Effect.as(Effect.logWarning(`${why}; the check assumes FULL compatibility and auto-update`), {})
-  if ((yield* Client.adminUrlOf(input)) === undefined) return yield* assume("no admin API is named")
+  if ((yield* Client.adminUrlOf(input)) === undefined) return yield* assume("no admin URL is set")
   const asked = Client.runAdmin("schema", circumstances, TopicSchema.policy(input.source))
   // With an explicit --admin-url, a failed request is an error. Otherwise assume the default rules.
   return yield* Option.isSome(input.adminUrl) ? asked : Effect.catch(asked, ({ message }) => assume(message))

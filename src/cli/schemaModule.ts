@@ -64,7 +64,7 @@ class Module {
       case "JSON":
         return this.ofDefinition(schema.type, schema.data, named("definition"))
       case "KEY_VALUE": {
-        if (part !== "") mismatch("a pair can't hold a pair")
+        if (part !== "") mismatch("a key/value schema can't contain another")
         const { key, value } = splitSchema(schema)
         const encoding = saysSeparated(schema) ? [`{ encoding: "separated" }`] : []
         return listOf("Codec.keyValue(", [this.codecOf(key, "key"), this.codecOf(value, "value"), ...encoding], ")", 21)

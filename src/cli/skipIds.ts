@@ -98,7 +98,7 @@ const withoutWaiting = Effect.fnUntraced(
     Effect.catch(
       find,
       ({ message }) =>
-        Effect.as(Effect.logWarning(`cannot tell whether ${topic} has these letters already: ${message}`), letters)
+        Effect.as(Effect.logWarning(`cannot tell whether ${topic} has these dead letters already: ${message}`), letters)
     )
 )
 
@@ -122,7 +122,9 @@ const planLetters = Effect.fnUntraced(function*(input: Input, found: ReadonlyArr
   const all: Array<Copy> = []
   for (const { copy, message } of found) {
     if (copy === undefined) {
-      return yield* Errors.failure(`message ${message.messageId} is encrypted or damaged, and can't become a letter`)
+      return yield* Errors.failure(
+        `message ${message.messageId} is encrypted or damaged, and can't become a dead letter`
+      )
     }
     const why = Policy.failureProperties(policy, message, "requested", undefined)
     all.push({ ...copy, fields: Policy.deadLetter(policy, message, why) })
@@ -140,7 +142,7 @@ const planLetters = Effect.fnUntraced(function*(input: Input, found: ReadonlyArr
     topic,
     detail: `${shortName(topic)} gets ${counted(letters.length, "letter")}, for ` +
       (isKept ? target.subscriptions.join(", ") : `the new subscription ${defaultKeeper}`) +
-      (known === 0 ? "" : `; ${counted(known, "message has", "messages have")} a letter there already`),
+      (known === 0 ? "" : `; ${counted(known, "message has", "messages have")} a dead letter there already`),
     send: Effect.gen(function*() {
       if (letters.length === 0) return
       if (!isKept) yield* Client.runAdmin("skip", { ...input, topic }, keep)

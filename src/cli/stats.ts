@@ -116,12 +116,12 @@ const findingLines = (report: Report) =>
       ? ` (partition ${partitions.map(TopicName.partitionIn).join(", ")})`
       : ""
     const isFull = subscription === undefined && cause === "blocked"
-    return `${subscription ?? "the topic"} ${isFull ? "is full" : "stands still"}${where}: ${message}`
+    return `${subscription ?? "the topic"} ${isFull ? "is full" : "is stalled"}${where}: ${message}`
   })
 
 const doubtLines = ({ subscriptions }: Report) =>
   subscriptions.filter(({ state }) => state === "unknown").map(({ name, reason }) =>
-    `${name} can't be judged: ${reason}`
+    `the state of ${name} is unknown: ${reason}`
   )
 
 const statsLines = (report: Report, notes: ReadonlyArray<Note>): ReadonlyArray<string> =>
@@ -177,10 +177,10 @@ export const stats = Command.make("stats", {
       yield* requireBroker(report)
     })
   )).pipe(
-    Command.withShortDescription("Show rates, backlogs and consumers, and why a subscription stands still"),
+    Command.withShortDescription("Show rates, backlogs and consumers, and why a subscription is stalled"),
     Command.withDescription(
       "Show the rates of a topic, the backlog of each subscription, and each consumer's permits and unacknowledged " +
-        "messages. Names the cause when a subscription stands still, and notes policies that lose messages. " +
+        "messages. Names the cause when a subscription is stalled, and notes policies that lose messages. " +
         "BACKLOG counts entries: a batch counts once."
     ),
     Command.withExamples([

@@ -62,7 +62,7 @@ const detailsOf = (
   const { consumers } = stats.subscriptions[subscription]
   const clients = new Set(consumers.map(({ address, consumerName }) => `${consumerName} ${address}`)).size
   return [
-    subscription === compactionSubscription && "the topic loses compacted messages for good",
+    subscription === compactionSubscription && "the topic loses compacted messages permanently",
     plan.loss,
     move.to instanceof Date && isFuture(move.to.getTime(), Date.now()) &&
     "the time is in the future, so the backlog is dropped",
@@ -100,7 +100,7 @@ const checkGone = ({ subscription, topic }: Input) =>
       Effect.map((names) => !names.includes(subscription)),
       Effect.catchIf(PulsarAdmin.isNotFound, () => Effect.succeed(true))
     ),
-    `${subscription} exists again; a consumer has made it anew`
+    `${subscription} exists again; a consumer has recreated it`
   )
 
 const withoutBacklog: Outcome = { facts: { backlog: null }, text: "done" }
@@ -230,7 +230,7 @@ export const skip = Command.make(
     description: "Drop old messages"
   }, {
     command: "effect-pulsar skip orders -s billing --id 12:3:-1 --dead-letter",
-    description: "Make a dead letter of the message that blocks"
+    description: "Move a blocking message to the dead letter topic"
   }])
 )
 
@@ -258,6 +258,6 @@ export const unsubscribe = Command.make(
   Command.withDescription("Delete a subscription. The broker stops keeping messages for the subscription."),
   Command.withExamples([{
     command: "effect-pulsar unsubscribe orders -s me --yes",
-    description: "Delete without a question"
+    description: "Delete without confirmation"
   }])
 )

@@ -25,10 +25,10 @@ const flags = {
     Flag.withDescription("The namespace to show when no topic is named. Default: public/default"),
     Flag.withDefault("public/default")
   ),
-  interval: Flags.duration("interval", "The time between two looks. Default: 2s", 2000, 100),
-  count: Flags.count("End after so many looks. Default: run until interrupted"),
+  interval: Flags.duration("interval", "The time between updates. Default: 2s", 2000, 100),
+  count: Flags.count("End after this many updates. Default: run until interrupted"),
   stalledAfter: Flags.stalledAfter,
-  json: Flags.toggle("json", "Write the object of stats --json for each topic and look"),
+  json: Flags.toggle("json", "Write the object of stats --json for each topic and update"),
   ...Flags.adminConnection
 }
 
@@ -134,7 +134,7 @@ export const top = Command.make("top", flags, (input) => Client.runAdmin("top", 
   Command.withShortDescription("Watch rates and backlogs live"),
   Command.withDescription(
     "Watch topics: messages in and out, the backlog and its change per second, unacknowledged messages, redeliveries " +
-      "and consumers. A terminal shows one live table. A pipe gets new lines at each look."
+      "and consumers. A terminal shows one live table. A pipe gets new lines at each update."
   ),
   Command.withExamples([
     { command: "effect-pulsar top orders invoices", description: "Watch two topics" },

@@ -147,7 +147,7 @@ export const partitions = Command.make(
 ).pipe(
   Command.withShortDescription("Raise the number of a topic's partitions"),
   Command.withDescription("Raise the number of partitions. Producers and consumers find the new ones within a minute."),
-  Command.withExamples([{ command: "effect-pulsar partitions orders --to 8", description: "Have eight partitions" }])
+  Command.withExamples([{ command: "effect-pulsar partitions orders --to 8", description: "Grow to eight partitions" }])
 )
 
 export const unload = Command.make(
@@ -197,7 +197,7 @@ export const deleteTopic = Command.make(
       planned(input, function*({ topics }) {
         const { force, topic } = input
         if (systemTopic.test(TopicName.baseOf(fullName(topic)))) {
-          return yield* Errors.usage(`${topic} is the broker's own topic`)
+          return yield* Errors.usage(`${topic} is a system topic`)
         }
         const stats = yield* topics.stats(topic)
         const clients = connected(stats)
@@ -215,7 +215,7 @@ export const deleteTopic = Command.make(
           act: topics.delete(topic, { force }),
           check: unless(
             Effect.map(topics.exists(topic), (is) => !is),
-            `${topic} exists again; a client has made it anew`
+            `${topic} exists again; a client has recreated it`
           )
         }
       })

@@ -60,7 +60,7 @@ const list = Effect.fnUntraced(function*({ request }: PulsarAdmin.Service) {
   )
   const answer = yield* Effect.mapError(
     decodeAnswer(content),
-    (error) => Errors.failure("the answer is no list of transactions; check --admin-url", error)
+    (error) => Errors.failure("the answer is not a list of transactions; check --admin-url", error)
   )
   return Object.entries(answer).sort(([, a], [, b]) => a.openTimestamp - b.openTimestamp).map(([id, one]) => ({
     id: parseId(id) ?? id,
@@ -99,7 +99,7 @@ const abort = (input: Input, id: string) =>
     return {
       summary: `abort transaction ${id}, open since ${open.opened},`,
       details: [
-        `nobody gets what it has sent to ${names(open.sends) || "any topic"}`,
+        `no consumer gets what it has sent to ${names(open.sends) || "any topic"}`,
         `what it has acknowledged on ${names(open.acknowledges) || "any topic"} is redelivered`,
         "the commit of its owner fails"
       ],

@@ -219,8 +219,12 @@ describe.skipIf("missing" in broker)("changes on a real broker", () => {
       assert.deepStrictEqual(keysOf(plain.stdout), ["b"])
       assert.match(plain.stderr, /warn: older messages .* pass --compacted/)
       assert.deepStrictEqual(keysOf(yield* runOk(["read", name, "--json", "--compacted"], { env })), ["a", "b"])
-      assertFailure(yield* attempt("unsubscribe", name, "-s", "__compaction", "-y"), 2, /broker's own.*--allow-system/)
-      assertFailure(yield* attempt("consume", name, "-s", "__compaction", "-n1"), 2, /broker's own/)
+      assertFailure(
+        yield* attempt("unsubscribe", name, "-s", "__compaction", "-y"),
+        2,
+        /system subscription.*--allow-system/
+      )
+      assertFailure(yield* attempt("consume", name, "-s", "__compaction", "-n1"), 2, /system subscription/)
       assert.strictEqual(`${yield* cli("letters", name, "--json")}`.trim().split("\n").length, 1)
       assert.deepStrictEqual(yield* subscriptions.list(name), ["__compaction"])
     }
@@ -293,7 +297,7 @@ describe.skipIf("missing" in broker)("changes on a real broker", () => {
   test("letters drop spares a topic that holds no letters", function*({ subscriptions }, name) {
     yield* subscriptions.create(name, "s")
     yield* send(name, ["a", "b"])
-    assertFailure(yield* attempt("letters", "drop", name, "-y"), 1, /may be no dead letter topic/)
+    assertFailure(yield* attempt("letters", "drop", name, "-y"), 1, /may not be a dead letter topic/)
     assert.strictEqual(yield* subscriptions.backlog(name, "s"), 2)
   })
 
@@ -304,7 +308,7 @@ describe.skipIf("missing" in broker)("changes on a real broker", () => {
     yield* (yield* Producer.make({ topic: texts(retry) })).send("a", { properties: { REAL_TOPIC: name } })
     const { stderr, stdout } = yield* attempt("letters", name, "-s", "audit")
     assert.match(`${stdout}`, /\nno letters; 2 messages name no origin\n$/)
-    assert.match(stderr, /warn: .* may be no dead letter topic.*; dead letters are in TOPIC-SUBSCRIPTION-DLQ\n$/)
+    assert.match(stderr, /warn: .* may not be a dead letter topic.*; dead letters are in TOPIC-SUBSCRIPTION-DLQ\n$/)
     for (
       const args of [[name, "--json"], ["resend", name, "--to", retry, "--dry-run"], [retry], [
         "drop",
@@ -312,7 +316,7 @@ describe.skipIf("missing" in broker)("changes on a real broker", () => {
         "--dry-run"
       ]]
     ) {
-      assert.match((yield* attempt("letters", ...args)).stderr, /warn: .* may be no dead letter topic/, `${args}`)
+      assert.match((yield* attempt("letters", ...args)).stderr, /warn: .* may not be a dead letter topic/, `${args}`)
     }
     yield* subscriptions.create(`${name}-audit-DLQ`, "keep")
     assert.match((yield* attempt("letters", name)).stderr, /its dead letters are in \S+-audit-DLQ\n$/)
@@ -327,7 +331,7 @@ describe.skipIf("missing" in broker)("changes on a real broker", () => {
     yield* skip("s", `${a}`)
     const again = yield* skip("s", `${a}`)
     assert.deepStrictEqual([again.code, yield* stored(dlq)], [0, ["a"]])
-    assert.match(again.stderr, /gets 0 letters.*1 message has a letter there already/)
+    assert.match(again.stderr, /gets 0 letters.*1 message has a dead letter there already/)
     yield* skip("s", `${a}`.replace(/:0$/, ""))
     assert.deepStrictEqual(yield* stored(dlq), ["a", "b"])
     // Neither another subscription's letter nor an acknowledged one keeps this message.
@@ -342,7 +346,7 @@ describe.skipIf("missing" in broker)("changes on a real broker", () => {
     yield* subscriptions.create(name, "s")
     const [id] = yield* send(name, ["a"])
     const { code, stderr } = yield* attempt("letters", "drop", name, "--id", `${id}`, "--id", "0:7:-1", "-y")
-    assert.match(stderr, /warn: no letter .* has the id 0:7:-1\n/)
+    assert.match(stderr, /warn: no unacknowledged dead letter .* has the id 0:7:-1\n/)
     assert.strictEqual(code, 0)
   })
 

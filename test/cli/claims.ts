@@ -120,7 +120,7 @@ export const claims = (broker: Effect.Effect<Broker, never, Scope.Scope>): void 
       const somewhere = yield* folder
       const show = ["claim", "show", newTopic(), "--url", url, "--store"]
       assertFailure(yield* run([...show, join(somewhere, "missing")]), 1, /no such file or folder; check --store/)
-      assertFailure(yield* run([...show, somewhere]), 1, /is not a folder of claims; check --store/)
+      assertFailure(yield* run([...show, somewhere]), 1, /is not a claim store; check --store/)
       assert.deepStrictEqual(Fs.readdirSync(somewhere), [])
     }))
 

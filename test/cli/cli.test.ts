@@ -151,7 +151,7 @@ describe("the command line on the embedded broker", () => {
       const broker = yield* TestBroker.make({ token: "right" })
       const args = ["produce", "t", "--url", broker.serviceUrl, "-m", "x"]
       assertFailure(yield* run([...args, "--token", "wrong"]), 1, /refused the token.*check --token/)
-      assertFailure(yield* run(args), 1, /wants to know who you are.*PULSAR_TOKEN/)
+      assertFailure(yield* run(args), 1, /requires authentication.*PULSAR_TOKEN/)
       yield* runOk(args, { env: { PULSAR_TOKEN: "right" } })
     }))
 
@@ -391,7 +391,7 @@ describe.concurrent("the command line without a broker", () => {
       ["no topic", 2, /TOPIC is missing/, ["produce", ...local]],
       ["an unknown flag", 2, /there is no flag --mesage.*--message/, ["produce", "t", "--mesage", "x", ...local]],
       ["an unknown command", 2, /there is no command "prodce".*produce/, ["prodce"]],
-      ["a certificate for a plain connection", 2, /--ca is about TLS/, [
+      ["a certificate for a plain connection", 2, /--ca needs TLS/, [
         "produce",
         "t",
         "-m",

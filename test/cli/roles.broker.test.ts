@@ -322,7 +322,7 @@ describe.skipIf("missing" in inject("broker"))("a broker with roles", () => {
           ([one]) => one?.sends.length > 0
         )
         const plan = `${yield* transactions("--abort", id, "--dry-run")}`
-        assert.include(plan, `nobody gets what it has sent to ${kind}\n`)
+        assert.include(plan, `no consumer gets what it has sent to ${kind}\n`)
         yield* transactions("--abort", id, "-y")
         yield* Effect.andThen(Deferred.succeed(mayCommit, undefined), Effect.flip(Fiber.join(owner)))
         yield* sendLetters("g")

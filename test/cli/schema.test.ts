@@ -87,7 +87,7 @@ describe("effect-pulsar schema", () => {
         }
       ]])
       writeFileSync(newer, "{}")
-      assertFailure(yield* run(["schema", newer]), 1, /newer.avsc is no Avro definition/)
+      assertFailure(yield* run(["schema", newer]), 1, /newer.avsc is not an Avro definition/)
       writeFileSync(newer, JSON.stringify(recordOf({ none: [] })))
       assertFailure(yield* run(["schema", newer, "--typescript"]), 1, /a union without branches/)
     }))

@@ -30,6 +30,12 @@ const ackForEachEntry: ReadonlyArray<AcceptedFailure> = [
   ["Transaction/transactions.broker", "one transaction spans partitions", /a length of 6 but got 14/]
 ]
 
+const rewordedCommands: ReadonlyArray<AcceptedFailure> = [
+  ["cli/cli", "a certificate for a plain connection", /--ca needs TLS/],
+  ["cli/cli", "a second exclusive consumer is refused", /already has a consumer/],
+  ["cli/cli.broker", "a second exclusive consumer is refused", /already has a consumer/]
+]
+
 export const differences: ReadonlyArray<Difference> = [
   {
     kind: "decision",
@@ -79,6 +85,29 @@ export const differences: ReadonlyArray<Difference> = [
         ["Encryption/Producing", "without one of its public keys", /to include .*"missing" is not available/],
         ["Producer/Codecs", "the send timeout counts", /actual: no receipt within 8000 ms: the producer is connected/],
         ["Producer/Streams", "too short or too long", /to include .*ended after 449 bytes/]
+      ]
+    }
+  },
+  {
+    kind: "decision",
+    reason: "The command line's texts for people may change. Scripts read the exit code and `--json`.",
+    failures: {
+      "0fbd6d1": [
+        ...rewordedCommands,
+        ["cli/cli", "a wrong token, none", /requires authentication/],
+        ["cli/cli", "names no store that is none", /is not a claim store/],
+        ["cli/cli.broker", "names no store that is none", /is not a claim store/]
+      ],
+      ae51ba5: [
+        ...rewordedCommands,
+        ["cli/cli", "a wrong or missing token", /requires authentication/],
+        ["cli/cli", "one that is not a store", /is not a claim store/],
+        ["cli/cli.broker", "one that is not a store", /is not a claim store/],
+        ["cli/changes.broker", "compacted messages can be read", /is a system subscription/],
+        ["cli/changes.broker", "spares a topic that holds no letters", /may not be a dead letter topic/],
+        ["cli/changes.broker", "names an id that it does not find", /no unacknowledged dead letter/],
+        ["cli/roles.broker", "an abort hides what was sent", /no consumer gets what it has sent/],
+        ["cli/schema", "generates a module from a schema file", /is not an Avro definition/]
       ]
     }
   },
