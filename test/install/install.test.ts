@@ -28,6 +28,7 @@ import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { makeTlsFiles } from "../pulsar/tls.ts"
 import { findProgram } from "../servers/process.ts"
 import { isMissing, lacksOpenssl } from "../support/skipping.ts"
+import { testPromiseProgram } from "./manualProgram.ts"
 import { run, runWith, start } from "./shell.ts"
 
 const root = join(import.meta.dirname, "../..")
@@ -275,6 +276,8 @@ describe.skipIf(isSkipped)("the set-ups of plain Node", () => {
     for (const mode of modes) assert.include(await withBroker(home, "node", join(moved, mode, "main.js")), moved)
   })
 })
+
+describe.skipIf(isSkipped)("the page on promises", () => testPromiseProgram(fromTarball))
 
 describe.skipIf(isSkipped)("a copy of the service example", () => {
   it.each(["as it is", "bundled by the manual's command"])(
