@@ -28,7 +28,7 @@ export type { Handler, HandlerContext, HandlerOptions, RetryOptions } from "./pr
 export type { LogEntry, Logger, LogLevel, LogOptions } from "./promises/logging.ts"
 export * as MessageId from "./promises/messageId.ts"
 export type { MessageProperties, Plain } from "./promises/options.ts"
-export type { Producer, ProducerOptions } from "./promises/producer.ts"
+export type { MultiProducer, MultiProducerOptions, Producer, ProducerOptions } from "./promises/producer.ts"
 export type { Reader, ReaderOptions, TableView, TableViewOptions } from "./promises/reader.ts"
 export type { Connection, Resource, WaitOptions } from "./promises/resource.ts"
 export type { ClientOptions, OwnOptions } from "./promises/start.ts"

@@ -22,7 +22,7 @@ import { Consumer, type ConsumerOptions } from "./consumer.ts"
 import type { HandlerContext } from "./handlers.ts"
 import { Lifetime } from "./lifetime.ts"
 import { type Plain, toEffectOptions } from "./options.ts"
-import { Producer, type ProducerOptions } from "./producer.ts"
+import { MultiProducer, type MultiProducerOptions, Producer, type ProducerOptions } from "./producer.ts"
 import { Reader, type ReaderOptions, TableView, type TableViewOptions } from "./reader.ts"
 import type { Connection } from "./resource.ts"
 import { type ClientOptions, start } from "./start.ts"
@@ -118,6 +118,12 @@ export class Client implements AsyncDisposable {
   /** Creates a producer. Connection errors are retried for the `operationTimeout`. */
   createProducer<A, Read = A>(options: ProducerOptions<A, Read>): Promise<Producer<A>> {
     return this.#open("createProducer", "producer", () => CoreProducer.make<A>(toEffectOptions(options)), Producer<A>)
+  }
+
+  /** Creates a producer that takes the topic with each send. */
+  createMultiProducer<A, Read = A>(options: MultiProducerOptions<A, Read>): Promise<MultiProducer<A>> {
+    const make = () => CoreProducer.makeMulti<A>(toEffectOptions(options))
+    return this.#open("createProducer", "producer", make, MultiProducer<A>)
   }
 
   /** Creates a consumer. Connection errors are retried for the `operationTimeout`. */

@@ -11,6 +11,19 @@ import { Resource } from "./resource.ts"
 /** The options of `client.createProducer`. `A` is the type that is sent, and `Read` the type that consumers get. */
 export type ProducerOptions<A, Read = A> = Plain<Core.Options<A, Read>>
 
+const withStream = <A>(
+  bytes: AsyncIterable<Uint8Array>,
+  send: (stream: Stream.Stream<Uint8Array, unknown>) => Effect.Effect<A, unknown>
+) => {
+  // A Node stream that fails before the send reads it would end the process. Reading it throws the same error.
+  const file = bytes instanceof Readable ? bytes.on("error", () => {}) : undefined
+  const destroy = Effect.sync(() => file?.destroy())
+  const stream = Stream.fromAsyncIterable(bytes, (error) => error)
+  // Destroy it as soon as the send stops reading, because leaving its iterator would wait for its next piece.
+  const source = Stream.transformPull(stream, (pull) => Effect.succeed(Effect.onInterrupt(pull, () => destroy)))
+  return Effect.ensuring(Effect.suspend(() => send(source)), destroy)
+}
+
 /** Sends values of type `A` to one topic. It reconnects and sends again by itself. */
 export class Producer<A> extends Resource {
   /** @internal */
@@ -36,17 +49,10 @@ export class Producer<A> extends Resource {
    * Sends one message from a stream of known length, such as `createReadStream(path)`. The bytes must be encoded already. A
    * message above the broker's limit needs `sending: "chunk"` or `"auto"`.
    */
-  async sendStream(bytes: AsyncIterable<Uint8Array>, options: Core.SendStreamOptions): Promise<Core.SendReceipt> {
-    // A Node stream that fails before the send reads it would end the process. Reading it throws the same error.
-    const file = bytes instanceof Readable ? bytes.on("error", () => {}) : undefined
-    const stream = Stream.fromAsyncIterable(bytes, (error) => error)
-    // Destroy it as soon as the send stops reading, because leaving its iterator would wait for its next piece.
-    const source = Stream.transformPull(
-      stream,
-      (pull) => Effect.succeed(Effect.onInterrupt(pull, () => Effect.sync(() => file?.destroy())))
-    )
-    return this.life.call(this.core.sendStream(source, options)).finally(() => file?.destroy())
-  }
+  readonly sendStream = (
+    bytes: AsyncIterable<Uint8Array>,
+    options: Core.SendStreamOptions
+  ): Promise<Core.SendReceipt> => this.life.call(withStream(bytes, (stream) => this.core.sendStream(stream, options)))
 
   /** Waits until all earlier sends have their receipts. Rejects if one of them fails meanwhile. */
   readonly flush = (): Promise<void> => this.life.call(this.core.flush)
@@ -59,5 +65,40 @@ export class Producer<A> extends Resource {
   /** The number of messages that await their receipts. */
   get pendingMessages(): number {
     return this.life.read(this.core.pendingMessages)
+  }
+}
+
+/** The options of `client.createMultiProducer`. Only `codec` is required. */
+export type MultiProducerOptions<A, Read = A> = Plain<Core.MultiOptions<A, Read>>
+
+/** Takes the topic with each send, so it has no `topic` of its own. A topic's producer opens at its first send. */
+export class MultiProducer<A> extends Resource<undefined> {
+  /** @internal */
+  declare protected readonly core: Core.MultiProducer<A>
+
+  /** Like {@link Producer.send}. Don't change the value before the send has ended. */
+  readonly send = (topic: string, value: A, options?: Core.SendOptions): Promise<Core.SendReceipt> =>
+    this.life.call(this.core.send(topic, value, options))
+
+  /** Like {@link Producer.sendAll}. */
+  readonly sendAll = (
+    topic: string,
+    ...rest: Parameters<Producer<A>["sendAll"]>
+  ): Promise<ReadonlyArray<Core.SendReceipt>> => this.life.call(Effect.suspend(() => this.core.sendAll(topic, ...rest)))
+
+  /** Like {@link Producer.sendStream}. */
+  readonly sendStream = (
+    topic: string,
+    bytes: AsyncIterable<Uint8Array>,
+    options: Core.SendStreamOptions
+  ): Promise<Core.SendReceipt> =>
+    this.life.call(withStream(bytes, (stream) => this.core.sendStream(topic, stream, options)))
+
+  /** Waits until all earlier sends have their receipts, on every topic. */
+  readonly flush = (): Promise<void> => this.life.call(this.core.flush)
+
+  /** The number of topics whose producer is open, opening or closing. */
+  get openTopics(): number {
+    return this.life.read(this.core.openTopics)
   }
 }

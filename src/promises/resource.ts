@@ -34,17 +34,17 @@ export const waitFor = <A>(life: Lifetime, next: Effect.Effect<A, unknown>, call
   )
 
 /** A producer, a consumer, a reader or a table view. Closing the client closes them all, in a safe order. */
-export class Resource implements AsyncDisposable {
+export class Resource<Topic extends string | undefined = string> implements AsyncDisposable {
   /** The topic's full name. */
-  readonly topic: string
+  readonly topic: Topic
   /** Whether it is connected, and since when. */
   readonly connection: Connection
   /** @internal */
   declare protected readonly life: Lifetime
 
   /** @internal */
-  constructor(core: { readonly topic: string; readonly connection: ConnectionState.Connection }, life: Lifetime) {
-    this.topic = core.topic
+  constructor(core: { readonly topic?: string; readonly connection: ConnectionState.Connection }, life: Lifetime) {
+    this.topic = core.topic as Topic
     this.connection = {
       get state() {
         return life.read(core.connection.state)

@@ -1,4 +1,5 @@
 /** How the promise client starts and closes. */
+import { Readable } from "node:stream"
 import { assert, describe, it } from "vitest"
 import { Auth, Client } from "../../src/promises.ts"
 import { collect, gate, input, output, rejects, setUp, work } from "./support.ts"
@@ -114,6 +115,18 @@ describe("closing the client", () => {
 
     const waiting = new Client({ clusters: { poll: () => gate<never>().promise } })
     await Promise.all([rejects(waiting.subscribe(work), "AlreadyClosedError"), waiting.close()])
+  })
+
+  it("waits for the sends of a producer for many topics, also where a topic's producer is still opening", async () => {
+    const { client, sent } = await setUp()
+    const producer = await client.createMultiProducer({ codec: input.codec, lazyPartitions: true })
+    const sends = [
+      producer.send("input", "a"),
+      producer.sendAll("output", ["b", "c"]),
+      producer.sendStream("output", Readable.from([Buffer.from("d")]), { length: 1 })
+    ]
+    await Promise.all([client.close(), ...sends])
+    assert.deepStrictEqual([await sent(input), await sent()], [["a"], [..."bcd"]])
   })
 
   it("happens at the end of an await using block, after the pending sends", async () => {

@@ -37,7 +37,7 @@ const modules: Readonly<Record<string, Table | string>> = {
   Message: "both APIs deliver the same objects",
   MessageId: { TypeId: "isMessageId asks for it" },
   NodeTransport: "the client always uses it",
-  Producer: { make: "-> createProducer", makeEncoder: "it serves the outbox" },
+  Producer: { make: "-> createProducer", makeMulti: "-> createMultiProducer", makeEncoder: "it serves the outbox" },
   Protocol: forTools,
   PulsarAdmin: "the command line and the REST API do the same without Effect",
   PulsarClient: { make: "-> Client", PulsarClient: "-> Client", TypeId: "instanceof Client asks the same" },
@@ -98,6 +98,7 @@ describe("the counterparts of the Effect API", () => {
       broker: TestBroker.TestBroker,
       client: Core.PulsarClient.PulsarClient,
       producer: Core.Producer.make({ topic: input }),
+      multi: Core.Producer.makeMulti({ codec: input.codec }),
       consumer: Core.Consumer.make(work),
       reader: Core.Reader.make(reading),
       view: Core.TableView.make({ topic: input })
@@ -107,6 +108,7 @@ describe("the counterparts of the Effect API", () => {
       broker,
       client,
       producer: await client.createProducer({ topic: input }),
+      multi: await client.createMultiProducer({ codec: input.codec }),
       consumer: await client.subscribe(work),
       reader: await client.createReader(reading),
       view: await client.createTableView({ topic: input })
@@ -124,15 +126,15 @@ describe("the counterparts of the Effect API", () => {
     /** The reason for `tracing` is that of the module Tracing. */
     type Missing<Theirs, Ours> = Exclude<Keys<Theirs>, Keys<Ours> | "tracing">
     type OfEffect = Effect.Effect<any, any, any> | Stream.Stream<any, any, any> | Redacted.Redacted<any>
-    /** The paths at which a value of Effect is asked for. A topic's codec comes from `Codec`. */
+    /** The paths at which a value of Effect is asked for. A codec comes from `Codec`. */
     type Leaks<T, Path extends string = ""> = unknown extends T ? never
       : T extends OfEffect ? Path
       : T extends Duration.Input | Date | Uint8Array | Core.MessageId.MessageId | AbortSignal | Promises.Auth.Auth ?
         never
       : T extends (...args: any) => infer Result ? Leaks<Awaited<Result>, `${Path}()`>
       : T extends ReadonlyArray<infer Item> ? Leaks<Item, `${Path}[]`>
-      : T extends object ? { [K in Exclude<keyof T & string, "topic">]: Leaks<T[K], `${Path}.${K}`> }[
-          Exclude<keyof T & string, "topic">
+      : T extends object ? { [K in Exclude<keyof T & string, "topic" | "codec">]: Leaks<T[K], `${Path}.${K}`> }[
+          Exclude<keyof T & string, "topic" | "codec">
         ]
       : never
     type Gaps<Theirs, Ours> = Missing<Theirs, Ours> | Leaks<Ours>
@@ -147,6 +149,7 @@ describe("the counterparts of the Effect API", () => {
       | Gaps<Core.Auth.OAuth2KeyFileOptions, Parameters<typeof Promises.Auth.oauth2KeyFile>[1]>
       | Gaps<Core.Auth.OAuth2CertificateOptions, Parameters<typeof Promises.Auth.oauth2Certificate>[0]>
       | Gaps<Core.Producer.Options<string>, Promises.ProducerOptions<string>>
+      | Gaps<Core.Producer.MultiOptions<string>, Promises.MultiProducerOptions<string>>
       | Gaps<Core.Producer.SendOptions, Promises.SendOptions>
       | Gaps<Core.Consumer.Options<string> | Core.Consumer.StreamOptions, Parameters<Promises.Client["subscribe"]>[0]>
       | Gaps<Core.Consumer.RunOptions<string, unknown>, Of<"run">>
