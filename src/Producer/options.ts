@@ -475,7 +475,7 @@ export const commonSettingsOf = (
   })
 }
 
-/** Completes the settings for a topic and its codec. */
+/** @internal Completes the settings for a topic and its codec. */
 export const settingsOn = (
   common: Common,
   topic: string,
