@@ -34,7 +34,7 @@ export const openProducer = Effect.fnUntraced(function*<A>(settings: Checked, co
   const { loaded = Effect.void } = codec
   yield* Effect.mapError(loaded, (reason) => PulsarError.make("createProducer", reason, settings.topic))
   const traps = new SendTraps(settings, internals, yield* Clock.Clock, yield* Effect.context<never>())
-  const { board, sessions, openAll } = yield* openSessions(settings, traps, combined)
+  const { board, sessions } = yield* openSessions(settings, traps, combined)
   traps.onOpened(codec)
   const plain = yield* makeSender(codec, settings, sessions, traps)
   const calls = settings.tracing ?? internals.tracing
@@ -54,11 +54,10 @@ export const openProducer = Effect.fnUntraced(function*<A>(settings: Checked, co
       const each = Effect.forEach(sessions, ({ pipeline }) => Effect.exit(pipeline.flush), { concurrency: "unbounded" })
       return Effect.flatMap(each, (exits) => exits.find(Exit.isFailure) ?? Effect.void)
     }),
-    // Only a named producer has ids from earlier runs. An application that went on below them would lose messages.
-    lastSequenceId: Effect.map(
-      settings.name === undefined ? Effect.void : openAll,
-      () => Math.max(...sessions.map((session) => session.pipeline.sequenceIds.last))
-    ),
+    lastSequenceId: Effect.sync(() => {
+      traps.onLastSequenceId(sessions)
+      return Math.max(...sessions.map((session) => session.pipeline.sequenceIds.last))
+    }),
     pendingMessages: Effect.sync(() => sessions.reduce((sum, session) => sum + session.pipeline.pendingMessages, 0))
   }, () => ({ _id: "Producer", topic: settings.topic, name: sessions[0].name, connection: board }))
   return { producer, board }

@@ -372,6 +372,8 @@ export interface Checked extends Omit<Settings, "producerId" | "instance"> {
   readonly routing: Router.Routing
   readonly hashingScheme: Router.HashingScheme
   readonly partitionUpdateInterval: Duration.Duration
+  /** The number that chooses the partition of messages without a key. Default: a random one. */
+  readonly routingStart?: number
   readonly lazyPartitions: boolean
   readonly dedicatedConnection: boolean
   readonly tracing: boolean | undefined

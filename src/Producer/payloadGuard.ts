@@ -24,6 +24,10 @@ export const protect = (item: Item): Item => {
   return item
 }
 
+/** For a value that is encoded later: a copy if it is a small payload, and otherwise itself. */
+export const ownIfSmall = <A>(value: A): A =>
+  value instanceof Uint8Array && value.length <= maxCopiedBytes ? Uint8Array.prototype.slice.call(value) as A : value
+
 export const hasChanged = ({ payload, protection }: Item): boolean =>
   typeof protection === "number" && protection !== fingerprintOf(payload!)
 

@@ -74,7 +74,7 @@ export const makeSender = Effect.fnUntraced(
       switchMillis: settings.batching === undefined
         ? 0
         : Math.max(1, Duration.toMillis(settings.batching.maxDelay) * switchEveryBatchDelays),
-      start: yield* Random.nextIntBetween(0, 0x7fffffff)
+      start: settings.routingStart ?? (yield* Random.nextIntBetween(0, 0x7fffffff))
     }
     const route = Router.make(routing, sessions, () => monotonicMillis(clock))
 

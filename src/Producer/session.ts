@@ -156,18 +156,13 @@ export class ProducerSession implements ProducerHandler {
     this.pipeline.run()
   }
 
-  /** Begins to open a lazy partition, unless that has begun. */
-  wake(): void {
-    const open = this.onFirstSend
-    this.onFirstSend = undefined
-    open?.()
-  }
-
   private onSend(): void {
     if (this.isSweepDue) return
     this.isSweepDue = true
     this.sweepTimer?.start(this, () => this.sweep())
-    this.wake()
+    const open = this.onFirstSend
+    this.onFirstSend = undefined
+    open?.()
   }
 
   private sweep(): void {

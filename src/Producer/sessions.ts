@@ -173,12 +173,6 @@ export const openSessions = Effect.fnUntraced(
         Scope.provide(scope)
       )
     yield* follow({ add, onDeleted }, updateInterval)
-    /** Opens the partitions that wait for their first send, and waits until each is open or has failed. */
-    const openAll = Effect.suspend(() => {
-      const held = sessions.filter(({ pipeline }) => pipeline.isHeld)
-      for (const session of held) session.wake()
-      return Effect.forEach(held, ({ sessionState }) => Effect.ignore(sessionState.ready), { discard: true })
-    })
-    return { board, sessions, openAll }
+    return { board, sessions }
   }
 )

@@ -71,6 +71,15 @@ export class SendTraps {
     )
   }
 
+  onLastSequenceId(sessions: ReadonlyArray<ProducerSession>): void {
+    if (this.settings.name === undefined || !sessions.some(({ pipeline }) => pipeline.isHeld)) return
+    this.warn(
+      "sequence_id_of_open_partitions",
+      "lastSequenceId leaves out the partitions that are not open yet. Deduplication drops a message whose id they have " +
+        "seen in an earlier run; to go on from this id, leave out lazyPartitions"
+    )
+  }
+
   onPartAdded(): void {
     if (!this.hasKeys || typeof this.settings.routing === "function") return
     this.warn(

@@ -38,6 +38,7 @@ export const codes = [
   "compacted_not_redelivered",
   // Sending
   "sequence_id_not_rising",
+  "sequence_id_of_open_partitions",
   "deduplication_off",
   "sequence_ids_by_key",
   "message_dropped",

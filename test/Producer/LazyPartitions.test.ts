@@ -34,15 +34,17 @@ describe("the option lazyPartitions", () => {
   )
 
   it.effect(
-    "a named producer goes on after the sequence ids of its earlier run, and lastSequenceId knows those of all partitions",
-    program(function*(_, broker) {
+    "a named producer goes on after the sequence ids of its earlier run, and lastSequenceId warns of the unopened partitions",
+    program(function*(log, broker) {
       broker.createPartitionedTopic("t", 3)
       const run = (values: ReadonlyArray<string>) =>
         Effect.scoped(Effect.flatMap(Producer.make({ ...lazy, name: "p" }), (it) => it.sendAll(values, { key: "2" })))
       yield* run(["a", "b"])
       yield* run(["c"])
       assert.deepStrictEqual(yield* stored(broker), ["a", "b", "c"])
-      assert.strictEqual(yield* (yield* Producer.make({ ...lazy, name: "p" })).lastSequenceId, 2)
+      assert.isEmpty(log.lines)
+      yield* (yield* Producer.make({ ...lazy, name: "p" })).lastSequenceId
+      assert.deepStrictEqual(log.codes(), ["sequence_id_of_open_partitions"])
     }, { deduplication: true })
   )
 

@@ -75,7 +75,10 @@ describe("Producer.makeMulti", () => {
       broker.deleteTopic("deleted")
       yield* multi.send("good", "x")
       yield* TestClock.adjust("6 seconds")
-      assert.include((yield* Fiber.join(silent)).message, "did not open within 5000 ms")
+      assert.include(
+        (yield* Fiber.join(silent)).message,
+        "no open producer within 5000 ms: the broker has not opened it"
+      )
       assert.isTrue(yield* Readiness.isReady({ tolerance: 0 }))
       allow()
       broker.createPartitionedTopic("deleted", 1)
@@ -91,7 +94,7 @@ describe("Producer.makeMulti", () => {
     program(function*(_, broker) {
       const multi = yield* Producer.makeMulti({ codec, maxOpen: 1, sendTimeout: "5 seconds" })
       broker.on("PRODUCER", 1, TestBroker.delay("10 seconds"))
-      yield* start(multi.send("slow", "x"))
+      yield* start(Effect.eventually(multi.send("slow", "x")))
       const late = yield* start(reasonOf(multi.send("b", "late")))
       yield* TestClock.adjust("11 seconds")
       assert.include((yield* Fiber.join(late)).message, "raise maxOpen")
@@ -105,7 +108,9 @@ describe("Producer.makeMulti", () => {
     program(function*(_, broker) {
       const multi = yield* Producer.makeMulti({ codec, namespace: "shop/events" })
       const outside = ["public/default/a", "persistent://shop/other/a", "../a", "shop/events/a/b", "a-partition-0"]
-      for (const name of [...outside, "__change_events", "", "a\0", undefined, 7]) {
+      for (
+        const name of [...outside, "__change_events", "non-persistent://shop/events/a", "a\nb", "", "a\0", undefined, 7]
+      ) {
         assert.strictEqual((yield* reasonOf(multi.send(name as string, "x")))._tag, "InvalidConfigError", String(name))
       }
       assert.isEmpty(broker.commands)
@@ -141,6 +146,71 @@ describe("Producer.makeMulti", () => {
       const messages = yield* Effect.replicateEffect(Effect.tap(consumer.receive, consumer.ack), 2)
       assert.sameMembers(messages.map(({ value }) => value), ["1", "2"])
     }, { transactionCoordinators: 1 })
+  )
+
+  it.effect(
+    `routing: "single" keeps its partition when the producer opens again`,
+    program(function*(_, broker) {
+      broker.createPartitionedTopic("t", 8)
+      const multi = yield* Producer.makeMulti({ codec, maxOpen: 1, routing: "single" })
+      for (const value of numbered(8)) yield* Effect.andThen(multi.send("t", value), multi.send("other", value))
+      const messages = yield* broker.messages(Topic.make("t", { codec }))
+      assert.strictEqual(new Set(messages.map(({ topic }) => topic)).size, 1)
+    })
+  )
+
+  it.effect(
+    "a flush fails with an earlier send that gives up waiting for its producer",
+    program(function*(_, broker) {
+      const multi = yield* Producer.makeMulti({ codec, sendTimeout: 2000 })
+      broker.on("PRODUCER", 1, TestBroker.delay(2700))
+      yield* start(multi.send("a", "1"))
+      yield* TestClock.adjust(1500)
+      const flush = yield* start(reasonOf(multi.flush))
+      yield* TestClock.adjust(2000)
+      assert.strictEqual((yield* Fiber.join(flush))._tag, "TimeoutError")
+    })
+  )
+
+  it.effect(
+    "an opening for which nobody waits makes room",
+    program(function*(_, broker) {
+      const multi = yield* Producer.makeMulti({ codec, maxOpen: 1, sendTimeout: 1000 })
+      broker.on("PRODUCER", "always", TestBroker.drop, producerOn("silent"))
+      yield* start(multi.send("silent", "x"))
+      yield* TestClock.adjust(2000)
+      yield* multi.send("good", "x")
+      assert.deepStrictEqual(openOn(broker), ["good"])
+    })
+  )
+
+  it.effect(
+    "the first send to a topic outlasts an outage as long as sendTimeout allows, and its error then names the cause",
+    program(function*(_, broker) {
+      const patient = yield* Producer.makeMulti({ codec, sendTimeout: 0 })
+      const usual = yield* Producer.makeMulti({ codec, sendTimeout: "40 seconds" })
+      yield* broker.stop
+      const [send, late] = [yield* start(patient.send("a", "1")), yield* start(reasonOf(usual.send("a", "2")))]
+      yield* minutes(2)
+      assert.match((yield* Fiber.join(late)).message, /within 40000 ms: .*refused/)
+      yield* Effect.andThen(broker.start, minutes(1))
+      yield* Fiber.join(send)
+      assert.deepStrictEqual(yield* stored(broker, "a"), ["1"])
+    })
+  )
+
+  it.effect(
+    "sends that wait for a producer have their own bytes, and count against maxPendingMessages",
+    program(function*(_, broker) {
+      const multi = yield* Producer.makeMulti({ codec: Codec.bytes, maxPendingMessages: 3, onQueueFull: "fail" })
+      const buffer = Buffer.alloc(1)
+      const sends = yield* Effect.forEach(["1", "2", "3"], (text) => start(multi.send("a", buffer.fill(text))))
+      const refused = yield* start(reasonOf(multi.send("a", buffer.fill("4"))))
+      assert.isDefined(refused.pollUnsafe())
+      assert.strictEqual((yield* Fiber.join(refused))._tag, "QueueFullError")
+      yield* Fiber.joinAll(sends)
+      assert.deepStrictEqual(yield* stored(broker, "a"), ["1", "2", "3"])
+    })
   )
 
   for (const seed of [1, 2, 3, 4, 5, 6]) {

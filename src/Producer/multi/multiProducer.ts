@@ -11,8 +11,8 @@ import type { Options, SendingOptions, SendOptions, SendStreamOptions } from "..
 import type { SendReceipt } from "../pipeline/pendingSend.ts"
 
 /**
- * The options of a producer for many topics. Those of `Producer.make` apply to each topic. `accessMode` and `initialSequenceId`
- * are not among them, because a topic's producer may close and open again.
+ * The options of a producer for many topics. Those of `Producer.make` apply to each topic. It has no exclusive access and no
+ * `initialSequenceId`, because a topic's producer may close and open again.
  *
  * @category models
  */
@@ -20,11 +20,13 @@ export type MultiOptions<A, Read = A> =
   & SendingOptions
   & Omit<Options<unknown>, keyof SendingOptions | "topic" | "accessMode" | "initialSequenceId">
   & {
+    /** Only `"shared"`, which is the default. */
+    readonly accessMode?: "shared" | undefined
     /** The codec of all topics. */
     readonly codec: Codec<Read, A>
     /**
      * Confines the sends to this `tenant/namespace`. A name without a slash is then a topic in it. Other namespaces, single
-     * partitions and system topics are refused. Default: any topic.
+     * partitions, non-persistent and system topics are refused. Default: any topic.
      */
     readonly namespace?: string | undefined
     /** The most topics that have an open producer. The least recently used one closes for the next. Default 1000. */
@@ -35,7 +37,7 @@ export type MultiOptions<A, Read = A> =
 
 /**
  * A producer that takes the topic with each send. Sends to one topic keep their order, and a failure of one topic fails only its
- * own sends. A value is encoded when its topic's producer is open, so don't change it before the send has ended.
+ * own sends. A value is encoded when its topic's producer is open, so don't change an object before its send has ended.
  *
  * @category models
  */

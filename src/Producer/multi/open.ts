@@ -7,6 +7,8 @@ import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Fiber from "effect/Fiber"
+import { identity } from "effect/Function"
+import * as Random from "effect/Random"
 import * as Result from "effect/Result"
 import * as Scheduler from "effect/Scheduler"
 import * as Scope from "effect/Scope"
@@ -23,7 +25,10 @@ import { CurrentTransaction, type OpenTransaction } from "../../Transaction/open
 import { openProducer } from "../open.ts"
 import { commonRules, commonSettingsOf, longestClose, settingsOn, sweepMillisOf } from "../options.ts"
 import { interruptedSend } from "../partitionFanOut.ts"
+import { ownIfSmall } from "../payloadGuard.ts"
+import { noSlotError } from "../pipeline/limits.ts"
 import type { Producer } from "../producer.ts"
+import { hash } from "../router.ts"
 import { fittedCodec } from "../topicDefinition.ts"
 import type { MultiOptions, MultiProducer } from "./multiProducer.ts"
 import { ProducerPool, type Slot } from "./producerPool.ts"
@@ -35,9 +40,19 @@ interface Member<A> {
   readonly scope: Scope.Closeable
 }
 
+type Use<A, B, E, R> = (producer: Producer<A>) => Effect.Effect<B, E, R>
+
+/** What a send has beyond a flush. */
+interface Send {
+  readonly transaction?: OpenTransaction | undefined
+  /** Called if the send has to wait for its producer. It may refuse that with an error. */
+  readonly beforeWaiting?: () => PulsarError.PulsarError | undefined
+}
+
 const rules = O.struct<MultiOptions<unknown>>()({
   ...commonRules,
   codec: O.required(O.shaped("a codec, such as Codec.json(schema)", ({ encode }) => typeof encode === "function")),
+  accessMode: O.withDefault(O.oneOf(["shared"]), "shared"),
   namespace: namespaceRule,
   maxOpen: O.withDefault(O.integer(1), 1000),
   idleTimeout: O.withDefault(O.positiveDuration, "5 minutes")
@@ -61,9 +76,10 @@ export const openMulti = Effect.fnUntraced(function*<A>(
   const call = { operation: "createProducer" }
   const { idleTimeout, maxOpen, namespace, ...options } = yield* O.check(rules, given, call)
   const codec = given.codec as Codec<unknown, A>
-  const common = yield* commonSettingsOf({ ...options, accessMode: "shared" }, internals.longestGathering)
+  const common = yield* commonSettingsOf(options, internals.longestGathering)
   yield* Effect.mapError(codec.loaded ?? Effect.void, (reason) => PulsarError.make(call.operation, reason))
   const clock = yield* Clock.Clock
+  const seed = yield* Random.nextIntBetween(0, 0x7fffffff)
   const dispatcher = (yield* Scheduler.Scheduler).makeDispatcher()
   const connection = yield* ConnectionState.board({ canIdle: true })
   const producers = yield* Scope.fork(yield* Effect.scope, "parallel")
@@ -74,21 +90,26 @@ export const openMulti = Effect.fnUntraced(function*<A>(
   const open = Effect.fnUntraced(function*(topic: string) {
     yield* internals.pace.step
     const fitted = yield* fittedCodec(topic, codec)
-    const settings = yield* settingsOn(common, topic, fitted)
-    const scope = yield* Scope.fork(producers)
-    const opened = Scope.provide(openProducer(settings, fitted, connection), scope)
-    return { ...yield* Effect.onError(opened, (cause) => Scope.close(scope, Exit.failCause(cause))), scope }
+    // A topic's producers all route alike, or `routing: "single"` would change its partition at each opening.
+    const settings = { ...yield* settingsOn(common, topic, fitted), routingStart: seed + hash("murmur3", topic) }
+    return yield* openProducer(settings, fitted, connection)
   })
   const pool = new ProducerPool<Member<A>>({
     maxOpen,
     idleMillis: Duration.toMillis(idleTimeout),
     timeoutMillis: Duration.toMillis(common.sendTimeout) || Infinity,
+    openMillis: Duration.toMillis(internals.operationTimeout),
     now: () => monotonicMillis(clock),
     later: (step) => dispatcher.scheduleTask(step, 0),
-    open: (topic, done) =>
-      fork(open(topic)).addObserver((exit) =>
+    open: (topic, done) => {
+      const scope = Scope.forkUnsafe(producers)
+      const opened = Effect.map(Scope.provide(open(topic), scope), (it) => ({ ...it, scope }))
+      const fiber = fork(Effect.onError(opened, (cause) => Scope.close(scope, Exit.failCause(cause))))
+      fiber.addObserver((exit) =>
         done(Exit.isSuccess(exit) ? Result.succeed(exit.value) : Result.fail(errorOf(exit.cause, topic)))
-      ),
+      )
+      return () => fiber.interruptUnsafe()
+    },
     close: ({ scope }, done) => fork(Effect.uninterruptible(Scope.close(scope, Exit.void))).addObserver(done),
     hasFailed: ({ board }) => board.hasFailed
   })
@@ -100,18 +121,21 @@ export const openMulti = Effect.fnUntraced(function*<A>(
     else fork(slot.producer!.producer.flush).addObserver(() => pool.release(slot))
   }
 
+  /** The ends of the calls that have had to wait for a producer. Its own `flush` may not know of them. */
+  const delayed = new Set<Completion<void, PulsarError.PulsarError>>()
+
   /** Runs a call with the topic's producer, after the earlier calls for that topic have begun. */
-  const using = <B, E, R>(
-    topic: string,
-    use: (producer: Producer<A>) => Effect.Effect<B, E, R>,
-    transaction?: OpenTransaction
-  ) => {
+  const using = <B, E, R>(topic: string, use: Use<A, B, E, R>, { beforeWaiting, transaction }: Send = {}) => {
     let slot: Slot<Member<A>> | undefined
+    let ended: Completion<void, PulsarError.PulsarError> | undefined
     const begin = Effect.callback<B, E | PulsarError.PulsarError, R>((resume) => {
       slot = pool.take(topic)
       if (slot !== undefined) return resume(use(slot.producer!.producer))
+      const refusal = beforeWaiting?.()
+      if (refusal !== undefined) return resume(Effect.fail(refusal))
       const begun = new Completion()
       transaction?.gate.expect(begun)
+      delayed.add(ended = new Completion())
       const withdraw = pool.wait(topic, (result) => {
         slot = Result.getOrUndefined(result)
         resume(
@@ -127,22 +151,45 @@ export const openMulti = Effect.fnUntraced(function*<A>(
     })
     return Effect.onExit(begin, (exit) => {
       if (slot !== undefined) release(slot, exit)
+      if (ended !== undefined && delayed.delete(ended)) {
+        const error = Exit.isFailure(exit) && Cause.squash(exit.cause)
+        ended.resolve(PulsarError.isPulsarError(error) ? Effect.fail(error) : Effect.void)
+      }
       return Effect.void
     })
   }
 
+  const queueFull = (topic: string): PulsarError.PulsarError | undefined => {
+    const { maxPendingMessages: limit, onQueueFull } = common
+    const waiting = pool.slots.get(topic)?.waiting.size ?? 0
+    const isFull = onQueueFull === "fail" && limit > 0 && waiting >= limit
+    return isFull ? PulsarError.make("send", noSlotError(waiting, limit), topic) : undefined
+  }
+
   let isClosed = false
-  const sending = <B, E, R>(name: string, send: (producer: Producer<A>) => Effect.Effect<B, E, R>) =>
+  /** `keep` copies what the caller may reuse while the call waits. */
+  const sending = <V, B, E, R>(
+    name: string,
+    given: V,
+    keep: (given: V) => V,
+    send: (producer: Producer<A>, value: V) => Effect.Effect<B, E, R>
+  ) =>
     Effect.withFiber((fiber) => {
       const topic = chooseTopic(name, namespace)
       if (Result.isFailure(topic)) return Effect.fail(PulsarError.invalidConfig("send", topic.failure))
-      return isClosed
-        ? Effect.fail(closedError(topic.success))
-        : using(topic.success, send, fiber.getRef(CurrentTransaction))
+      if (isClosed) return Effect.fail(closedError(topic.success))
+      let value = given
+      return using(topic.success, (producer) => send(producer, value), {
+        transaction: fiber.getRef(CurrentTransaction),
+        beforeWaiting: () => {
+          value = keep(given)
+          return queueFull(topic.success)
+        }
+      })
     })
 
   /** Runs `use` for each topic, after the calls that wait for its producer now. */
-  const afterWaiting = (use: (producer: Producer<A>) => Effect.Effect<void, PulsarError.PulsarError>) =>
+  const afterWaiting = (use: Use<A, void, PulsarError.PulsarError, never>) =>
     [...pool.slots.values()].flatMap(({ topic, waiting }) => waiting.size > 0 ? [using(topic, use)] : [])
 
   const firstFailure = (effects: ReadonlyArray<Effect.Effect<void, PulsarError.PulsarError>>) =>
@@ -163,16 +210,23 @@ export const openMulti = Effect.fnUntraced(function*<A>(
 
   return withInspection<MultiProducer<A>>({
     connection,
-    send: (topic, value, options) => sending(topic, (producer) => producer.send(value, options)),
-    sendAll: (topic, values, options) => sending(topic, (producer) => producer.sendAll(values, options)),
-    sendStream: (topic, stream, options) => sending(topic, (producer) => producer.sendStream(stream, options)),
+    send: (topic, value, options) =>
+      sending(topic, value, ownIfSmall, (producer, value) => producer.send(value, options)),
+    sendAll: (topic, values, options) =>
+      sending(topic, values, (all) => all.map(ownIfSmall), (producer, all) => producer.sendAll(all, options)),
+    sendStream: (topic, stream, options) =>
+      sending(topic, stream, identity, (producer) => producer.sendStream(stream, options)),
     flush: Effect.suspend(() => {
       if (isClosed) return Effect.fail(closedError())
       const busy = [...pool.slots.values()].flatMap(({ producer, users }) =>
         users > 0 ? [producer!.producer.flush] : []
       )
-      return firstFailure([...busy, ...afterWaiting(({ flush }) => flush)])
+      return firstFailure([
+        ...Array.from(delayed, (ended) => ended.await),
+        ...busy,
+        ...afterWaiting(({ flush }) => flush)
+      ])
     }),
-    openTopics: Effect.sync(() => pool.size)
+    openTopics: Effect.sync(() => isClosed ? 0 : pool.size)
   }, () => ({ _id: "MultiProducer", namespace, openTopics: pool.size, connection }))
 })

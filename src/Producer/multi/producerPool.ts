@@ -16,10 +16,13 @@ export interface Deps<P> {
   readonly idleMillis: number
   /** How long a call may wait for its producer. */
   readonly timeoutMillis: number
+  /** How long `open` tries. If it gives up after that with a retryable error, it is called again for the calls that still wait. */
+  readonly openMillis: number
   readonly now: () => number
   /** Runs a step in a later task, outside any caller's stack. */
   readonly later: (step: () => void) => void
-  readonly open: (topic: string, done: Answer<P>) => void
+  /** Returns a function that gives the opening up. `done` is called then too. */
+  readonly open: (topic: string, done: Answer<P>) => () => void
   readonly close: (producer: P, done: () => void) => void
   readonly hasFailed: (producer: P) => boolean
 }
@@ -40,6 +43,10 @@ export class Slot<P> {
   readonly waiting = new Set<Call<P>>()
   /** When a sweep first found the producer unused. Reading the clock for each call would cost more. */
   idleSince: number | undefined
+  /** Gives up the opening that is under way. */
+  giveUp: (() => void) | undefined
+  /** Why the last opening has failed. */
+  failure: PulsarError.PulsarError | undefined
 
   constructor(topic: string) {
     this.topic = topic
@@ -57,6 +64,8 @@ export class ProducerPool<P> {
   private readonly idle = new Set<Slot<P>>()
   /** The open producers for which calls wait. */
   private readonly wanted = new Set<Slot<P>>()
+  /** The producers that are opening for calls that no longer wait. They go on, unless their room is needed. */
+  private readonly abandoned = new Set<Slot<P>>()
   private isStepDue = false
   private readonly deps: Deps<P>
 
@@ -86,6 +95,7 @@ export class ProducerPool<P> {
     const call = { since: this.deps.now(), answer }
     this.slots.set(topic, slot)
     slot.waiting.add(call)
+    this.abandoned.delete(slot)
     if (slot.state === "unopened") this.unopened.add(slot)
     if (slot.state === "open") this.wanted.add(slot)
     this.scheduleStep()
@@ -118,11 +128,16 @@ export class ProducerPool<P> {
     }
   }
 
-  private lateError({ state, topic }: Slot<P>): PulsarError.PulsarError {
+  private lateError({ failure, state, topic }: Slot<P>): PulsarError.PulsarError {
     const { maxOpen, timeoutMillis: afterMillis } = this.deps
-    const message = state === "opening"
-      ? `the topic's producer did not open within ${afterMillis} ms; the client's log says why`
-      : `waited ${afterMillis} ms for a producer, because all ${maxOpen} were busy with other sends; raise maxOpen`
+    const why = failure !== undefined
+      ? failure.reason.message
+      : state === "opening"
+      ? "the broker has not opened it; the client's log says why"
+      : state === "closing" || this.closing >= this.unopened.size
+      ? "a broker has not confirmed the close of the producer before it"
+      : `all ${maxOpen} producers were in use for other topics; raise maxOpen`
+    const message = `the topic had no open producer within ${afterMillis} ms: ${why}`
     return PulsarError.make("send", new PulsarError.TimeoutError({ message, afterMillis }), topic)
   }
 
@@ -133,10 +148,10 @@ export class ProducerPool<P> {
 
   private withdraw(slot: Slot<P>, call: Call<P>): boolean {
     if (!slot.waiting.delete(call)) return false
-    if (slot.waiting.size === 0 && this.unopened.delete(slot)) {
-      this.slots.delete(slot.topic)
-      this.scheduleStep()
-    }
+    if (slot.waiting.size > 0) return true
+    if (this.unopened.delete(slot)) this.slots.delete(slot.topic)
+    if (slot.state === "opening") this.abandoned.add(slot)
+    this.scheduleStep()
     return true
   }
 
@@ -148,9 +163,11 @@ export class ProducerPool<P> {
   private step(): void {
     this.isStepDue = false
     for (const slot of [...this.unopened].slice(0, this.deps.maxOpen - this.size)) this.open(slot)
-    for (const slot of this.idle) {
-      if (!this.lacksRoom) break
-      this.close(slot)
+    for (const slots of [this.abandoned, this.idle]) {
+      for (const slot of slots) {
+        if (!this.lacksRoom) break
+        this.close(slot)
+      }
     }
     for (const slot of [...this.wanted]) {
       if (slot.state === "open" && this.deps.hasFailed(slot.producer!)) {
@@ -174,34 +191,52 @@ export class ProducerPool<P> {
 
   private open(slot: Slot<P>): void {
     if (!this.unopened.delete(slot)) return
+    const { now, open, openMillis } = this.deps
+    const since = now()
     slot.state = "opening"
     this.size++
-    this.deps.open(slot.topic, (result) => {
-      this.scheduleStep()
+    slot.giveUp = open(slot.topic, (result) => {
+      this.abandoned.delete(slot)
+      slot.producer = Result.getOrUndefined(result)
+      if (slot.state === "closing") return this.endClosing(slot)
       if (Result.isSuccess(result)) {
         slot.state = "new"
-        slot.producer = result.success
-        return void this.wanted.add(slot)
+        slot.failure = undefined
+        this.wanted.add(slot)
+        return this.scheduleStep()
       }
-      this.size--
-      this.slots.delete(slot.topic)
-      for (const { answer } of slot.waiting) callUserCodeWith(answer, Result.fail(result.failure))
+      const failure = slot.failure = result.failure
+      const failed = failure.isRetryable && now() - since >= openMillis ? [] : [...slot.waiting]
+      if (failed.length > 0) slot.waiting.clear()
+      this.free(slot)
+      for (const { answer } of failed) callUserCodeWith(answer, Result.fail(failure))
     })
   }
 
   private close(slot: Slot<P>): void {
+    const isOpening = slot.state === "opening"
     slot.state = "closing"
-    this.idle.delete(slot)
-    this.wanted.delete(slot)
+    for (const slots of [this.abandoned, this.idle, this.wanted]) slots.delete(slot)
     this.closing++
-    this.deps.close(slot.producer!, () => {
+    if (isOpening) slot.giveUp!()
+    else this.endClosing(slot)
+  }
+
+  private endClosing(slot: Slot<P>): void {
+    const done = () => {
       this.closing--
-      this.size--
-      slot.state = "unopened"
-      slot.producer = undefined
-      if (slot.waiting.size > 0) this.unopened.add(slot)
-      else this.slots.delete(slot.topic)
-      this.scheduleStep()
-    })
+      this.free(slot)
+    }
+    if (slot.producer === undefined) done()
+    else this.deps.close(slot.producer, done)
+  }
+
+  private free(slot: Slot<P>): void {
+    this.size--
+    slot.state = "unopened"
+    slot.producer = undefined
+    if (slot.waiting.size > 0) this.unopened.add(slot)
+    else this.slots.delete(slot.topic)
+    this.scheduleStep()
   }
 }

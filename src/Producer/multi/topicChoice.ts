@@ -22,10 +22,17 @@ export const chooseTopic = (given: unknown, namespace: string | undefined): Resu
   })
 }
 
-/** A name may come from a request, which must not reach a part of another topic, or the broker's own topics. */
+/**
+ * A name may come from a request, which must not reach a part of another topic, the broker's own topics, or one that no
+ * pattern finds.
+ */
 const problemWith = (name: TopicName.TopicName, namespace: string): string | undefined =>
   `${name.tenant}/${name.namespace}` !== namespace
     ? "is in another namespace"
+    : !name.persistent
+    ? "is not persistent"
+    : /[\p{Cc}\u2028\u2029]/u.test(name.topic)
+    ? "has a control character"
     : name.partition >= 0
     ? "names a partition"
     : name.topic.startsWith("__")

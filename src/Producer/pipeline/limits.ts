@@ -181,7 +181,7 @@ export class SendLimits {
  * The error for a send that exceeds `maxPendingMessages`. `before` is the number of pending and waiting messages ahead
  * of it.
  */
-const noSlotError = (before: number, limit: number): QueueFullError =>
+export const noSlotError = (before: number, limit: number): QueueFullError =>
   new QueueFullError({
     message: `${before} earlier messages are pending or waiting, and maxPendingMessages is ${limit}`,
     bound: "maxPendingMessages"
