@@ -3,6 +3,7 @@
  */
 import { assert, describe } from "@effect/vitest"
 import { Effect } from "effect"
+import { randomUUID } from "node:crypto"
 import { Codec, Consumer, Producer, type PulsarError, Reader, Topic } from "../../src/index.ts"
 import type { Broker } from "./broker.ts"
 import { testOn, textTopic } from "./support.ts"
@@ -21,8 +22,16 @@ export const refusals = (name: string, getBroker: () => Broker) =>
   describe(name, () => {
     const test = testOn(getBroker)
 
-    test("an unknown listener name is refused", () =>
-      refused(Producer.make({ topic: textTopic() }), "option listenerName"), {
+    test("an unknown listener name is refused", (broker) =>
+      Effect.gen(function*() {
+        // A namespace of its own: Pulsar gives simultaneous lookups in one bundle the same answer, whatever their listeners.
+        const namespace = `public/listener-${randomUUID()}`
+        yield* Effect.promise(() => broker.setSchemaPolicy(namespace, {}))
+        yield* refused(
+          Producer.make({ topic: Topic.make(`${namespace}/t`, { codec: Codec.string }) }),
+          "option listenerName"
+        )
+      }), {
       listenerName: "nowhere"
     })
 
@@ -38,8 +47,7 @@ export const refusals = (name: string, getBroker: () => Broker) =>
     test("a subscription name that brokers reserve is refused", () =>
       Effect.forEach(
         ["pulsar.dedup", "pulsar.repl.east"],
-        (subscription) =>
-          refused(Consumer.make({ topic: textTopic(), subscription }), "choose another name")
+        (subscription) => refused(Consumer.make({ topic: textTopic(), subscription }), "choose another name")
       ))
 
     test("a namespace that doesn't exist is refused", () => {
