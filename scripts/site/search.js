@@ -30,7 +30,29 @@ const sectionsOf = ({ contents, model, url }) => {
 }
 
 /**
- * A search matches parts of words, and rare words rank high. As headings, options such as `maxPendingMessages` and codes such as
+ * Runs in the browser, in place of TypeDoc's `*word*`, with which "to" finds "automatic" and "read" finds "threads". A word
+ * matches from its start and without its ending. A match within a word counts little, and is for names such as `sendTimeout`.
+ */
+const queryOf = (typed) => {
+  const words = typed.toLowerCase().match(/[\w]+/g) ?? []
+  const telling = words.filter((word) => !/^(an?|do|for|from|how|i|in|is|my|of|on|the|to|with)$/.test(word))
+  return (telling.length > 0 ? telling : words).map((word) => {
+    if (word.length < 3) return word
+    const stem = word.replace(/(?<=\w{4})(tly|ing|ed|es|s|e|y)$/, "")
+    // Nearly every page is about messages.
+    return stem === "messag" ? "messag*^0.3" : `${stem}* *${word}*^0.1`
+  }).join(" ")
+}
+
+const replaceQuery = (file) => {
+  const script = readFileSync(file, "utf8")
+  const own = /(\w+)\.split\(" "\)\.map\(\w+=>\w+\.length\?`\*\$\{\w+\}\*`:""\)\.join\(" "\)/
+  if (!own.test(script)) throw new Error("TypeDoc builds its search query in another way now")
+  writeFileSync(file, script.replace(own, (_, typed) => `(${queryOf})(${typed})`))
+}
+
+/**
+ * Rare words rank high. As headings, options such as `maxPendingMessages` and codes such as
  * `message_dropped` would outrank every guide in a search for "message".
  */
 const fieldOf = (name, text) =>
@@ -42,6 +64,7 @@ export const load = (app) => {
     if (page.model.isDocument?.()) sections.push(...sectionsOf(page))
   })
   app.on("generateOutputsEnd", () => {
+    replaceQuery(join(app.options.getValue("out"), "assets/main.js"))
     const file = join(app.options.getValue("out"), "assets/search.js")
     const [, packed] = readFileSync(file, "utf8").split("\"")
     // The generated protocol types would crowd out the client's own names.

@@ -266,4 +266,4 @@ export class OpenTransaction implements Closable {
   }
 }
 
-export const useOutside = "wrap the call in Transaction.outside"
+export const useOutside = "wrap the call in Transaction.outside (with promises, client.outsideTransaction)"
