@@ -186,7 +186,8 @@ export class ReceiveTraps {
       "failure_breaks_order",
       topic,
       `subscription ${this.options.subscription} handles later messages of a ${ordering} before a failed one is ` +
-        "redelivered; to keep the order, use Effect.retry in the handler"
+        "redelivered; to keep the order, use Effect.retry in the handler (with promises, the option retry), and then " +
+        `onFailure: () => "deadLetter"`
     )
   }
 
