@@ -91,6 +91,33 @@ describe.each(Object.entries(orders))("Codec.standard with %s", (_, schema) => {
 })
 
 describe("what Codec.standard stores", () => {
+  it.effect("drops an unknown key beside a transform that never gives the same, and a default that is no input", () =>
+    Effect.gen(function*() {
+      const id = z.string()
+      let calls = 0
+      for (
+        const schema of [
+          z.object({ id }).transform((it) => ({ ...it, seenAt: new Date(calls++), trace: randomUUID() })),
+          z.object({ id, tags: z.set(id).default(new Set()) }),
+          z.object({ id, count: id.transform(Number).default(0) }),
+          v.pipe(v.object({ id: v.string() }), v.transform((it) => ({ ...it, trace: randomUUID() })))
+        ]
+      ) assert.strictEqual(yield* stored(schema, { id: "1", password: secret }), `{"id":"1"}`)
+    }))
+
+  it.effect("stores no key that a transform adds, and every key that it reads or that is declared", () =>
+    Effect.gen(function*() {
+      const fields = z.object({ id: z.string(), note: z.string() })
+      for (
+        const schema of [
+          fields.transform(({ id }) => ({ id, apiKey: secret })),
+          z.record(z.string(), z.string()).transform((it) => ({ size: Object.keys(it).length, trace: randomUUID() })),
+          z3.object({ id: z3.string(), note: z3.string() }).transform(({ id }) => ({ id, apiKey: secret })),
+          type({ id: "string", note: "string" }).pipe(({ id }) => ({ id, apiKey: secret }))
+        ]
+      ) assert.strictEqual(yield* stored(schema, { id: "1", note: "n" }), `{"id":"1","note":"n"}`)
+    }))
+
   it.effect("gives every consumer the same random default", () =>
     Effect.gen(function*() {
       const schema = z.object({ id: z.string().default(randomUUID), at: z.coerce.date().default(() => new Date()) })

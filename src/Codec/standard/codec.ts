@@ -16,8 +16,9 @@ import { formatJson } from "../plainData.ts"
 import { makeEncode } from "../pooledEncoding.ts"
 import { registerOf, type SchemaInfo } from "../schemaInfo.ts"
 import { encodeNeedsTopic, warningAt, withRules } from "../topicRules.ts"
-import { completed, isSame } from "./completion.ts"
+import { completed, isSame, type Rules } from "./completion.ts"
 import { readJson, writeJson } from "./json.ts"
+import { outlineOf } from "./outline.ts"
 import { makeValidate } from "./validation.ts"
 
 /**
@@ -63,20 +64,38 @@ const requireJson = ({ type }: SchemaInfo): void => {
 export const makeStandard = <I, A>(schema: StandardSchemaV1<I, A>, options: StandardOptions) => {
   const validate = makeValidate(schema)
 
-  /** The JSON with the schema's defaults and without the keys that it drops, if the schema reads the same from that. */
-  const completedText = (text: string, input: unknown, output: A): Effect.Effect<string> => {
+  // A transform adds and removes keys too. So only declared keys are defaults there, and none of them is dropped.
+  const { fields, hasTransform } = outlineOf(schema)
+  const keeps = (key: string) => hasTransform && fields.has(key)
+  const attempts: ReadonlyArray<Rules> = [
+    { keeps, fills: (key) => !hasTransform || fields.has(key) },
+    // A default need not be a valid input.
+    { keeps, fills: () => false }
+  ]
+
+  const textOf = (value: unknown): string | undefined => {
     try {
-      const candidate = completed(input, output)
-      if (candidate === input) return Effect.succeed(text)
-      const written = writeJson(candidate, schema).text
-      return Effect.mapEager(
-        validate(readJson(written)),
-        (it) => it.problem === undefined && isSame(it.value, output) ? written : text
-      )
+      return writeJson(value, schema).text
     } catch {
-      // The output has a part that JSON can't carry.
-      return Effect.succeed(text)
+      return undefined
     }
+  }
+
+  /** The JSON with the schema's defaults and without the keys that it drops, as far as the schema reads the same from that. */
+  const completedText = (text: string, input: unknown, output: A, attempt = 0): Effect.Effect<string> => {
+    const candidate = attempt < attempts.length ? completed(input, output, attempts[attempt]) : input
+    if (candidate === input) return Effect.succeed(text)
+    const next = () => completedText(text, input, output, attempt + 1)
+    const written = textOf(candidate)
+    return written === undefined ? next() : Effect.flatMapEager(validate(readJson(written)), (read) => {
+      if (read.problem !== undefined) return next()
+      if (isSame(output, read.value)) return Effect.succeed(written)
+      return Effect.flatMapEager(
+        validate(readJson(text)),
+        (again) =>
+          again.problem === undefined && isSame(output, read.value, again.value) ? Effect.succeed(written) : next()
+      )
+    })
   }
 
   const encode = makeEncode((value: I): Effect.Effect<string, EncodeError> => {

@@ -1,7 +1,8 @@
 /**
  * What a schema's own objects tell about it, since Standard Schema offers only `validate`.
  *
- * Each library keeps its parts in another way, and none promises it. Whatever is missed here only makes an error less exact.
+ * Each library keeps its parts in another way, and none promises it. Whatever is missed here only makes an error less exact,
+ * or leaves a stored message closer to its input or output.
  */
 import { isAsyncFunction } from "../../internal/userResult.ts"
 
@@ -10,6 +11,7 @@ export interface Outline {
   readonly fields: ReadonlySet<string>
   /** Whether a check or a transform of zod is declared `async`. */
   readonly hasAsyncFunction: boolean
+  readonly hasTransform: boolean
 }
 
 type Node = Readonly<Record<string, any>>
@@ -26,9 +28,11 @@ const partsOf = (node: Node): ReadonlyArray<unknown> =>
 const inspect = (schema: Node): Outline => {
   const fields = new Set<string>()
   let hasAsyncFunction = false
+  let hasTransform = false
   const isArkType = schema["~standard"].vendor === "arktype"
   const nodes = new Set<Node>([isArkType ? schema.internal : schema])
   const visitArkType = (node: Node) => {
+    hasTransform ||= node.kind === "morph"
     if (typeof node.inner.key === "string") fields.add(node.inner.key)
     for (const part of node.kind === "alias" ? [node.resolution] : node.references) nodes.add(part)
   }
@@ -38,6 +42,7 @@ const inspect = (schema: Node): Outline => {
     for (const name of isNode(holder) ? Object.keys(holder) : []) fields.add(name)
     for (const part of [holder, node.def, ...partsOf(node)]) if (isNode(part)) nodes.add(part)
     hasAsyncFunction ||= isAsyncFunction(node.fn) || isAsyncFunction(node.transform)
+    hasTransform ||= node.type === "transform"
     if (node.type === "lazy" && !isAsyncFunction(node.getter)) nodes.add(node.getter())
   }
   const visit = isArkType ? visitArkType : visitOther
@@ -50,7 +55,7 @@ const inspect = (schema: Node): Outline => {
       // A lazy schema may need the input to choose its parts, and a node may be of an unknown kind.
     }
   }
-  return { fields, hasAsyncFunction }
+  return { fields, hasAsyncFunction, hasTransform }
 }
 
 const known = new WeakMap<object, Outline>()
