@@ -17,7 +17,7 @@ import * as Auth from "../Auth.ts"
 import * as Backoff from "../Client/backoff.ts"
 import { Credentials, type Shown } from "../Client/credentials.ts"
 import { headersOf, redirectOf } from "../Client/rest/requestRules.ts"
-import { reasonOfStatus } from "../Client/rest/status.ts"
+import { reasonOfStatus, withoutCredentials } from "../Client/rest/status.ts"
 import { formatJson, parseJson } from "../Codec/plainData.ts"
 import { advice } from "../internal/advice.ts"
 import { tooLate } from "../internal/withTimeLimit.ts"
@@ -149,7 +149,11 @@ export const makeRest = Effect.fnUntraced(function*(
         Effect.fromResult(redirectOf(url, answer, advice.checkAdminUrl)),
         (message) => fail(new PulsarError.NotAllowedError({ message }))
       )
-      if (next === undefined) return answer
+      if (next === undefined) {
+        return answer.status < 400
+          ? answer
+          : { ...answer, body: Buffer.from(withoutCredentials(`${answer.body}`, headers)) }
+      }
       url = next
     }
     const message = `no broker took the request after ${maxRedirects} redirects`

@@ -4,6 +4,7 @@
  */
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { Effect, Exit, Fiber, Redacted, Scope } from "effect"
+import * as FetchHttpClient from "effect/http/FetchHttpClient"
 import { once } from "node:events"
 import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises"
 import type { ServerResponse } from "node:http"
@@ -11,7 +12,17 @@ import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { text } from "node:stream/consumers"
 import type { TLSSocket } from "node:tls"
-import { Auth, Clusters, Codec, Consumer, NodeTransport, PulsarClient, Topic, Transport } from "../../src/index.ts"
+import {
+  Auth,
+  Clusters,
+  Codec,
+  Consumer,
+  NodeTransport,
+  PulsarAdmin,
+  PulsarClient,
+  Topic,
+  Transport
+} from "../../src/index.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { assertFailure, run, runOk, until } from "../cli/runCli.ts"
 import { makeTlsFiles, type TlsFiles } from "../pulsar/tls.ts"
@@ -124,6 +135,7 @@ describe("an http:// service URL", () => {
       const { send } = yield* producer(client)
       faults.push(
         (response) => response.writeHead(404).end("default backend - 404"),
+        (response) => response.writeHead(404).end(JSON.stringify({ kind: "Status", reason: "NotFound", code: 404 })),
         (response) => response.writeHead(503).end(),
         (response) => response.writeHead(200, { "content-length": 99 }).write("{", () => response.destroy())
       )
@@ -132,6 +144,19 @@ describe("an http:// service URL", () => {
       yield* send("a")
       server.closeAllConnections()
       assert.strictEqual(yield* client.internals.lookup.partitions(name), 0)
+    }))
+
+  it.live("a token that a gateway quotes is in no error, also of the admin client", () =>
+    Effect.gen(function*() {
+      const { url } = yield* start((request, response) =>
+        response.writeHead(401).end(`bad ${request.headers.authorization}`)
+      )
+      const client = yield* clientOf(url, { auth: Auth.token(Redacted.make("SECRETTOKEN")) })
+      assert.include((yield* Effect.flip(producer(client))).message, "bad Bearer <redacted>")
+      const admin = yield* PulsarAdmin.make({ adminUrl: url, auth: Auth.token(Redacted.make("SECRETTOKEN")) }).pipe(
+        Effect.provide(FetchHttpClient.layer)
+      )
+      assert.include((yield* Effect.flip(admin.request("GET", "clusters"))).message, "bad Bearer <redacted>")
     }))
 
   it.live("passes over a dead and a silent host within the operation's time, and then stays with the good one", () =>

@@ -9,14 +9,24 @@ import * as PulsarError from "../../PulsarError.ts"
 
 const maxTextLength = 500
 
-/** The reason in a broker's JSON. Undefined for the answers of other servers. */
-export const reasonIn = (body: string): unknown => Result.getOrUndefined(Result.try(() => JSON.parse(body).reason))
+/** The reason in a broker's JSON, which has no other key. Undefined for the answers of other servers. */
+export const reasonIn = (body: string): unknown =>
+  Result.getOrUndefined(Result.try(() => {
+    const { reason, ...others } = JSON.parse(body)
+    return Object.keys(others).length === 0 ? reason : undefined
+  }))
+
+/** A gateway may quote the credentials that it refuses. */
+export const withoutCredentials = (body: string, { authorization = "" }: Readonly<Record<string, string>>): string => {
+  const secret = authorization.slice(authorization.indexOf(" ") + 1)
+  return secret.length < 8 ? body : body.replaceAll(secret, "<redacted>")
+}
 
 /** The broker's own words: from JSON, from the title of an error page, or from the head of a Java stack trace. */
 export const wordsOf = (body: string): string => {
   let text = body
   try {
-    text = String(reasonIn(body) ?? JSON.parse(body).message ?? body)
+    text = String(reasonIn(body) ?? JSON.parse(body).message ?? JSON.parse(body).reason ?? body)
   } catch {
     text = /<title>([^<]*)<\/title>/i.exec(body)?.[1] ?? body
   }
