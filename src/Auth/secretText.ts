@@ -7,6 +7,10 @@ import { unavailable } from "./errors.ts"
 export const secretText = (name: string, secret: unknown): Effect.Effect<string, PulsarError> => {
   const text = Redacted.isRedacted(secret) ? Redacted.value(secret) : secret
   return typeof text === "string" ? Effect.succeed(text) : Effect.fail(
-    unavailable(`${name} is ${text == null ? text : `of the type ${typeof text}`}; it must be a Redacted with text`)
+    unavailable(
+      `${name} is ${
+        text == null ? text : `of the type ${typeof text}`
+      }; it must be a Redacted with text (with promises, a string)`
+    )
   )
 }

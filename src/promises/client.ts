@@ -130,11 +130,7 @@ export class Client implements AsyncDisposable {
   subscribe<A, S extends "whole" | "stream" = "whole">(
     options: (ConsumerOptions<A> | Plain<CoreConsumer.StreamOptions>) & { readonly assembly?: S | undefined }
   ): Promise<Consumer<S extends "stream" ? CoreConsumer.ByteStream : A>> {
-    // The addon's option would only be warned of, and nothing would receive.
-    const make = () =>
-      "listener" in Object(options)
-        ? Effect.fail(PulsarError.invalidConfig("subscribe", "there is no option listener; call consumer.run(handler)"))
-        : CoreConsumer.make<any>(toEffectOptions(options))
+    const make = () => CoreConsumer.make<any>(toEffectOptions(options))
     return this.#open("subscribe", "consumer", make, Consumer<any>)
   }
 

@@ -3,6 +3,7 @@
  */
 import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
+import * as Fiber from "effect/Fiber"
 import * as O from "../internal/options.ts"
 import type { Envelope } from "../Message.ts"
 import * as PulsarError from "../PulsarError.ts"
@@ -32,7 +33,7 @@ export interface RetryOptions {
   /** The factor by which each retry lengthens the pause. Default 2. */
   readonly multiplier?: number | undefined
   /** Whether this error is worth a retry. Default: every error is. */
-  readonly when?: ((error: unknown) => boolean) | undefined
+  readonly when?: ((error: unknown) => boolean | PromiseLike<boolean>) | undefined
 }
 
 /** The options that `run` and `runBatches` have beside those of the Effect API. */
@@ -84,15 +85,18 @@ export const toEffectHandler = Effect.fnUntraced(function*<Input extends Envelop
   if (callable._tag === "Failure") return yield* PulsarError.invalidConfig(call.operation, callable.failure, call.topic)
   const { retry, timeout } = yield* O.check(rules, options, call)
 
+  const isWorthRetry = (error: unknown, attempt: number): Effect.Effect<unknown> =>
+    retry === undefined || attempt > retry.times ? Effect.void : Effect.promise(async () => retry.when(error))
+
   const handle = (input: Input, attempt = 1): Effect.Effect<unknown, unknown> => {
     // Each attempt gets its own array, because the handler may empty it.
     const once = fromAsync((context) => handler(Array.isArray(input) ? [...input] as never : input, context), attempt)
     return Effect.catch(
       within(once, timeout, call, "the handler has not ended"),
       (error) =>
-        Effect.withFiber((fiber) => {
-          handlerErrors.set(fiber, error)
-          if (retry === undefined || attempt > retry.times || !retry.when(error)) return Effect.fail(error)
+        Effect.flatMap(isWorthRetry(error, attempt), (isWorth) => {
+          handlerErrors.set(Fiber.getCurrent()!, error)
+          if (retry === undefined || !isWorth) return Effect.fail(error)
           const growing = Duration.toMillis(retry.min) * retry.multiplier ** (attempt - 1)
           const pause = Math.round(Math.min(growing || 0, Duration.toMillis(retry.max)))
           const [{ messageId, topic }] = [input].flat() as ReadonlyArray<Envelope>

@@ -139,17 +139,20 @@ export class Lifetime {
     await this.#afterClose()
   }
 
-  /** A Stream with an end of its own. A close makes it fail, so that a part doesn't look like the whole. */
+  /** A Stream for which a close doesn't wait, and which it makes fail. */
   iterate<A>(stream: Stream.Stream<A, unknown>): AsyncIterable<A> {
     return Stream.toAsyncIterableWith(stream, this.context)
   }
 
-  /** An endless Stream. A close waits for the loop's body, which may still send and acknowledge, and then ends the loop. */
-  follow<A>(stream: Stream.Stream<A, unknown>): AsyncIterable<A> {
-    return { [Symbol.asyncIterator]: () => this.#follow(this.iterate(stream)[Symbol.asyncIterator]()) }
+  /**
+   * A Stream of messages. A close waits for the loop's body, which may still send and acknowledge, and then ends the loop. With
+   * `hasEnd` it makes the loop throw, so that a part doesn't look like the whole.
+   */
+  follow<A>(stream: Stream.Stream<A, unknown>, hasEnd = false): AsyncIterable<A> {
+    return { [Symbol.asyncIterator]: () => this.#follow(this.iterate(stream)[Symbol.asyncIterator](), hasEnd) }
   }
 
-  #follow<A>(source: AsyncIterator<A>): AsyncIterator<A> {
+  #follow<A>(source: AsyncIterator<A>, hasEnd: boolean): AsyncIterator<A> {
     let isInBody = false
     let onBodyEnded: (() => void) | undefined
     const leaveBody = () => {
@@ -181,8 +184,10 @@ export class Lifetime {
           await end()
           if (!this.isLeaving) throw error
         }
+        const isCutShort = hasEnd && this.#draining !== undefined
         await end()
         await this.#afterClose()
+        if (isCutShort) throw this.closedError("read")
         return done
       },
       return: end

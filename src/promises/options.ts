@@ -4,6 +4,7 @@
 import * as Effect from "effect/Effect"
 import * as Redacted from "effect/Redacted"
 import type { Lenient } from "../internal/lenient.ts"
+import { invalidConfig } from "../PulsarError.ts"
 import type { KeySource, PrivateKeys, PublicKeys } from "./encryption.ts"
 import { fromAsync } from "./userCode.ts"
 
@@ -35,8 +36,22 @@ const toEffectKeys = (keys: Partial<KeySource>) => ({
       Effect.map(fromAsync(() => keys.privateKey!(name, metadata)), (pem) => Redacted.make(pem)))
 })
 
+/** The options of the package `pulsar-client` whose absence would lose messages or change who gets them, with what to write. */
+const ofAddon: Readonly<Record<string, string>> = {
+  authentication: "auth",
+  listener: "consumer.run(handler)",
+  subscriptionType: "type",
+  subscriptionInitialPosition: "initialPosition",
+  deadLetterPolicy: "deadLetter",
+  privateKeyPath: "encryption",
+  publicKeyPath: "encryption",
+  producerName: "name"
+}
+
 /** The reverse of {@link Plain}. What is invalid stays as it is, so that the Effect API refuses it in its own words. */
 export const toEffectOptions = <Options>(given: object): Options => {
+  const foreign = Object.keys(ofAddon).find((name) => Reflect.get(Object(given), name) !== undefined)
+  if (foreign !== undefined) throw invalidConfig("options", `there is no option ${foreign}; use ${ofAddon[foreign]}`)
   const { deadLetter, encryption, messageProperties }: WithFunctions = given ?? {}
   return {
     ...given,

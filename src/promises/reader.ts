@@ -36,13 +36,13 @@ export class Reader<A> extends Resource implements AsyncIterable<Message<A>> {
   readonly messages = (): AsyncIterable<Message<A>> => this.life.follow(this.core.messages)
 
   /** The messages up to the end that the topic has when the loop begins. The loop throws if a close cuts it short. */
-  readonly messagesToEnd = (): AsyncIterable<Message<A>> => this.life.iterate(this.core.messagesToEnd)
+  readonly messagesToEnd = (): AsyncIterable<Message<A>> => this.life.follow(this.core.messagesToEnd, true)
 
   /** Like {@link messages}, with the undecodable and incomplete messages. */
   readonly deliveries = (): AsyncIterable<Delivery<A>> => this.life.follow(this.core.deliveries)
 
   /** Like {@link messagesToEnd}, with the undecodable and incomplete messages. */
-  readonly deliveriesToEnd = (): AsyncIterable<Delivery<A>> => this.life.iterate(this.core.deliveriesToEnd)
+  readonly deliveriesToEnd = (): AsyncIterable<Delivery<A>> => this.life.follow(this.core.deliveriesToEnd, true)
 
   /** Waits for the next message. */
   readonly readNext = (options?: WaitOptions): Promise<Message<A>> =>

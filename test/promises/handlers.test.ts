@@ -109,6 +109,25 @@ describe("an async handler", () => {
     await rejects(consumer.run(() => {}, { retry: {} as never }), "InvalidConfigError", /retry.times is missing/)
     await rejects(consumer.run(() => {}, { concurrency: 0 }), "InvalidConfigError", /concurrency is 0/)
     await rejects(client.subscribe({ ...work, listener() {} } as never), "InvalidConfigError", /consumer.run/)
+    const ported = { ...work, subscriptionInitialPosition: "Earliest" }
+    await rejects(client.subscribe(ported), "InvalidConfigError", /use initialPosition/)
+  })
+})
+
+describe("the end of a reader", () => {
+  it("a close waits for the body of a loop to the end, and then makes the loop throw", async () => {
+    const { client, fill, sent } = await setUp()
+    await fill("a", "b")
+    const producer = await client.createProducer({ topic: { ...work.topic, name: "output" } })
+    const reader = await client.createReader({ topic: work.topic, start: "earliest" })
+    const copy = async () => {
+      for await (const { value } of reader.messagesToEnd()) {
+        void client.close()
+        for (const suffix of ["1", "2", "3"]) await producer.send(value + suffix)
+      }
+    }
+    await rejects(copy(), "AlreadyClosedError", /reader is closed/)
+    assert.deepStrictEqual(await sent(), ["a1", "a2", "a3"])
   })
 })
 
