@@ -107,13 +107,13 @@ describe("what Codec.standard stores", () => {
 
   it.effect("stores no key that a transform adds, and every key that it reads or that is declared", () =>
     Effect.gen(function*() {
-      const fields = z.object({ id: z.string(), note: z.string() })
+      const fields = z.object({ id: z.string(), note: z.string().optional() })
       for (
         const schema of [
           fields.transform(({ id }) => ({ id, apiKey: secret })),
           z.record(z.string(), z.string()).transform((it) => ({ size: Object.keys(it).length, trace: randomUUID() })),
-          z3.object({ id: z3.string(), note: z3.string() }).transform(({ id }) => ({ id, apiKey: secret })),
-          type({ id: "string", note: "string" }).pipe(({ id }) => ({ id, apiKey: secret }))
+          z3.object({ id: z3.string(), note: z3.string().optional() }).transform(({ id }) => ({ id, apiKey: secret })),
+          type({ id: "string", "note?": "string" }).pipe(({ id }) => ({ id, apiKey: secret }))
         ]
       ) assert.strictEqual(yield* stored(schema, { id: "1", note: "n" }), `{"id":"1","note":"n"}`)
     }))
