@@ -16,6 +16,7 @@ import * as PulsarError from "../PulsarError.ts"
 import * as TopicName from "../TopicName.ts"
 import { logWarning } from "../Warnings/log.ts"
 import type { Lookup } from "./lookup.ts"
+import type { Pace } from "./pace.ts"
 import type { SharedRequests } from "./sharedRequests.ts"
 import * as Supervisor from "./supervisor.ts"
 import * as TopicList from "./topicList.ts"
@@ -182,10 +183,10 @@ const countUnlessDeleted = (
 /** @internal Opens the session of a part, and keeps it open. See `Supervisor.run`. */
 export const supervise = (
   part: Part,
-  client: Client & { readonly requests: SharedRequests },
+  client: Client & { readonly pace: Pace; readonly requests: SharedRequests },
   own: Omit<Supervisor.Options, keyof Client | "topic" | "share" | "verify" | "verifyQuickly">
 ) => {
-  const { backoff, clusters, lookup, operationTimeout, outages, pool, requests } = client
+  const { backoff, clusters, lookup, operationTimeout, outages, pace, pool, requests } = client
   const { baseTopic, partitions, topic } = part
   const share: NonNullable<Supervisor.Options["share"]> = (key, request) =>
     requests.ask(`${lookup.clusterKey?.()} ${key}`, request)
@@ -201,6 +202,7 @@ export const supervise = (
     lookup,
     operationTimeout,
     outages,
+    pace,
     pool,
     topic,
     share,

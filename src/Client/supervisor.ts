@@ -31,6 +31,7 @@ import type { Connection } from "./connection.ts"
 import type { ConnectionPool, Owner, Target } from "./connectionPool.ts"
 import type { Cluster, Lookup } from "./lookup.ts"
 import { type Outages, settledMillis, whyOf } from "./outages.ts"
+import type { Pace } from "./pace.ts"
 import * as ServerError from "./serverError.ts"
 import type { Lost, SessionState } from "./sessionState.ts"
 
@@ -87,6 +88,8 @@ export interface Options {
   readonly verifyQuickly?: Effect.Effect<void, PulsarError> | undefined
   /** For a session that first opens long after its topic was looked up: the cluster of that lookup. It is verified too. */
   readonly foundOn?: Route | undefined
+  /** Spreads out the sessions whose lookups one socket read has answered. */
+  readonly pace?: Pace | undefined
   /** Shares the lookups of a reconnect with the client's other sessions. */
   readonly share?:
     | (<A>(key: string, request: Effect.Effect<A, PulsarError>) => Effect.Effect<A, PulsarError>)
@@ -239,7 +242,8 @@ class Supervision {
   }
 
   private connect(target: Target) {
-    return this.route.pool.get(target, this.options.owner)
+    const { owner, pace } = this.options
+    return Effect.andThen(pace?.step ?? Effect.void, this.route.pool.get(target, owner))
   }
 
   private *open(assigned: Target | undefined): Steps<boolean, PulsarError, Scope.Scope> {

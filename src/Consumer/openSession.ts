@@ -182,6 +182,8 @@ export const sessionOpener = Effect.fnUntraced(
               : { messageId: String(oldest.messageId), ageMillis: 1000 * (internals.pulse.seconds - oldest.since) }
           }
         }
+        // One socket read can confirm hundreds of sessions.
+        yield* internals.pace.step
         yield* Metrics.register(session, name, work, internals.metrics)
         yield* Metrics.inspect(session, name, work, internals.activity, internals.activity.idOf(shared))
         if (!isOfRetry(part)) shared.traps.onPart(part)

@@ -12,6 +12,7 @@ import type { Connection } from "../Client/connection.ts"
 import type { ProducerHandler } from "../Client/handlers.ts"
 import type { Lookup } from "../Client/lookup.ts"
 import type { MemoryBudget } from "../Client/memoryBudget.ts"
+import type { Pace } from "../Client/pace.ts"
 import { explainRefusal, mayBeScalable } from "../Client/scalableTopics.ts"
 import * as ServerError from "../Client/serverError.ts"
 import { SessionState } from "../Client/sessionState.ts"
@@ -64,6 +65,7 @@ export class ProducerSession implements ProducerHandler {
   readonly pipeline: SendPipeline
   private readonly clock: Clock.Clock
   private readonly lookup: Lookup
+  private readonly pace: Pace | undefined
   /** The session's connection state. Sends are accepted even while the session is not open. */
   readonly sessionState: SessionState
   readonly schemas: ProducerSchemas
@@ -79,6 +81,7 @@ export class ProducerSession implements ProducerHandler {
   /** The timer that looks for sends that have timed out. It runs only while there are sends. */
   private readonly sweepTimer: SharedTimer | undefined
   private isSweepDue = false
+  private closed: PulsarError.PulsarError | undefined
   /** Opens a lazy partition. Undefined once it has been called. */
   private onFirstSend: (() => void) | undefined
   private readonly runFork: RunFork
@@ -97,6 +100,7 @@ export class ProducerSession implements ProducerHandler {
       readonly budget: MemoryBudget
       readonly clock: Clock.Clock
       readonly lookup: Lookup
+      readonly pace?: Pace | undefined
       readonly runFork: RunFork
       readonly emit: ((event: TelemetryEvent) => void) | undefined
       readonly encryption?: PayloadEncryption | undefined
@@ -107,6 +111,7 @@ export class ProducerSession implements ProducerHandler {
     this.sweepTimer = deps.sweepTimer
     this.clock = deps.clock
     this.lookup = deps.lookup
+    this.pace = deps.pace
     this.runFork = deps.runFork
     this.entries = new EntryWriter(settings, () => this.clock.currentTimeMillisUnsafe(), deps.encryption)
     const onWritable = () => this.pipeline.guard(() => this.pipeline.resending.writable())
@@ -307,7 +312,10 @@ export class ProducerSession implements ProducerHandler {
           ...(initialSubscription === undefined ? undefined : { initialSubscriptionName: initialSubscription }),
           ...(this.topicEpoch === undefined ? undefined : { topicEpoch: this.topicEpoch })
         }
-      }), within)
+      }), within).pipe(
+        // One socket read can confirm a thousand producers.
+        Effect.tap(this.pace?.step ?? Effect.void)
+      )
     const created = this.schemas.create(connection, () => this.pipeline.hasSends, create).pipe(
       Effect.mapError((error) => {
         if (!this.opened || !ServerError.isFencedByName(error, this.name)) return error
@@ -380,9 +388,9 @@ export class ProducerSession implements ProducerHandler {
 
   /** Rejects new sends, as the first step of closing. */
   refuse(): PulsarError.PulsarError {
-    const closed = this.error(new PulsarError.AlreadyClosedError({ message: "the producer is closed" }))
-    this.pipeline.refuse(closed)
-    return closed
+    this.closed ??= this.error(new PulsarError.AlreadyClosedError({ message: "the producer is closed" }))
+    this.pipeline.refuse(this.closed)
+    return this.closed
   }
 
   /**

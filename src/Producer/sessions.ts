@@ -69,14 +69,14 @@ export const openSessions = Effect.fnUntraced(
       Effect.andThen(Effect.never),
       Effect.interruptible
     )
-    yield* Effect.addFinalizer((exit) => {
-      for (const session of begun) session.refuse()
-      return pace.step.pipe(
+    yield* Effect.addFinalizer((exit) =>
+      pace.step.pipe(
+        Effect.map(() => begun.forEach((session) => session.refuse())),
         Effect.andThen(internals.ending(Effect.suspend(() => Effect.raceFirst(closing, warnIfSlow)))),
         Effect.andThen(pace.step),
         Effect.andThen(Scope.close(scope, exit))
       )
-    })
+    )
 
     const onDeleted = (error: PulsarError.PulsarError) => begun.forEach((session) => session.fail(error))
 
@@ -85,7 +85,7 @@ export const openSessions = Effect.fnUntraced(
       const { budget, lookup } = internals
       const session = new ProducerSession(
         { ...settings, ...part, instance, producerId: internals.nextProducerId() },
-        { batchTimer, sweepTimer, budget, clock, lookup, runFork, emit, encryption }
+        { batchTimer, sweepTimer, budget, clock, lookup, pace, runFork, emit, encryption }
       )
       yield* Effect.acquireRelease(
         Effect.sync(() => begun.add(session)),
