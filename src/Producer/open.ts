@@ -28,6 +28,13 @@ const sinkMessages = 1000
  */
 const waitingSends = Effect.flatMap(CurrentTransaction, (transaction) => transaction?.gate.passed ?? Effect.void)
 
+/** Waits for all the effects, also when one fails, and then fails as the first of them that did. */
+export const firstFailure = <E>(effects: ReadonlyArray<Effect.Effect<void, E>>): Effect.Effect<void, E> =>
+  Effect.flatMap(
+    Effect.forEach(effects, Effect.exit, { concurrency: "unbounded" }),
+    (exits) => exits.find(Exit.isFailure) ?? Effect.void
+  )
+
 /** `combined` gets the states of the producer's sessions, together with those of other producers. */
 export const openProducer = Effect.fnUntraced(function*<A>(settings: Checked, codec: Codec<any, A>, combined: Board) {
   const { internals } = yield* PulsarClient
@@ -50,10 +57,7 @@ export const openProducer = Effect.fnUntraced(function*<A>(settings: Checked, co
     sink: settings.onQueueFull === "fail"
       ? Sink.forEachArray((values) => calls.sendAll(values))
       : SendSink.make(calls.sendAll, settings.maxPendingMessages || sinkMessages),
-    flush: Effect.flatMap(waitingSends, () => {
-      const each = Effect.forEach(sessions, ({ pipeline }) => Effect.exit(pipeline.flush), { concurrency: "unbounded" })
-      return Effect.flatMap(each, (exits) => exits.find(Exit.isFailure) ?? Effect.void)
-    }),
+    flush: Effect.flatMap(waitingSends, () => firstFailure(sessions.map(({ pipeline }) => pipeline.flush))),
     lastSequenceId: Effect.sync(() => {
       traps.onLastSequenceId(sessions)
       return Math.max(...sessions.map((session) => session.pipeline.sequenceIds.last))

@@ -22,7 +22,7 @@ import { withInspection } from "../../internal/withInspection.ts"
 import { PulsarClient } from "../../PulsarClient.ts"
 import * as PulsarError from "../../PulsarError.ts"
 import { CurrentTransaction, type OpenTransaction } from "../../Transaction/openTransaction.ts"
-import { openProducer } from "../open.ts"
+import { firstFailure, openProducer } from "../open.ts"
 import { commonRules, commonSettingsOf, longestClose, settingsOn, sweepMillisOf } from "../options.ts"
 import { interruptedSend } from "../partitionFanOut.ts"
 import { ownIfSmall } from "../payloadGuard.ts"
@@ -191,12 +191,6 @@ export const openMulti = Effect.fnUntraced(function*<A>(
   /** Runs `use` for each topic, after the calls that wait for its producer now. */
   const afterWaiting = (use: Use<A, void, PulsarError.PulsarError, never>) =>
     [...pool.slots.values()].flatMap(({ topic, waiting }) => waiting.size > 0 ? [using(topic, use)] : [])
-
-  const firstFailure = (effects: ReadonlyArray<Effect.Effect<void, PulsarError.PulsarError>>) =>
-    Effect.flatMap(
-      Effect.forEach(effects, Effect.exit, { concurrency: "unbounded" }),
-      (exits) => exits.find(Exit.isFailure) ?? Effect.void
-    )
 
   // The producers close after this, and each waits for its own receipts.
   yield* Effect.addFinalizer(() => {
