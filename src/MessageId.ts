@@ -4,15 +4,14 @@
  * A chunked message spans several entries, and its id is that of the last chunk. For a message that this process sent
  * or received, `chunks` lists all entries. Only `firstChunk` survives serialization to bytes. Order and equality
  * compare ledger, entry, partition and batch index. So a chunked id equals the plain id of its last chunk, and has the
- * same hash.
+ * same hash. On a scalable topic an id also names its segment. A ledger belongs to one segment, so order and equality ignore it.
  */
 import * as Equal from "effect/Equal"
 import * as Hash from "effect/Hash"
 import { NodeInspectSymbol } from "effect/Inspectable"
 import * as Order_ from "effect/Order"
 import * as Result from "effect/Result"
-import type { MessageIdData, MessageIdDataInput } from "./Protocol/PulsarApiGenerated.js"
-import { pulsar } from "./Protocol/PulsarApiGenerated.js"
+import { type MessageIdData, type MessageIdDataInput, pulsar } from "./Protocol/PulsarApiGenerated.js"
 import * as Uint64 from "./Protocol/uint64.ts"
 
 /**
@@ -56,6 +55,8 @@ export class MessageId implements EntryId, Equal.Equal {
   readonly chunks: ReadonlyArray<EntryId> | undefined
   /** The entry of the first chunk. `undefined` if the message is not chunked. */
   readonly firstChunk: EntryId | undefined
+  /** The id of the segment that holds the message, on a scalable topic. -1 on any other topic. */
+  readonly segment: number
 
   constructor(
     ledgerId: bigint,
@@ -64,7 +65,8 @@ export class MessageId implements EntryId, Equal.Equal {
     batchIndex = -1,
     batchSize = 0,
     chunks?: ReadonlyArray<EntryId>,
-    firstChunk: EntryId | undefined = chunks?.[0]
+    firstChunk: EntryId | undefined = chunks?.[0],
+    segment = -1
   ) {
     this.ledgerId = ledgerId
     this.entryId = entryId
@@ -73,6 +75,7 @@ export class MessageId implements EntryId, Equal.Equal {
     this.batchSize = batchSize
     this.chunks = chunks
     this.firstChunk = firstChunk
+    this.segment = segment
   }
 
   [Equal.symbol](that: unknown): boolean {
@@ -83,10 +86,14 @@ export class MessageId implements EntryId, Equal.Equal {
     return Hash.string(`${signed(this.ledgerId)}:${signed(this.entryId)}:${this.partition}:${this.batchIndex}`)
   }
 
-  /** Formats the id as `ledger:entry:partition`, plus `:batchIndex` for a batched message, as the Java client does. */
+  /**
+   * Formats the id as `ledger:entry:partition`, plus `:batchIndex` for a batched message, as the Java client does. On a scalable topic
+   * `@segment` follows.
+   */
   toString(): string {
     const text = `${signed(this.ledgerId)}:${signed(this.entryId)}:${this.partition}`
-    const own = this.batchIndex < 0 ? text : `${text}:${this.batchIndex}`
+    const own = (this.batchIndex < 0 ? text : `${text}:${this.batchIndex}`) +
+      (this.segment < 0 ? "" : `@${this.segment}`)
     return this.firstChunk === undefined
       ? own
       : `${signed(this.firstChunk.ledgerId)}:${signed(this.firstChunk.entryId)}:${this.partition};${own}`
@@ -193,11 +200,20 @@ export const earliest: MessageId = new MessageId(Uint64.max, Uint64.max)
 export const latest: MessageId = new MessageId(0x7fffffffffffffffn, 0x7fffffffffffffffn)
 
 /**
- * Serializes an id to the same bytes as the Java client (`MessageIdData`). A chunked id includes its first chunk.
+ * Serializes an id to the same bytes as the Java client (`MessageIdData`). A chunked id includes its first chunk. The id of
+ * a scalable topic has the bytes of Java's v5 client.
  *
  * @category encoding
  */
 export const toBytes = (self: MessageId): Uint8Array => {
+  const classic = toClassicBytes(self)
+  if (self.segment < 0) return classic
+  // Java's id goes on with the positions of the other segments and with its topic. Write none, and two absent fields.
+  return Buffer.concat([withSegment(self.segment, classic), Buffer.from("00000000ffffffffffffffff", "hex")])
+}
+
+/** @internal The bytes of an id without its segment. */
+export const toClassicBytes = (self: MessageId): Uint8Array => {
   const { firstChunkMessageId, ...own } = toProto(self)
   // Java (4.2.4) always writes the batch size. Do the same, so that equal ids have equal bytes in both clients.
   return pulsar.proto.MessageIdData.encode({
@@ -214,12 +230,34 @@ export const toBytes = (self: MessageId): Uint8Array => {
  */
 export const fromBytes = (bytes: Uint8Array): Result.Result<MessageId, Error> =>
   Result.try({
-    try: () => {
-      const data = pulsar.proto.MessageIdData.decode(bytes)
-      return fromProto(data, data.partition)
-    },
+    // No field of `MessageIdData` has the tag 0, and a segment's id begins with that byte.
+    try: () => bytes[0] === 0 ? readWithSegment(bytes, 0)[0] : fromClassicBytes(bytes, -1),
     catch: (cause) => new Error("not the bytes of a message id", { cause })
   })
+
+const fromClassicBytes = (bytes: Uint8Array, segment: number): MessageId => {
+  const data = pulsar.proto.MessageIdData.decode(bytes)
+  return fromProto(data, segment < 0 ? data.partition : -1, segment)
+}
+
+const segmentHeaderBytes = 12
+
+/** @internal Puts a segment's id and a length before the bytes of a classic id, both big-endian. */
+export const withSegment = (segment: number, classic: Uint8Array): Uint8Array => {
+  const header = Buffer.alloc(segmentHeaderBytes)
+  header.writeBigInt64BE(BigInt(segment))
+  header.writeInt32BE(classic.length, 8)
+  return Buffer.concat([header, classic])
+}
+
+/** @internal Reads what `withSegment` wrote, and gives the offset after it. Throws for other bytes. */
+export const readWithSegment = (bytes: Uint8Array, at: number): readonly [id: MessageId, end: number] => {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
+  const segment = Number(view.getBigInt64(at))
+  const end = at + segmentHeaderBytes + view.getUint32(at + 8)
+  if (!Number.isSafeInteger(segment) || segment < 0 || end > bytes.length) throw new RangeError("no segment's id")
+  return [fromClassicBytes(bytes.subarray(at + segmentHeaderBytes, end), segment), end]
+}
 
 /** @internal */
 export const toProto = (self: MessageId): MessageIdDataInput => ({
@@ -246,8 +284,8 @@ export const entryFromProto = (data: MessageIdData): EntryId => ({
   entryId: Uint64.toBigInt(data.entryId)
 })
 
-/** @internal Converts a message id from the broker. The broker leaves the partition out, so the caller supplies it. */
-export const fromProto = (data: MessageIdData, partition: number): MessageId =>
+/** @internal Converts a message id from the broker. The broker leaves out partition and segment, so the caller supplies them. */
+export const fromProto = (data: MessageIdData, partition: number, segment = -1): MessageId =>
   new MessageId(
     Uint64.toBigInt(data.ledgerId),
     Uint64.toBigInt(data.entryId),
@@ -255,5 +293,6 @@ export const fromProto = (data: MessageIdData, partition: number): MessageId =>
     data.batchIndex,
     data.batchSize,
     undefined,
-    data.firstChunkMessageId == null ? undefined : entryFromProto(data.firstChunkMessageId)
+    data.firstChunkMessageId == null ? undefined : entryFromProto(data.firstChunkMessageId),
+    segment
   )

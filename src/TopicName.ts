@@ -1,5 +1,6 @@
 /**
- * Parses and formats topic names: `persistent://tenant/namespace/topic`, with `-partition-N` for a partition.
+ * Parses and formats topic names: `persistent://tenant/namespace/topic`, with `-partition-N` for a partition. A scalable topic of
+ * Pulsar 5 is `topic://tenant/namespace/topic`.
  */
 import * as Result from "effect/Result"
 
@@ -9,8 +10,10 @@ import * as Result from "effect/Result"
  * @category models
  */
 export interface TopicName {
-  /** `true` for a `persistent://` topic, `false` for a `non-persistent://` one. */
+  /** `false` for a `non-persistent://` topic, `true` for any other. */
   readonly persistent: boolean
+  /** `true` for a `topic://` name, and absent for any other. */
+  readonly scalable?: true
   /** The tenant, such as `public`. */
   readonly tenant: string
   /** The namespace within the tenant, such as `default`. */
@@ -21,10 +24,6 @@ export interface TopicName {
   readonly partition: number
 }
 
-/** @internal The advice that ends every error message about a scalable topic. */
-export const scalableUnsupported =
-  "scalable topics are not supported by this client, so use a classic topic, or Pulsar's Java client for this one"
-
 /**
  * Parses a topic name. It accepts the usual short forms: `orders` means `persistent://public/default/orders`, and
  * `tenant/namespace/orders` is persistent. The failure is an error message for the user.
@@ -32,10 +31,10 @@ export const scalableUnsupported =
  * @category parsing
  */
 export const parse = (text: string): Result.Result<TopicName, string> => {
-  if (/^(?:topic|segment):\/\//.test(text)) {
-    return Result.fail(`${JSON.stringify(text)} names a scalable topic of Pulsar 5; ${scalableUnsupported}`)
+  if (segmentName.test(text)) {
+    return Result.fail(`${JSON.stringify(text)} is a segment, which comes and goes; name its topic, ${baseOf(text)}`)
   }
-  const match = /^(?:(persistent|non-persistent):\/\/)?(.*)$/s.exec(text)
+  const match = /^(?:(persistent|non-persistent|topic):\/\/)?(.*)$/s.exec(text)
   const parts = match === null ? [] : match[2].split("/")
   const [tenant, namespace, topic] = parts.length === 1 && match?.[1] === undefined
     ? ["public", "default", parts[0]]
@@ -47,8 +46,12 @@ export const parse = (text: string): Result.Result<TopicName, string> => {
       `${JSON.stringify(text)} is not a topic name; write persistent://tenant/namespace/topic, or just topic`
     )
   }
+  if (isScalable(text) && partitionSuffix.test(topic)) {
+    return Result.fail(`${JSON.stringify(text)} names a partition, and a scalable topic has none`)
+  }
   return Result.succeed({
     persistent: match?.[1] !== "non-persistent",
+    ...(isScalable(text) ? { scalable: true } : undefined),
     tenant,
     namespace,
     topic,
@@ -61,8 +64,11 @@ export const parse = (text: string): Result.Result<TopicName, string> => {
  *
  * @category formatting
  */
-export const format = (name: TopicName): string =>
-  `${name.persistent ? "persistent" : "non-persistent"}://${name.tenant}/${name.namespace}/${name.topic}`
+export const format = (name: TopicName): string => `${domainOf(name)}://${name.tenant}/${name.namespace}/${name.topic}`
+
+/** @internal */
+export const domainOf = ({ persistent, scalable }: TopicName): string =>
+  scalable ? "topic" : persistent ? "persistent" : "non-persistent"
 
 /**
  * Returns the name of one partition of a partitioned topic.
@@ -77,8 +83,23 @@ export const partitionSuffix = /-partition-(0|[1-9]\d{0,8})$/
 /** @internal The partition index in a topic name, or -1 if the name has no partition suffix. */
 export const partitionIn = (name: string): number => Number(partitionSuffix.exec(name)?.[1] ?? -1)
 
-/** @internal Removes the partition suffix from a topic name, if it has one. */
-export const baseOf = (name: string): string => name.replace(partitionSuffix, "")
+const segmentName = /^segment:\/\/([^/]+\/[^/]+\/[^/]+)\/[^/]+$/
+
+/** @internal The name of the whole topic that a partition or a segment belongs to. Any other name stays as it is. */
+export const baseOf = (name: string): string =>
+  name.startsWith("segment://") ? name.replace(segmentName, "topic://$1") : name.replace(partitionSuffix, "")
+
+const hex = (hash: number): string => hash.toString(16).padStart(4, "0")
+
+/** @internal The topic that stores a segment of a scalable topic. */
+export const segmentOf = (topic: string, { end, id, start }: Record<"id" | "start" | "end", number>): string =>
+  `segment://${withoutDomain(topic)}/${hex(start)}-${hex(end)}-${id}`
+
+/** @internal Whether this is the name of a scalable topic, or of one of its own segments. */
+export const isScalable = (name: string): boolean => name.startsWith("topic://") || name.startsWith("segment://")
+
+/** @internal The classic topic that has the same name as a scalable one. */
+export const classicOf = (name: string): string => `persistent://${withoutDomain(name)}`
 
 /** @internal The `tenant/namespace` of a full name. */
 export const namespaceIn = (name: string): string => name.split("/", 4).slice(2).join("/")
@@ -86,8 +107,8 @@ export const namespaceIn = (name: string): string => name.split("/", 4).slice(2)
 /** @internal Whether the topic with this full or short name stores its messages. */
 export const isPersistent = (name: string): boolean => !name.startsWith("non-persistent://")
 
-/** @internal A name without `persistent://`. */
-export const withoutDomain = (name: string): string => name.replace(/^persistent:\/\//, "")
+/** @internal A name without `persistent://` or `topic://`. */
+export const withoutDomain = (name: string): string => name.replace(/^(?:persistent|topic):\/\//, "")
 
 /** @internal What the short form of a name leaves out. */
 export const defaultPrefix = /^persistent:\/\/(public\/default\/)?/
@@ -95,10 +116,12 @@ export const defaultPrefix = /^persistent:\/\/(public\/default\/)?/
 const scalableNameOf = (name: string): string =>
   isPersistent(name) ? `topic://${withoutDomain(baseOf(name))}` : baseOf(name)
 
+/** @internal The advice that ends every error text about the classic name of a scalable topic. */
+export const useScalableName = "use that name"
+
 /** @internal The error text for a classic topic name that is taken by a scalable topic. */
-export const scalableText = (name: string): string =>
-  `this name belongs to ${scalableNameOf(name)}; ${scalableUnsupported}`
+export const scalableText = (name: string): string => `this name belongs to ${scalableNameOf(name)}; ${useScalableName}`
 
 /** @internal The error text for a classic topic that has become a scalable one. */
 export const migratedText = (name: string): string =>
-  `the topic was migrated, and new messages go to ${scalableNameOf(name)}; ${scalableUnsupported}`
+  `the topic was migrated, and new messages go to ${scalableNameOf(name)}; ${useScalableName}`

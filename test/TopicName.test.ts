@@ -2,6 +2,7 @@
  * Topic names: full and short forms, partitions, and what is no name.
  */
 import { assert, describe, it } from "@effect/vitest"
+import { Result } from "effect"
 import { Schema } from "effect"
 import * as TopicName from "../src/TopicName.ts"
 
@@ -24,11 +25,11 @@ describe("TopicName", () => {
     assert.strictEqual(full("größe ☃"), "persistent://public/default/größe ☃")
   })
 
-  it("TopicName reports that a scalable topic is not supported", () => {
-    for (const text of ["topic://public/default/x", "segment://public/default/x/0000-7fff-1"]) {
-      const result = TopicName.parse(text)
-      assert.include(result._tag === "Failure" ? result.failure : "", "scalable topics are not supported")
-    }
+  it("TopicName takes the name of a scalable topic, but none of its segments or a partition", () => {
+    const name = Result.getOrThrow(TopicName.parse("topic://t/n/x"))
+    assert.deepStrictEqual([name.persistent, name.scalable, TopicName.format(name)], [true, true, "topic://t/n/x"])
+    assert.include(Result.merge(TopicName.parse("segment://t/n/x/0000-7fff-1")), "name its topic, topic://t/n/x")
+    assert.include(Result.merge(TopicName.parse("topic://t/n/x-partition-1")), "a scalable topic has none")
   })
 
   it("TopicName refuses an invalid name", () => {

@@ -32,6 +32,8 @@ export interface ActiveCluster {
   readonly changes: Stream.Stream<ClusterInUse>
   /** Whether automatic failover has another healthy cluster. It is assumed until the first probes have finished. */
   hasStandby: boolean
+  /** Whether the client may switch to another cluster by itself. */
+  hasSeveral?: boolean
   /** The longest time that automatic failover takes to leave a cluster that is down. Undefined without it. */
   failoverMillis?: number
   /** The latest settings of a cluster in the failover list, so that probes and sessions use the same ones. */

@@ -79,13 +79,14 @@ export const openClusters = Effect.fnUntraced(function*(
     return yield* invalid(`both clusters and ${beside} are set; give each cluster its own ${beside}`)
   }
   const { clusters } = source
-  if (Stream.isStream(clusters)) return yield* followStream(clusters, settings)
+  if (Stream.isStream(clusters)) return Object.assign(yield* followStream(clusters, settings), { hasSeveral: true })
   if (clusters?._tag !== "Failover") {
     return yield* invalid("clusters must be Clusters.failover([...]), Clusters.poll(effect) or a Stream")
   }
   const failover = yield* checkFailover(clusters, settings)
   const active = yield* ActiveCluster.make(failover.clusters[0], settings, failover.clusters)
   if (failover.clusters.length === 1) return active
+  active.hasSeveral = true
   active.failoverMillis = failover.failoverMillis + 2 * (failover.intervalMillis + Duration.toMillis(failover.timeout))
   yield* Effect.forkScoped(runFailover(active, failover))
   return active

@@ -95,7 +95,8 @@ const drainMillis = 1000
 const maxTopicListBytes = 128 * 1024 * 1024
 const topicLists: ReadonlySet<number> = new Set([
   Frame.CommandType.GET_TOPICS_OF_NAMESPACE_RESPONSE,
-  Frame.CommandType.WATCH_TOPIC_LIST_SUCCESS
+  Frame.CommandType.WATCH_TOPIC_LIST_SUCCESS,
+  Frame.CommandType.WATCH_SCALABLE_TOPICS_UPDATE
 ])
 /** The time window in which rejected lookups are counted against `maxRejectedLookups`. */
 const rejectedWindowMillis = 60_000
@@ -116,6 +117,8 @@ export class Connection {
   /** Whether the broker can report a missing topic in response to a partition metadata request. */
   reportsMissingTopics = false
   knowsScalableTopics = false
+  /** Whether the broker can name the transaction coordinators of scalable topics. */
+  knowsScalableCoordinators = false
   state: "Handshaking" | "Ready" | "Lost" = "Handshaking"
   /** The error that ended the connection, once it is lost. */
   lost: PulsarError.PulsarError | undefined
@@ -322,6 +325,7 @@ export class Connection {
         this.reportsMissingTopics = connected.featureFlags?.supportsGetPartitionedMetadataWithoutAutoCreation === true
         this.watchesTopics = connected.featureFlags?.supportsTopicWatchers === true
         this.knowsScalableTopics = connected.featureFlags?.supportsScalableTopics === true
+        this.knowsScalableCoordinators = connected.featureFlags?.supportsTcMetadataDiscovery === true
         this.state = "Ready"
         this.handshake.resolve(Exit.void)
         return
@@ -340,7 +344,11 @@ export class Connection {
       }
       default: {
         const answer = readAnswer(command)
-        if (answer !== undefined) return this.onAnswer(answer, command)
+        if (answer !== undefined) {
+          // A watch hears its first answer like all later ones, so that none overtakes it.
+          this.handlers.watchOf(answer.requestId)?.onUpdate(command, answer.objection)
+          return this.onAnswer(answer, command)
+        }
         // Ignore a command from a newer protocol version, or a response to a request that this client never sends.
         this.runFork(Effect.logDebug(`ignoring a command of type ${command.type} from ${this.name}`))
       }

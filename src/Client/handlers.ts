@@ -15,6 +15,7 @@ import type {
 } from "../Protocol/PulsarApiGenerated.js"
 import * as Uint64 from "../Protocol/uint64.ts"
 import type * as PulsarError from "../PulsarError.ts"
+import type { Answer } from "./requests.ts"
 
 /** Receives the broker's commands for one producer. Its methods are called synchronously, and must not throw. */
 export interface ProducerHandler {
@@ -53,10 +54,16 @@ export interface ConnectionObserver {
   onConnectionLost(error: PulsarError.PulsarError): void
 }
 
+/** Receives every answer to a request that the broker answers again at each change. Called synchronously; must not throw. */
+export interface WatchHandler extends ConnectionObserver {
+  onUpdate(command: BaseCommand, objection: Answer["objection"]): void
+}
+
 export class Handlers {
   private readonly producers = new Map<number, ProducerHandler>()
   private readonly consumers = new Map<number, ConsumerHandler>()
   private readonly watchers = new Map<number, TopicWatcher>()
+  private readonly watches = new Map<number, WatchHandler>()
   private readonly observers = new Set<ConnectionObserver>()
   private readonly touched = new Set<ConsumerHandler>()
   private readonly onOther: (command: BaseCommand) => void
@@ -77,6 +84,15 @@ export class Handlers {
   }
   removeWatcher(id: number): void {
     this.watchers.delete(id)
+  }
+  addWatch(requestId: number, watch: WatchHandler): void {
+    this.watches.set(requestId, watch)
+  }
+  removeWatch(requestId: number): void {
+    this.watches.delete(requestId)
+  }
+  watchOf(requestId: number): WatchHandler | undefined {
+    return this.watches.get(requestId)
   }
   addObserver(observer: ConnectionObserver): void {
     this.observers.add(observer)
@@ -107,6 +123,10 @@ export class Handlers {
       case CommandType.WATCH_TOPIC_UPDATE: {
         const { deletedTopics, newTopics, watcherId } = command.watchTopicUpdate!
         return this.watchers.get(Uint64.toNumber(watcherId))?.onChange([...newTopics, ...deletedTopics])
+      }
+      case CommandType.SCALABLE_TOPIC_ASSIGNMENT_UPDATE: {
+        const id = Uint64.toNumber(command.scalableTopicAssignmentUpdate!.consumerId)
+        return this.watches.get(id)?.onUpdate(command, undefined)
       }
       case CommandType.CLOSE_PRODUCER: {
         const id = Uint64.toNumber(command.closeProducer!.producerId)
@@ -150,11 +170,13 @@ export class Handlers {
       ...this.producers.values(),
       ...this.consumers.values(),
       ...this.watchers.values(),
+      ...this.watches.values(),
       ...this.observers
     ]
     this.producers.clear()
     this.consumers.clear()
     this.watchers.clear()
+    this.watches.clear()
     this.observers.clear()
     this.touched.clear()
     for (const handler of handlers) handler.onConnectionLost(error)

@@ -19,6 +19,7 @@ import type * as Connection from "./connection.ts"
 import type { ConnectionPool, Target } from "./connectionPool.ts"
 import type { TopicWatcher } from "./handlers.ts"
 import { makeIsListed } from "./listedTopics.ts"
+import { needsPulsar5 } from "./scalableTopics.ts"
 import * as ServerError from "./serverError.ts"
 import * as ServiceHosts from "./serviceHosts.ts"
 import * as ServiceUrl from "./serviceUrl.ts"
@@ -172,7 +173,12 @@ export const make = (pool: ConnectionPool, options: Options): Lookup => {
             authoritative,
             ...(options.listenerName === undefined ? undefined : { advertisedListenerName: options.listenerName })
           }
-        }))),
+        })).pipe(Effect.mapError((error) =>
+          // An older broker calls the name invalid.
+          TopicName.isScalable(topic) && !connection.knowsScalableTopics && error.reason._tag === "NotAllowedError"
+            ? needsPulsar5("lookup", topic)
+            : error
+        ))),
       (answer) => {
         const response = answer.lookupTopicResponse!
         const { brokerServiceUrl, brokerServiceUrlTls, proxyThroughServiceUrl } = response

@@ -1,6 +1,6 @@
 /**
- * The parts of a topic: its partitions, or the topic itself if it has none. This file finds them, and follows the ones
- * that come and go. A producer, consumer or reader has one session for each part.
+ * The parts of a topic: its partitions, the segments of a scalable topic, or else the topic itself. This file finds them, and follows
+ * the ones that come and go. A producer, consumer or reader has one session for each part that it uses.
  *
  * Fewer partitions mean that the topic was deleted. The sessions must not reconnect then: that would recreate each
  * partition as a standalone topic, which no other client finds.
@@ -15,20 +15,25 @@ import * as O from "../internal/options.ts"
 import * as PulsarError from "../PulsarError.ts"
 import * as TopicName from "../TopicName.ts"
 import { logWarning } from "../Warnings/log.ts"
+import type { Client } from "./brokerWatch.ts"
+import type { Layout, Segment } from "./layout.ts"
+import { askLayout, type LayoutWatch, watchLayout } from "./layoutWatch.ts"
 import type { Lookup } from "./lookup.ts"
 import type { Pace } from "./pace.ts"
 import type { SharedRequests } from "./sharedRequests.ts"
 import * as Supervisor from "./supervisor.ts"
 import * as TopicList from "./topicList.ts"
 
-/** A topic, or one partition of it. */
+/** A topic, or one partition or segment of it. */
 export interface Part {
-  /** The full name, which the broker knows and which the part's messages show. */
+  /** The full name, which the broker knows. `shownNameOf` gives the one that messages show. */
   readonly topic: string
   /** The name of the whole topic. */
   readonly baseTopic: string
   /** The partition index, or -1 on a topic without partitions. */
   readonly partition: number
+  /** The segment's id, or -1 on a classic topic. */
+  readonly segment: number
   /** Whether the topic stores messages. A non-persistent topic can't redeliver. */
   readonly isPersistent: boolean
   /**
@@ -43,8 +48,20 @@ export const partOf = (topic: string): Part => ({
   topic,
   baseTopic: TopicName.baseOf(topic),
   partition: TopicName.partitionIn(topic),
+  segment: -1,
   isPersistent: TopicName.isPersistent(topic)
 })
+
+export const partOfSegment = ({ topic: baseTopic }: Layout, { id, topic }: Segment): Part => ({
+  topic,
+  baseTopic,
+  partition: -1,
+  segment: id,
+  isPersistent: true
+})
+
+/** The topic name that a part's messages show. Segments come and go, so theirs show the whole topic. */
+export const shownNameOf = ({ baseTopic, segment, topic }: Part): string => segment < 0 ? topic : baseTopic
 
 export const partitionOf = ({ baseTopic }: Part, index: number): Part => partOf(TopicName.partitionOf(baseTopic, index))
 
@@ -69,21 +86,26 @@ export interface Listener {
 }
 
 export interface Found {
+  /** Of a scalable topic: its active segments. */
   readonly parts: ReadonlyArray<Part>
+  /** Only of a scalable topic. Its user chooses which segments to open and close, so `follow` tells only of a deletion. */
+  readonly layout?: LayoutWatch
   /** Looks for changes at each interval, until the scope closes. */
   readonly follow: (listener: Listener, interval: Duration.Duration) => Effect.Effect<void, never, Scope.Scope>
 }
 
-type Client = Pick<Supervisor.Options, "backoff" | "clusters" | "lookup" | "operationTimeout" | "outages" | "pool">
-
 /** The validation rule for the option `partitionUpdateInterval`. An infinite interval turns updates off. */
 export const updateIntervalRule = O.withDefault(O.positiveDuration, "1 minute")
 
-/** @internal Asks the broker for the parts of a topic. Without `mayCreate` it fails for a missing topic or partition. */
+/** @internal Asks the broker for the parts of a topic. Without `mayCreate` it fails for a missing topic or partition. A scalable topic has no partitions. */
 export const lookUp = (whole: Part, mayCreate: boolean, deadline: Supervisor.Deadline, client: Client) => {
   const { lookup } = client
   const asked = Effect.suspend(() =>
-    mayCreate ? lookup.partitions(whole.topic) : lookup.existingPartitions(whole.topic)
+    TopicName.isScalable(whole.topic)
+      ? Effect.as(askLayout(whole.topic, false, client), 0)
+      : mayCreate
+      ? lookup.partitions(whole.topic)
+      : lookup.existingPartitions(whole.topic)
   )
   return Effect.map(Supervisor.retryCreate(whole.topic, asked, deadline, client), (count) => partsOf(whole, count))
 }
@@ -94,11 +116,23 @@ export const find = (
   mayCreate: boolean,
   deadline: Supervisor.Deadline,
   client: Client
-): Effect.Effect<Found, PulsarError.PulsarError> =>
-  Effect.map(
-    named.partition >= 0 ? Effect.succeed([named]) : lookUp(named, mayCreate, deadline, client),
-    (parts) => ({ parts, follow: followPartitions(named, parts[0].partitions ?? 0, client) })
-  )
+): Effect.Effect<Found, PulsarError.PulsarError, Scope.Scope> =>
+  TopicName.isScalable(named.topic) ?
+    Effect.map(watchLayout(named.topic, mayCreate, deadline, client), ofLayout) :
+    Effect.map(
+      named.partition >= 0 ? Effect.succeed([named]) : lookUp(named, mayCreate, deadline, client),
+      (parts) => ({ parts, follow: followPartitions(named, parts[0].partitions ?? 0, client) })
+    )
+
+const ofLayout = (layout: LayoutWatch): Found => ({
+  layout,
+  parts: layout.current.active.map((segment) => partOfSegment(layout.current, segment)),
+  follow: (listener, interval) =>
+    Effect.andThen(
+      Effect.sync(() => layout.ended.listen(() => listener.onDeleted(layout.error!, layout.topic))),
+      layout.poll(interval)
+    )
+})
 
 const followPartitions =
   (whole: Part, known: number, { lookup, outages }: Client): Found["follow"] => (listener, interval) => {

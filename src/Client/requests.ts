@@ -40,18 +40,20 @@ const { Success } = pulsar.proto.CommandPartitionedTopicMetadataResponse.LookupT
 
 const errorIn = (body: Exclude<Objection, "queued">) => Object.hasOwn(body, "error") && body
 
-/**
- * How to read the response to a scalable topic lookup. Its session id serves as the request id. The broker's first
- * SCALABLE_TOPIC_UPDATE is the response, and later ones are ignored.
- */
-const scalableTopicRow = {
-  request: CommandType.SCALABLE_TOPIC_LOOKUP,
-  answer: CommandType.SCALABLE_TOPIC_UPDATE as number,
+/** The row of a request that the broker answers again at each change. The id of the watch serves as the request id. */
+const watchRow = <R extends keyof typeof CommandType, B extends Exclude<Objection, "queued">>(
+  request: R,
+  answer: keyof typeof CommandType,
+  bodyOf: (command: BaseCommand) => B,
+  idOf: (body: B) => Long
+) => ({
+  request: CommandType[request],
+  answer: CommandType[answer] as number,
   read: (command: BaseCommand): Answer => {
-    const body = command.scalableTopicUpdate!
-    return { requestId: Uint64.toNumber(body.sessionId), objection: errorIn(body) || undefined }
+    const body = bodyOf(command)
+    return { requestId: Uint64.toNumber(idOf(body)), objection: errorIn(body) || undefined }
   }
-} as const
+})
 
 // dprint-ignore
 const rows = [
@@ -75,7 +77,11 @@ const rows = [
   row("ADD_PARTITION_TO_TXN", "ADD_PARTITION_TO_TXN_RESPONSE", "addPartitionToTxnResponse", errorIn),
   row("ADD_SUBSCRIPTION_TO_TXN", "ADD_SUBSCRIPTION_TO_TXN_RESPONSE", "addSubscriptionToTxnResponse", errorIn),
   row("END_TXN", "END_TXN_RESPONSE", "endTxnResponse", errorIn),
-  scalableTopicRow
+  row("SCALABLE_TOPIC_SUBSCRIBE", "SCALABLE_TOPIC_SUBSCRIBE_RESPONSE", "scalableTopicSubscribeResponse", errorIn),
+  row("SCALABLE_TOPIC_UNSUBSCRIBE", "SUCCESS", "success"),
+  watchRow("SCALABLE_TOPIC_LOOKUP", "SCALABLE_TOPIC_UPDATE", (it) => it.scalableTopicUpdate!, (it) => it.sessionId),
+  watchRow("WATCH_SCALABLE_TOPICS", "WATCH_SCALABLE_TOPICS_UPDATE", (it) => it.watchScalableTopicsUpdate!, (it) => it.watchId),
+  watchRow("WATCH_TC_ASSIGNMENTS", "WATCH_TC_ASSIGNMENTS_UPDATE", (it) => it.watchTcAssignmentsUpdate!, (it) => it.watchId)
 ]
 
 /** A command that the broker answers with a response of the same request id. */

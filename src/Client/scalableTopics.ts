@@ -1,13 +1,12 @@
 /**
- * Recognizes the scalable topics of Pulsar 5, which this client doesn't support. It only queries them, and never
- * creates one.
+ * Asks a broker once about a scalable topic of Pulsar 5, and recognizes one behind a classic name.
  *
  * To a classic client, a scalable topic looks missing, and a topic that was migrated to one looks terminated. So the
  * client checks before it reports either error, and before it treats the last old message as the topic's end.
  */
 import * as Effect from "effect/Effect"
 import { CommandType } from "../Protocol/frame.ts"
-import type { BaseCommand, BaseCommandInput } from "../Protocol/PulsarApiGenerated.js"
+import type { BaseCommand, BaseCommandInput, ScalableTopicDAG } from "../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../PulsarError.ts"
 import * as TopicName from "../TopicName.ts"
 import type { Request } from "./requests.ts"
@@ -23,8 +22,41 @@ interface Connection {
   send(command: BaseCommandInput): void
 }
 
+/** Whether a scalable topic may hide behind this classic name. */
 export const mayBeScalable = (connection: Connection, topic: string): boolean =>
-  connection.knowsScalableTopics && TopicName.isPersistent(topic)
+  connection.knowsScalableTopics && TopicName.isPersistent(topic) && !TopicName.isScalable(topic)
+
+export const needsPulsar5 = (operation: string, topic: string): PulsarError.PulsarError =>
+  PulsarError.notAllowed(
+    operation,
+    "the broker has no scalable topics, which need Pulsar 5; use a persistent:// name",
+    topic
+  )
+
+export const startLayoutWatch = (topic: string, createIfMissing: boolean, sessionId: number): Request => ({
+  type: CommandType.SCALABLE_TOPIC_LOOKUP,
+  scalableTopicLookup: { sessionId, topic, createIfMissing }
+})
+
+export const stopLayoutWatch = (sessionId: number): BaseCommandInput => ({
+  type: CommandType.SCALABLE_TOPIC_CLOSE,
+  scalableTopicClose: { sessionId }
+})
+
+/** Asks for a topic's segments, and ends the watch that the broker starts with its answer. */
+export const askSegments = (
+  connection: Connection,
+  topic: string,
+  createIfMissing: boolean
+): Effect.Effect<ScalableTopicDAG | null | undefined, PulsarError.PulsarError> =>
+  Effect.suspend(() => {
+    if (!connection.knowsScalableTopics) return Effect.fail(needsPulsar5("layout", topic))
+    let sessionId: number | undefined
+    return connection.request("layout", topic, (id) => startLayoutWatch(topic, createIfMissing, sessionId = id)).pipe(
+      Effect.map((answer) => answer.scalableTopicUpdate!.dag),
+      Effect.ensuring(Effect.sync(() => sessionId !== undefined && connection.send(stopLayoutWatch(sessionId))))
+    )
+  })
 
 /**
  * Whether a name is a scalable topic: `own` if it was created as one, `migrated` if it was a classic topic. A live classic
@@ -38,25 +70,14 @@ type ScalableTopic = "none" | "own" | "migrated"
  * classic topics.
  */
 const findScalable = (connection: Connection, topic: string): Effect.Effect<ScalableTopic, PulsarError.PulsarError> =>
-  Effect.suspend(() => {
-    let sessionId: number | undefined
-    return connection.request("findScalableTopic", topic, (requestId) => ({
-      type: CommandType.SCALABLE_TOPIC_LOOKUP,
-      scalableTopicLookup: { sessionId: sessionId = requestId, topic: TopicName.baseOf(topic), createIfMissing: false }
-    })).pipe(
-      Effect.map((answer): ScalableTopic => {
-        const segments = answer.scalableTopicUpdate!.dag?.segments ?? []
-        const classic = segments.filter(({ legacyTopicName }) => legacyTopicName !== "").length
-        return classic === segments.length ? "none" : classic > 0 ? "migrated" : "own"
-      }),
-      Effect.catchReason("PulsarError", "TopicNotFoundError", () => Effect.succeed("none" as const)),
-      // Close the lookup session, or the broker would keep watching the topic's segments for this connection.
-      Effect.ensuring(Effect.sync(() => {
-        if (sessionId === undefined) return
-        connection.send({ type: CommandType.SCALABLE_TOPIC_CLOSE, scalableTopicClose: { sessionId } })
-      }))
-    )
-  })
+  askSegments(connection, TopicName.baseOf(topic), false).pipe(
+    Effect.map((dag): ScalableTopic => {
+      const segments = dag?.segments ?? []
+      const classic = segments.filter(({ legacyTopicName }) => legacyTopicName !== "").length
+      return classic === segments.length ? "none" : classic > 0 ? "migrated" : "own"
+    }),
+    Effect.catchReason("PulsarError", "TopicNotFoundError", () => Effect.succeed("none" as const))
+  )
 
 /**
  * Returns an error for a consumer at the topic's end if new messages go to a scalable topic. It is not a

@@ -24,7 +24,7 @@ export const find = Effect.fnUntraced(function*(
   mayCreate: (part: Part) => boolean,
   deadline: Deadline,
   internals: Internals
-): Effect.fn.Return<Parts.Found, PulsarError.PulsarError> {
+): Effect.fn.Return<Parts.Found, PulsarError.PulsarError, Scope.Scope> {
   const findOne = (part: Part) => Parts.find(part, mayCreate(part), deadline, internals)
   const all = yield* Effect.forEach(named, findOne, { concurrency: "unbounded" })
   if (pattern !== undefined) all.unshift(yield* Parts.findMatching(name, pattern, deadline, internals))

@@ -80,6 +80,16 @@ export interface BaseCommand {
   readonly scalableTopicLookup?: CommandScalableTopicLookup | null | undefined
   readonly scalableTopicUpdate?: CommandScalableTopicUpdate | null | undefined
   readonly scalableTopicClose?: CommandScalableTopicClose | null | undefined
+  readonly scalableTopicSubscribe?: CommandScalableTopicSubscribe | null | undefined
+  readonly scalableTopicSubscribeResponse?: CommandScalableTopicSubscribeResponse | null | undefined
+  readonly scalableTopicAssignmentUpdate?: CommandScalableTopicAssignmentUpdate | null | undefined
+  readonly watchScalableTopics?: CommandWatchScalableTopics | null | undefined
+  readonly watchScalableTopicsUpdate?: CommandWatchScalableTopicsUpdate | null | undefined
+  readonly watchScalableTopicsClose?: CommandWatchScalableTopicsClose | null | undefined
+  readonly watchTcAssignments?: CommandWatchTcAssignments | null | undefined
+  readonly watchTcAssignmentsUpdate?: CommandWatchTcAssignmentsUpdate | null | undefined
+  readonly watchTcAssignmentsClose?: CommandWatchTcAssignmentsClose | null | undefined
+  readonly scalableTopicUnsubscribe?: CommandScalableTopicUnsubscribe | null | undefined
 }
 export interface BaseCommandInput {
   readonly type: number
@@ -144,6 +154,16 @@ export interface BaseCommandInput {
   readonly scalableTopicLookup?: CommandScalableTopicLookupInput | null | undefined
   readonly scalableTopicUpdate?: CommandScalableTopicUpdateInput | null | undefined
   readonly scalableTopicClose?: CommandScalableTopicCloseInput | null | undefined
+  readonly scalableTopicSubscribe?: CommandScalableTopicSubscribeInput | null | undefined
+  readonly scalableTopicSubscribeResponse?: CommandScalableTopicSubscribeResponseInput | null | undefined
+  readonly scalableTopicAssignmentUpdate?: CommandScalableTopicAssignmentUpdateInput | null | undefined
+  readonly watchScalableTopics?: CommandWatchScalableTopicsInput | null | undefined
+  readonly watchScalableTopicsUpdate?: CommandWatchScalableTopicsUpdateInput | null | undefined
+  readonly watchScalableTopicsClose?: CommandWatchScalableTopicsCloseInput | null | undefined
+  readonly watchTcAssignments?: CommandWatchTcAssignmentsInput | null | undefined
+  readonly watchTcAssignmentsUpdate?: CommandWatchTcAssignmentsUpdateInput | null | undefined
+  readonly watchTcAssignmentsClose?: CommandWatchTcAssignmentsCloseInput | null | undefined
+  readonly scalableTopicUnsubscribe?: CommandScalableTopicUnsubscribeInput | null | undefined
 }
 export interface CommandSuccess {
   readonly requestId: Long
@@ -232,6 +252,7 @@ export interface FeatureFlags {
   readonly supportsReplDedupByLidAndEid: boolean
   readonly supportsTopicWatcherReconcile: boolean
   readonly supportsScalableTopics: boolean
+  readonly supportsTcMetadataDiscovery: boolean
 }
 export interface FeatureFlagsInput {
   readonly supportsAuthRefresh?: boolean | null | undefined
@@ -242,6 +263,7 @@ export interface FeatureFlagsInput {
   readonly supportsReplDedupByLidAndEid?: boolean | null | undefined
   readonly supportsTopicWatcherReconcile?: boolean | null | undefined
   readonly supportsScalableTopics?: boolean | null | undefined
+  readonly supportsTcMetadataDiscovery?: boolean | null | undefined
 }
 export interface CommandConnected {
   readonly serverVersion: string
@@ -508,6 +530,8 @@ export interface MessageMetadata {
   readonly nullPartitionKey: boolean
   readonly compactedBatchIndexes: Array<number>
   readonly schemaId: Uint8Array
+  readonly entryHashMin: number
+  readonly entryHashMax: number
 }
 export interface MessageMetadataInput {
   readonly producerName: string
@@ -540,6 +564,8 @@ export interface MessageMetadataInput {
   readonly nullPartitionKey?: boolean | null | undefined
   readonly compactedBatchIndexes?: ReadonlyArray<number> | null | undefined
   readonly schemaId?: Uint8Array | null | undefined
+  readonly entryHashMin?: number | null | undefined
+  readonly entryHashMax?: number | null | undefined
 }
 export interface EncryptionKeys {
   readonly key: string
@@ -629,11 +655,13 @@ export interface KeySharedMeta {
   readonly keySharedMode: number
   readonly hashRanges: Array<IntRange>
   readonly allowOutOfOrderDelivery: boolean
+  readonly entryBucketDispatch: boolean
 }
 export interface KeySharedMetaInput {
   readonly keySharedMode: number
   readonly hashRanges?: ReadonlyArray<IntRangeInput> | null | undefined
   readonly allowOutOfOrderDelivery?: boolean | null | undefined
+  readonly entryBucketDispatch?: boolean | null | undefined
 }
 export interface IntRange {
   readonly start: number
@@ -958,10 +986,12 @@ export interface CommandGetOrCreateSchemaResponseInput {
 export interface CommandTcClientConnectRequest {
   readonly requestId: Long
   readonly tcId: Long
+  readonly scalable: boolean
 }
 export interface CommandTcClientConnectRequestInput {
   readonly requestId: U64Input
   readonly tcId: U64Input
+  readonly scalable?: boolean | null | undefined
 }
 export interface CommandTcClientConnectResponse {
   readonly requestId: Long
@@ -977,11 +1007,13 @@ export interface CommandNewTxn {
   readonly requestId: Long
   readonly txnTtlSeconds: Long
   readonly tcId: Long
+  readonly scalable: boolean
 }
 export interface CommandNewTxnInput {
   readonly requestId: U64Input
   readonly txnTtlSeconds?: U64Input | null | undefined
   readonly tcId?: U64Input | null | undefined
+  readonly scalable?: boolean | null | undefined
 }
 export interface CommandNewTxnResponse {
   readonly requestId: Long
@@ -1002,12 +1034,14 @@ export interface CommandAddPartitionToTxn {
   readonly txnidLeastBits: Long
   readonly txnidMostBits: Long
   readonly partitions: Array<string>
+  readonly scalable: boolean
 }
 export interface CommandAddPartitionToTxnInput {
   readonly requestId: U64Input
   readonly txnidLeastBits?: U64Input | null | undefined
   readonly txnidMostBits?: U64Input | null | undefined
   readonly partitions?: ReadonlyArray<string> | null | undefined
+  readonly scalable?: boolean | null | undefined
 }
 export interface CommandAddPartitionToTxnResponse {
   readonly requestId: Long
@@ -1036,12 +1070,14 @@ export interface CommandAddSubscriptionToTxn {
   readonly txnidLeastBits: Long
   readonly txnidMostBits: Long
   readonly subscription: Array<Subscription>
+  readonly scalable: boolean
 }
 export interface CommandAddSubscriptionToTxnInput {
   readonly requestId: U64Input
   readonly txnidLeastBits?: U64Input | null | undefined
   readonly txnidMostBits?: U64Input | null | undefined
   readonly subscription?: ReadonlyArray<SubscriptionInput> | null | undefined
+  readonly scalable?: boolean | null | undefined
 }
 export interface CommandAddSubscriptionToTxnResponse {
   readonly requestId: Long
@@ -1062,12 +1098,14 @@ export interface CommandEndTxn {
   readonly txnidLeastBits: Long
   readonly txnidMostBits: Long
   readonly txnAction: number
+  readonly scalable: boolean
 }
 export interface CommandEndTxnInput {
   readonly requestId: U64Input
   readonly txnidLeastBits?: U64Input | null | undefined
   readonly txnidMostBits?: U64Input | null | undefined
   readonly txnAction?: number | null | undefined
+  readonly scalable?: boolean | null | undefined
 }
 export interface CommandEndTxnResponse {
   readonly requestId: Long
@@ -1158,24 +1196,66 @@ export interface CommandScalableTopicUpdate {
   readonly dag?: ScalableTopicDAG | null | undefined
   readonly error: number
   readonly message: string
+  readonly resolvedTopicName: string
 }
 export interface CommandScalableTopicUpdateInput {
   readonly sessionId: U64Input
   readonly dag?: ScalableTopicDAGInput | null | undefined
   readonly error?: number | null | undefined
   readonly message?: string | null | undefined
+  readonly resolvedTopicName?: string | null | undefined
 }
 export interface ScalableTopicDAG {
+  readonly epoch: Long
   readonly segments: Array<SegmentInfoProto>
+  readonly segmentBrokers: Array<SegmentBrokerAddress>
+  readonly controllerBrokerUrl: string
+  readonly controllerBrokerUrlTls: string
 }
 export interface ScalableTopicDAGInput {
+  readonly epoch: U64Input
   readonly segments?: ReadonlyArray<SegmentInfoProtoInput> | null | undefined
+  readonly segmentBrokers?: ReadonlyArray<SegmentBrokerAddressInput> | null | undefined
+  readonly controllerBrokerUrl?: string | null | undefined
+  readonly controllerBrokerUrlTls?: string | null | undefined
 }
 export interface SegmentInfoProto {
+  readonly segmentId: Long
+  readonly hashStart: number
+  readonly hashEnd: number
+  readonly state: number
+  readonly parentIds: Array<Long>
+  readonly childIds: Array<Long>
+  readonly createdAtEpoch: Long
+  readonly sealedAtEpoch: Long
+  readonly createdAtMs: Long
+  readonly sealedAtMs: Long
   readonly legacyTopicName: string
+  readonly entryBucketSplits: Array<number>
 }
 export interface SegmentInfoProtoInput {
+  readonly segmentId: U64Input
+  readonly hashStart: number
+  readonly hashEnd: number
+  readonly state: number
+  readonly parentIds?: ReadonlyArray<U64Input> | null | undefined
+  readonly childIds?: ReadonlyArray<U64Input> | null | undefined
+  readonly createdAtEpoch: U64Input
+  readonly sealedAtEpoch?: U64Input | null | undefined
+  readonly createdAtMs: U64Input
+  readonly sealedAtMs?: U64Input | null | undefined
   readonly legacyTopicName?: string | null | undefined
+  readonly entryBucketSplits?: ReadonlyArray<number> | null | undefined
+}
+export interface SegmentBrokerAddress {
+  readonly segmentId: Long
+  readonly brokerUrl: string
+  readonly brokerUrlTls: string
+}
+export interface SegmentBrokerAddressInput {
+  readonly segmentId: U64Input
+  readonly brokerUrl: string
+  readonly brokerUrlTls?: string | null | undefined
 }
 export interface CommandScalableTopicClose {
   readonly sessionId: Long
@@ -1183,10 +1263,164 @@ export interface CommandScalableTopicClose {
 export interface CommandScalableTopicCloseInput {
   readonly sessionId: U64Input
 }
+export interface CommandScalableTopicSubscribe {
+  readonly requestId: Long
+  readonly topic: string
+  readonly subscription: string
+  readonly consumerName: string
+  readonly consumerId: Long
+  readonly consumerType: number
+}
+export interface CommandScalableTopicSubscribeInput {
+  readonly requestId: U64Input
+  readonly topic: string
+  readonly subscription: string
+  readonly consumerName: string
+  readonly consumerId: U64Input
+  readonly consumerType: number
+}
+export interface CommandScalableTopicSubscribeResponse {
+  readonly requestId: Long
+  readonly error: number
+  readonly message: string
+  readonly assignment?: ScalableConsumerAssignment | null | undefined
+}
+export interface CommandScalableTopicSubscribeResponseInput {
+  readonly requestId: U64Input
+  readonly error?: number | null | undefined
+  readonly message?: string | null | undefined
+  readonly assignment?: ScalableConsumerAssignmentInput | null | undefined
+}
+export interface CommandScalableTopicAssignmentUpdate {
+  readonly consumerId: Long
+  readonly assignment: ScalableConsumerAssignment
+}
+export interface CommandScalableTopicAssignmentUpdateInput {
+  readonly consumerId: U64Input
+  readonly assignment: ScalableConsumerAssignmentInput
+}
+export interface ScalableConsumerAssignment {
+  readonly layoutEpoch: Long
+  readonly segments: Array<ScalableAssignedSegment>
+}
+export interface ScalableConsumerAssignmentInput {
+  readonly layoutEpoch: U64Input
+  readonly segments?: ReadonlyArray<ScalableAssignedSegmentInput> | null | undefined
+}
+export interface ScalableAssignedSegment {
+  readonly segmentId: Long
+  readonly hashStart: number
+  readonly hashEnd: number
+  readonly segmentTopic: string
+  readonly bucketRanges: Array<IntRange>
+}
+export interface ScalableAssignedSegmentInput {
+  readonly segmentId: U64Input
+  readonly hashStart: number
+  readonly hashEnd: number
+  readonly segmentTopic: string
+  readonly bucketRanges?: ReadonlyArray<IntRangeInput> | null | undefined
+}
+export interface CommandScalableTopicUnsubscribe {
+  readonly requestId: Long
+  readonly consumerId: Long
+}
+export interface CommandScalableTopicUnsubscribeInput {
+  readonly requestId: U64Input
+  readonly consumerId: U64Input
+}
+export interface CommandWatchScalableTopics {
+  readonly watchId: Long
+  readonly namespace: string
+  readonly propertyFilters: Array<KeyValue>
+  readonly currentHash: string
+}
+export interface CommandWatchScalableTopicsInput {
+  readonly watchId: U64Input
+  readonly namespace: string
+  readonly propertyFilters?: ReadonlyArray<KeyValueInput> | null | undefined
+  readonly currentHash?: string | null | undefined
+}
+export interface CommandWatchScalableTopicsUpdate {
+  readonly watchId: Long
+  readonly snapshot?: ScalableTopicsSnapshot | null | undefined
+  readonly diff?: ScalableTopicsDiff | null | undefined
+  readonly error: number
+  readonly message: string
+}
+export interface CommandWatchScalableTopicsUpdateInput {
+  readonly watchId: U64Input
+  readonly snapshot?: ScalableTopicsSnapshotInput | null | undefined
+  readonly diff?: ScalableTopicsDiffInput | null | undefined
+  readonly error?: number | null | undefined
+  readonly message?: string | null | undefined
+}
+export interface ScalableTopicsSnapshot {
+  readonly topics: Array<string>
+}
+export interface ScalableTopicsSnapshotInput {
+  readonly topics?: ReadonlyArray<string> | null | undefined
+}
+export interface ScalableTopicsDiff {
+  readonly added: Array<string>
+  readonly removed: Array<string>
+}
+export interface ScalableTopicsDiffInput {
+  readonly added?: ReadonlyArray<string> | null | undefined
+  readonly removed?: ReadonlyArray<string> | null | undefined
+}
+export interface CommandWatchScalableTopicsClose {
+  readonly watchId: Long
+}
+export interface CommandWatchScalableTopicsCloseInput {
+  readonly watchId: U64Input
+}
+export interface CommandWatchTcAssignments {
+  readonly watchId: Long
+}
+export interface CommandWatchTcAssignmentsInput {
+  readonly watchId: U64Input
+}
+export interface CommandWatchTcAssignmentsUpdate {
+  readonly watchId: Long
+  readonly snapshot?: TcAssignmentsSnapshot | null | undefined
+  readonly error: number
+  readonly message: string
+}
+export interface CommandWatchTcAssignmentsUpdateInput {
+  readonly watchId: U64Input
+  readonly snapshot?: TcAssignmentsSnapshotInput | null | undefined
+  readonly error?: number | null | undefined
+  readonly message?: string | null | undefined
+}
+export interface TcAssignmentsSnapshot {
+  readonly parallelism: number
+  readonly assignments: Array<TcAssignment>
+}
+export interface TcAssignmentsSnapshotInput {
+  readonly parallelism: number
+  readonly assignments?: ReadonlyArray<TcAssignmentInput> | null | undefined
+}
+export interface TcAssignment {
+  readonly tcId: Long
+  readonly brokerServiceUrl: string
+  readonly brokerServiceUrlTls: string
+}
+export interface TcAssignmentInput {
+  readonly tcId: U64Input
+  readonly brokerServiceUrl?: string | null | undefined
+  readonly brokerServiceUrlTls?: string | null | undefined
+}
+export interface CommandWatchTcAssignmentsClose {
+  readonly watchId: Long
+}
+export interface CommandWatchTcAssignmentsCloseInput {
+  readonly watchId: U64Input
+}
 
 export namespace pulsar {
   namespace proto {
-    const BaseCommand: MessageCodec<BaseCommandInput, BaseCommand> & { readonly Type: { readonly CONNECT: 2; readonly CONNECTED: 3; readonly SUBSCRIBE: 4; readonly PRODUCER: 5; readonly SEND: 6; readonly SEND_RECEIPT: 7; readonly SEND_ERROR: 8; readonly MESSAGE: 9; readonly ACK: 10; readonly FLOW: 11; readonly UNSUBSCRIBE: 12; readonly SUCCESS: 13; readonly ERROR: 14; readonly CLOSE_PRODUCER: 15; readonly CLOSE_CONSUMER: 16; readonly PRODUCER_SUCCESS: 17; readonly PING: 18; readonly PONG: 19; readonly REDELIVER_UNACKNOWLEDGED_MESSAGES: 20; readonly PARTITIONED_METADATA: 21; readonly PARTITIONED_METADATA_RESPONSE: 22; readonly LOOKUP: 23; readonly LOOKUP_RESPONSE: 24; readonly CONSUMER_STATS: 25; readonly CONSUMER_STATS_RESPONSE: 26; readonly REACHED_END_OF_TOPIC: 27; readonly SEEK: 28; readonly GET_LAST_MESSAGE_ID: 29; readonly GET_LAST_MESSAGE_ID_RESPONSE: 30; readonly ACTIVE_CONSUMER_CHANGE: 31; readonly GET_TOPICS_OF_NAMESPACE: 32; readonly GET_TOPICS_OF_NAMESPACE_RESPONSE: 33; readonly GET_SCHEMA: 34; readonly GET_SCHEMA_RESPONSE: 35; readonly AUTH_CHALLENGE: 36; readonly AUTH_RESPONSE: 37; readonly ACK_RESPONSE: 38; readonly GET_OR_CREATE_SCHEMA: 39; readonly GET_OR_CREATE_SCHEMA_RESPONSE: 40; readonly NEW_TXN: 50; readonly NEW_TXN_RESPONSE: 51; readonly ADD_PARTITION_TO_TXN: 52; readonly ADD_PARTITION_TO_TXN_RESPONSE: 53; readonly ADD_SUBSCRIPTION_TO_TXN: 54; readonly ADD_SUBSCRIPTION_TO_TXN_RESPONSE: 55; readonly END_TXN: 56; readonly END_TXN_RESPONSE: 57; readonly END_TXN_ON_PARTITION: 58; readonly END_TXN_ON_PARTITION_RESPONSE: 59; readonly END_TXN_ON_SUBSCRIPTION: 60; readonly END_TXN_ON_SUBSCRIPTION_RESPONSE: 61; readonly TC_CLIENT_CONNECT_REQUEST: 62; readonly TC_CLIENT_CONNECT_RESPONSE: 63; readonly WATCH_TOPIC_LIST: 64; readonly WATCH_TOPIC_LIST_SUCCESS: 65; readonly WATCH_TOPIC_UPDATE: 66; readonly WATCH_TOPIC_LIST_CLOSE: 67; readonly TOPIC_MIGRATED: 68; readonly SCALABLE_TOPIC_LOOKUP: 70; readonly SCALABLE_TOPIC_UPDATE: 71; readonly SCALABLE_TOPIC_CLOSE: 72 } }
+    const BaseCommand: MessageCodec<BaseCommandInput, BaseCommand> & { readonly Type: { readonly CONNECT: 2; readonly CONNECTED: 3; readonly SUBSCRIBE: 4; readonly PRODUCER: 5; readonly SEND: 6; readonly SEND_RECEIPT: 7; readonly SEND_ERROR: 8; readonly MESSAGE: 9; readonly ACK: 10; readonly FLOW: 11; readonly UNSUBSCRIBE: 12; readonly SUCCESS: 13; readonly ERROR: 14; readonly CLOSE_PRODUCER: 15; readonly CLOSE_CONSUMER: 16; readonly PRODUCER_SUCCESS: 17; readonly PING: 18; readonly PONG: 19; readonly REDELIVER_UNACKNOWLEDGED_MESSAGES: 20; readonly PARTITIONED_METADATA: 21; readonly PARTITIONED_METADATA_RESPONSE: 22; readonly LOOKUP: 23; readonly LOOKUP_RESPONSE: 24; readonly CONSUMER_STATS: 25; readonly CONSUMER_STATS_RESPONSE: 26; readonly REACHED_END_OF_TOPIC: 27; readonly SEEK: 28; readonly GET_LAST_MESSAGE_ID: 29; readonly GET_LAST_MESSAGE_ID_RESPONSE: 30; readonly ACTIVE_CONSUMER_CHANGE: 31; readonly GET_TOPICS_OF_NAMESPACE: 32; readonly GET_TOPICS_OF_NAMESPACE_RESPONSE: 33; readonly GET_SCHEMA: 34; readonly GET_SCHEMA_RESPONSE: 35; readonly AUTH_CHALLENGE: 36; readonly AUTH_RESPONSE: 37; readonly ACK_RESPONSE: 38; readonly GET_OR_CREATE_SCHEMA: 39; readonly GET_OR_CREATE_SCHEMA_RESPONSE: 40; readonly NEW_TXN: 50; readonly NEW_TXN_RESPONSE: 51; readonly ADD_PARTITION_TO_TXN: 52; readonly ADD_PARTITION_TO_TXN_RESPONSE: 53; readonly ADD_SUBSCRIPTION_TO_TXN: 54; readonly ADD_SUBSCRIPTION_TO_TXN_RESPONSE: 55; readonly END_TXN: 56; readonly END_TXN_RESPONSE: 57; readonly END_TXN_ON_PARTITION: 58; readonly END_TXN_ON_PARTITION_RESPONSE: 59; readonly END_TXN_ON_SUBSCRIPTION: 60; readonly END_TXN_ON_SUBSCRIPTION_RESPONSE: 61; readonly TC_CLIENT_CONNECT_REQUEST: 62; readonly TC_CLIENT_CONNECT_RESPONSE: 63; readonly WATCH_TOPIC_LIST: 64; readonly WATCH_TOPIC_LIST_SUCCESS: 65; readonly WATCH_TOPIC_UPDATE: 66; readonly WATCH_TOPIC_LIST_CLOSE: 67; readonly TOPIC_MIGRATED: 68; readonly SCALABLE_TOPIC_LOOKUP: 70; readonly SCALABLE_TOPIC_UPDATE: 71; readonly SCALABLE_TOPIC_CLOSE: 72; readonly SCALABLE_TOPIC_SUBSCRIBE: 73; readonly SCALABLE_TOPIC_SUBSCRIBE_RESPONSE: 74; readonly SCALABLE_TOPIC_ASSIGNMENT_UPDATE: 75; readonly WATCH_SCALABLE_TOPICS: 76; readonly WATCH_SCALABLE_TOPICS_UPDATE: 77; readonly WATCH_SCALABLE_TOPICS_CLOSE: 78; readonly WATCH_TC_ASSIGNMENTS: 79; readonly WATCH_TC_ASSIGNMENTS_UPDATE: 80; readonly WATCH_TC_ASSIGNMENTS_CLOSE: 81; readonly SCALABLE_TOPIC_UNSUBSCRIBE: 82 } }
     const CommandSuccess: MessageCodec<CommandSuccessInput, CommandSuccess>
     const CommandError: MessageCodec<CommandErrorInput, CommandError>
     const ServerError: { readonly UnknownError: 0; readonly MetadataError: 1; readonly PersistenceError: 2; readonly AuthenticationError: 3; readonly AuthorizationError: 4; readonly ConsumerBusy: 5; readonly ServiceNotReady: 6; readonly ProducerBlockedQuotaExceededError: 7; readonly ProducerBlockedQuotaExceededException: 8; readonly ChecksumError: 9; readonly UnsupportedVersionError: 10; readonly TopicNotFound: 11; readonly SubscriptionNotFound: 12; readonly ConsumerNotFound: 13; readonly TooManyRequests: 14; readonly TopicTerminatedError: 15; readonly ProducerBusy: 16; readonly InvalidTopicName: 17; readonly IncompatibleSchema: 18; readonly ConsumerAssignError: 19; readonly TransactionCoordinatorNotFound: 20; readonly InvalidTxnStatus: 21; readonly NotAllowedError: 22; readonly TransactionConflict: 23; readonly TransactionNotFound: 24; readonly ProducerFenced: 25 }
@@ -1270,6 +1504,25 @@ export namespace pulsar {
     const CommandScalableTopicUpdate: MessageCodec<CommandScalableTopicUpdateInput, CommandScalableTopicUpdate>
     const ScalableTopicDAG: MessageCodec<ScalableTopicDAGInput, ScalableTopicDAG>
     const SegmentInfoProto: MessageCodec<SegmentInfoProtoInput, SegmentInfoProto>
+    const SegmentState: { readonly ACTIVE: 0; readonly SEALED: 1 }
+    const SegmentBrokerAddress: MessageCodec<SegmentBrokerAddressInput, SegmentBrokerAddress>
     const CommandScalableTopicClose: MessageCodec<CommandScalableTopicCloseInput, CommandScalableTopicClose>
+    const CommandScalableTopicSubscribe: MessageCodec<CommandScalableTopicSubscribeInput, CommandScalableTopicSubscribe>
+    const ScalableConsumerType: { readonly STREAM: 0; readonly CHECKPOINT: 1 }
+    const CommandScalableTopicSubscribeResponse: MessageCodec<CommandScalableTopicSubscribeResponseInput, CommandScalableTopicSubscribeResponse>
+    const CommandScalableTopicAssignmentUpdate: MessageCodec<CommandScalableTopicAssignmentUpdateInput, CommandScalableTopicAssignmentUpdate>
+    const ScalableConsumerAssignment: MessageCodec<ScalableConsumerAssignmentInput, ScalableConsumerAssignment>
+    const ScalableAssignedSegment: MessageCodec<ScalableAssignedSegmentInput, ScalableAssignedSegment>
+    const CommandScalableTopicUnsubscribe: MessageCodec<CommandScalableTopicUnsubscribeInput, CommandScalableTopicUnsubscribe>
+    const CommandWatchScalableTopics: MessageCodec<CommandWatchScalableTopicsInput, CommandWatchScalableTopics>
+    const CommandWatchScalableTopicsUpdate: MessageCodec<CommandWatchScalableTopicsUpdateInput, CommandWatchScalableTopicsUpdate>
+    const ScalableTopicsSnapshot: MessageCodec<ScalableTopicsSnapshotInput, ScalableTopicsSnapshot>
+    const ScalableTopicsDiff: MessageCodec<ScalableTopicsDiffInput, ScalableTopicsDiff>
+    const CommandWatchScalableTopicsClose: MessageCodec<CommandWatchScalableTopicsCloseInput, CommandWatchScalableTopicsClose>
+    const CommandWatchTcAssignments: MessageCodec<CommandWatchTcAssignmentsInput, CommandWatchTcAssignments>
+    const CommandWatchTcAssignmentsUpdate: MessageCodec<CommandWatchTcAssignmentsUpdateInput, CommandWatchTcAssignmentsUpdate>
+    const TcAssignmentsSnapshot: MessageCodec<TcAssignmentsSnapshotInput, TcAssignmentsSnapshot>
+    const TcAssignment: MessageCodec<TcAssignmentInput, TcAssignment>
+    const CommandWatchTcAssignmentsClose: MessageCodec<CommandWatchTcAssignmentsCloseInput, CommandWatchTcAssignmentsClose>
   }
 }

@@ -86,6 +86,16 @@ export const pulsar = $root.pulsar = (() => {
             BaseCommand.prototype.scalableTopicLookup = null;
             BaseCommand.prototype.scalableTopicUpdate = null;
             BaseCommand.prototype.scalableTopicClose = null;
+            BaseCommand.prototype.scalableTopicSubscribe = null;
+            BaseCommand.prototype.scalableTopicSubscribeResponse = null;
+            BaseCommand.prototype.scalableTopicAssignmentUpdate = null;
+            BaseCommand.prototype.watchScalableTopics = null;
+            BaseCommand.prototype.watchScalableTopicsUpdate = null;
+            BaseCommand.prototype.watchScalableTopicsClose = null;
+            BaseCommand.prototype.watchTcAssignments = null;
+            BaseCommand.prototype.watchTcAssignmentsUpdate = null;
+            BaseCommand.prototype.watchTcAssignmentsClose = null;
+            BaseCommand.prototype.scalableTopicUnsubscribe = null;
 
             BaseCommand.encode = function (message, writer, _depth) {
                 if (!writer)
@@ -217,6 +227,26 @@ export const pulsar = $root.pulsar = (() => {
                     $root.pulsar.proto.CommandScalableTopicUpdate.encode(message.scalableTopicUpdate, writer.uint32(570).fork(), _depth + 1).ldelim();
                 if (message.scalableTopicClose != null && $Object.hasOwnProperty.call(message, "scalableTopicClose"))
                     $root.pulsar.proto.CommandScalableTopicClose.encode(message.scalableTopicClose, writer.uint32(578).fork(), _depth + 1).ldelim();
+                if (message.scalableTopicSubscribe != null && $Object.hasOwnProperty.call(message, "scalableTopicSubscribe"))
+                    $root.pulsar.proto.CommandScalableTopicSubscribe.encode(message.scalableTopicSubscribe, writer.uint32(586).fork(), _depth + 1).ldelim();
+                if (message.scalableTopicSubscribeResponse != null && $Object.hasOwnProperty.call(message, "scalableTopicSubscribeResponse"))
+                    $root.pulsar.proto.CommandScalableTopicSubscribeResponse.encode(message.scalableTopicSubscribeResponse, writer.uint32(594).fork(), _depth + 1).ldelim();
+                if (message.scalableTopicAssignmentUpdate != null && $Object.hasOwnProperty.call(message, "scalableTopicAssignmentUpdate"))
+                    $root.pulsar.proto.CommandScalableTopicAssignmentUpdate.encode(message.scalableTopicAssignmentUpdate, writer.uint32(602).fork(), _depth + 1).ldelim();
+                if (message.watchScalableTopics != null && $Object.hasOwnProperty.call(message, "watchScalableTopics"))
+                    $root.pulsar.proto.CommandWatchScalableTopics.encode(message.watchScalableTopics, writer.uint32(610).fork(), _depth + 1).ldelim();
+                if (message.watchScalableTopicsUpdate != null && $Object.hasOwnProperty.call(message, "watchScalableTopicsUpdate"))
+                    $root.pulsar.proto.CommandWatchScalableTopicsUpdate.encode(message.watchScalableTopicsUpdate, writer.uint32(618).fork(), _depth + 1).ldelim();
+                if (message.watchScalableTopicsClose != null && $Object.hasOwnProperty.call(message, "watchScalableTopicsClose"))
+                    $root.pulsar.proto.CommandWatchScalableTopicsClose.encode(message.watchScalableTopicsClose, writer.uint32(626).fork(), _depth + 1).ldelim();
+                if (message.watchTcAssignments != null && $Object.hasOwnProperty.call(message, "watchTcAssignments"))
+                    $root.pulsar.proto.CommandWatchTcAssignments.encode(message.watchTcAssignments, writer.uint32(634).fork(), _depth + 1).ldelim();
+                if (message.watchTcAssignmentsUpdate != null && $Object.hasOwnProperty.call(message, "watchTcAssignmentsUpdate"))
+                    $root.pulsar.proto.CommandWatchTcAssignmentsUpdate.encode(message.watchTcAssignmentsUpdate, writer.uint32(642).fork(), _depth + 1).ldelim();
+                if (message.watchTcAssignmentsClose != null && $Object.hasOwnProperty.call(message, "watchTcAssignmentsClose"))
+                    $root.pulsar.proto.CommandWatchTcAssignmentsClose.encode(message.watchTcAssignmentsClose, writer.uint32(650).fork(), _depth + 1).ldelim();
+                if (message.scalableTopicUnsubscribe != null && $Object.hasOwnProperty.call(message, "scalableTopicUnsubscribe"))
+                    $root.pulsar.proto.CommandScalableTopicUnsubscribe.encode(message.scalableTopicUnsubscribe, writer.uint32(658).fork(), _depth + 1).ldelim();
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -622,6 +652,66 @@ export const pulsar = $root.pulsar = (() => {
                             message.scalableTopicClose = $root.pulsar.proto.CommandScalableTopicClose.decode(reader, reader.size(), $undefined, _depth + 1, message.scalableTopicClose);
                             continue;
                         }
+                    case 73: {
+                            if (wireType !== 2)
+                                break;
+                            message.scalableTopicSubscribe = $root.pulsar.proto.CommandScalableTopicSubscribe.decode(reader, reader.size(), $undefined, _depth + 1, message.scalableTopicSubscribe);
+                            continue;
+                        }
+                    case 74: {
+                            if (wireType !== 2)
+                                break;
+                            message.scalableTopicSubscribeResponse = $root.pulsar.proto.CommandScalableTopicSubscribeResponse.decode(reader, reader.size(), $undefined, _depth + 1, message.scalableTopicSubscribeResponse);
+                            continue;
+                        }
+                    case 75: {
+                            if (wireType !== 2)
+                                break;
+                            message.scalableTopicAssignmentUpdate = $root.pulsar.proto.CommandScalableTopicAssignmentUpdate.decode(reader, reader.size(), $undefined, _depth + 1, message.scalableTopicAssignmentUpdate);
+                            continue;
+                        }
+                    case 76: {
+                            if (wireType !== 2)
+                                break;
+                            message.watchScalableTopics = $root.pulsar.proto.CommandWatchScalableTopics.decode(reader, reader.size(), $undefined, _depth + 1, message.watchScalableTopics);
+                            continue;
+                        }
+                    case 77: {
+                            if (wireType !== 2)
+                                break;
+                            message.watchScalableTopicsUpdate = $root.pulsar.proto.CommandWatchScalableTopicsUpdate.decode(reader, reader.size(), $undefined, _depth + 1, message.watchScalableTopicsUpdate);
+                            continue;
+                        }
+                    case 78: {
+                            if (wireType !== 2)
+                                break;
+                            message.watchScalableTopicsClose = $root.pulsar.proto.CommandWatchScalableTopicsClose.decode(reader, reader.size(), $undefined, _depth + 1, message.watchScalableTopicsClose);
+                            continue;
+                        }
+                    case 79: {
+                            if (wireType !== 2)
+                                break;
+                            message.watchTcAssignments = $root.pulsar.proto.CommandWatchTcAssignments.decode(reader, reader.size(), $undefined, _depth + 1, message.watchTcAssignments);
+                            continue;
+                        }
+                    case 80: {
+                            if (wireType !== 2)
+                                break;
+                            message.watchTcAssignmentsUpdate = $root.pulsar.proto.CommandWatchTcAssignmentsUpdate.decode(reader, reader.size(), $undefined, _depth + 1, message.watchTcAssignmentsUpdate);
+                            continue;
+                        }
+                    case 81: {
+                            if (wireType !== 2)
+                                break;
+                            message.watchTcAssignmentsClose = $root.pulsar.proto.CommandWatchTcAssignmentsClose.decode(reader, reader.size(), $undefined, _depth + 1, message.watchTcAssignmentsClose);
+                            continue;
+                        }
+                    case 82: {
+                            if (wireType !== 2)
+                                break;
+                            message.scalableTopicUnsubscribe = $root.pulsar.proto.CommandScalableTopicUnsubscribe.decode(reader, reader.size(), $undefined, _depth + 1, message.scalableTopicUnsubscribe);
+                            continue;
+                        }
                     }
                     reader.skipType(wireType, _depth, tag);
                     if (!reader.discardUnknown) {
@@ -704,6 +794,16 @@ export const pulsar = $root.pulsar = (() => {
                 values[valuesById[70] = "SCALABLE_TOPIC_LOOKUP"] = 70;
                 values[valuesById[71] = "SCALABLE_TOPIC_UPDATE"] = 71;
                 values[valuesById[72] = "SCALABLE_TOPIC_CLOSE"] = 72;
+                values[valuesById[73] = "SCALABLE_TOPIC_SUBSCRIBE"] = 73;
+                values[valuesById[74] = "SCALABLE_TOPIC_SUBSCRIBE_RESPONSE"] = 74;
+                values[valuesById[75] = "SCALABLE_TOPIC_ASSIGNMENT_UPDATE"] = 75;
+                values[valuesById[76] = "WATCH_SCALABLE_TOPICS"] = 76;
+                values[valuesById[77] = "WATCH_SCALABLE_TOPICS_UPDATE"] = 77;
+                values[valuesById[78] = "WATCH_SCALABLE_TOPICS_CLOSE"] = 78;
+                values[valuesById[79] = "WATCH_TC_ASSIGNMENTS"] = 79;
+                values[valuesById[80] = "WATCH_TC_ASSIGNMENTS_UPDATE"] = 80;
+                values[valuesById[81] = "WATCH_TC_ASSIGNMENTS_CLOSE"] = 81;
+                values[valuesById[82] = "SCALABLE_TOPIC_UNSUBSCRIBE"] = 82;
                 return values;
             })();
 
@@ -1477,6 +1577,7 @@ export const pulsar = $root.pulsar = (() => {
             FeatureFlags.prototype.supportsReplDedupByLidAndEid = false;
             FeatureFlags.prototype.supportsTopicWatcherReconcile = false;
             FeatureFlags.prototype.supportsScalableTopics = false;
+            FeatureFlags.prototype.supportsTcMetadataDiscovery = false;
 
             FeatureFlags.encode = function (message, writer, _depth) {
                 if (!writer)
@@ -1501,6 +1602,8 @@ export const pulsar = $root.pulsar = (() => {
                     writer.uint32(56).bool(message.supportsTopicWatcherReconcile);
                 if (message.supportsScalableTopics != null && $Object.hasOwnProperty.call(message, "supportsScalableTopics"))
                     writer.uint32(64).bool(message.supportsScalableTopics);
+                if (message.supportsTcMetadataDiscovery != null && $Object.hasOwnProperty.call(message, "supportsTcMetadataDiscovery"))
+                    writer.uint32(72).bool(message.supportsTcMetadataDiscovery);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -1580,6 +1683,12 @@ export const pulsar = $root.pulsar = (() => {
                             if (wireType !== 0)
                                 break;
                             message.supportsScalableTopics = reader.bool();
+                            continue;
+                        }
+                    case 9: {
+                            if (wireType !== 0)
+                                break;
+                            message.supportsTcMetadataDiscovery = reader.bool();
                             continue;
                         }
                     }
@@ -3637,6 +3746,8 @@ export const pulsar = $root.pulsar = (() => {
             MessageMetadata.prototype.nullPartitionKey = false;
             MessageMetadata.prototype.compactedBatchIndexes = $util.emptyArray;
             MessageMetadata.prototype.schemaId = $util.newBuffer([]);
+            MessageMetadata.prototype.entryHashMin = 0;
+            MessageMetadata.prototype.entryHashMax = 0;
 
             MessageMetadata.encode = function (message, writer, _depth) {
                 if (!writer)
@@ -3706,6 +3817,10 @@ export const pulsar = $root.pulsar = (() => {
                         writer.uint32(248).int32(message.compactedBatchIndexes[i]);
                 if (message.schemaId != null && $Object.hasOwnProperty.call(message, "schemaId"))
                     writer.uint32(258).bytes(message.schemaId);
+                if (message.entryHashMin != null && $Object.hasOwnProperty.call(message, "entryHashMin"))
+                    writer.uint32(264).int32(message.entryHashMin);
+                if (message.entryHashMax != null && $Object.hasOwnProperty.call(message, "entryHashMax"))
+                    writer.uint32(272).int32(message.entryHashMax);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -3931,6 +4046,18 @@ export const pulsar = $root.pulsar = (() => {
                             if (wireType !== 2)
                                 break;
                             message.schemaId = reader.bytes();
+                            continue;
+                        }
+                    case 33: {
+                            if (wireType !== 0)
+                                break;
+                            message.entryHashMin = reader.int32();
+                            continue;
+                        }
+                    case 34: {
+                            if (wireType !== 0)
+                                break;
+                            message.entryHashMax = reader.int32();
                             continue;
                         }
                     }
@@ -4621,6 +4748,7 @@ export const pulsar = $root.pulsar = (() => {
             KeySharedMeta.prototype.keySharedMode = 0;
             KeySharedMeta.prototype.hashRanges = $util.emptyArray;
             KeySharedMeta.prototype.allowOutOfOrderDelivery = false;
+            KeySharedMeta.prototype.entryBucketDispatch = false;
 
             KeySharedMeta.encode = function (message, writer, _depth) {
                 if (!writer)
@@ -4635,6 +4763,8 @@ export const pulsar = $root.pulsar = (() => {
                         $root.pulsar.proto.IntRange.encode(message.hashRanges[i], writer.uint32(26).fork(), _depth + 1).ldelim();
                 if (message.allowOutOfOrderDelivery != null && $Object.hasOwnProperty.call(message, "allowOutOfOrderDelivery"))
                     writer.uint32(32).bool(message.allowOutOfOrderDelivery);
+                if (message.entryBucketDispatch != null && $Object.hasOwnProperty.call(message, "entryBucketDispatch"))
+                    writer.uint32(40).bool(message.entryBucketDispatch);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -4686,6 +4816,12 @@ export const pulsar = $root.pulsar = (() => {
                             if (wireType !== 0)
                                 break;
                             message.allowOutOfOrderDelivery = reader.bool();
+                            continue;
+                        }
+                    case 5: {
+                            if (wireType !== 0)
+                                break;
+                            message.entryBucketDispatch = reader.bool();
                             continue;
                         }
                     }
@@ -7673,6 +7809,7 @@ export const pulsar = $root.pulsar = (() => {
 
             CommandTcClientConnectRequest.prototype.requestId = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             CommandTcClientConnectRequest.prototype.tcId = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            CommandTcClientConnectRequest.prototype.scalable = false;
 
             CommandTcClientConnectRequest.encode = function (message, writer, _depth) {
                 if (!writer)
@@ -7683,6 +7820,8 @@ export const pulsar = $root.pulsar = (() => {
                     throw $Error("max depth exceeded");
                 writer.uint32(8).uint64(message.requestId);
                 writer.uint32(16).uint64(message.tcId);
+                if (message.scalable != null && $Object.hasOwnProperty.call(message, "scalable"))
+                    writer.uint32(24).bool(message.scalable);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -7726,6 +7865,12 @@ export const pulsar = $root.pulsar = (() => {
                             if (wireType !== 0)
                                 break;
                             message.tcId = reader.uint64();
+                            continue;
+                        }
+                    case 3: {
+                            if (wireType !== 0)
+                                break;
+                            message.scalable = reader.bool();
                             continue;
                         }
                     }
@@ -7862,6 +8007,7 @@ export const pulsar = $root.pulsar = (() => {
             CommandNewTxn.prototype.requestId = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             CommandNewTxn.prototype.txnTtlSeconds = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             CommandNewTxn.prototype.tcId = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            CommandNewTxn.prototype.scalable = false;
 
             CommandNewTxn.encode = function (message, writer, _depth) {
                 if (!writer)
@@ -7875,6 +8021,8 @@ export const pulsar = $root.pulsar = (() => {
                     writer.uint32(16).uint64(message.txnTtlSeconds);
                 if (message.tcId != null && $Object.hasOwnProperty.call(message, "tcId"))
                     writer.uint32(24).uint64(message.tcId);
+                if (message.scalable != null && $Object.hasOwnProperty.call(message, "scalable"))
+                    writer.uint32(32).bool(message.scalable);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -7924,6 +8072,12 @@ export const pulsar = $root.pulsar = (() => {
                             if (wireType !== 0)
                                 break;
                             message.tcId = reader.uint64();
+                            continue;
+                        }
+                    case 4: {
+                            if (wireType !== 0)
+                                break;
+                            message.scalable = reader.bool();
                             continue;
                         }
                     }
@@ -8078,6 +8232,7 @@ export const pulsar = $root.pulsar = (() => {
             CommandAddPartitionToTxn.prototype.txnidLeastBits = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             CommandAddPartitionToTxn.prototype.txnidMostBits = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             CommandAddPartitionToTxn.prototype.partitions = $util.emptyArray;
+            CommandAddPartitionToTxn.prototype.scalable = false;
 
             CommandAddPartitionToTxn.encode = function (message, writer, _depth) {
                 if (!writer)
@@ -8094,6 +8249,8 @@ export const pulsar = $root.pulsar = (() => {
                 if (message.partitions != null && message.partitions.length)
                     for (let i = 0; i < message.partitions.length; ++i)
                         writer.uint32(34).string(message.partitions[i]);
+                if (message.scalable != null && $Object.hasOwnProperty.call(message, "scalable"))
+                    writer.uint32(40).bool(message.scalable);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -8151,6 +8308,12 @@ export const pulsar = $root.pulsar = (() => {
                             if (!(message.partitions && message.partitions.length))
                                 message.partitions = [];
                             message.partitions.push(reader.string());
+                            continue;
+                        }
+                    case 5: {
+                            if (wireType !== 0)
+                                break;
+                            message.scalable = reader.bool();
                             continue;
                         }
                     }
@@ -8395,6 +8558,7 @@ export const pulsar = $root.pulsar = (() => {
             CommandAddSubscriptionToTxn.prototype.txnidLeastBits = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             CommandAddSubscriptionToTxn.prototype.txnidMostBits = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             CommandAddSubscriptionToTxn.prototype.subscription = $util.emptyArray;
+            CommandAddSubscriptionToTxn.prototype.scalable = false;
 
             CommandAddSubscriptionToTxn.encode = function (message, writer, _depth) {
                 if (!writer)
@@ -8411,6 +8575,8 @@ export const pulsar = $root.pulsar = (() => {
                 if (message.subscription != null && message.subscription.length)
                     for (let i = 0; i < message.subscription.length; ++i)
                         $root.pulsar.proto.Subscription.encode(message.subscription[i], writer.uint32(34).fork(), _depth + 1).ldelim();
+                if (message.scalable != null && $Object.hasOwnProperty.call(message, "scalable"))
+                    writer.uint32(40).bool(message.scalable);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -8468,6 +8634,12 @@ export const pulsar = $root.pulsar = (() => {
                             if (!(message.subscription && message.subscription.length))
                                 message.subscription = [];
                             message.subscription.push($root.pulsar.proto.Subscription.decode(reader, reader.size(), $undefined, _depth + 1));
+                            continue;
+                        }
+                    case 5: {
+                            if (wireType !== 0)
+                                break;
+                            message.scalable = reader.bool();
                             continue;
                         }
                     }
@@ -8621,6 +8793,7 @@ export const pulsar = $root.pulsar = (() => {
             CommandEndTxn.prototype.txnidLeastBits = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             CommandEndTxn.prototype.txnidMostBits = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             CommandEndTxn.prototype.txnAction = 0;
+            CommandEndTxn.prototype.scalable = false;
 
             CommandEndTxn.encode = function (message, writer, _depth) {
                 if (!writer)
@@ -8636,6 +8809,8 @@ export const pulsar = $root.pulsar = (() => {
                     writer.uint32(24).uint64(message.txnidMostBits);
                 if (message.txnAction != null && $Object.hasOwnProperty.call(message, "txnAction"))
                     writer.uint32(32).int32(message.txnAction);
+                if (message.scalable != null && $Object.hasOwnProperty.call(message, "scalable"))
+                    writer.uint32(40).bool(message.scalable);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -8691,6 +8866,12 @@ export const pulsar = $root.pulsar = (() => {
                             if (wireType !== 0)
                                 break;
                             message.txnAction = reader.int32();
+                            continue;
+                        }
+                    case 5: {
+                            if (wireType !== 0)
+                                break;
+                            message.scalable = reader.bool();
                             continue;
                         }
                     }
@@ -9425,6 +9606,7 @@ export const pulsar = $root.pulsar = (() => {
             CommandScalableTopicUpdate.prototype.dag = null;
             CommandScalableTopicUpdate.prototype.error = 0;
             CommandScalableTopicUpdate.prototype.message = "";
+            CommandScalableTopicUpdate.prototype.resolvedTopicName = "";
 
             CommandScalableTopicUpdate.encode = function (message, writer, _depth) {
                 if (!writer)
@@ -9440,6 +9622,8 @@ export const pulsar = $root.pulsar = (() => {
                     writer.uint32(24).int32(message.error);
                 if (message.message != null && $Object.hasOwnProperty.call(message, "message"))
                     writer.uint32(34).string(message.message);
+                if (message.resolvedTopicName != null && $Object.hasOwnProperty.call(message, "resolvedTopicName"))
+                    writer.uint32(42).string(message.resolvedTopicName);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -9497,6 +9681,12 @@ export const pulsar = $root.pulsar = (() => {
                             message.message = reader.string();
                             continue;
                         }
+                    case 5: {
+                            if (wireType !== 2)
+                                break;
+                            message.resolvedTopicName = reader.string();
+                            continue;
+                        }
                     }
                     reader.skipType(wireType, _depth, tag);
                     if (!reader.discardUnknown) {
@@ -9523,13 +9713,18 @@ export const pulsar = $root.pulsar = (() => {
 
             const ScalableTopicDAG = function (properties) {
                 this.segments = [];
+                this.segmentBrokers = [];
                 if (properties)
                     for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
                         if (properties[keys[i]] != null && keys[i] !== "__proto__")
                             this[keys[i]] = properties[keys[i]];
             };
 
+            ScalableTopicDAG.prototype.epoch = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             ScalableTopicDAG.prototype.segments = $util.emptyArray;
+            ScalableTopicDAG.prototype.segmentBrokers = $util.emptyArray;
+            ScalableTopicDAG.prototype.controllerBrokerUrl = "";
+            ScalableTopicDAG.prototype.controllerBrokerUrlTls = "";
 
             ScalableTopicDAG.encode = function (message, writer, _depth) {
                 if (!writer)
@@ -9538,9 +9733,17 @@ export const pulsar = $root.pulsar = (() => {
                     _depth = 0;
                 if (_depth > $util.recursionLimit)
                     throw $Error("max depth exceeded");
+                writer.uint32(8).uint64(message.epoch);
                 if (message.segments != null && message.segments.length)
                     for (let i = 0; i < message.segments.length; ++i)
                         $root.pulsar.proto.SegmentInfoProto.encode(message.segments[i], writer.uint32(18).fork(), _depth + 1).ldelim();
+                if (message.segmentBrokers != null && message.segmentBrokers.length)
+                    for (let i = 0; i < message.segmentBrokers.length; ++i)
+                        $root.pulsar.proto.SegmentBrokerAddress.encode(message.segmentBrokers[i], writer.uint32(26).fork(), _depth + 1).ldelim();
+                if (message.controllerBrokerUrl != null && $Object.hasOwnProperty.call(message, "controllerBrokerUrl"))
+                    writer.uint32(34).string(message.controllerBrokerUrl);
+                if (message.controllerBrokerUrlTls != null && $Object.hasOwnProperty.call(message, "controllerBrokerUrlTls"))
+                    writer.uint32(42).string(message.controllerBrokerUrlTls);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -9574,12 +9777,38 @@ export const pulsar = $root.pulsar = (() => {
                     }
                     let wireType = tag & 7;
                     switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 0)
+                                break;
+                            message.epoch = reader.uint64();
+                            continue;
+                        }
                     case 2: {
                             if (wireType !== 2)
                                 break;
                             if (!(message.segments && message.segments.length))
                                 message.segments = [];
                             message.segments.push($root.pulsar.proto.SegmentInfoProto.decode(reader, reader.size(), $undefined, _depth + 1));
+                            continue;
+                        }
+                    case 3: {
+                            if (wireType !== 2)
+                                break;
+                            if (!(message.segmentBrokers && message.segmentBrokers.length))
+                                message.segmentBrokers = [];
+                            message.segmentBrokers.push($root.pulsar.proto.SegmentBrokerAddress.decode(reader, reader.size(), $undefined, _depth + 1));
+                            continue;
+                        }
+                    case 4: {
+                            if (wireType !== 2)
+                                break;
+                            message.controllerBrokerUrl = reader.string();
+                            continue;
+                        }
+                    case 5: {
+                            if (wireType !== 2)
+                                break;
+                            message.controllerBrokerUrlTls = reader.string();
                             continue;
                         }
                     }
@@ -9596,6 +9825,8 @@ export const pulsar = $root.pulsar = (() => {
                 }
                 if (_end !== $undefined)
                     throw $Error("missing end group");
+                if (!$Object.hasOwnProperty.call(message, "epoch"))
+                    throw $util.ProtocolError("missing required 'epoch'", { instance: message });
                 return message;
             };
 
@@ -9605,13 +9836,27 @@ export const pulsar = $root.pulsar = (() => {
         proto.SegmentInfoProto = (function() {
 
             const SegmentInfoProto = function (properties) {
+                this.parentIds = [];
+                this.childIds = [];
+                this.entryBucketSplits = [];
                 if (properties)
                     for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
                         if (properties[keys[i]] != null && keys[i] !== "__proto__")
                             this[keys[i]] = properties[keys[i]];
             };
 
+            SegmentInfoProto.prototype.segmentId = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            SegmentInfoProto.prototype.hashStart = 0;
+            SegmentInfoProto.prototype.hashEnd = 0;
+            SegmentInfoProto.prototype.state = 0;
+            SegmentInfoProto.prototype.parentIds = $util.emptyArray;
+            SegmentInfoProto.prototype.childIds = $util.emptyArray;
+            SegmentInfoProto.prototype.createdAtEpoch = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            SegmentInfoProto.prototype.sealedAtEpoch = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            SegmentInfoProto.prototype.createdAtMs = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            SegmentInfoProto.prototype.sealedAtMs = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             SegmentInfoProto.prototype.legacyTopicName = "";
+            SegmentInfoProto.prototype.entryBucketSplits = $util.emptyArray;
 
             SegmentInfoProto.encode = function (message, writer, _depth) {
                 if (!writer)
@@ -9620,8 +9865,27 @@ export const pulsar = $root.pulsar = (() => {
                     _depth = 0;
                 if (_depth > $util.recursionLimit)
                     throw $Error("max depth exceeded");
+                writer.uint32(8).uint64(message.segmentId);
+                writer.uint32(16).uint32(message.hashStart);
+                writer.uint32(24).uint32(message.hashEnd);
+                writer.uint32(32).int32(message.state);
+                if (message.parentIds != null && message.parentIds.length)
+                    for (let i = 0; i < message.parentIds.length; ++i)
+                        writer.uint32(40).uint64(message.parentIds[i]);
+                if (message.childIds != null && message.childIds.length)
+                    for (let i = 0; i < message.childIds.length; ++i)
+                        writer.uint32(48).uint64(message.childIds[i]);
+                writer.uint32(56).uint64(message.createdAtEpoch);
+                if (message.sealedAtEpoch != null && $Object.hasOwnProperty.call(message, "sealedAtEpoch"))
+                    writer.uint32(64).uint64(message.sealedAtEpoch);
+                writer.uint32(72).uint64(message.createdAtMs);
+                if (message.sealedAtMs != null && $Object.hasOwnProperty.call(message, "sealedAtMs"))
+                    writer.uint32(80).uint64(message.sealedAtMs);
                 if (message.legacyTopicName != null && $Object.hasOwnProperty.call(message, "legacyTopicName"))
                     writer.uint32(90).string(message.legacyTopicName);
+                if (message.entryBucketSplits != null && message.entryBucketSplits.length)
+                    for (let i = 0; i < message.entryBucketSplits.length; ++i)
+                        writer.uint32(96).uint32(message.entryBucketSplits[i]);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -9655,10 +9919,100 @@ export const pulsar = $root.pulsar = (() => {
                     }
                     let wireType = tag & 7;
                     switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 0)
+                                break;
+                            message.segmentId = reader.uint64();
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 0)
+                                break;
+                            message.hashStart = reader.uint32();
+                            continue;
+                        }
+                    case 3: {
+                            if (wireType !== 0)
+                                break;
+                            message.hashEnd = reader.uint32();
+                            continue;
+                        }
+                    case 4: {
+                            if (wireType !== 0)
+                                break;
+                            message.state = reader.int32();
+                            continue;
+                        }
+                    case 5: {
+                            if (wireType === 2) {
+                                if (!(message.parentIds && message.parentIds.length))
+                                    message.parentIds = [];
+                                reader.uint64s(message.parentIds);
+                                continue;
+                            }
+                            if (wireType !== 0)
+                                break;
+                            if (!(message.parentIds && message.parentIds.length))
+                                message.parentIds = [];
+                            message.parentIds.push(reader.uint64());
+                            continue;
+                        }
+                    case 6: {
+                            if (wireType === 2) {
+                                if (!(message.childIds && message.childIds.length))
+                                    message.childIds = [];
+                                reader.uint64s(message.childIds);
+                                continue;
+                            }
+                            if (wireType !== 0)
+                                break;
+                            if (!(message.childIds && message.childIds.length))
+                                message.childIds = [];
+                            message.childIds.push(reader.uint64());
+                            continue;
+                        }
+                    case 7: {
+                            if (wireType !== 0)
+                                break;
+                            message.createdAtEpoch = reader.uint64();
+                            continue;
+                        }
+                    case 8: {
+                            if (wireType !== 0)
+                                break;
+                            message.sealedAtEpoch = reader.uint64();
+                            continue;
+                        }
+                    case 9: {
+                            if (wireType !== 0)
+                                break;
+                            message.createdAtMs = reader.uint64();
+                            continue;
+                        }
+                    case 10: {
+                            if (wireType !== 0)
+                                break;
+                            message.sealedAtMs = reader.uint64();
+                            continue;
+                        }
                     case 11: {
                             if (wireType !== 2)
                                 break;
                             message.legacyTopicName = reader.string();
+                            continue;
+                        }
+                    case 12: {
+                            if (wireType === 2) {
+                                if (!(message.entryBucketSplits && message.entryBucketSplits.length))
+                                    message.entryBucketSplits = [];
+                                reader.uint32s(message.entryBucketSplits);
+                                continue;
+                            }
+                            if (wireType !== 0)
+                                break;
+                            if (!(message.entryBucketSplits && message.entryBucketSplits.length))
+                                message.entryBucketSplits = [];
+                            message.entryBucketSplits.push(reader.uint32());
                             continue;
                         }
                     }
@@ -9675,10 +10029,128 @@ export const pulsar = $root.pulsar = (() => {
                 }
                 if (_end !== $undefined)
                     throw $Error("missing end group");
+                if (!$Object.hasOwnProperty.call(message, "segmentId"))
+                    throw $util.ProtocolError("missing required 'segmentId'", { instance: message });
+                if (!$Object.hasOwnProperty.call(message, "hashStart"))
+                    throw $util.ProtocolError("missing required 'hashStart'", { instance: message });
+                if (!$Object.hasOwnProperty.call(message, "hashEnd"))
+                    throw $util.ProtocolError("missing required 'hashEnd'", { instance: message });
+                if (!$Object.hasOwnProperty.call(message, "state"))
+                    throw $util.ProtocolError("missing required 'state'", { instance: message });
+                if (!$Object.hasOwnProperty.call(message, "createdAtEpoch"))
+                    throw $util.ProtocolError("missing required 'createdAtEpoch'", { instance: message });
+                if (!$Object.hasOwnProperty.call(message, "createdAtMs"))
+                    throw $util.ProtocolError("missing required 'createdAtMs'", { instance: message });
                 return message;
             };
 
             return SegmentInfoProto;
+        })();
+
+        proto.SegmentState = (function() {
+            const valuesById = $Object.create(null), values = $Object.create(valuesById);
+            values[valuesById[0] = "ACTIVE"] = 0;
+            values[valuesById[1] = "SEALED"] = 1;
+            return values;
+        })();
+
+        proto.SegmentBrokerAddress = (function() {
+
+            const SegmentBrokerAddress = function (properties) {
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            SegmentBrokerAddress.prototype.segmentId = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            SegmentBrokerAddress.prototype.brokerUrl = "";
+            SegmentBrokerAddress.prototype.brokerUrlTls = "";
+
+            SegmentBrokerAddress.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                writer.uint32(8).uint64(message.segmentId);
+                writer.uint32(18).string(message.brokerUrl);
+                if (message.brokerUrlTls != null && $Object.hasOwnProperty.call(message, "brokerUrlTls"))
+                    writer.uint32(26).string(message.brokerUrlTls);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            SegmentBrokerAddress.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.pulsar.proto.SegmentBrokerAddress();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 0)
+                                break;
+                            message.segmentId = reader.uint64();
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 2)
+                                break;
+                            message.brokerUrl = reader.string();
+                            continue;
+                        }
+                    case 3: {
+                            if (wireType !== 2)
+                                break;
+                            message.brokerUrlTls = reader.string();
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                if (!$Object.hasOwnProperty.call(message, "segmentId"))
+                    throw $util.ProtocolError("missing required 'segmentId'", { instance: message });
+                if (!$Object.hasOwnProperty.call(message, "brokerUrl"))
+                    throw $util.ProtocolError("missing required 'brokerUrl'", { instance: message });
+                return message;
+            };
+
+            return SegmentBrokerAddress;
         })();
 
         proto.CommandScalableTopicClose = (function() {
@@ -9759,6 +10231,1591 @@ export const pulsar = $root.pulsar = (() => {
             };
 
             return CommandScalableTopicClose;
+        })();
+
+        proto.CommandScalableTopicSubscribe = (function() {
+
+            const CommandScalableTopicSubscribe = function (properties) {
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            CommandScalableTopicSubscribe.prototype.requestId = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            CommandScalableTopicSubscribe.prototype.topic = "";
+            CommandScalableTopicSubscribe.prototype.subscription = "";
+            CommandScalableTopicSubscribe.prototype.consumerName = "";
+            CommandScalableTopicSubscribe.prototype.consumerId = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            CommandScalableTopicSubscribe.prototype.consumerType = 0;
+
+            CommandScalableTopicSubscribe.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                writer.uint32(8).uint64(message.requestId);
+                writer.uint32(18).string(message.topic);
+                writer.uint32(26).string(message.subscription);
+                writer.uint32(34).string(message.consumerName);
+                writer.uint32(40).uint64(message.consumerId);
+                writer.uint32(48).int32(message.consumerType);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            CommandScalableTopicSubscribe.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.pulsar.proto.CommandScalableTopicSubscribe();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 0)
+                                break;
+                            message.requestId = reader.uint64();
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 2)
+                                break;
+                            message.topic = reader.string();
+                            continue;
+                        }
+                    case 3: {
+                            if (wireType !== 2)
+                                break;
+                            message.subscription = reader.string();
+                            continue;
+                        }
+                    case 4: {
+                            if (wireType !== 2)
+                                break;
+                            message.consumerName = reader.string();
+                            continue;
+                        }
+                    case 5: {
+                            if (wireType !== 0)
+                                break;
+                            message.consumerId = reader.uint64();
+                            continue;
+                        }
+                    case 6: {
+                            if (wireType !== 0)
+                                break;
+                            message.consumerType = reader.int32();
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                if (!$Object.hasOwnProperty.call(message, "requestId"))
+                    throw $util.ProtocolError("missing required 'requestId'", { instance: message });
+                if (!$Object.hasOwnProperty.call(message, "topic"))
+                    throw $util.ProtocolError("missing required 'topic'", { instance: message });
+                if (!$Object.hasOwnProperty.call(message, "subscription"))
+                    throw $util.ProtocolError("missing required 'subscription'", { instance: message });
+                if (!$Object.hasOwnProperty.call(message, "consumerName"))
+                    throw $util.ProtocolError("missing required 'consumerName'", { instance: message });
+                if (!$Object.hasOwnProperty.call(message, "consumerId"))
+                    throw $util.ProtocolError("missing required 'consumerId'", { instance: message });
+                if (!$Object.hasOwnProperty.call(message, "consumerType"))
+                    throw $util.ProtocolError("missing required 'consumerType'", { instance: message });
+                return message;
+            };
+
+            return CommandScalableTopicSubscribe;
+        })();
+
+        proto.ScalableConsumerType = (function() {
+            const valuesById = $Object.create(null), values = $Object.create(valuesById);
+            values[valuesById[0] = "STREAM"] = 0;
+            values[valuesById[1] = "CHECKPOINT"] = 1;
+            return values;
+        })();
+
+        proto.CommandScalableTopicSubscribeResponse = (function() {
+
+            const CommandScalableTopicSubscribeResponse = function (properties) {
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            CommandScalableTopicSubscribeResponse.prototype.requestId = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            CommandScalableTopicSubscribeResponse.prototype.error = 0;
+            CommandScalableTopicSubscribeResponse.prototype.message = "";
+            CommandScalableTopicSubscribeResponse.prototype.assignment = null;
+
+            CommandScalableTopicSubscribeResponse.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                writer.uint32(8).uint64(message.requestId);
+                if (message.error != null && $Object.hasOwnProperty.call(message, "error"))
+                    writer.uint32(16).int32(message.error);
+                if (message.message != null && $Object.hasOwnProperty.call(message, "message"))
+                    writer.uint32(26).string(message.message);
+                if (message.assignment != null && $Object.hasOwnProperty.call(message, "assignment"))
+                    $root.pulsar.proto.ScalableConsumerAssignment.encode(message.assignment, writer.uint32(34).fork(), _depth + 1).ldelim();
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            CommandScalableTopicSubscribeResponse.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.pulsar.proto.CommandScalableTopicSubscribeResponse();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 0)
+                                break;
+                            message.requestId = reader.uint64();
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 0)
+                                break;
+                            message.error = reader.int32();
+                            continue;
+                        }
+                    case 3: {
+                            if (wireType !== 2)
+                                break;
+                            message.message = reader.string();
+                            continue;
+                        }
+                    case 4: {
+                            if (wireType !== 2)
+                                break;
+                            message.assignment = $root.pulsar.proto.ScalableConsumerAssignment.decode(reader, reader.size(), $undefined, _depth + 1, message.assignment);
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                if (!$Object.hasOwnProperty.call(message, "requestId"))
+                    throw $util.ProtocolError("missing required 'requestId'", { instance: message });
+                return message;
+            };
+
+            return CommandScalableTopicSubscribeResponse;
+        })();
+
+        proto.CommandScalableTopicAssignmentUpdate = (function() {
+
+            const CommandScalableTopicAssignmentUpdate = function (properties) {
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            CommandScalableTopicAssignmentUpdate.prototype.consumerId = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            CommandScalableTopicAssignmentUpdate.prototype.assignment = null;
+
+            CommandScalableTopicAssignmentUpdate.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                writer.uint32(8).uint64(message.consumerId);
+                $root.pulsar.proto.ScalableConsumerAssignment.encode(message.assignment, writer.uint32(18).fork(), _depth + 1).ldelim();
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            CommandScalableTopicAssignmentUpdate.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.pulsar.proto.CommandScalableTopicAssignmentUpdate();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 0)
+                                break;
+                            message.consumerId = reader.uint64();
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 2)
+                                break;
+                            message.assignment = $root.pulsar.proto.ScalableConsumerAssignment.decode(reader, reader.size(), $undefined, _depth + 1, message.assignment);
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                if (!$Object.hasOwnProperty.call(message, "consumerId"))
+                    throw $util.ProtocolError("missing required 'consumerId'", { instance: message });
+                if (!$Object.hasOwnProperty.call(message, "assignment"))
+                    throw $util.ProtocolError("missing required 'assignment'", { instance: message });
+                return message;
+            };
+
+            return CommandScalableTopicAssignmentUpdate;
+        })();
+
+        proto.ScalableConsumerAssignment = (function() {
+
+            const ScalableConsumerAssignment = function (properties) {
+                this.segments = [];
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            ScalableConsumerAssignment.prototype.layoutEpoch = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            ScalableConsumerAssignment.prototype.segments = $util.emptyArray;
+
+            ScalableConsumerAssignment.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                writer.uint32(8).uint64(message.layoutEpoch);
+                if (message.segments != null && message.segments.length)
+                    for (let i = 0; i < message.segments.length; ++i)
+                        $root.pulsar.proto.ScalableAssignedSegment.encode(message.segments[i], writer.uint32(18).fork(), _depth + 1).ldelim();
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            ScalableConsumerAssignment.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.pulsar.proto.ScalableConsumerAssignment();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 0)
+                                break;
+                            message.layoutEpoch = reader.uint64();
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 2)
+                                break;
+                            if (!(message.segments && message.segments.length))
+                                message.segments = [];
+                            message.segments.push($root.pulsar.proto.ScalableAssignedSegment.decode(reader, reader.size(), $undefined, _depth + 1));
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                if (!$Object.hasOwnProperty.call(message, "layoutEpoch"))
+                    throw $util.ProtocolError("missing required 'layoutEpoch'", { instance: message });
+                return message;
+            };
+
+            return ScalableConsumerAssignment;
+        })();
+
+        proto.ScalableAssignedSegment = (function() {
+
+            const ScalableAssignedSegment = function (properties) {
+                this.bucketRanges = [];
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            ScalableAssignedSegment.prototype.segmentId = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            ScalableAssignedSegment.prototype.hashStart = 0;
+            ScalableAssignedSegment.prototype.hashEnd = 0;
+            ScalableAssignedSegment.prototype.segmentTopic = "";
+            ScalableAssignedSegment.prototype.bucketRanges = $util.emptyArray;
+
+            ScalableAssignedSegment.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                writer.uint32(8).uint64(message.segmentId);
+                writer.uint32(16).uint32(message.hashStart);
+                writer.uint32(24).uint32(message.hashEnd);
+                writer.uint32(34).string(message.segmentTopic);
+                if (message.bucketRanges != null && message.bucketRanges.length)
+                    for (let i = 0; i < message.bucketRanges.length; ++i)
+                        $root.pulsar.proto.IntRange.encode(message.bucketRanges[i], writer.uint32(42).fork(), _depth + 1).ldelim();
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            ScalableAssignedSegment.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.pulsar.proto.ScalableAssignedSegment();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 0)
+                                break;
+                            message.segmentId = reader.uint64();
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 0)
+                                break;
+                            message.hashStart = reader.uint32();
+                            continue;
+                        }
+                    case 3: {
+                            if (wireType !== 0)
+                                break;
+                            message.hashEnd = reader.uint32();
+                            continue;
+                        }
+                    case 4: {
+                            if (wireType !== 2)
+                                break;
+                            message.segmentTopic = reader.string();
+                            continue;
+                        }
+                    case 5: {
+                            if (wireType !== 2)
+                                break;
+                            if (!(message.bucketRanges && message.bucketRanges.length))
+                                message.bucketRanges = [];
+                            message.bucketRanges.push($root.pulsar.proto.IntRange.decode(reader, reader.size(), $undefined, _depth + 1));
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                if (!$Object.hasOwnProperty.call(message, "segmentId"))
+                    throw $util.ProtocolError("missing required 'segmentId'", { instance: message });
+                if (!$Object.hasOwnProperty.call(message, "hashStart"))
+                    throw $util.ProtocolError("missing required 'hashStart'", { instance: message });
+                if (!$Object.hasOwnProperty.call(message, "hashEnd"))
+                    throw $util.ProtocolError("missing required 'hashEnd'", { instance: message });
+                if (!$Object.hasOwnProperty.call(message, "segmentTopic"))
+                    throw $util.ProtocolError("missing required 'segmentTopic'", { instance: message });
+                return message;
+            };
+
+            return ScalableAssignedSegment;
+        })();
+
+        proto.CommandScalableTopicUnsubscribe = (function() {
+
+            const CommandScalableTopicUnsubscribe = function (properties) {
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            CommandScalableTopicUnsubscribe.prototype.requestId = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            CommandScalableTopicUnsubscribe.prototype.consumerId = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+
+            CommandScalableTopicUnsubscribe.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                writer.uint32(8).uint64(message.requestId);
+                writer.uint32(16).uint64(message.consumerId);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            CommandScalableTopicUnsubscribe.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.pulsar.proto.CommandScalableTopicUnsubscribe();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 0)
+                                break;
+                            message.requestId = reader.uint64();
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 0)
+                                break;
+                            message.consumerId = reader.uint64();
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                if (!$Object.hasOwnProperty.call(message, "requestId"))
+                    throw $util.ProtocolError("missing required 'requestId'", { instance: message });
+                if (!$Object.hasOwnProperty.call(message, "consumerId"))
+                    throw $util.ProtocolError("missing required 'consumerId'", { instance: message });
+                return message;
+            };
+
+            return CommandScalableTopicUnsubscribe;
+        })();
+
+        proto.CommandWatchScalableTopics = (function() {
+
+            const CommandWatchScalableTopics = function (properties) {
+                this.propertyFilters = [];
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            CommandWatchScalableTopics.prototype.watchId = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            CommandWatchScalableTopics.prototype.namespace = "";
+            CommandWatchScalableTopics.prototype.propertyFilters = $util.emptyArray;
+            CommandWatchScalableTopics.prototype.currentHash = "";
+
+            CommandWatchScalableTopics.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                writer.uint32(8).uint64(message.watchId);
+                writer.uint32(18).string(message.namespace);
+                if (message.propertyFilters != null && message.propertyFilters.length)
+                    for (let i = 0; i < message.propertyFilters.length; ++i)
+                        $root.pulsar.proto.KeyValue.encode(message.propertyFilters[i], writer.uint32(26).fork(), _depth + 1).ldelim();
+                if (message.currentHash != null && $Object.hasOwnProperty.call(message, "currentHash"))
+                    writer.uint32(34).string(message.currentHash);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            CommandWatchScalableTopics.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.pulsar.proto.CommandWatchScalableTopics();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 0)
+                                break;
+                            message.watchId = reader.uint64();
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 2)
+                                break;
+                            message.namespace = reader.string();
+                            continue;
+                        }
+                    case 3: {
+                            if (wireType !== 2)
+                                break;
+                            if (!(message.propertyFilters && message.propertyFilters.length))
+                                message.propertyFilters = [];
+                            message.propertyFilters.push($root.pulsar.proto.KeyValue.decode(reader, reader.size(), $undefined, _depth + 1));
+                            continue;
+                        }
+                    case 4: {
+                            if (wireType !== 2)
+                                break;
+                            message.currentHash = reader.string();
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                if (!$Object.hasOwnProperty.call(message, "watchId"))
+                    throw $util.ProtocolError("missing required 'watchId'", { instance: message });
+                if (!$Object.hasOwnProperty.call(message, "namespace"))
+                    throw $util.ProtocolError("missing required 'namespace'", { instance: message });
+                return message;
+            };
+
+            return CommandWatchScalableTopics;
+        })();
+
+        proto.CommandWatchScalableTopicsUpdate = (function() {
+
+            const CommandWatchScalableTopicsUpdate = function (properties) {
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            CommandWatchScalableTopicsUpdate.prototype.watchId = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            CommandWatchScalableTopicsUpdate.prototype.snapshot = null;
+            CommandWatchScalableTopicsUpdate.prototype.diff = null;
+            CommandWatchScalableTopicsUpdate.prototype.error = 0;
+            CommandWatchScalableTopicsUpdate.prototype.message = "";
+
+            CommandWatchScalableTopicsUpdate.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                writer.uint32(8).uint64(message.watchId);
+                if (message.snapshot != null && $Object.hasOwnProperty.call(message, "snapshot"))
+                    $root.pulsar.proto.ScalableTopicsSnapshot.encode(message.snapshot, writer.uint32(18).fork(), _depth + 1).ldelim();
+                if (message.diff != null && $Object.hasOwnProperty.call(message, "diff"))
+                    $root.pulsar.proto.ScalableTopicsDiff.encode(message.diff, writer.uint32(26).fork(), _depth + 1).ldelim();
+                if (message.error != null && $Object.hasOwnProperty.call(message, "error"))
+                    writer.uint32(32).int32(message.error);
+                if (message.message != null && $Object.hasOwnProperty.call(message, "message"))
+                    writer.uint32(42).string(message.message);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            CommandWatchScalableTopicsUpdate.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.pulsar.proto.CommandWatchScalableTopicsUpdate();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 0)
+                                break;
+                            message.watchId = reader.uint64();
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 2)
+                                break;
+                            message.snapshot = $root.pulsar.proto.ScalableTopicsSnapshot.decode(reader, reader.size(), $undefined, _depth + 1, message.snapshot);
+                            continue;
+                        }
+                    case 3: {
+                            if (wireType !== 2)
+                                break;
+                            message.diff = $root.pulsar.proto.ScalableTopicsDiff.decode(reader, reader.size(), $undefined, _depth + 1, message.diff);
+                            continue;
+                        }
+                    case 4: {
+                            if (wireType !== 0)
+                                break;
+                            message.error = reader.int32();
+                            continue;
+                        }
+                    case 5: {
+                            if (wireType !== 2)
+                                break;
+                            message.message = reader.string();
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                if (!$Object.hasOwnProperty.call(message, "watchId"))
+                    throw $util.ProtocolError("missing required 'watchId'", { instance: message });
+                return message;
+            };
+
+            return CommandWatchScalableTopicsUpdate;
+        })();
+
+        proto.ScalableTopicsSnapshot = (function() {
+
+            const ScalableTopicsSnapshot = function (properties) {
+                this.topics = [];
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            ScalableTopicsSnapshot.prototype.topics = $util.emptyArray;
+
+            ScalableTopicsSnapshot.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                if (message.topics != null && message.topics.length)
+                    for (let i = 0; i < message.topics.length; ++i)
+                        writer.uint32(10).string(message.topics[i]);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            ScalableTopicsSnapshot.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.pulsar.proto.ScalableTopicsSnapshot();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 2)
+                                break;
+                            if (!(message.topics && message.topics.length))
+                                message.topics = [];
+                            message.topics.push(reader.string());
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                return message;
+            };
+
+            return ScalableTopicsSnapshot;
+        })();
+
+        proto.ScalableTopicsDiff = (function() {
+
+            const ScalableTopicsDiff = function (properties) {
+                this.added = [];
+                this.removed = [];
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            ScalableTopicsDiff.prototype.added = $util.emptyArray;
+            ScalableTopicsDiff.prototype.removed = $util.emptyArray;
+
+            ScalableTopicsDiff.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                if (message.added != null && message.added.length)
+                    for (let i = 0; i < message.added.length; ++i)
+                        writer.uint32(10).string(message.added[i]);
+                if (message.removed != null && message.removed.length)
+                    for (let i = 0; i < message.removed.length; ++i)
+                        writer.uint32(18).string(message.removed[i]);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            ScalableTopicsDiff.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.pulsar.proto.ScalableTopicsDiff();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 2)
+                                break;
+                            if (!(message.added && message.added.length))
+                                message.added = [];
+                            message.added.push(reader.string());
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 2)
+                                break;
+                            if (!(message.removed && message.removed.length))
+                                message.removed = [];
+                            message.removed.push(reader.string());
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                return message;
+            };
+
+            return ScalableTopicsDiff;
+        })();
+
+        proto.CommandWatchScalableTopicsClose = (function() {
+
+            const CommandWatchScalableTopicsClose = function (properties) {
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            CommandWatchScalableTopicsClose.prototype.watchId = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+
+            CommandWatchScalableTopicsClose.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                writer.uint32(8).uint64(message.watchId);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            CommandWatchScalableTopicsClose.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.pulsar.proto.CommandWatchScalableTopicsClose();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 0)
+                                break;
+                            message.watchId = reader.uint64();
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                if (!$Object.hasOwnProperty.call(message, "watchId"))
+                    throw $util.ProtocolError("missing required 'watchId'", { instance: message });
+                return message;
+            };
+
+            return CommandWatchScalableTopicsClose;
+        })();
+
+        proto.CommandWatchTcAssignments = (function() {
+
+            const CommandWatchTcAssignments = function (properties) {
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            CommandWatchTcAssignments.prototype.watchId = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+
+            CommandWatchTcAssignments.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                writer.uint32(8).uint64(message.watchId);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            CommandWatchTcAssignments.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.pulsar.proto.CommandWatchTcAssignments();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 0)
+                                break;
+                            message.watchId = reader.uint64();
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                if (!$Object.hasOwnProperty.call(message, "watchId"))
+                    throw $util.ProtocolError("missing required 'watchId'", { instance: message });
+                return message;
+            };
+
+            return CommandWatchTcAssignments;
+        })();
+
+        proto.CommandWatchTcAssignmentsUpdate = (function() {
+
+            const CommandWatchTcAssignmentsUpdate = function (properties) {
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            CommandWatchTcAssignmentsUpdate.prototype.watchId = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            CommandWatchTcAssignmentsUpdate.prototype.snapshot = null;
+            CommandWatchTcAssignmentsUpdate.prototype.error = 0;
+            CommandWatchTcAssignmentsUpdate.prototype.message = "";
+
+            CommandWatchTcAssignmentsUpdate.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                writer.uint32(8).uint64(message.watchId);
+                if (message.snapshot != null && $Object.hasOwnProperty.call(message, "snapshot"))
+                    $root.pulsar.proto.TcAssignmentsSnapshot.encode(message.snapshot, writer.uint32(18).fork(), _depth + 1).ldelim();
+                if (message.error != null && $Object.hasOwnProperty.call(message, "error"))
+                    writer.uint32(24).int32(message.error);
+                if (message.message != null && $Object.hasOwnProperty.call(message, "message"))
+                    writer.uint32(34).string(message.message);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            CommandWatchTcAssignmentsUpdate.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.pulsar.proto.CommandWatchTcAssignmentsUpdate();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 0)
+                                break;
+                            message.watchId = reader.uint64();
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 2)
+                                break;
+                            message.snapshot = $root.pulsar.proto.TcAssignmentsSnapshot.decode(reader, reader.size(), $undefined, _depth + 1, message.snapshot);
+                            continue;
+                        }
+                    case 3: {
+                            if (wireType !== 0)
+                                break;
+                            message.error = reader.int32();
+                            continue;
+                        }
+                    case 4: {
+                            if (wireType !== 2)
+                                break;
+                            message.message = reader.string();
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                if (!$Object.hasOwnProperty.call(message, "watchId"))
+                    throw $util.ProtocolError("missing required 'watchId'", { instance: message });
+                return message;
+            };
+
+            return CommandWatchTcAssignmentsUpdate;
+        })();
+
+        proto.TcAssignmentsSnapshot = (function() {
+
+            const TcAssignmentsSnapshot = function (properties) {
+                this.assignments = [];
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            TcAssignmentsSnapshot.prototype.parallelism = 0;
+            TcAssignmentsSnapshot.prototype.assignments = $util.emptyArray;
+
+            TcAssignmentsSnapshot.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                writer.uint32(8).uint32(message.parallelism);
+                if (message.assignments != null && message.assignments.length)
+                    for (let i = 0; i < message.assignments.length; ++i)
+                        $root.pulsar.proto.TcAssignment.encode(message.assignments[i], writer.uint32(18).fork(), _depth + 1).ldelim();
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            TcAssignmentsSnapshot.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.pulsar.proto.TcAssignmentsSnapshot();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 0)
+                                break;
+                            message.parallelism = reader.uint32();
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 2)
+                                break;
+                            if (!(message.assignments && message.assignments.length))
+                                message.assignments = [];
+                            message.assignments.push($root.pulsar.proto.TcAssignment.decode(reader, reader.size(), $undefined, _depth + 1));
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                if (!$Object.hasOwnProperty.call(message, "parallelism"))
+                    throw $util.ProtocolError("missing required 'parallelism'", { instance: message });
+                return message;
+            };
+
+            return TcAssignmentsSnapshot;
+        })();
+
+        proto.TcAssignment = (function() {
+
+            const TcAssignment = function (properties) {
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            TcAssignment.prototype.tcId = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            TcAssignment.prototype.brokerServiceUrl = "";
+            TcAssignment.prototype.brokerServiceUrlTls = "";
+
+            TcAssignment.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                writer.uint32(8).uint64(message.tcId);
+                if (message.brokerServiceUrl != null && $Object.hasOwnProperty.call(message, "brokerServiceUrl"))
+                    writer.uint32(18).string(message.brokerServiceUrl);
+                if (message.brokerServiceUrlTls != null && $Object.hasOwnProperty.call(message, "brokerServiceUrlTls"))
+                    writer.uint32(26).string(message.brokerServiceUrlTls);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            TcAssignment.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.pulsar.proto.TcAssignment();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 0)
+                                break;
+                            message.tcId = reader.uint64();
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 2)
+                                break;
+                            message.brokerServiceUrl = reader.string();
+                            continue;
+                        }
+                    case 3: {
+                            if (wireType !== 2)
+                                break;
+                            message.brokerServiceUrlTls = reader.string();
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                if (!$Object.hasOwnProperty.call(message, "tcId"))
+                    throw $util.ProtocolError("missing required 'tcId'", { instance: message });
+                return message;
+            };
+
+            return TcAssignment;
+        })();
+
+        proto.CommandWatchTcAssignmentsClose = (function() {
+
+            const CommandWatchTcAssignmentsClose = function (properties) {
+                if (properties)
+                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
+                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
+                            this[keys[i]] = properties[keys[i]];
+            };
+
+            CommandWatchTcAssignmentsClose.prototype.watchId = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+
+            CommandWatchTcAssignmentsClose.encode = function (message, writer, _depth) {
+                if (!writer)
+                    writer = $Writer.create();
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $util.recursionLimit)
+                    throw $Error("max depth exceeded");
+                writer.uint32(8).uint64(message.watchId);
+                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
+                    for (let i = 0; i < message.$unknowns.length; ++i)
+                        writer.raw(message.$unknowns[i]);
+                return writer;
+            };
+
+            CommandWatchTcAssignmentsClose.decode = function (reader, length, _end, _depth, _target) {
+                if (!(reader instanceof $Reader))
+                    reader = $Reader.create(reader);
+                if (_depth === $undefined)
+                    _depth = 0;
+                if (_depth > $Reader.recursionLimit)
+                    throw $Error("max depth exceeded");
+                let end, message;
+                if (length === $undefined)
+                    end = reader.len;
+                else {
+                    end = reader.pos + length;
+                    if (end > reader.len)
+                        throw $RangeError("index out of range");
+                    length = reader.len;
+                    reader.len = end;
+                }
+                message = _target || new $root.pulsar.proto.CommandWatchTcAssignmentsClose();
+                while (reader.pos < end) {
+                    let start = reader.pos;
+                    let tag = reader.tag();
+                    if (tag === _end) {
+                        _end = $undefined;
+                        break;
+                    }
+                    let wireType = tag & 7;
+                    switch (tag >>>= 3) {
+                    case 1: {
+                            if (wireType !== 0)
+                                break;
+                            message.watchId = reader.uint64();
+                            continue;
+                        }
+                    }
+                    reader.skipType(wireType, _depth, tag);
+                    if (!reader.discardUnknown) {
+                        $util.makeProp(message, "$unknowns", false);
+                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
+                    }
+                }
+                if (length !== $undefined) {
+                    if (reader.pos !== end)
+                        throw $RangeError("index out of range");
+                    reader.len = length;
+                }
+                if (_end !== $undefined)
+                    throw $Error("missing end group");
+                if (!$Object.hasOwnProperty.call(message, "watchId"))
+                    throw $util.ProtocolError("missing required 'watchId'", { instance: message });
+                return message;
+            };
+
+            return CommandWatchTcAssignmentsClose;
         })();
 
         return proto;

@@ -117,7 +117,7 @@ const ofPulsar = (error: PulsarError.PulsarError, it: Circumstances): Failure =>
   const verb = it.command === "produce" ? "produce to" : it.command === "consume" ? "consume" : "use"
   const flag = it.isAdmin ? "--admin-url" : "--url"
   const url = `${flag} (or ${it.isAdmin ? "PULSAR_ADMIN_URL" : "PULSAR_URL"})`
-  if (reason._tag !== "InvalidConfigError" && reason.message.endsWith(TopicName.scalableUnsupported)) {
+  if (reason._tag !== "InvalidConfigError" && reason.message.endsWith(TopicName.useScalableName)) {
     return failure(`${topic}: ${reason.message}`, reason)
   }
   switch (reason._tag) {

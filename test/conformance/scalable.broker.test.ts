@@ -1,5 +1,5 @@
 /**
- * The scalable topics of Pulsar 5, which the client refuses in clear words. `npm run test:brokers` has such a broker.
+ * The classic name of a scalable topic, which the client refuses in clear words. `npm run test:brokers` has such a broker.
  */
 import { assert, describe } from "@effect/vitest"
 import { Effect, Fiber, Stream } from "effect"
@@ -24,7 +24,7 @@ describe.skipIf("missing" in given)("scalable topics", () => {
   const createScalable = (topic: Topic.Topic<string>) =>
     Effect.promise(() => api.request("PUT", `scalable/${pathOf(topic)}?numInitialSegments=1`))
   const namesIt = (topic: Topic.Topic<string>, text: string) => {
-    assert.include(text, `topic://${pathOf(topic)}; scalable topics are not supported`)
+    assert.include(text, `topic://${pathOf(topic)}; use that name`)
   }
   const fails = <A, R>(
     topic: Topic.Topic<string>,

@@ -11,11 +11,15 @@ import type { Question } from "./request.ts"
 const encode = (name: string): string => encodeURIComponent(name.toWellFormed())
 
 const pathOf = (topic: string): string => {
+  if (topic.startsWith("segment://")) {
+    const [tenant, namespace, ...local] = topic.slice("segment://".length).split("/")
+    return ["segment", tenant, namespace, local.join("/")].map(encode).join("/")
+  }
   const name = Result.getOrUndefined(TopicName.parse(topic))
   // The broker says what is wrong with a name that doesn't parse, such as that of a probe's topic.
   const parts = name === undefined
     ? [topic]
-    : [name.persistent ? "persistent" : "non-persistent", name.tenant, name.namespace, name.topic]
+    : [TopicName.domainOf(name), name.tenant, name.namespace, name.topic]
   return parts.map(encode).join("/")
 }
 

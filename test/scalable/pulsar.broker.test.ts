@@ -1,0 +1,25 @@
+/**
+ * Scalable topics on a real Pulsar 5: the one that PULSAR_5_URL and PULSAR_5_ADMIN_URL name, or one of this file's own.
+ */
+import { afterAll, beforeAll, describe, inject } from "vitest"
+import { type RunningBroker, startBroker } from "../pulsar/broker.ts"
+import { ofPulsar5, type ScalableBroker } from "./broker.ts"
+import { layouts } from "./layouts.ts"
+
+describe.skipIf("missing" in inject("broker"))("a real Pulsar 5", () => {
+  let own: RunningBroker | undefined
+  let broker: ScalableBroker
+  beforeAll(async () => {
+    const { PULSAR_5_ADMIN_URL, PULSAR_5_URL } = process.env
+    if (!PULSAR_5_URL) {
+      own = await startBroker({ version: "5.0.1", settings: { transactionCoordinatorEnabled: "true" } })
+    }
+    broker = await ofPulsar5(own?.serviceUrl ?? PULSAR_5_URL!, own?.adminUrl ?? PULSAR_5_ADMIN_URL!)
+  })
+  afterAll(() => own?.stop())
+
+  // These tests mostly wait, and each has its own topics and client.
+  describe.concurrent("side by side", () => {
+    layouts("layouts on Pulsar", () => broker)
+  })
+})

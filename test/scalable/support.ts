@@ -1,0 +1,43 @@
+/**
+ * What the suites of scalable topics share.
+ */
+import { assert } from "@effect/vitest"
+import { Effect, type Scope } from "effect"
+import { randomUUID } from "node:crypto"
+import { Codec, type PulsarClient, Topic } from "../../src/index.ts"
+import { testOn } from "../conformance/support.ts"
+import { keepingNamespace, type ScalableBroker } from "./broker.ts"
+
+export type Suite = (title: string, getBroker: () => ScalableBroker) => void
+
+type Body = (broker: ScalableBroker) => Effect.Effect<unknown, unknown, PulsarClient.PulsarClient | Scope.Scope>
+
+/** `slow` is for a test that waits for a real broker's timers, or runs for long. Only `npm run test:scalable` runs those. */
+export const testsOn = (getBroker: () => ScalableBroker) => {
+  const within = (millis: number) => (title: string, body: Body, options?: Omit<PulsarClient.Options, "serviceUrl">) =>
+    testOn(getBroker, millis)(title, () => body(getBroker()), options)
+  return { test: within(90_000), slow: process.env["SCALABLE"] === "all" ? within(1_200_000) : () => {} }
+}
+
+export const scalableName = (namespace = keepingNamespace) => `topic://${namespace}/t-${randomUUID()}`
+
+/** Creates a topic of texts. */
+export const scalableTopic = (broker: ScalableBroker, segments = 1, namespace?: string) =>
+  Effect.promise(async () => {
+    const topic = Topic.make(scalableName(namespace), { codec: Codec.string })
+    await broker.createScalable(topic.name, segments)
+    return topic
+  })
+
+/** The values `KEY:N` from `from` on, which go round some keys. */
+export const keyed = (count: number, keys = 20, from = 0): ReadonlyArray<string> =>
+  Array.from({ length: count }, (_, i) => `key${(from + i) % keys}:${from + i}`)
+
+export const byKey = (value: string) => ({ key: value.split(":")[0] })
+
+/** Each message once, and each key's messages in the order of their sending. */
+export const assertWhole = (received: ReadonlyArray<string>, sent: ReadonlyArray<string>): void => {
+  const grouped = (values: ReadonlyArray<string>) => ({ ...Object.groupBy(values, (value) => byKey(value).key) })
+  assert.strictEqual(received.length, sent.length, "the number of messages")
+  assert.deepStrictEqual(grouped(received), grouped(sent))
+}
