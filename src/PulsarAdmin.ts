@@ -8,6 +8,7 @@ import * as Context from "effect/Context"
 import * as Effect from "effect/Effect"
 import type { HttpClient } from "effect/http/HttpClient"
 import * as Layer from "effect/Layer"
+import { adminKey } from "./Client/subscriptionKeeper.ts"
 import type { Options, Service } from "./PulsarAdmin/admin.ts"
 import * as Diagnosis from "./PulsarAdmin/diagnosis.ts"
 import type { PulsarError } from "./PulsarError.ts"
@@ -41,9 +42,7 @@ export interface PulsarAdmin extends Service {}
  *
  * @category services
  */
-export const PulsarAdmin: Context.Service<PulsarAdmin, PulsarAdmin> = Context.Service<PulsarAdmin>(
-  "effect-pulsar/PulsarAdmin"
-)
+export const PulsarAdmin: Context.Service<PulsarAdmin, PulsarAdmin> = Context.Service<PulsarAdmin>(adminKey)
 
 /**
  * Makes an admin client. Sends no request. Fails with an `InvalidConfigError` for wrong options.

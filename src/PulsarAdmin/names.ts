@@ -16,6 +16,16 @@ export interface Target extends Parts.Part {
   readonly path: string
 }
 
+/** A scalable topic. It has no `path`, so that it fits no classic route. */
+export interface ScalableTarget {
+  readonly topic: string
+  readonly route: string
+  /** The path of its namespace. */
+  readonly namespace: string
+  /** The classic topic of the same name, which is another topic. */
+  readonly classic: Target
+}
+
 /** Validates a name, and encodes it as one segment of a URL path. */
 export const segmentOf = (what: string, name: string): Call<string> =>
   typeof name !== "string" || /^\.{0,2}$/.test(name) || !name.isWellFormed()
@@ -46,17 +56,31 @@ export const onName = <A>(operation: string, name: string, call: (segment: strin
 export const onNamespace = <A>(operation: string, namespace: string, call: (path: string) => Call<A>): Call<A> =>
   named(`${operation} ${namespace}`, Effect.flatMap(namespacePath(namespace), call))
 
-export const onTopic = <A>(operation: string, topic: string, call: (target: Target) => Call<A>): Call<A> => {
+/** A `topic://` name goes to `scalable`, and never to `call`: a classic route would act on the classic topic of that name. */
+export const onTopic = <A>(
+  operation: string,
+  topic: string,
+  call: (target: Target) => Call<A>,
+  scalable: (target: ScalableTarget) => Call<A> = noRoute
+): Call<A> => {
   const parsed = TopicName.parse(topic)
   if (parsed._tag === "Failure") return named(operation, invalid(parsed.failure))
-  const { namespace, persistent, tenant, topic: local } = parsed.success
+  const { namespace, tenant, topic: local } = parsed.success
   const name = TopicName.format(parsed.success)
-  const target = Effect.map(
-    Effect.all([namespacePath(`${tenant}/${namespace}`), segmentOf("topic", local)]),
-    (parts): Target => ({
-      ...Parts.partOf(name),
-      path: [persistent ? "persistent" : "non-persistent", ...parts].join("/")
-    })
+  const paths = Effect.all([namespacePath(`${tenant}/${namespace}`), segmentOf("topic", local)])
+  return named(
+    operation,
+    Effect.flatMap(paths, ([namespace, local]) => {
+      const path = `${TopicName.isPersistent(name) ? "persistent" : "non-persistent"}/${namespace}/${local}`
+      if (!parsed.success.scalable) return call({ ...Parts.partOf(name), path })
+      const classic = { ...Parts.partOf(TopicName.classicOf(name)), path }
+      return scalable({ topic: name, route: `scalable/${namespace}/${local}`, namespace, classic })
+    }),
+    name
   )
-  return named(operation, Effect.flatMap(target, call), name)
 }
+
+const noRoute = (): Call<never> => invalid("Pulsar's admin API doesn't have this call for a scalable topic")
+
+export const onScalable = <A>(operation: string, topic: string, call: (target: ScalableTarget) => Call<A>): Call<A> =>
+  onTopic(operation, topic, () => invalid("this call needs a scalable topic: topic://tenant/namespace/topic"), call)

@@ -11,6 +11,7 @@ import { named, onName, onNamespace, segmentOf } from "./names.ts"
 import { checkDelete, checkNewTenant } from "./optionRules.ts"
 import * as Policies from "./policies.ts"
 import { contentOf, makeRest, type Rest } from "./rest.ts"
+import { makeKeeper } from "./scalableSubscriptions.ts"
 import { makeSchemas } from "./schemas.ts"
 import { makeSubscriptions } from "./subscriptions.ts"
 import { makeTopics } from "./topics.ts"
@@ -92,6 +93,7 @@ export const makeService = Effect.fnUntraced(function*(
     topics: makeTopics(rest),
     subscriptions: makeSubscriptions(rest),
     schemas: makeSchemas(rest),
+    keeper: makeKeeper(rest),
     request: (method, path, body) =>
       named(
         `${method} ${path}`,
