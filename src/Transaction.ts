@@ -23,9 +23,14 @@ export interface Options {
    * transaction's topics wait this long, plus the client's `operationTimeout`, plus 5 seconds. Default 1 minute.
    */
   readonly timeout?: Duration.Input | undefined
+  /**
+   * Set it for `topic://` topics, which have their own coordinators. A transaction takes either them or `persistent://` topics,
+   * and refuses the other kind with a `NotAllowedError`. Default false, and in a nested call the kind of the outer one.
+   */
+  readonly scalable?: boolean | undefined
 }
 
-const rules = O.struct<Options>()({ timeout: timeoutRule })
+const rules = O.struct<Options>()({ timeout: timeoutRule, scalable: O.flag })
 
 /**
  * Runs an effect in a transaction, which includes every send and acknowledgement inside it. Success commits. A failure,
@@ -65,10 +70,15 @@ export const withTransaction: {
   (args) => Effect.isEffect(args[0]),
   Effect.fnUntraced(function*<A, E, R>(self: Effect.Effect<A, E, R>, options?: Options) {
     const { internals } = yield* PulsarClient
-    const { timeout } = yield* O.check(rules, options, { operation: "transaction", warned: internals.warned })
+    const { scalable, timeout } = yield* O.check(rules, options, { operation: "transaction", warned: internals.warned })
     const outer = yield* CurrentTransaction
-    if (outer === undefined) return yield* transact(self, internals, Duration.toMillis(timeout))
-    const refusal = outer.refusal("transaction", internals)
+    if (outer === undefined) {
+      return yield* transact(self, internals, {
+        scalable: scalable === true,
+        timeoutMillis: Duration.toMillis(timeout)
+      })
+    }
+    const refusal = outer.refusal("transaction", internals, undefined, scalable)
     if (refusal !== undefined) return yield* refusal
     return yield* Effect.onError(
       self,

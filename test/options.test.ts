@@ -313,7 +313,8 @@ const tables = [
   }),
   table<TableView.Options<string>>("table view", (options) => TableView.make({ topic, ...options }), viewing),
   table<Transaction.Options>("withTransaction", (options) => Transaction.withTransaction(Effect.void, options), {
-    timeout: transactionTime
+    timeout: transactionTime,
+    scalable: flag
   }),
   table<ClaimCheck.Options>("ClaimCheck.wrap", (options) => Effect.sync(() => ClaimCheck.wrap(Codec.string, options)), {
     threshold: size,

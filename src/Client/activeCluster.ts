@@ -112,12 +112,13 @@ export const make = Effect.fnUntraced(function*(
     const message = `the client has switched from the cluster ${direction.from} to ${direction.to}`
     const error = PulsarError.make("connection", new PulsarError.ConnectionError({ message }))
 
-    yield* link.coordinators.leave(message)
+    const coordinators = [link.coordinators, link.scalableCoordinators]
+    for (const kind of coordinators) yield* kind.leave(message)
     current = yield* open(to)
     // Copy the listeners before failing the connections. Code that sees that failure may open new sessions at once, and
     // those have no state of the old cluster to drop.
     const sessions = [...listeners]
-    link.coordinators.abandon(message)
+    for (const kind of coordinators) kind.abandon(message)
     link.pool.abandon(error)
     for (const forget of sessions) forget({ from, to })
     link.left.resolve(Effect.void)

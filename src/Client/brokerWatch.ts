@@ -28,6 +28,8 @@ export interface Options {
   /** The name in errors and logs. Without `locate`, the watch goes to this name's broker. */
   readonly topic: string
   readonly locate?: Effect.Effect<Target, PulsarError.PulsarError>
+  /** Why this broker can't be asked, although it has scalable topics. */
+  readonly refusal?: (connection: Connection) => PulsarError.PulsarError | undefined
   /** The request. Its id is also that of the watch. */
   readonly start: (id: number) => Request
   /** The command that ends the watch, if there is one. It has an id of its own for an answer that nobody awaits. */
@@ -60,7 +62,7 @@ export class BrokerWatch implements WatchHandler {
   /** Succeeds after the first answer, and watches until the scope closes. Without a deadline it succeeds at once. */
   run(
     deadline: Supervisor.Deadline | undefined,
-    client: Client
+    client: Omit<Client, "clusters">
   ): Effect.Effect<void, PulsarError.PulsarError, Scope.Scope> {
     const { backoff, lookup, operationTimeout, outages, pool } = client
     const { locate, onFailed, topic } = this.options
@@ -112,6 +114,8 @@ export class BrokerWatch implements WatchHandler {
     const { operation, start, topic } = this.options
     // An older broker closes the shared connection for a command that it doesn't know.
     if (!connection.knowsScalableTopics) return Effect.fail(needsPulsar5(operation, topic))
+    const refusal = this.options.refusal?.(connection)
+    if (refusal !== undefined) return Effect.fail(refusal)
     const request = (id: number) => {
       connection.handlers.addWatch(this.id = id, this)
       return start(id)

@@ -57,6 +57,7 @@ export interface LinkSettings extends Pick<Supervisor.Options, "backoff" | "outa
 export interface ClusterLink extends Supervisor.Route {
   readonly cluster: CheckedCluster
   readonly coordinators: Coordinators.Coordinators
+  readonly scalableCoordinators: Coordinators.Coordinators
   /**
    * Replaces the cluster's settings, such as its credentials, without changing the service URL. Later connections and
    * lookups use the new ones.
@@ -103,13 +104,15 @@ export const makeLink = Effect.fnUntraced(function*(
     }
   })
   const lookup = rest?.lookup(binary, pool) ?? binary
+  const deps = { ...shared, lookup, pool, operationTimeout: connections.operationTimeout }
   return {
     get cluster() {
       return cluster
     },
     pool,
     lookup,
-    coordinators: yield* Coordinators.make({ ...shared, lookup, pool, operationTimeout: connections.operationTimeout }),
+    coordinators: yield* Coordinators.make(deps),
+    scalableCoordinators: yield* Coordinators.make(deps, { scalable: true }),
     left,
     update: (next) => {
       cluster = next

@@ -8,7 +8,7 @@ import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import * as Frame from "../Protocol/frame.ts"
 import { type BaseCommand, pulsar } from "../Protocol/PulsarApiGenerated.js"
-import type { PulsarError } from "../PulsarError.ts"
+import { notAllowed, type PulsarError } from "../PulsarError.ts"
 import * as TopicName from "../TopicName.ts"
 import type { Connection } from "./connection.ts"
 import type { ConnectionObserver } from "./handlers.ts"
@@ -22,9 +22,21 @@ export const assignTopic = "persistent://pulsar/system/transaction_coordinator_a
 export const hasCode = ({ reason }: PulsarError, name: keyof typeof pulsar.proto.ServerError): boolean =>
   reason._tag === "ServerError" && reason.code === pulsar.proto.ServerError[name]
 
-const connectTo = (tcId: number) => (requestId: number): Request => ({
+export const noTransactions = () =>
+  notAllowed(
+    "transaction",
+    "this cluster has no transactions; set transactionCoordinatorEnabled=true on the brokers, and run " +
+      "`pulsar initialize-transaction-coordinator-metadata` once (a standalone broker needs the setting only)"
+  )
+
+/** The field by which a command chooses the kind of coordinator. Commands to the classic kind don't have it. */
+export interface Kind {
+  readonly scalable?: true
+}
+
+const connectTo = (tcId: number, kind?: Kind) => (requestId: number): Request => ({
   type: Frame.CommandType.TC_CLIENT_CONNECT_REQUEST,
-  tcClientConnectRequest: { requestId, tcId }
+  tcClientConnectRequest: { requestId, tcId, ...kind }
 })
 
 /** Whether the broker says within a second that it has transactions switched off. It then refuses every coordinator. */
@@ -44,9 +56,11 @@ export class CoordinatorSession implements ConnectionObserver {
   /** The failure of the last attempt to open the session, until an attempt succeeds. */
   failure: PulsarError | undefined
   wasConnected = false
+  private readonly kind: Kind
 
-  constructor(id: number) {
+  constructor(id: number, kind: Kind) {
     this.id = id
+    this.kind = kind
     this.topic = TopicName.partitionOf(assignTopic, id)
   }
 
@@ -60,7 +74,7 @@ export class CoordinatorSession implements ConnectionObserver {
 
   /** Asks the broker to load the coordinator, and opens the session. See `SessionState.open`. */
   attach(connection: Connection, within: Duration.Duration): Effect.Effect<boolean, PulsarError> {
-    const loaded = connection.request("transaction", undefined, connectTo(this.id), within)
+    const loaded = connection.request("transaction", undefined, connectTo(this.id, this.kind), within)
     return this.sessionState.open(connection, loaded, () => {
       this.failure = undefined
       this.wasConnected = true

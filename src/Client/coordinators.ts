@@ -2,7 +2,7 @@
  * The transaction coordinators of one cluster: their number, a session with each one in use, and round-robin selection.
  *
  * No request or connection is made before the first transaction. A transaction id is valid only on its own cluster, so
- * a transaction keeps the `Coordinators` that it began with.
+ * a transaction keeps the `Coordinators` that it began with. Scalable topics have a second set of coordinators.
  */
 import type * as Context from "effect/Context"
 import type * as Duration from "effect/Duration"
@@ -13,7 +13,8 @@ import * as Scope from "effect/Scope"
 import * as PulsarError from "../PulsarError.ts"
 import { logWarning } from "../Warnings/log.ts"
 import * as BrokerVersion from "./brokerVersion.ts"
-import { assignTopic, CoordinatorSession } from "./coordinatorSession.ts"
+import { assignTopic, CoordinatorSession, type Kind, noTransactions } from "./coordinatorSession.ts"
+import { CoordinatorWatch } from "./coordinatorWatch.ts"
 import * as ServerError from "./serverError.ts"
 import * as Supervisor from "./supervisor.ts"
 
@@ -37,16 +38,10 @@ const turnMillis = 1000
 /** How long a cluster switch waits for open transactions to finish. */
 const leaveMillis = 2000
 
-const noTransactions = () =>
-  PulsarError.notAllowed(
-    "transaction",
-    "this cluster has no transactions; set transactionCoordinatorEnabled=true on the brokers, and run " +
-      "`pulsar initialize-transaction-coordinator-metadata` once (a standalone broker needs the setting only)"
-  )
-
 export const clientClosed = () => PulsarError.alreadyClosed("transaction", "the client is closed")
 
 export class Coordinators {
+  readonly kind: Kind
   readonly transactions = new Set<Closable>()
   /** Set when a switch away from this cluster begins. No new transaction may start here afterwards. */
   isLeft = false
@@ -54,6 +49,8 @@ export class Coordinators {
   private readonly scope: Scope.Scope
   private readonly context: Context.Context<never>
   private readonly sessions = new Map<number, CoordinatorSession>()
+  /** Only for the scalable kind. */
+  private readonly watch: CoordinatorWatch | undefined
   /**
    * The number of coordinators. While it is 0 it is fetched again, because an operator may enable transactions later.
    */
@@ -63,7 +60,12 @@ export class Coordinators {
   /** Once set, new coordinator sessions are refused with this error. */
   private closed: PulsarError.PulsarError | undefined
 
-  constructor(deps: Deps, scope: Scope.Scope, context: Context.Context<never>) {
+  constructor(deps: Deps, kind: Kind, scope: Scope.Scope, context: Context.Context<never>) {
+    this.kind = kind
+    this.watch = kind.scalable && new CoordinatorWatch(deps, (id) => {
+      const session = this.sessions.get(id)
+      if (session?.isConnected) session.sessionState.lose({ error: undefined, onPurpose: true })
+    })
     this.deps = deps
     this.scope = scope
     this.context = context
@@ -86,7 +88,9 @@ export class Coordinators {
   /** Selects the next connected coordinator in round-robin order. Waits while none is reachable. */
   readonly next: Effect.Effect<CoordinatorSession, PulsarError.PulsarError> = Effect.gen({ self: this }, function*() {
     if (this.closed !== undefined) return yield* this.closed
-    if (this.count === 0) {
+    if (this.watch !== undefined) {
+      this.count = yield* Effect.filterOrFail(this.inScope(this.watch.count), (count) => count > 0, noTransactions)
+    } else if (this.count === 0) {
       this.count = yield* this.deps.lookup.existingPartitions(assignTopic).pipe(
         Effect.catchReason("PulsarError", "TopicNotFoundError", () => Effect.succeed(0)),
         Effect.filterOrFail((count) => count > 0, noTransactions)
@@ -118,15 +122,21 @@ export class Coordinators {
       if (this.closed !== undefined) return Effect.fail(this.closed)
       const known = this.sessions.get(id)
       if (known !== undefined) return Effect.succeed(known)
-      const session = new CoordinatorSession(id)
+      const session = new CoordinatorSession(id, this.kind)
       this.sessions.set(id, session)
       return Effect.as(this.supervise(session), session)
     }))
   }
 
+  private inScope<A, E>(effect: Effect.Effect<A, E, Scope.Scope>): Effect.Effect<A, E> {
+    return effect.pipe(Scope.provide(this.scope), Effect.setContext(this.context))
+  }
+
   private supervise(session: CoordinatorSession): Effect.Effect<void, PulsarError.PulsarError> {
-    return Supervisor.run({
+    const { deps: { lookup }, watch } = this
+    return this.inScope(Supervisor.run({
       ...this.deps,
+      lookup: watch === undefined ? lookup : { ...lookup, broker: () => this.inScope(watch.locate(session.id)) },
       topic: session.topic,
       deadline: undefined,
       sessionState: session.sessionState,
@@ -140,7 +150,7 @@ export class Coordinators {
         !error.isRetryable && ServerError.retryPolicyOf(error).create === "fails" &&
         !(session.wasConnected && error.reason._tag === "AuthenticationError"),
       fail: (error) => this.end(session, error.reason._tag === "NotAllowedError" ? noTransactions() : error)
-    }).pipe(Scope.provide(this.scope), Effect.setContext(this.context))
+    }))
   }
 
   private end(session: CoordinatorSession, error: PulsarError.PulsarError): void {
@@ -184,9 +194,11 @@ export class Coordinators {
   })
 }
 
-export const make = Effect.fnUntraced(function*(deps: Deps): Effect.fn.Return<Coordinators, never, Scope.Scope> {
-  const scope = yield* Scope.make()
-  const coordinators = new Coordinators(deps, scope, yield* Effect.context<never>())
-  yield* Effect.addFinalizer(() => Effect.andThen(coordinators.close, Scope.close(scope, Exit.void)))
-  return coordinators
-})
+export const make = Effect.fnUntraced(
+  function*(deps: Deps, kind: Kind = {}): Effect.fn.Return<Coordinators, never, Scope.Scope> {
+    const scope = yield* Scope.make()
+    const coordinators = new Coordinators(deps, kind, scope, yield* Effect.context<never>())
+    yield* Effect.addFinalizer(() => Effect.andThen(coordinators.close, Scope.close(scope, Exit.void)))
+    return coordinators
+  }
+)

@@ -6,6 +6,7 @@
  */
 import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
+import { shownNameOf } from "../Client/parts.ts"
 import * as O from "../internal/options.ts"
 import { recordOf } from "../internal/properties.ts"
 import type { Envelope } from "../Message.ts"
@@ -25,7 +26,7 @@ import type { ConsumerSession } from "./session/session.ts"
 import type { Sessions } from "./sessions.ts"
 import type { Checked } from "./settings.ts"
 import * as Topics from "./topics.ts"
-import { TransactionAcks } from "./transactionAcks.ts"
+import { fromBeforeMigration, TransactionAcks } from "./transactionAcks.ts"
 
 interface Settings extends Pick<Checked, "singleActive" | "streaming"> {
   /** The topic name for error messages. */
@@ -156,9 +157,9 @@ export class Settlement {
     for (const named of all) {
       const session = this.sessionOf(named)
       if (typeof session === "string") return this.notAllowed(operation, session)
-      const refusal = transaction.refusal(operation, this.deps.client, session.settings.topic)
+      const refusal = transaction.refusal(operation, this.deps.client, shownNameOf(session.settings))
       if (refusal !== undefined) return Effect.fail(refusal)
-      const wrong = unfitForTransaction(session, named)
+      const wrong = fromBeforeMigration(session.settings) ?? unfitForTransaction(session, named)
       if (wrong !== undefined) return this.notAllowed(operation, wrong)
       sessions.push(session)
     }

@@ -7,12 +7,14 @@
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import type { Connection } from "../Client/connection.ts"
+import type { Part } from "../Client/parts.ts"
 import { Completion } from "../internal/completion.ts"
 import type { Delivery, Envelope } from "../Message.ts"
 import * as MessageId from "../MessageId.ts"
 import { CommandType } from "../Protocol/frame.ts"
 import { type MessageIdDataInput, pulsar } from "../Protocol/PulsarApiGenerated.js"
 import { notAllowed, type PulsarError } from "../PulsarError.ts"
+import * as TopicName from "../TopicName.ts"
 import type { Outcome } from "../Transaction/commands.ts"
 import type { AckParticipant, OpenTransaction } from "../Transaction/openTransaction.ts"
 import type { Returns } from "./delivery/delivery.ts"
@@ -34,6 +36,15 @@ interface Note {
 
 /** The broker delivers such a message again, so committing its work now would commit it twice. */
 const movedBySeek = "a seek has moved the subscription since the message was received"
+
+/**
+ * The error text for a partition of a migrated topic. A scalable transaction commits an acknowledgement there, and the broker never
+ * applies it.
+ */
+export const fromBeforeMigration = ({ segment, topic }: Part): string | undefined =>
+  segment >= 0 && !TopicName.isScalable(topic)
+    ? "a transaction can't acknowledge a message from before the topic's migration; consume those without one, as with run"
+    : undefined
 
 const entriesOfNote = ({ id, received }: Note) => received === undefined ? entriesOf(id) : allOf(received)
 

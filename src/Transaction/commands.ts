@@ -9,7 +9,7 @@ import * as Effect from "effect/Effect"
 import * as Random from "effect/Random"
 import * as Backoff from "../Client/backoff.ts"
 import type { Coordinators } from "../Client/coordinators.ts"
-import { hasCode } from "../Client/coordinatorSession.ts"
+import { hasCode, type Kind } from "../Client/coordinatorSession.ts"
 import type { Request } from "../Client/requests.ts"
 import { monotonicMillis } from "../internal/monotonicMillis.ts"
 import { CommandType } from "../Protocol/frame.ts"
@@ -112,7 +112,8 @@ export const begin = (timeoutMillis: number, deps: Deps): Effect.Effect<Commands
     const opened = Effect.flatMap(deps.coordinators.next, (session) =>
       session.request((requestId) => {
         writtenAt = monotonicMillis(deps.clock)
-        return { type: CommandType.NEW_TXN, newTxn: { requestId, tcId: session.id, txnTtlSeconds: timeToLive } }
+        const newTxn = { requestId, tcId: session.id, txnTtlSeconds: timeToLive, ...deps.coordinators.kind }
+        return { type: CommandType.NEW_TXN, newTxn }
       }).pipe(Effect.map(({ newTxnResponse }) => {
         const { txnidLeastBits, txnidMostBits } = newTxnResponse!
         return new Commands({ txnidLeastBits, txnidMostBits }, session.id, writtenAt! + timeToLive, deps)
@@ -128,12 +129,15 @@ export const begin = (timeoutMillis: number, deps: Deps): Effect.Effect<Commands
 export class Commands {
   readonly id: TransactionId
   readonly deps: Deps
+  /** The fields that name the transaction to its coordinator. Both kinds of coordinator give out the same ids. */
+  private readonly address: TransactionId & Kind
   private readonly coordinator: number
   /** The earliest moment at which the broker aborts the transaction on its own. */
   private readonly expiresAt: number
 
   constructor(id: TransactionId, coordinator: number, expiresAt: number, deps: Deps) {
     this.id = id
+    this.address = { ...id, ...deps.coordinators.kind }
     this.coordinator = coordinator
     this.expiresAt = expiresAt
     this.deps = deps
@@ -160,7 +164,7 @@ export class Commands {
   addPartitions(partitions: ReadonlyArray<string>): Effect.Effect<unknown, PulsarError.PulsarError> {
     return this.register((requestId) => ({
       type: CommandType.ADD_PARTITION_TO_TXN,
-      addPartitionToTxn: { requestId, ...this.id, partitions }
+      addPartitionToTxn: { requestId, ...this.address, partitions }
     }))
   }
 
@@ -169,7 +173,7 @@ export class Commands {
   ): Effect.Effect<unknown, PulsarError.PulsarError> {
     return this.register((requestId) => ({
       type: CommandType.ADD_SUBSCRIPTION_TO_TXN,
-      addSubscriptionToTxn: { requestId, ...this.id, subscription }
+      addSubscriptionToTxn: { requestId, ...this.address, subscription }
     }))
   }
 
@@ -192,7 +196,7 @@ export class Commands {
   private end(txnAction: number, onWrite?: () => void): Effect.Effect<unknown, PulsarError.PulsarError> {
     const ended = this.request((requestId) => {
       onWrite?.()
-      return { type: CommandType.END_TXN, endTxn: { requestId, ...this.id, txnAction } }
+      return { type: CommandType.END_TXN, endTxn: { requestId, ...this.address, txnAction } }
     })
     return Effect.suspend(() =>
       repeatFor(ended, this.millisToLive, this.deps, {

@@ -62,6 +62,7 @@ export const CurrentTransaction = Context.Reference<OpenTransaction | undefined>
 export class OpenTransaction implements Closable {
   readonly id: TransactionId
   readonly name: string
+  readonly isScalable: boolean
   readonly gate: PartitionGate
   /** The participants, by their producer pipeline or consumer session. */
   readonly sends = new Map<object, SendParticipant>()
@@ -82,6 +83,7 @@ export class OpenTransaction implements Closable {
     this.id = commands.id
     this.name = commands.name
     const { coordinators } = commands.deps
+    this.isScalable = coordinators.kind.scalable === true
     coordinators.transactions.add(this)
     this.gate = new PartitionGate((partitions, done) =>
       coordinators.fork(Effect.match(commands.addPartitions(partitions), {
@@ -107,13 +109,23 @@ export class OpenTransaction implements Closable {
     return this.state !== "Aborting" && !this.abandoned.isDone && this.commands.millisToWrite > 0
   }
 
-  /** The error for an operation that can't join this transaction, or undefined if it can. */
-  refusal(operation: string, client: object, topic?: string): PulsarError.PulsarError | undefined {
+  /**
+   * The error for an operation that can't join this transaction, or undefined if it can. A broker would take a scalable transaction's
+   * send to a classic topic, and that topic would deliver nothing afterwards.
+   */
+  refusal(
+    operation: string,
+    client: object,
+    topic?: string,
+    isScalable = topic === undefined ? this.isScalable : TopicName.isScalable(topic)
+  ): PulsarError.PulsarError | undefined {
     if (!this.isOpen) return this.endedError(operation, topic)
     const message = client !== this.client
       ? "the transaction belongs to another client"
       : topic !== undefined && !TopicName.isPersistent(topic)
       ? "a non-persistent topic can't take part in a transaction"
+      : isScalable !== this.isScalable
+      ? ofOtherKind(this.isScalable)
       : undefined
     return message === undefined ? undefined : PulsarError.notAllowed(operation, `${message}; ${useOutside}`, topic)
   }
@@ -265,5 +277,10 @@ export class OpenTransaction implements Closable {
     this.ended.resolve(Effect.void)
   }
 }
+
+const ofOtherKind = (isScalable: boolean): string =>
+  isScalable
+    ? "a transaction with scalable: true takes only topic:// topics"
+    : "topic:// topics need a transaction with scalable: true, which takes no others"
 
 export const useOutside = "wrap the call in Transaction.outside (with promises, client.outsideTransaction)"

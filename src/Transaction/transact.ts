@@ -27,6 +27,12 @@ export const timeoutRule = O.withDefault(
   "1 minute"
 )
 
+export interface Settings {
+  readonly timeoutMillis: number
+  /** Whether the transaction is for scalable topics. */
+  readonly scalable: boolean
+}
+
 const outcomeOf = (exit: Exit.Exit<unknown, unknown>): { readonly outcome: string; readonly reason: string } => {
   if (Exit.isSuccess(exit)) return { outcome: "committed", reason: "none" }
   const error = Exit.findErrorOption(exit)
@@ -42,13 +48,14 @@ const outcomeOf = (exit: Exit.Exit<unknown, unknown>): { readonly outcome: strin
 /** Begins a transaction on the current cluster. Starts over if the client switches clusters meanwhile. */
 const open = Effect.fnUntraced(function*(
   client: Internals,
-  timeoutMillis: number,
+  { scalable, timeoutMillis }: Settings,
   restore: <B, F, S>(effect: Effect.Effect<B, F, S>) => Effect.Effect<B, F, S>
 ) {
   const clock = yield* Clock.Clock
   const { backoff, clusters, operationTimeout } = client
   while (true) {
-    const { coordinators, left } = clusters.link
+    const { link } = clusters
+    const coordinators = scalable ? link.scalableCoordinators : link.coordinators
     if (!coordinators.isLeft) {
       const begun = yield* Effect.result(
         restore(begin(timeoutMillis, { backoff, clock, coordinators, operationTimeout }))
@@ -58,19 +65,20 @@ const open = Effect.fnUntraced(function*(
       }
       if (begun._tag === "Success") coordinators.fork(begun.success.abort())
     }
-    yield* restore(left.await)
+    yield* restore(link.left.await)
   }
 })
 
 const run = Effect.fnUntraced(function*<A, E, R>(
   work: Effect.Effect<A, E, R>,
   client: Internals,
-  timeoutMillis: number,
+  settings: Settings,
   restore: <B, F, S>(effect: Effect.Effect<B, F, S>) => Effect.Effect<B, F, S>
 ): Effect.fn.Return<A, E | Failure, R> {
   const clock = yield* Clock.Clock
+  const { timeoutMillis } = settings
   const since = monotonicMillis(clock)
-  const transaction = yield* open(client, timeoutMillis, restore)
+  const transaction = yield* open(client, settings, restore)
   const gauge = byConvention(openGauge, yield* Effect.context<never>())
   yield* Metric.modify(gauge, 1)
   const exit = yield* Effect.provideService(work, CurrentTransaction, transaction).pipe(
@@ -120,8 +128,8 @@ const run = Effect.fnUntraced(function*<A, E, R>(
 export const transact = <A, E, R>(
   work: Effect.Effect<A, E, R>,
   client: Internals,
-  timeoutMillis: number
+  settings: Settings
 ): Effect.Effect<A, E | Failure, R> => {
-  const all = Effect.uninterruptibleMask((restore) => run(work, client, timeoutMillis, restore))
+  const all = Effect.uninterruptibleMask((restore) => run(work, client, settings, restore))
   return client.tracing ? Effect.withSpan(all, "transaction", { attributes: { "messaging.system": "pulsar" } }) : all
 }

@@ -29,6 +29,7 @@ import { PulsarClient } from "../../PulsarClient.ts"
 import * as PulsarError from "../../PulsarError.ts"
 import type { LetterReason, TelemetryEvent } from "../../Telemetry.ts"
 import * as Topic from "../../Topic.ts"
+import * as TopicName from "../../TopicName.ts"
 import * as Transaction from "../../Transaction.ts"
 import { CurrentTransaction } from "../../Transaction/openTransaction.ts"
 import { logError, logWarning } from "../../Warnings/log.ts"
@@ -89,6 +90,8 @@ interface InFlight {
   readonly ended: Completion
 }
 
+const retryOfOtherKind = "a transaction can't take both a topic:// topic and a persistent:// retry topic; use nack"
+
 export class LetterWriter {
   readonly last = new LastDeliveries()
   private readonly deps: Deps
@@ -128,6 +131,10 @@ export class LetterWriter {
       this.dead.set(topic, target)
     }
     return target
+  }
+
+  get retryTopic(): string | undefined {
+    return this.deps.policy.retryTopic
   }
 
   /** Whether the message has reached `maxRedeliverCount`, so that another nack dead-letters it. */
@@ -337,7 +344,12 @@ export class LetterWriter {
       if (addressed === undefined) return refused(operation, noRetryTopic, message)
       const obstacle = DeadLetter.obstacle(this.deps.policy, message, addressed.kind)
       if (obstacle !== undefined) return refused(operation, obstacle, message)
-      const isInTransaction = fiber.getRef(CurrentTransaction) !== undefined
+      const transaction = fiber.getRef(CurrentTransaction)
+      const isInTransaction = transaction !== undefined
+      // A topic of the other kind can't join the transaction. A dead letter that outlives an abort is only a spare copy, but a
+      // retry message would be handled beside its original.
+      const isApart = isInTransaction && transaction.isScalable !== TopicName.isScalable(addressed.target.topic)
+      if (isApart && addressed.kind === "later") return refused(operation, retryOfOtherKind, message)
       const event = isInTransaction ? Event.deadLetterInTransaction : Event.deadLetter
       if (this.inFlight.has(copiesKeyOf(message)) || raise(message, event) !== "writeLetter") {
         return refused(
@@ -348,7 +360,7 @@ export class LetterWriter {
       }
       message.received.reuseBuffer = undefined
       const written = this.sendLetter(message, addressed, this.errorOf(message))
-      if (isInTransaction) return written
+      if (isInTransaction) return isApart ? Transaction.outside(written) : written
       const end = this.begin(message)
       let receipt: Receipt | undefined
       return Effect.andThen(

@@ -13,6 +13,7 @@ import * as O from "../../internal/options.ts"
 import { isAsyncFunction } from "../../internal/userResult.ts"
 import type { Internals } from "../../PulsarClient.ts"
 import * as PulsarError from "../../PulsarError.ts"
+import * as TopicName from "../../TopicName.ts"
 import { CurrentTransaction, useOutside } from "../../Transaction/openTransaction.ts"
 import { Silenced } from "../../Warnings/log.ts"
 import type { Consumer } from "../consumer.ts"
@@ -38,6 +39,10 @@ import { type Jobs, type Loop, type PoolSettings, type Work, WorkerPool } from "
 /** How long an interrupted handler may clean up before the consumer closes anyway. */
 const graceMillis = 1000
 
+const bothKinds =
+  "a transaction takes either topic:// or persistent:// topics; give each kind its own consumer, and a " +
+  "topic:// one no retry topic"
+
 interface Deps<A> {
   readonly clock: Clock.Clock
   readonly messageDelivery: MessageDelivery<A>
@@ -56,16 +61,19 @@ export class Runs<A> {
   private readonly options: CheckedOptions
   private readonly topic: string
   private readonly isPersistent: boolean
+  /** The names of the topics, or the pattern. */
+  private readonly names: ReadonlyArray<string>
   private readonly deps: Deps<A>
   /** The running loops, each with the name of its call. */
   private readonly loops = new Map<Loop, string>()
   private readonly gathering = Semaphore.makeUnsafe(1)
   private isClosing = false
 
-  constructor(options: CheckedOptions, { isPersistent, name }: Selection<unknown>, deps: Deps<A>) {
+  constructor(options: CheckedOptions, { codecs, isPersistent, name }: Selection<unknown>, deps: Deps<A>) {
     this.options = options
     this.topic = name
     this.isPersistent = isPersistent
+    this.names = [...codecs.keys()]
     this.deps = deps
   }
 
@@ -125,12 +133,16 @@ export class Runs<A> {
       if (!durable || !this.isPersistent) {
         return this.invalid("runTransactions", "it needs a durable subscription on persistent topics")
       }
+      const names = [...this.names, this.deps.letters?.retryTopic].filter((name) => name !== undefined)
+      const kinds = new Set(names.map((name) => TopicName.isScalable(name.replace(/^\^/, ""))))
+      if (kinds.size > 1) return this.invalid("runTransactions", bothKinds)
       const limits = this.limitsOf(options)
       if (options.concurrency > 1) this.deps.traps.onUnorderedRun("runTransactions")
       const own = {
         batchIndexAck,
         internals,
         keepsOrder: options.concurrency === 1,
+        scalable: kinds.has(true),
         settlement,
         timeoutMillis: Duration.toMillis(options.timeout),
         topic

@@ -9,24 +9,24 @@ import * as Effect from "effect/Effect"
 import { BoundedMap } from "../../internal/boundedMap.ts"
 import type { Envelope, Message } from "../../Message.ts"
 import type { Internals } from "../../PulsarClient.ts"
-import { isPulsarError, isTransactionError, type PulsarError } from "../../PulsarError.ts"
+import { isPulsarError, isTransactionError, notAllowed, type PulsarError } from "../../PulsarError.ts"
 import { CurrentTransaction } from "../../Transaction/openTransaction.ts"
-import { transact } from "../../Transaction/transact.ts"
+import { type Settings, transact } from "../../Transaction/transact.ts"
 import { logError, logWarning } from "../../Warnings/log.ts"
 import type { Limits } from "../delivery/gather.ts"
 import { type DeliveredEntry, raise, stateOf } from "../messages/deliveredEntry.ts"
 import { entryKeyOf } from "../messages/messageIndex.ts"
 import { Event, State } from "../messages/messageState.ts"
 import type { Settlement } from "../settlement.ts"
+import { fromBeforeMigration } from "../transactionAcks.ts"
 import { type Group, type GroupDeps, type GroupJob, groupJobs, halve, hold } from "./groupLoop.ts"
 import { HandlerCalls } from "./handlerCalls.ts"
 import { InputOrder } from "./inputOrder.ts"
 import type { Jobs } from "./workerPool.ts"
 
-export interface Deps<A> extends GroupDeps<A> {
+export interface Deps<A> extends GroupDeps<A>, Settings {
   readonly topic: string
   readonly batchIndexAck: boolean
-  readonly timeoutMillis: number
   /** Whether one handler runs at a time, so that the output has the input's order. */
   readonly keepsOrder: boolean
   readonly settlement: Settlement
@@ -90,6 +90,10 @@ class TransactionLoop<A, R> {
 
   readonly handle = Effect.fnUntraced({ self: this }, function*(this: TransactionLoop<A, R>, group: Group<A>) {
     const { batchIndexAck, letters } = this.deps
+    const unfit = this.deps.scalable
+      ? group.map(({ received }) => fromBeforeMigration(received.session.settings)).find(Boolean)
+      : undefined
+    if (unfit !== undefined) return yield* notAllowed("runTransactions", unfit, this.deps.topic)
     if (this.order !== undefined) yield* this.order.keep(new Set(group.map(({ received }) => received.session)))
     const cause = yield* this.commit(group, [])
     if (cause === undefined) return
@@ -197,7 +201,7 @@ class TransactionLoop<A, R> {
     bad: Group<A>,
     finish: Effect.Effect<unknown, unknown>
   ): Effect.Effect<Setback | undefined, never, R> {
-    const { calls, deps: { internals, letters, timeoutMillis }, handler } = this
+    const { calls, deps: { internals, letters }, handler } = this
     const all = [...good, ...bad]
     let step: Setback["step"] = "begin"
     const work = Effect.gen(function*() {
@@ -211,7 +215,7 @@ class TransactionLoop<A, R> {
       step = "commit"
       yield* finish
     })
-    return calls.traced(all, transact(work, internals, timeoutMillis)).pipe(
+    return calls.traced(all, transact(work, internals, this.deps)).pipe(
       // An abort restarts the messages' ack timeout. Suspend it again, because they wait for the next attempt.
       Effect.onError(() => Effect.sync(() => hold(this.deps, all))),
       Effect.matchCause({
