@@ -2,8 +2,8 @@
  * A Pulsar broker inside the test process. It speaks the real protocol, over TCP or in memory, stores everything in
  * memory, and injects faults on request.
  *
- * It responds as a Pulsar 4.0 broker does, so test results carry over to a real broker. All its timers use the Effect
- * clock: with TestClock and the memory transport, the test controls all timing.
+ * It responds as a Pulsar 4.0 broker does, and as 5.0 does for scalable topics, so test results carry over to a real broker.
+ * All its timers use the Effect clock: with TestClock and the memory transport, the test controls all timing.
  *
  * Don't run a service on it: it has no durable storage, no real cluster, no authorization and no geo-replication.
  */
@@ -58,6 +58,7 @@ export type {
   TopicStats
 } from "./internal/inspect.ts"
 export type { ServerErrorName } from "./internal/refusal.ts"
+export type { SealOptions, SegmentView } from "./internal/scalable/verbs.ts"
 export type { SchemaPolicy } from "./internal/schemaRegistry.ts"
 export type {
   Action,
@@ -127,6 +128,13 @@ export interface Options {
   readonly brokerEntryMetadata?: boolean | undefined
   /** Whether clients may watch the list of topics. Default true. */
   readonly topicWatchers?: boolean | undefined
+  /** Whether the broker has the scalable topics of Pulsar 5. Without them it refuses a `topic://` name. Default true. */
+  readonly scalableTopics?: boolean | undefined
+  /**
+   * How long the broker waits before it checks whether a subscription has drained a sealed segment, and assigns the children. The
+   * wait doubles after each check that finds none. A real broker begins with 2 seconds. Default 0: it notices at once.
+   */
+  readonly drainCheckDelay?: Duration.Input | undefined
   /** Whether lookups tell clients to connect through the service URL, as a standalone broker does. Default false. */
   readonly proxyThroughServiceUrl?: boolean | undefined
   /**
@@ -297,6 +305,8 @@ export const make = Effect.fnUntraced(function*(
     maxEntriesPerLedger: options.maxEntriesPerLedger ?? Infinity,
     transactionCoordinators: options.transactionCoordinators ?? 1,
     maxOpenTransactions: options.maxOpenTransactions ?? Infinity,
+    scalableTopics: options.scalableTopics ?? true,
+    drainCheckMillis: millis(options.drainCheckDelay, 0),
     failoverDelayMillis: millis(options.failoverDelay, 1000),
     retainedBytes: options.retainedBytes ?? 256 * 1024 * 1024,
     logLimit

@@ -1,7 +1,8 @@
 /**
  * What the tests of scalable topics need of a broker, for the two brokers that they run on.
  */
-import { type Broker, ofPulsar } from "../conformance/broker.ts"
+import type * as TestBroker from "../../src/testing/TestBroker.ts"
+import { type Broker, ofPulsar, ofTestBroker } from "../conformance/broker.ts"
 import { admin } from "../pulsar/admin.ts"
 
 export interface SegmentView {
@@ -65,3 +66,9 @@ export const ofPulsar5 = async (serviceUrl: string, adminUrl: string): Promise<S
         .subscriptions[subscription].msgBacklog
   }
 }
+
+/** The broker needs the option `adminPort`. Its layouts change through the same routes as those of a real broker. */
+export const ofTestBroker5 = async (broker: TestBroker.TestBroker): Promise<ScalableBroker> => ({
+  ...await ofPulsar5(broker.serviceUrl, broker.adminUrl!),
+  ...ofTestBroker(broker)
+})

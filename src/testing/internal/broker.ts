@@ -9,6 +9,7 @@ import { makeLog } from "./boundedLog.ts"
 import type { Cluster, Urls } from "./cluster.ts"
 import type { Consumer, Link, ViolationKind } from "./consumer.ts"
 import { codeOf, type Refusal, refusal } from "./refusal.ts"
+import { isSegmentName, scalableNameOf } from "./scalable/segments.ts"
 import { type CommandName, noRequest, type ReceivedCommand, Script, type ScriptConnection } from "./script.ts"
 import type { Subscription } from "./subscription.ts"
 import type { Producer, Topic } from "./topic.ts"
@@ -55,6 +56,8 @@ export interface Redirect extends Urls {
 export interface ProducerPlace {
   readonly producer: Producer
   readonly topic: Topic
+  /** Whether a send has reached the sealed segment, so that the producer is about to be closed. */
+  isFenced?: boolean
 }
 
 export interface ConsumerPlace {
@@ -75,10 +78,12 @@ export interface BrokerConnection extends Omit<Link, "sendEntry">, ScriptConnect
 }
 
 interface HeldReceipt {
-  readonly connection: BrokerConnection
+  readonly connection: Pick<Link, "send">
   readonly topic: Topic
   readonly command: BaseCommandInput
   readonly stored: () => void
+  /** What must not overtake the receipt. */
+  readonly followers?: Array<BaseCommandInput>
 }
 
 /** The send receipts that a test withholds. A message without its receipt counts as not yet persisted. */
@@ -87,7 +92,9 @@ export class Receipts {
   private withheld: ((topic: string) => boolean) | undefined
 
   withhold(topic: string | undefined): void {
-    this.withheld = topic === undefined ? () => true : (name) => name === topic
+    this.withheld = topic === undefined
+      ? () => true
+      : (name) => name === topic || (isSegmentName(name) && scalableNameOf(name) === topic)
   }
 
   get waiting(): number {
@@ -96,19 +103,26 @@ export class Receipts {
 
   send(receipt: HeldReceipt): void {
     if (this.withheld?.(receipt.topic.name) === true) {
-      this.held.push(receipt)
+      this.held.push({ ...receipt, followers: [] })
     } else {
       receipt.stored()
       receipt.connection.send(receipt.command)
     }
   }
 
+  /** Sends a command after the withheld receipts of a topic and connection. */
+  sendBehind(connection: Pick<Link, "send">, topic: Topic, command: BaseCommandInput): void {
+    const last = this.held.findLast((receipt) => receipt.connection === connection && receipt.topic === topic)
+    if (last === undefined) connection.send(command)
+    else last.followers?.push(command)
+  }
+
   /** Sends the oldest `count` withheld receipts. Without `count` it sends all of them, and stops withholding. */
   release(count: number | undefined): void {
     if (count === undefined) this.withheld = undefined
-    for (const { command, connection, stored } of this.held.splice(0, count ?? this.held.length)) {
+    for (const { command, connection, followers = [], stored } of this.held.splice(0, count ?? this.held.length)) {
       stored()
-      connection.send(command)
+      for (const one of [command, ...followers]) connection.send(one)
     }
   }
 
@@ -289,5 +303,24 @@ export class Broker {
   terminate(topic: Topic): void {
     this.sayTopicClosed(topic, undefined, { consumers: false })
     topic.terminate()
+  }
+
+  /** Terminates a segment. Producers that it doesn't close find out when they send. */
+  seal(topic: Topic, closesProducers: boolean): void {
+    if (closesProducers) { for (const { id, link } of topic.producers.values()) this.closeSealed(link, id, topic) }
+    topic.terminate()
+  }
+
+  /** A real broker confirms every stored entry before it closes the producer, and clients rely on that. */
+  closeSealed(link: Pick<Link, "send" | "producerClosed">, producerId: number, topic: Topic): void {
+    const closeProducer = { producerId, requestId: noRequest }
+    this.receipts.sendBehind(link, topic, { type: CommandType.CLOSE_PRODUCER, closeProducer })
+    link.producerClosed(producerId)
+  }
+
+  /** Closes a segment's clients, and deletes its entries. */
+  discard(topic: Topic): void {
+    this.unload(topic, undefined)
+    this.cluster.drop(topic.name)
   }
 }

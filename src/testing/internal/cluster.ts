@@ -6,13 +6,16 @@ import { assignTopic } from "../../Client/coordinatorSession.ts"
 import { CommandType } from "../../Protocol/frame.ts"
 import type { BaseCommandInput } from "../../Protocol/PulsarApiGenerated.js"
 import type { Link } from "./consumer.ts"
-import { type CoordinatorOptions, Coordinators } from "./coordinators.ts"
+import { type CoordinatorOptions, Coordinators, type TransactionFields } from "./coordinators.ts"
 import { topicsHash } from "./hash.ts"
 import { type Refusal, refusal } from "./refusal.ts"
+import { type ScalableOptions, ScalableTopics } from "./scalable/registry.ts"
+import { isSegmentName, scalableNameOf } from "./scalable/segments.ts"
 import { SchemaRegistry } from "./schemaRegistry.ts"
 import { partitionOf, Topic, type TopicContext } from "./topic.ts"
+import type { TransactionRef } from "./transactionBuffer.ts"
 
-export interface ClusterOptions extends Omit<TopicContext, "nextLedgerId">, CoordinatorOptions {
+export interface ClusterOptions extends Omit<TopicContext, "nextLedgerId">, CoordinatorOptions, ScalableOptions {
   readonly namespaces: ReadonlyArray<string>
   readonly autoCreateTopics: boolean
   readonly deduplication: boolean
@@ -35,7 +38,9 @@ interface Watcher {
 
 /** The parts of a full topic name, or of one that leaves out domain, tenant and namespace. */
 export const parseTopic = (name: string): { readonly full: string; readonly namespace: string } | undefined => {
-  const parts = name.includes("://") ? /^(persistent|non-persistent):\/\/([^/]+)\/([^/]+)\/(.+)$/.exec(name) : undefined
+  const parts = name.includes("://")
+    ? /^(persistent|non-persistent|topic|segment):\/\/([^/]+)\/([^/]+)\/(.+)$/.exec(name)
+    : undefined
   if (parts !== undefined) {
     return parts === null ? undefined : { full: name, namespace: `${parts[2]}/${parts[3]}` }
   }
@@ -44,6 +49,12 @@ export const parseTopic = (name: string): { readonly full: string; readonly name
   if (pieces.length === 1) return { full: `persistent://public/default/${name}`, namespace: "public/default" }
   if (pieces.length === 3) return { full: `persistent://${name}`, namespace: `${pieces[0]}/${pieces[1]}` }
   return undefined
+}
+
+export const fullName = (topic: string): string => {
+  const name = parseTopic(topic)
+  if (name === undefined) throw new Error(`not a topic name: ${topic}`)
+  return name.full
 }
 
 export class Cluster {
@@ -58,6 +69,9 @@ export class Cluster {
   /** The service URLs of the clusters that topics have moved to. */
   readonly migrated = new Map<string, Urls>()
   readonly coordinators: Coordinators
+  /** Segments have coordinators of their own, which give out the same ids as the others. */
+  readonly scalableCoordinators: Coordinators
+  readonly scalable: ScalableTopics = new ScalableTopics(this)
   readonly schemas = new SchemaRegistry(this.policies)
   private readonly watchers = new Set<Watcher>()
   private readonly context: TopicContext
@@ -70,7 +84,15 @@ export class Cluster {
     this.namespaces = new Set(options.namespaces)
     this.context = { ...options, nextLedgerId: () => ++this.ledgers }
     this.coordinators = new Coordinators(options, this.topics)
+    this.scalableCoordinators = new Coordinators(options, this.topics, () => this.scalable.lookForDrained())
     if (options.transactionCoordinators > 0) this.partitioned.set(assignTopic, options.transactionCoordinators)
+  }
+
+  /** The transaction that a SEND or ACK names. The topic decides whose id that is. */
+  transactionOf(command: TransactionFields, topic: Topic, subscription?: string): TransactionRef | undefined {
+    return topic.isSegment
+      ? this.scalableCoordinators.joined(command, topic.name, subscription)
+      : this.coordinators.named(command)
   }
 
   nextProducerName(): string {
@@ -80,18 +102,27 @@ export class Cluster {
   /** The full name of a topic in a namespace that exists. */
   resolve(name: string): string | Refusal {
     const parsed = parseTopic(name)
-    if (parsed === undefined) return refusal("InvalidTopicName", `Invalid topic name: ${name}`)
+    if (parsed === undefined || (!this.options.scalableTopics && /^(?:topic|segment):/.test(name))) {
+      return refusal("InvalidTopicName", `Invalid topic name: ${name}`)
+    }
     const isKnown = this.namespaces.has(parsed.namespace) || parsed.full.startsWith(assignTopic)
     return isKnown ? parsed.full : refusal("TopicNotFound", "Namespace not found")
   }
 
   exists(topic: string): boolean {
-    return this.topics.has(topic) || this.partitioned.has(topic)
+    return this.topics.has(topic) || this.partitioned.has(topic) || this.scalable.topics.has(topic)
   }
 
-  /** The topic and the namespace whose policies apply to a topic or partition, in order of precedence. */
+  /** The names of a classic topic's partitions, or else its own name. */
+  partitionNames(topic: string): ReadonlyArray<string> {
+    const length = this.partitioned.get(topic)
+    return length === undefined ? [topic] : Array.from({ length }, (_, i) => `${topic}-partition-${i}`)
+  }
+
+  /** The topic and the namespace whose policies apply to a topic, partition or segment, in order of precedence. */
   policyOwnersOf(topic: string): ReadonlyArray<string> {
-    return [topic.replace(/-partition-\d+$/, ""), parseTopic(topic)?.namespace ?? ""]
+    const own = isSegmentName(topic) ? scalableNameOf(topic) : topic.replace(/-partition-\d+$/, "")
+    return [own, parseTopic(topic)?.namespace ?? ""]
   }
 
   private policyOf<A>(topic: string, field: string): A | undefined {
@@ -99,7 +130,13 @@ export class Cluster {
     return (own ?? inherited) as A | undefined
   }
 
+  /** Whether first use creates a topic of this full name. It never creates a segment, or a classic topic beside a scalable one. */
   mayCreate(topic: string): boolean {
+    return /^(?:non-)?persistent:/.test(topic) && !this.scalable.topics.has(scalableNameOf(topic)) &&
+      this.allowsCreation(topic)
+  }
+
+  allowsCreation(topic: string): boolean {
     const policy = this.policyOf<{ readonly allowAutoTopicCreation: boolean }>(topic, "autoTopicCreationOverride")
     return policy?.allowAutoTopicCreation ?? this.options.autoCreateTopics
   }
@@ -121,6 +158,7 @@ export class Cluster {
 
   create(name: string): Topic {
     const topic = new Topic(name, this.deduplicates(name), this.context)
+    if (topic.isSegment) topic.maxMessageSize = this.policyOf(name, "maxMessageSize")
     this.topics.set(name, topic)
     this.tellWatchers()
     return topic
@@ -131,19 +169,24 @@ export class Cluster {
     for (let i = 0; i < partitions; i++) this.topic(`${name}-partition-${i}`)
   }
 
-  remove(name: string): void {
+  /** Removes a topic's entries and subscriptions, but not its schemas and policies. */
+  drop(name: string): void {
     this.topics.delete(name)
-    this.partitioned.delete(name)
-    if (partitionOf(name) < 0) this.schemas.delete(name, true)
-    this.policies.delete(name)
     this.tellWatchers()
   }
 
-  /** The topics of a namespace. A partitioned topic is listed as its partitions. */
+  remove(name: string): void {
+    this.partitioned.delete(name)
+    if (partitionOf(name) < 0 && !isSegmentName(name)) this.schemas.delete(name, true)
+    this.policies.delete(name)
+    this.drop(name)
+  }
+
+  /** The classic topics of a namespace. A partitioned topic is listed as its partitions. */
   topicsOf(namespace: string, pattern: RegExp | undefined): ReadonlyArray<string> {
     const out: Array<string> = []
     for (const name of this.topics.keys()) {
-      if (parseTopic(name)?.namespace !== namespace) continue
+      if (isSegmentName(name) || parseTopic(name)?.namespace !== namespace) continue
       if (pattern === undefined || pattern.test(name.replace(/-partition-\d+$/, ""))) out.push(name)
     }
     return out.sort()

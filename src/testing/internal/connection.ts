@@ -1,6 +1,6 @@
 /**
  * One client's connection: framing, the handshake, pings, and its producers and consumers. The commands themselves are
- * answered in requests.ts, producing.ts, consuming.ts and transacting.ts.
+ * answered in requests.ts, producing.ts, consuming.ts, transacting.ts and scalable/commands.ts.
  */
 import * as Frame from "../../Protocol/frame.ts"
 import { FrameSplitter } from "../../Protocol/frameSplitter.ts"
@@ -179,6 +179,7 @@ export class Connection implements BrokerConnection, Session {
       return this.close()
     }
     handler(this, command, received)
+    if (name !== "SEND") this.broker.cluster.scalable.lookForDrained()
   }
 
   // ---- handshake
@@ -208,6 +209,7 @@ export class Connection implements BrokerConnection, Session {
     if (refused !== undefined) return this.refuse(refused)
     this.admitted()
     const { maxMessageSize, serverVersion, topicWatchers } = this.broker.options
+    const { scalableTopics, transactionCoordinators } = this.broker.cluster.options
     this.send({
       type: type.CONNECTED,
       connected: {
@@ -216,7 +218,9 @@ export class Connection implements BrokerConnection, Session {
         maxMessageSize,
         featureFlags: {
           supportsTopicWatchers: topicWatchers,
-          supportsGetPartitionedMetadataWithoutAutoCreation: true
+          supportsGetPartitionedMetadataWithoutAutoCreation: true,
+          ...(scalableTopics &&
+            { supportsScalableTopics: true, supportsTcMetadataDiscovery: transactionCoordinators > 0 })
         }
       }
     })
@@ -385,6 +389,7 @@ export class Connection implements BrokerConnection, Session {
     this.cancelKeepAlive?.()
     for (const creation of this.creating.values()) creation.cancel()
     this.broker.cluster.unwatch(this, undefined)
+    this.broker.cluster.scalable.disconnected(this)
     this.broker.receipts.dropOf(this)
     for (const [id, { topic }] of this.producers) topic.removeProducer(this, id)
     for (const { consumer, subscription, topic } of this.consumers.values()) {

@@ -59,7 +59,8 @@ const startMark = (log: EntryLog, subscribe: CommandSubscribe, now: number): num
 
 const keyPolicy = (meta: KeySharedMeta | null | undefined): KeyPolicy => ({
   sticky: meta?.keySharedMode === 1,
-  allowOutOfOrder: meta?.allowOutOfOrderDelivery ?? false
+  allowOutOfOrder: meta?.allowOutOfOrderDelivery ?? false,
+  buckets: meta?.keySharedMode === 1 && meta.entryBucketDispatch ? meta.hashRanges : undefined
 })
 
 /** Why a SUBSCRIBE is invalid in itself, regardless of other consumers. */
@@ -97,6 +98,16 @@ const conflict = (topic: Topic, subscribe: CommandSubscribe): Refusal | undefine
   if (type !== "Key_Shared" || !policy.sticky) return undefined
   const ranges = meta?.hashRanges ?? []
   if (ranges.length === 0) return refusal("ConsumerAssignError", "Ranges for KeyShared policy must not be empty.")
+  if (policy.buckets !== undefined) {
+    const [ours, theirs] = [ranges, present?.consumers[0]?.ranges ?? ranges].map((all) =>
+      all.map(({ end }) => end).join()
+    )
+    const coversAll = ranges.every(({ start }, i) => start === (ranges[i - 1]?.end ?? -1) + 1) &&
+      ranges.at(-1)!.end === 0xffff
+    return coversAll && ours === theirs
+      ? undefined
+      : refusal("ConsumerAssignError", "The ranges must be all buckets of the segment.")
+  }
   for (const consumer of present?.consumers ?? []) {
     if (consumer.ranges.some((a) => ranges.some((b) => a.start <= b.end && b.start <= a.end))) {
       return refusal("ConsumerAssignError", `Range conflict with consumer ${consumer.id}`)
@@ -198,7 +209,7 @@ const onAck: Handler = (connection, { ack }) => {
   const place = connection.consumers.get(Uint64.toNumber(consumerId))
   if (place === undefined) return
   const error = Object.hasOwn(ack!, "validationError") ? validationErrors[validationError] : undefined
-  const transaction = connection.broker.cluster.coordinators.named(ack!)
+  const transaction = connection.broker.cluster.transactionOf(ack!, place.topic, place.subscription.name)
   const refused = transaction && place.subscription.acknowledgeIn(transaction, messageId)
   if (transaction === undefined) place.subscription.acknowledge(place.consumer, ackType === 1, messageId, error)
   if (Object.hasOwn(ack!, "requestId")) {

@@ -8,8 +8,8 @@ const mix = (k: number): number => {
   return Math.imul((h << 15) | (h >>> 17), 0x1b873593)
 }
 
-/** Murmur3, 32 bits, seed 0, without its sign bit: what brokers and clients mean by the hash of a key. */
-export const murmur3 = (bytes: Uint8Array): number => {
+/** Murmur3, 32 bits, seed 0. */
+const wholeMurmur3 = (bytes: Uint8Array): number => {
   const blocks = bytes.length & ~3
   let h = 0
   for (let i = 0; i < blocks; i += 4) {
@@ -22,8 +22,14 @@ export const murmur3 = (bytes: Uint8Array): number => {
   h ^= bytes.length
   h = Math.imul(h ^ (h >>> 16), 0x85ebca6b)
   h = Math.imul(h ^ (h >>> 13), 0xc2b2ae35)
-  return (h ^ (h >>> 16)) & 0x7fffffff
+  return h ^ (h >>> 16)
 }
+
+/** Murmur3 without its sign bit: what brokers and clients mean by the hash of a key. */
+export const murmur3 = (bytes: Uint8Array): number => wholeMurmur3(bytes) & 0x7fffffff
+
+/** The hash that chooses a key's segment. It includes the sign bit. */
+export const segmentHash = (key: Uint8Array): number => wholeMurmur3(key) >>> 16
 
 export const murmur3Text = (text: string): number => murmur3(encoder.encode(text))
 

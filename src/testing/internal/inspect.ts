@@ -176,6 +176,32 @@ export const topicStats = (topic: Topic): TopicStats => ({
   )
 })
 
+const total = <Field extends string>(records: ReadonlyArray<Record<Field, number>>, field: Field): number =>
+  records.reduce((sum, record) => sum + record[field], 0)
+
+/** The statistics of all segments of a topic together. A client appears once for each segment that it is attached to. */
+export const combinedStats = (segments: ReadonlyArray<Topic>): TopicStats => {
+  const parts = segments.map(topicStats)
+  const byName = Map.groupBy(parts.flatMap(({ subscriptions }) => Object.entries(subscriptions)), ([name]) => name)
+  const combine = (own: ReadonlyArray<SubscriptionStats>): SubscriptionStats => ({
+    ...own.findLast(({ consumers }) => consumers.length > 0) ?? own[0],
+    msgBacklog: total(own, "msgBacklog"),
+    unackedMessages: total(own, "unackedMessages"),
+    msgDelayed: total(own, "msgDelayed"),
+    msgInReplay: total(own, "msgInReplay"),
+    nonContiguousDeletedMessagesRanges: total(own, "nonContiguousDeletedMessagesRanges"),
+    consumers: own.flatMap(({ consumers }) => consumers)
+  })
+  return {
+    msgInCounter: total(parts, "msgInCounter"),
+    numberOfEntries: total(parts, "numberOfEntries"),
+    storageSize: total(parts, "storageSize"),
+    isTerminated: parts.every(({ isTerminated }) => isTerminated),
+    publishers: parts.flatMap(({ publishers }) => publishers),
+    subscriptions: Object.fromEntries(Array.from(byName, ([name, own]) => [name, combine(own.map(([, one]) => one))]))
+  }
+}
+
 export const storedEntry = (entry: Entry): StoredEntry => ({
   ...entryId(entry),
   metadata: entry.metadata,

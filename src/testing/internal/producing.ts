@@ -5,6 +5,7 @@ import { fromPairs } from "../../internal/properties.ts"
 import { CommandType } from "../../Protocol/frame.ts"
 import type { CommandSend, Long, MessageMetadata, U64Input } from "../../Protocol/PulsarApiGenerated.js"
 import * as Uint64 from "../../Protocol/uint64.ts"
+import type { ProducerPlace } from "./broker.ts"
 import type { Connection, Handler } from "./connection.ts"
 import { codeOf, type ServerErrorName } from "./refusal.ts"
 import { takesSchema } from "./requests.ts"
@@ -119,6 +120,30 @@ const sendError = (
     sendError: { producerId, sequenceId, error: codeOf(error), message }
   })
 
+/**
+ * The first send to a sealed segment fences it. The sends behind it are refused at once, and so before the first one, whose
+ * error follows the CLOSE_PRODUCER.
+ */
+const refuseSealed = (
+  connection: Connection,
+  place: ProducerPlace,
+  { producerId }: CommandSend,
+  sequenceId: number
+) => {
+  const { broker } = connection
+  const fail = (error: ServerErrorName, message: string) =>
+    broker.receipts.sendBehind(connection, place.topic, {
+      type: CommandType.SEND_ERROR,
+      sendError: { producerId, sequenceId, error: codeOf(error), message }
+    })
+  if (place.isFenced) return fail("PersistenceError", "Attempted to use a fenced managed ledger")
+  place.isFenced = true
+  connection.afterFlush(() => {
+    broker.closeSealed(connection, place.producer.id, place.topic)
+    fail("TopicTerminatedError", "Managed ledger was already terminated")
+  })
+}
+
 const onSend: Handler = (connection, command, { body, entry }) => {
   const send = command.send!
   const id = Uint64.toNumber(send.producerId)
@@ -148,6 +173,9 @@ const onSend: Handler = (connection, command, { body, entry }) => {
   }
   const { metadata, payload } = entry.success
   check(connection, send, metadata)
+  if (topic.isTerminated) return refuseSealed(connection, place, send, highest)
+  const transaction = connection.broker.cluster.transactionOf(send, topic)
+  if (topic.isSegment && transaction?.isOpen === false) return fail("NotAllowedError", "The transaction is not open")
   if (topic.maxMessageSize !== undefined && body.length > topic.maxMessageSize && !send.isChunk) {
     return fail("NotAllowedError", "Exceed maximum message size")
   }
@@ -171,7 +199,6 @@ const onSend: Handler = (connection, command, { body, entry }) => {
       )
     case "new": {
       const { entryId, index, ledgerId } = store(connection, topic, metadata, body, payload.length)
-      const transaction = connection.broker.cluster.coordinators.named(send)
       if (transaction !== undefined) topic.transactions.add(transaction, index)
       producer.messagesIn += send.numMessages
       const isMiddleChunk = send.isChunk && metadata.chunkId !== metadata.numChunksFromMsg - 1

@@ -58,7 +58,7 @@ export const requests: { readonly [Name in CommandName]?: Handler } = {
         partitionMetadataResponse: { requestId, response: 1, error, message }
       })
     if (typeof name !== "string") return fail(name.error, name.message)
-    const mayCreate = cluster.mayCreate(topic) && metadataAutoCreationEnabled
+    const mayCreate = cluster.mayCreate(name) && metadataAutoCreationEnabled
     // The text of this TopicNotFound error is empty, as on a real broker.
     if (!mayCreate && !cluster.exists(name) && partitionOf(name) < 0) return fail(codeOf("TopicNotFound"), "")
     connection.send({

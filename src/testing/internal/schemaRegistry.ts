@@ -1,7 +1,7 @@
 /**
  * The schemas of a cluster's topics, and the rules by which Pulsar lets producers and consumers register one.
  *
- * Schemas are kept by tenant, namespace and name: all partitions share them, as does a non-persistent topic of that
+ * Schemas are kept by tenant, namespace and name: all partitions and segments share them, as does a non-persistent topic of that
  * name.
  */
 import { Buffer } from "node:buffer"
@@ -16,6 +16,7 @@ import { meansTheSame } from "../../Codec/registration.ts"
 import { fromWire, type SchemaInfo } from "../../Codec/schemaInfo.ts"
 import type { Schema } from "../../Protocol/PulsarApiGenerated.js"
 import { type Refusal, refusal } from "./refusal.ts"
+import { scalableNameOf } from "./scalable/segments.ts"
 
 /**
  * A namespace's settings for schemas.
@@ -44,7 +45,7 @@ export interface History {
 }
 
 const refuse = (message: string) => refusal("IncompatibleSchema", message)
-const keyOf = (topic: string) => topic.replace(/^[a-z-]+:\/\/|-partition-\d+$/g, "")
+const keyOf = (topic: string) => scalableNameOf(topic).replace(/^[a-z-]+:\/\//, "")
 const typeOf = (schema: Schema) => fromWire(schema)?.type ?? "NONE"
 
 /** Whether the data is meant as an Avro definition. Early clients registered JSON with a JSON Schema, which is not compared. */

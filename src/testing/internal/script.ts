@@ -157,6 +157,25 @@ export const errorAnswer = (
       getOrCreateSchemaResponse: { requestId, errorCode: error, errorMessage: message }
     }
   }
+  if (command.scalableTopicLookup != null) {
+    const { sessionId } = command.scalableTopicLookup
+    return { type: CommandType.SCALABLE_TOPIC_UPDATE, scalableTopicUpdate: { sessionId, error, message } }
+  }
+  if (command.scalableTopicSubscribe != null) {
+    const { requestId } = command.scalableTopicSubscribe
+    return {
+      type: CommandType.SCALABLE_TOPIC_SUBSCRIBE_RESPONSE,
+      scalableTopicSubscribeResponse: { requestId, error, message }
+    }
+  }
+  if (command.watchScalableTopics != null) {
+    const { watchId } = command.watchScalableTopics
+    return { type: CommandType.WATCH_SCALABLE_TOPICS_UPDATE, watchScalableTopicsUpdate: { watchId, error, message } }
+  }
+  if (command.watchTcAssignments != null) {
+    const { watchId } = command.watchTcAssignments
+    return { type: CommandType.WATCH_TC_ASSIGNMENTS_UPDATE, watchTcAssignmentsUpdate: { watchId, error, message } }
+  }
   return { type: CommandType.ERROR, error: { requestId: requestIdOf(command) ?? noRequest, error, message } }
 }
 

@@ -37,9 +37,17 @@ export interface SentMessage<out A> {
   readonly messageId: MessageId
 }
 
+/** A topic, partition or segment, with the name and the segment id that its messages show. */
+export interface Source {
+  readonly part: Topic
+  readonly topic: string
+  readonly segment: number
+}
+
 /** The entries of one batch or message: a single one, or all chunks in order. */
 interface Whole {
   readonly topic: string
+  readonly segment: number
   readonly entries: ReadonlyArray<StoredEntry>
 }
 
@@ -50,21 +58,21 @@ interface Encoded {
 }
 
 /** Leaves out markers, the entries of open and aborted transactions, and messages that lack a chunk. */
-const wholesOf = ({ log, name: topic, transactions }: Topic): ReadonlyArray<Whole> => {
+const wholesOf = ({ part: { log, transactions }, segment, topic }: Source): ReadonlyArray<Whole> => {
   const chunksByUuid = new Map<string, Map<number, StoredEntry>>()
   return log.stored().flatMap((stored): Array<Whole> => {
     const { chunkId, numChunksFromMsg, uuid } = stored.metadata
     if (Object.hasOwn(stored.metadata, "markerType") || !transactions.isCommitted(stored.index)) return []
-    if (numChunksFromMsg < 2) return [{ topic, entries: [storedEntry(stored)] }]
+    if (numChunksFromMsg < 2) return [{ topic, segment, entries: [storedEntry(stored)] }]
     const chunks = chunksByUuid.get(uuid) ?? new Map<number, StoredEntry>()
     if (chunks.has(chunkId)) return []
     chunksByUuid.set(uuid, chunks.set(chunkId, storedEntry(stored)))
     if (chunks.size < numChunksFromMsg) return []
-    return [{ topic, entries: [...chunks.values()].sort((a, b) => a.metadata.chunkId - b.metadata.chunkId) }]
+    return [{ topic, segment, entries: [...chunks.values()].sort((a, b) => a.metadata.chunkId - b.metadata.chunkId) }]
   })
 }
 
-const unpack = ({ entries, topic }: Whole): Result.Result<ReadonlyArray<Encoded>, string> => {
+const unpack = ({ entries, segment, topic }: Whole): Result.Result<ReadonlyArray<Encoded>, string> => {
   const { entryId, ledgerId, metadata } = entries.at(-1)!
   if (metadata.encryptionKeys.length > 0) return Result.fail("it is encrypted; use a Reader with the option encryption")
   const partition = Number(/-partition-(\d+)$/.exec(topic)?.[1] ?? -1)
@@ -86,19 +94,25 @@ const unpack = ({ entries, topic }: Whole): Result.Result<ReadonlyArray<Encoded>
   })
   if (!Object.hasOwn(metadata, "numMessagesInBatch")) {
     const chunks = entries.length > 1 ? entries.map(({ entryId, ledgerId }) => ({ ledgerId, entryId })) : undefined
-    return Result.succeed([encoded(new MessageId(ledgerId, entryId, partition, -1, 0, chunks), body.success, metadata)])
+    return Result.succeed([
+      encoded(new MessageId(ledgerId, entryId, partition, -1, 0, chunks, undefined, segment), body.success, metadata)
+    ])
   }
   return Result.map(
     readBatch(body.success, metadata.numMessagesInBatch),
     (batch) =>
       batch.map(({ metadata, payload }, index) =>
-        encoded(new MessageId(ledgerId, entryId, partition, index, batch.length), payload, metadata)
+        encoded(
+          new MessageId(ledgerId, entryId, partition, index, batch.length, undefined, undefined, segment),
+          payload,
+          metadata
+        )
       )
   )
 }
 
 export const sentMessages = Effect.fnUntraced(function*<A>(
-  parts: ReadonlyArray<Topic>,
+  parts: ReadonlyArray<Source>,
   codec: Readable<A>["codec"],
   schemas: SchemaRegistry
 ): Effect.fn.Return<ReadonlyArray<SentMessage<A>>, PulsarError.PulsarError> {

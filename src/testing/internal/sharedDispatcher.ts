@@ -16,6 +16,8 @@ import { HashRing, keySlot, murmur3Text } from "./hash.ts"
 export interface KeyPolicy {
   readonly sticky: boolean
   readonly allowOutOfOrder: boolean
+  /** The buckets of a segment, if the broker is to deal them. Each bucket then counts as one hash slot. */
+  readonly buckets?: Consumer["ranges"] | undefined
 }
 
 /** How many entries one consumer gets before it is the next one's turn. */
@@ -34,6 +36,14 @@ const keyOf = ({ metadata }: Entry): Uint8Array => {
       : encoder.encode(metadata.partitionKey)
   }
   return encoder.encode(`${metadata.producerName}-${Uint64.toBigInt(metadata.sequenceId)}`)
+}
+
+const slotIn = ({ buckets }: KeyPolicy, entry: Entry): number => {
+  if (buckets === undefined) return keySlot(keyOf(entry))
+  const hash = Object.hasOwn(entry.metadata, "entryHashMin")
+    ? entry.metadata.entryHashMin & 0xffff
+    : keySlot(keyOf(entry))
+  return buckets.findIndex(({ end }) => hash <= end)
 }
 
 /** A set of indexes that is read in order and mostly grows at its end. */
@@ -361,12 +371,18 @@ export class SharedDispatcher implements Dispatcher {
 
   private slotOf(entry: Entry): number {
     let slot = this.slots.get(entry)
-    if (slot === undefined) this.slots.set(entry, slot = keySlot(keyOf(entry)))
+    if (slot === undefined) this.slots.set(entry, slot = slotIn(this.policy, entry))
     return slot
   }
 
   private slotOwner(slot: number): Consumer | undefined {
-    if (this.policy.sticky) {
+    const { buckets, sticky } = this.policy
+    if (buckets !== undefined) {
+      const byName = this.consumers.toSorted((a, b) => a.name < b.name ? -1 : a.name > b.name ? 1 : 0)
+      const owners = Math.min(byName.length, buckets.length)
+      return byName[Math.ceil((slot + 1) * owners / buckets.length) - 1]
+    }
+    if (sticky) {
       return this.consumers.find((consumer) => consumer.ranges.some(({ end, start }) => slot >= start && slot <= end))
     }
     if (this.consumers.length === 0) return undefined

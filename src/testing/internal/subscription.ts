@@ -79,6 +79,9 @@ export class Subscription {
         `'${mode(dispatcher.policy.sticky)}' is different than the connecting consumer's key_shared mode ` +
         `'${mode(policy.sticky)}'.`
     }
+    if ((dispatcher.policy.buckets === undefined) !== (policy.buckets === undefined)) {
+      return "Subscription is of different type. Only one of the consumers asks for entry-bucket dispatch."
+    }
     if (dispatcher.policy.allowOutOfOrder !== policy.allowOutOfOrder) {
       const [here, there] = policy.allowOutOfOrder ? ["does not allow", "allows it"] : ["allows", "does not allow it"]
       return `Subscription is of different type. Active subscription ${here} out of order delivery while the ` +

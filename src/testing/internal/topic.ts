@@ -8,6 +8,7 @@ import { compact } from "./compaction.ts"
 import type { Consumer, Link } from "./consumer.ts"
 import { type Entry, EntryLog } from "./entryLog.ts"
 import { type Refusal, refusal } from "./refusal.ts"
+import { isSegmentName } from "./scalable/segments.ts"
 import { Subscription } from "./subscription.ts"
 import { TransactionBuffer } from "./transactionBuffer.ts"
 
@@ -53,6 +54,7 @@ export class Topic {
   readonly name: string
   readonly partition: number
   readonly isPersistent: boolean
+  readonly isSegment: boolean
   readonly log: EntryLog
   readonly transactions = new TransactionBuffer()
   readonly producers = new Map<string, Producer>()
@@ -62,6 +64,8 @@ export class Topic {
   maxMessageSize: number | undefined
   isTerminated = false
   messagesIn = 0
+  /** The readable end of a segment at its seal. Pulsar 5.0.1 leaves later commits out of the last message id. */
+  private endAtSeal = Infinity
   private epoch: number | undefined
   private exclusive: Producer | undefined
   private readonly waiting: Array<{ readonly producer: Producer; readonly ready: (topicEpoch: number) => void }> = []
@@ -71,7 +75,8 @@ export class Topic {
   constructor(name: string, deduplication: boolean, context: TopicContext) {
     this.name = name
     this.partition = partitionOf(name)
-    this.isPersistent = name.startsWith("persistent:")
+    this.isPersistent = !name.startsWith("non-persistent:")
+    this.isSegment = isSegmentName(name)
     this.deduplication = deduplication && this.isPersistent
     this.context = context
     this.log = new EntryLog(context.nextLedgerId())
@@ -250,6 +255,7 @@ export class Topic {
   }
 
   terminate(): void {
+    if (this.isSegment && !this.isTerminated) this.endAtSeal = this.transactions.readableEnd(this.log.end)
     this.isTerminated = true
     this.dropProducers()
     for (const { consumers, dispatcher } of this.subscriptions.values()) {
@@ -303,7 +309,7 @@ export class Topic {
     readsCompacted = false
   ): { readonly ledgerId: number; readonly entryId: number; readonly batchIndex: number } {
     const { log, transactions } = this
-    let end = transactions.readableEnd(log.end)
+    let end = Math.min(transactions.readableEnd(log.end), this.endAtSeal)
     while (transactions.isAborted(end - 1)) end--
     const compacted = readsCompacted && end <= (log.compacted?.horizon ?? -1) ? log.compacted : undefined
     const entry = compacted === undefined ? log.at(end - 1) : [...compacted.entries.values()].at(-1)

@@ -8,9 +8,12 @@ import { type MessageMetadataInput, pulsar } from "../../Protocol/PulsarApiGener
 import type { PulsarError } from "../../PulsarError.ts"
 import type { Readable } from "../../Topic.ts"
 import type { Broker, BrokerConnection } from "./broker.ts"
-import { parseTopic } from "./cluster.ts"
+import { fullName } from "./cluster.ts"
 import { encodeEntry, type EntryOptions } from "./entryBody.ts"
+import { segmentHash } from "./hash.ts"
 import * as Inspect from "./inspect.ts"
+import { isSegmentName, scalableNameOf } from "./scalable/segments.ts"
+import { deleteScalable, makeScalableVerbs, type ScalableVerbs } from "./scalable/verbs.ts"
 import type { SchemaPolicy } from "./schemaRegistry.ts"
 import { type SentMessage, sentMessages } from "./sentMessages.ts"
 import type { Subscription } from "./subscription.ts"
@@ -26,10 +29,10 @@ interface BrokerUrls {
  * The operations that inspect and change a test broker, which `TestBroker.Verbs` exports. `Peer` is the type of a second test
  * broker, to which an operation can redirect the clients.
  */
-export interface VerbsFor<Peer> {
+export interface VerbsFor<Peer> extends ScalableVerbs {
   /** Creates a namespace, given as `tenant/namespace`. */
   readonly createNamespace: (namespace: string) => void
-  /** Creates a non-partitioned topic. */
+  /** Creates a non-partitioned topic, or a scalable topic of one segment. */
   readonly createTopic: (topic: string) => void
   /** Creates a partitioned topic, or gives it more partitions. */
   readonly createPartitionedTopic: (topic: string, partitions: number) => void
@@ -46,26 +49,29 @@ export interface VerbsFor<Peer> {
   /** Sets a topic's maximum message size, from which chunks are exempt. Producers are not notified. */
   readonly setMaxMessageSize: (topic: string, bytes: number) => void
 
-  /** Returns the statistics of a topic or of one partition. */
+  /** Returns the statistics of a topic, of one partition or segment, or of all segments together. */
   readonly stats: (topic: string) => Inspect.TopicStats
-  /** Returns the number of entries that a subscription has not acknowledged, over all partitions. */
+  /** Returns the number of entries that a subscription has not acknowledged, over all partitions or segments. */
   readonly backlog: (topic: string, subscription: string) => number
   /**
    * Gives the messages that a topic has stored, decoded by its codec, whether or not they are acknowledged. Batches are split,
    * and chunks assembled. Messages of open and aborted transactions are left out, and a missing topic has none.
    *
-   * The messages are in the order of storing. Those of different partitions with the same time are in the order of their
-   * partitions. An encrypted or undecodable message is a `DecodeError`.
+   * The messages are in the order of storing. Those with the same time are in the order of their partitions or
+   * segments. An encrypted or undecodable message is a `DecodeError`.
    */
   readonly messages: <A>(topic: Readable<A>) => Effect.Effect<ReadonlyArray<SentMessage<A>>, PulsarError>
   /** Returns the raw entries that are stored on a topic. */
   readonly entries: (topic: string) => ReadonlyArray<Inspect.StoredEntry>
-  /** Returns the record of a subscription's acknowledgements. */
+  /** Returns the record of a subscription's acknowledgements. Of a scalable topic, name one segment. */
   readonly ackBook: (topic: string, subscription: string) => Inspect.AckBook
-  /** Returns the names of all topics. */
+  /** Returns the names of all topics. Segments are not listed. */
   readonly topics: () => ReadonlyArray<string>
 
-  /** Appends an entry to a topic without validating it, and returns its position. `corrupt` breaks its checksum. */
+  /**
+   * Appends an entry to a topic without validating it, and returns its position. `corrupt` breaks its checksum. On a scalable
+   * topic its key chooses the segment.
+   */
   readonly publishRaw: (
     topic: string,
     metadata: Partial<MessageMetadataInput>,
@@ -150,12 +156,6 @@ export interface VerbsFor<Peer> {
   readonly authChallenge: (connection?: number) => void
 }
 
-const fullName = (topic: string): string => {
-  const name = parseTopic(topic)
-  if (name === undefined) throw new Error(`not a topic name: ${topic}`)
-  return name.full
-}
-
 const urlsOf = (target: BrokerUrls | string) =>
   typeof target === "string"
     ? { url: target, tlsUrl: target.startsWith("pulsar+ssl") ? target : undefined }
@@ -164,11 +164,16 @@ const urlsOf = (target: BrokerUrls | string) =>
 export const makeVerbs = (broker: Broker): VerbsFor<BrokerUrls> => {
   const { cluster } = broker
 
+  const scalable = (topic: string) => cluster.scalable.topics.get(topic)
+  const madeScalable = (topic: string) =>
+    topic.startsWith("topic:") ? scalable(topic) ?? cluster.scalable.create(fullName(topic), 1) : undefined
   const made = (topic: string): Topic => {
     const name = fullName(topic)
+    if (isSegmentName(name)) return known(name)
     return cluster.topic(name, true) ?? cluster.create(name)
   }
   const known = (topic: string): Topic => {
+    if (scalable(topic) !== undefined) throw new Error(`name one segment of ${topic}, as segments() gives it`)
     const found = cluster.topics.get(fullName(topic))
     if (found === undefined) throw new Error(`there is no topic ${fullName(topic)}`)
     return found
@@ -178,12 +183,24 @@ export const makeVerbs = (broker: Broker): VerbsFor<BrokerUrls> => {
     if (found === undefined) throw new Error(`there is no subscription ${name} of ${topic.name}`)
     return found
   }
-  /** A topic, or all partitions of one. */
-  const allOf = (topic: string): ReadonlyArray<Topic> => {
-    const name = fullName(topic)
-    const partitions = cluster.partitioned.get(name)
-    if (partitions === undefined) return [known(name)]
-    return Array.from({ length: partitions }, (_, i) => known(`${name}-partition-${i}`))
+  /** A topic, or all partitions or segments of one. */
+  const allOf = (topic: string): ReadonlyArray<Topic> =>
+    scalable(topic)?.parts ?? cluster.partitionNames(fullName(topic)).map(known)
+  /** A topic, or those segments of one that have the subscription. */
+  const subscribed = (topic: string, subscription: string): ReadonlyArray<Topic> => {
+    const parts = scalable(topic)?.parts.filter(({ subscriptions }) => subscriptions.has(subscription))
+    if (parts?.length === 0) throw new Error(`there is no subscription ${subscription} of ${topic}`)
+    return parts ?? [known(topic)]
+  }
+  /** The parts that a setting applies to. A scalable topic keeps it for its later segments. */
+  const configured = (topic: string, policy: Readonly<Record<string, unknown>>): ReadonlyArray<Topic> => {
+    const parts = madeScalable(topic)?.parts
+    if (parts !== undefined) cluster.policies.set(topic, { ...cluster.policies.get(topic), ...policy })
+    return parts ?? [made(topic)]
+  }
+  const takerOf = (topic: string, { partitionKey, partitionKeyB64Encoded }: Partial<MessageMetadataInput>): Topic => {
+    const hash = segmentHash(Buffer.from(partitionKey ?? "", partitionKeyB64Encoded ? "base64" : "utf8"))
+    return made(madeScalable(topic)?.active.find(({ end, start }) => start <= hash && hash <= end)?.topic ?? topic)
   }
   const eachConnection = (id: number | undefined, action: (connection: BrokerConnection) => void) => {
     for (const connection of [...broker.connections.values()]) {
@@ -192,12 +209,20 @@ export const makeVerbs = (broker: Broker): VerbsFor<BrokerUrls> => {
   }
   /** Whether a value matches an optional filter. */
   const fits = <A>(wanted: A | undefined, is: A): boolean => wanted === undefined || wanted === is
+  const fitsTopic = (wanted: string | undefined, { isSegment, name }: Topic): boolean =>
+    fits(wanted && fullName(wanted), name) || (isSegment && wanted === scalableNameOf(name))
 
   return {
+    ...makeScalableVerbs(broker),
     createNamespace: (namespace) => void cluster.namespaces.add(namespace),
-    createTopic: (topic) => void made(topic),
-    createPartitionedTopic: (topic, partitions) => cluster.setPartitions(fullName(topic), partitions),
+    createTopic: (topic) => void (madeScalable(topic) ?? made(topic)),
+    createPartitionedTopic: (topic, partitions) => {
+      if (topic.startsWith("topic:")) throw new Error(`${topic} has segments, not partitions; use createScalableTopic`)
+      cluster.setPartitions(fullName(topic), partitions)
+    },
     deleteTopic: (topic) => {
+      const whole = scalable(topic)
+      if (whole !== undefined) return deleteScalable(broker, whole, true)
       for (const one of allOf(topic)) {
         broker.unload(one, undefined)
         cluster.remove(one.name)
@@ -205,37 +230,49 @@ export const makeVerbs = (broker: Broker): VerbsFor<BrokerUrls> => {
       cluster.remove(fullName(topic))
     },
     createSubscription: (topic, subscription, from) => {
-      for (const one of cluster.partitioned.has(fullName(topic)) ? allOf(topic) : [made(topic)]) {
+      const whole = madeScalable(topic)
+      for (
+        const one of whole !== undefined || cluster.partitioned.has(fullName(topic))
+          ? allOf(topic)
+          : [made(topic)]
+      ) {
         one.subscription(subscription, true, () => (from === "earliest" ? one.log.first : one.log.end) - 1)
       }
+      whole?.declare(subscription, "QUEUE")
     },
     setSchemaPolicy: (namespace, policy) => cluster.schemas.setPolicy(namespace, policy),
     deleteSchema: (topic, options) => cluster.schemas.delete(fullName(topic), options?.force === true),
     setDeduplication: (topic, enabled) => {
-      made(topic).deduplication = enabled
+      for (const one of configured(topic, { deduplicationEnabled: enabled })) one.deduplication = enabled
     },
     setMaxMessageSize: (topic, bytes) => {
-      made(topic).maxMessageSize = bytes
+      for (const one of configured(topic, { maxMessageSize: bytes })) one.maxMessageSize = bytes
     },
 
-    stats: (topic) => Inspect.topicStats(known(topic)),
+    stats: (topic) =>
+      scalable(topic) === undefined ? Inspect.topicStats(known(topic)) : Inspect.combinedStats(allOf(topic)),
     backlog: (topic, subscription) =>
-      allOf(topic).reduce((sum, one) => sum + subscriptionOf(one, subscription).cursor.backlog(one.log.end), 0),
+      (scalable(topic) === undefined ? allOf(topic) : subscribed(topic, subscription)).reduce(
+        (sum, one) => sum + subscriptionOf(one, subscription).cursor.backlog(one.log.end),
+        0
+      ),
     messages: ({ codec, name }) =>
       Effect.suspend(() => {
-        const full = fullName(name)
-        const partitions = cluster.partitioned.get(full)
-        const names = partitions === undefined
-          ? [full]
-          : Array.from({ length: partitions }, (_, i) => `${full}-partition-${i}`)
-        return sentMessages(names.flatMap((one) => cluster.topics.get(one) ?? []), codec, cluster.schemas)
+        const whole = scalable(name)
+        const stores = whole?.segments ?? cluster.partitionNames(fullName(name)).map((topic) => ({ topic, id: -1 }))
+        const sources = stores.flatMap(({ id, topic }) => {
+          const part = cluster.topics.get(topic)
+          return part === undefined ? [] : [{ part, topic: whole?.name ?? topic, segment: id }]
+        })
+        return sentMessages(sources, codec, cluster.schemas)
       }),
-    entries: (topic) => known(topic).log.stored().map(Inspect.storedEntry),
+    entries: (topic) =>
+      (scalable(topic)?.parts ?? [known(topic)]).flatMap(({ log }) => log.stored().map(Inspect.storedEntry)),
     ackBook: (topic, subscription) => Inspect.ackBook(known(topic), subscriptionOf(known(topic), subscription)),
-    topics: () => [...cluster.topics.keys()],
+    topics: () => [...cluster.topics.keys(), ...cluster.scalable.topics.keys()].filter((name) => !isSegmentName(name)),
 
     publishRaw: (topic, metadata, payload, options) => {
-      const to = made(topic)
+      const to = takerOf(topic, metadata)
       const whole = { producerName: "raw", sequenceId: to.log.end, publishTime: broker.now(), ...metadata }
       const body = encodeEntry(whole, payload, options)
       const decoded = pulsar.proto.MessageMetadata.decode(pulsar.proto.MessageMetadata.encode(whole).finish())
@@ -245,15 +282,19 @@ export const makeVerbs = (broker: Broker): VerbsFor<BrokerUrls> => {
       return Inspect.entryId(entry)
     },
     redeliver: (topic, subscription, ids) => {
-      const from = known(topic)
-      const { consumers, dispatcher } = subscriptionOf(from, subscription)
-      const indexes = ids
-        ?.map((id) => from.log.find({ ledgerId: Number(id.ledgerId), entryId: Number(id.entryId) }))
-        .filter((index) => index !== undefined)
-      for (const consumer of consumers.slice()) dispatcher?.redeliver(consumer, indexes)
+      for (const from of subscribed(topic, subscription)) {
+        const { consumers, dispatcher } = subscriptionOf(from, subscription)
+        const indexes = ids
+          ?.map((id) => from.log.find({ ledgerId: Number(id.ledgerId), entryId: Number(id.entryId) }))
+          .filter((index) => index !== undefined)
+        for (const consumer of consumers.slice()) dispatcher?.redeliver(consumer, indexes)
+      }
     },
-    forgetChunkOwners: (topic, subscription) =>
-      subscriptionOf(known(topic), subscription).dispatcher?.forgetChunkOwners(),
+    forgetChunkOwners: (topic, subscription) => {
+      for (const one of subscribed(topic, subscription)) {
+        subscriptionOf(one, subscription).dispatcher?.forgetChunkOwners()
+      }
+    },
 
     unload: (topic, options) => {
       for (const one of allOf(topic)) broker.unload(one, options?.assignedUrl)
@@ -266,7 +307,7 @@ export const makeVerbs = (broker: Broker): VerbsFor<BrokerUrls> => {
       eachConnection(which.connection, (connection) => {
         for (const [id, { producer, topic }] of [...connection.producers]) {
           const isMeant = fits(which.name, producer.name) && fits(which.producerId, id) &&
-            fits(which.topic && fullName(which.topic), topic.name)
+            fitsTopic(which.topic, topic)
           if (!isMeant) continue
           broker.closeProducer(connection, id, options?.assignedUrl)
           closed++
@@ -279,7 +320,7 @@ export const makeVerbs = (broker: Broker): VerbsFor<BrokerUrls> => {
       eachConnection(which.connection, (connection) => {
         for (const [id, { consumer, subscription, topic }] of [...connection.consumers]) {
           const isMeant = fits(which.name, consumer.name) && fits(which.consumerId, id) &&
-            fits(which.subscription, subscription.name) && fits(which.topic && fullName(which.topic), topic.name)
+            fits(which.subscription, subscription.name) && fitsTopic(which.topic, topic)
           if (!isMeant) continue
           broker.closeConsumer(connection, id, options?.assignedUrl)
           closed++
@@ -296,9 +337,11 @@ export const makeVerbs = (broker: Broker): VerbsFor<BrokerUrls> => {
       for (const one of allOf(topic)) broker.migrate(one, urlsOf(target))
     },
 
-    openTransactions: () => [...cluster.coordinators.open.keys()],
+    openTransactions: () => [...cluster.coordinators.open.keys(), ...cluster.scalableCoordinators.open.keys()],
     abortTransactions: () => {
-      for (const transaction of cluster.coordinators.open.values()) cluster.coordinators.end(transaction, false)
+      for (const coordinators of [cluster.coordinators, cluster.scalableCoordinators]) {
+        for (const transaction of coordinators.open.values()) coordinators.end(transaction, false)
+      }
     },
     unloadCoordinators: () => cluster.coordinators.loaded.clear(),
 

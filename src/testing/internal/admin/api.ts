@@ -7,6 +7,7 @@ import type { Broker } from "../broker.ts"
 import { parseTopic } from "../cluster.ts"
 import { makeVerbs } from "../verbs.ts"
 import { type AdminRequest, decodeAgain, isForced, refuse, Refused, storePolicy, unsupported } from "./request.ts"
+import { answerScalable } from "./scalable.ts"
 import { answerSchema, answerTopic } from "./topics.ts"
 
 const clusterName = "standalone"
@@ -24,6 +25,7 @@ const partitionedOf = ({ cluster }: Broker, namespace: string): ReadonlyArray<st
 
 const deleteNamespace = (broker: Broker, namespace: string): void => {
   const { deleteTopic } = makeVerbs(broker)
+  for (const topic of broker.cluster.scalable.namesIn(namespace)) deleteTopic(topic)
   for (const topic of partitionedOf(broker, namespace)) deleteTopic(topic)
   for (const topic of broker.cluster.topicsOf(namespace, undefined)) deleteTopic(topic)
   broker.cluster.namespaces.delete(namespace)
@@ -59,7 +61,9 @@ const answerNamespace = (request: AdminRequest, namespace: string, verb: string)
     case "PUT unload":
       return topics.forEach((topic) => makeVerbs(broker).unload(topic))
     case "DELETE ":
-      if (topics.length > 0 && !isForced(request)) refuse(409, "Cannot delete non empty namespace")
+      if (topics.length + broker.cluster.scalable.namesIn(namespace).length > 0 && !isForced(request)) {
+        refuse(409, "Cannot delete non empty namespace")
+      }
       return deleteNamespace(broker, namespace)
   }
   const policy = [...policiesOf("namespace").values()].find((policy) => policy.namespace![0].split("?")[0] === verb)
@@ -91,6 +95,10 @@ const route = (request: AdminRequest, path: ReadonlyArray<string>): unknown => {
     return new Response(/\d+\.\d+.*/.exec(broker.options.serverVersion)?.[0] ?? "4.0.0")
   }
   if (kind === "tenants") return tenant === undefined ? [...tenantsOf(broker)] : answerTenant(request, tenant)
+  // A real broker doesn't check that the namespace of a scalable topic exists.
+  if (kind === "scalable" && broker.cluster.options.scalableTopics) {
+    return answerScalable(request, `${tenant}/${local}`, [decodeAgain(name), ...rest])
+  }
   if (!["namespaces", "schemas", "persistent", "non-persistent"].includes(kind)) unsupported()
   const namespaces = namespacesOf(broker, tenant)
   if (local === undefined) return namespaces
@@ -121,6 +129,7 @@ export const answer = (
     const body: unknown = text === "" ? undefined : JSON.parse(text)
     const path = pathname.split("/").slice(1).map(decodeURIComponent)
     const content = route({ broker, method: request.method, query, body }, path)
+    broker.cluster.scalable.lookForDrained()
     if (content instanceof Response) return content
     return content === undefined ? new Response(null, { status: 204 }) : Response.json(content)
   } catch (error) {

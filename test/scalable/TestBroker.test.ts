@@ -1,0 +1,22 @@
+/**
+ * The suites of scalable topics on TestBroker. They hold it to the real broker, on which they run too.
+ */
+import { Effect, Exit, Scope } from "effect"
+import { afterAll, beforeAll, describe } from "vitest"
+import * as TestBroker from "../../src/testing/TestBroker.ts"
+import { ofTestBroker5, type ScalableBroker } from "./broker.ts"
+import { layouts } from "./layouts.ts"
+
+const scope = Scope.makeUnsafe()
+let broker: ScalableBroker
+
+beforeAll(async () => {
+  const started = TestBroker.make({ adminPort: 0, batchIndexAcks: true })
+  broker = await ofTestBroker5(await Effect.runPromise(Scope.provide(started, scope)))
+})
+afterAll(() => Effect.runPromise(Scope.close(scope, Exit.void)))
+
+// These tests mostly wait, and each has its own topics and client.
+describe.concurrent("side by side", () => {
+  layouts("layouts on the TestBroker", () => broker)
+})
