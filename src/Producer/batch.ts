@@ -3,11 +3,13 @@
  *
  * They are plain state: the pipeline decides when a batch is flushed.
  */
+import type { Part } from "../Client/parts.ts"
 import { MessageId } from "../MessageId.ts"
 import type { MessageIdData } from "../Protocol/PulsarApiGenerated.js"
 import { BatchWriter, encodeMetadata, plainOverhead } from "../Protocol/singleMessage.ts"
 import * as Uint64 from "../Protocol/uint64.ts"
 import { type Fields, type Messages, payloadOf, type SendGroup } from "./pipeline/pendingSend.ts"
+import { bucketHashOf } from "./segments/keyHash.ts"
 
 /**
  * Key-based batching: each entry holds messages of one key, so that a Key_Shared subscription can route it to that
@@ -16,15 +18,30 @@ import { type Fields, type Messages, payloadOf, type SendGroup } from "./pipelin
  * The keys A B B A A make two entries: A with sequence ids 0 3 4, and B with 1 2. They are sent in the order of their
  * last ids (B, then A), and each carries only its last id. Deduplication compares one id per entry, and would drop A as
  * a duplicate if it saw the 0.
+ *
+ * A segment's batches are by bucket in the same way, because the broker gives a whole entry to the consumer of one bucket.
  */
 export class KeyedBatches implements BatchCollector {
   private readonly limits: BatchLimits
-  private batches = new Map<string, BatchContainer>()
+  private readonly bucketSplits: ReadonlyArray<number> | undefined
+  private readonly byKey: boolean
+  private batches = new Map<string | number, BatchContainer>()
   count = 0
   bytes = 0
 
-  constructor(limits: BatchLimits) {
+  constructor(limits: BatchLimits, bucketSplits?: ReadonlyArray<number>, byKey = true) {
     this.limits = limits
+    this.bucketSplits = bucketSplits
+    this.byKey = byKey
+  }
+
+  private keyOf(fields: Fields | undefined): string | number {
+    if (this.byKey) return keyOf(fields)
+    const hash = bucketHashOf(fields)
+    const splits = this.bucketSplits!
+    let bucket = 0
+    while (bucket < splits.length && splits[bucket] <= hash) bucket++
+    return bucket
   }
 
   get isFull(): boolean {
@@ -40,17 +57,19 @@ export class KeyedBatches implements BatchCollector {
   hasRoomFor(size: number, metadataSize: number, limit: number, fields: Fields | undefined): boolean {
     if (this.count === 0) return true
     if (this.count >= this.limits.maxMessages || this.bytes + size > this.limits.maxBytes) return false
-    const batch = this.batches.get(keyOf(fields))
+    const batch = this.batches.get(this.keyOf(fields))
     return batch === undefined || batch.hasRoomFor(size, metadataSize, limit)
   }
 
   add(group: SendGroup, index: number, sequenceId: number): void {
-    const key = keyOf(group.item(index).fields)
+    const { fields } = group.item(index)
+    const key = this.keyOf(fields)
     let batch = this.batches.get(key)
     if (batch === undefined) {
       batch = new BatchContainer(this.limits)
       this.batches.set(key, batch)
     }
+    if (this.bucketSplits !== undefined) batch.cover(bucketHashOf(fields))
     const before = batch.bytes
     batch.add(group, index, sequenceId)
     this.bytes += batch.bytes - before
@@ -126,6 +145,13 @@ export interface TakenBatch {
   readonly lastSequenceId: number
   /** The first message's metadata. As in other clients, its key becomes the entry's key. */
   readonly first: Fields | undefined
+  /** On a segment: the lowest and highest bucket hash of the messages. */
+  readonly hashes: Hashes | undefined
+}
+
+interface Hashes {
+  entryHashMin: number
+  entryHashMax: number
 }
 
 /** The time from which the send timeout of these messages counts: the earliest `progressedAt` among them. */
@@ -142,7 +168,7 @@ export const progressedAtOf = (ranges: ReadonlyArray<Range>): number => {
 export const giveReceipts = (
   ranges: ReadonlyArray<Range>,
   id: MessageIdData | undefined,
-  partition: number
+  { partition, segment }: Part
 ): void => {
   const ledgerId = id === undefined ? 0n : Uint64.toBigInt(id.ledgerId)
   const entryId = id === undefined ? 0n : Uint64.toBigInt(id.entryId)
@@ -153,7 +179,16 @@ export const giveReceipts = (
       group.receipts[start + i] = id === undefined
         ? { _tag: "Deduplicated", sequenceId: sequenceId + i }
         // A batch of one message was sent as an ordinary message, so its id has no batch index.
-        : new MessageId(ledgerId, entryId, partition, size === 1 ? -1 : index, size === 1 ? 0 : size)
+        : new MessageId(
+          ledgerId,
+          entryId,
+          partition,
+          size === 1 ? -1 : index,
+          size === 1 ? 0 : size,
+          undefined,
+          undefined,
+          segment
+        )
     }
   }
 }
@@ -170,6 +205,7 @@ export class BatchContainer implements BatchCollector {
   private outerKeys = 0
   private firstSequenceId = -1
   private lastSequenceId = -1
+  private hashes: Hashes | undefined
   count = 0
 
   get bytes(): number {
@@ -232,6 +268,13 @@ export class BatchContainer implements BatchCollector {
     }
   }
 
+  /** Widens the batch's range of bucket hashes. */
+  cover(hash: number): void {
+    const hashes = this.hashes ??= { entryHashMin: hash, entryHashMax: hash }
+    if (hash < hashes.entryHashMin) hashes.entryHashMin = hash
+    if (hash > hashes.entryHashMax) hashes.entryHashMax = hash
+  }
+
   /** Empties the container and returns its batch, or undefined if it is empty. */
   take(isKeyed = false): TakenBatch | undefined {
     if (this.count === 0) return undefined
@@ -243,8 +286,10 @@ export class BatchContainer implements BatchCollector {
       payloadBytes: this.payloadBytes,
       firstSequenceId: this.firstSequenceId,
       lastSequenceId: this.lastSequenceId,
-      first: this.ranges[0].group.item(this.ranges[0].start).fields
+      first: this.ranges[0].group.item(this.ranges[0].start).fields,
+      hashes: this.hashes
     }
+    this.hashes = undefined
     this.lastSize = taken.body.length
     this.writer = undefined
     this.ranges = []

@@ -1,5 +1,6 @@
 /** Emits a producer's telemetry events about chunked messages. Without a listener it creates no events. */
 import * as ChunkTelemetry from "../Chunking/chunkTelemetry.ts"
+import { shownNameOf } from "../Client/parts.ts"
 import type { TelemetryEvent } from "../Telemetry.ts"
 import type { Settings } from "./options.ts"
 import type { UnbatchedMessage } from "./unbatchedMessage.ts"
@@ -38,7 +39,11 @@ export class ChunkEvents {
   ): void {
     if (this.emit === undefined || !unbatched.isChunked) return
     const { settings, settings: { producerId } } = this
-    const source = { ...ChunkTelemetry.topicSourceOf(settings), producerId, producerName: this.name() }
+    const source = {
+      ...ChunkTelemetry.topicSourceOf({ ...settings, topic: shownNameOf(settings) }),
+      producerId,
+      producerName: this.name()
+    }
     this.emit(ChunkTelemetry.producerEvent(tag, source, unbatched.uuid, measurements))
   }
 }

@@ -13,7 +13,7 @@ import type { DataKey } from "../Encryption/dataKey.ts"
 import { readBatch } from "../Protocol/batchView.ts"
 import * as Compression from "../Protocol/compression.ts"
 import * as Frame from "../Protocol/frame.ts"
-import { type MessageMetadataInput, pulsar } from "../Protocol/PulsarApiGenerated.js"
+import { type MessageMetadata, type MessageMetadataInput, pulsar } from "../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../PulsarError.ts"
 import type { OpenTransaction } from "../Transaction/openTransaction.ts"
 import { progressedAtOf, type Range, type TakenBatch } from "./batch.ts"
@@ -97,7 +97,13 @@ export interface Entry extends Pending {
    * stored.
    */
   damaged?: boolean
+  /** On a segment: whether the entry was written on a connection whose receipts may be lost. */
+  isInDoubt?: boolean
 }
+
+/** The metadata in an entry's frame. */
+export const decodeMetadataOf = ({ frame: { head } }: Entry): MessageMetadata =>
+  pulsar.proto.MessageMetadata.decode(head.subarray(18 + new DataView(head.buffer, head.byteOffset).getUint32(4)))
 
 /** An entry's payload as it was before encryption. */
 export const plainOf = ({ frame, sealed }: Entry): Uint8Array => sealed === undefined ? frame.payload : unseal(sealed)
@@ -404,7 +410,7 @@ export class EntryWriter {
    * Builds the entry for a batch. `dataKey` is the encryption key that was current when its messages joined the batch.
    */
   batchEntry(taken: TakenBatch, dataKey: DataKey | undefined): Entry {
-    const { first, firstSequenceId, lastSequenceId } = taken
+    const { first, firstSequenceId, hashes, lastSequenceId } = taken
     const { transaction } = taken.ranges[0].group
     const single = taken.count === 1
     // A key-based batch carries only its last sequence id; see KeyedBatches.
@@ -452,7 +458,9 @@ export class EntryWriter {
           ...(single || taken.isKeyed ? undefined : { highestSequenceId: lastSequenceId }),
           ...transaction?.id
         },
-        Frame.encodeMetadata(withId(iv === undefined ? metadata : { ...metadata, ...iv }, transaction)),
+        Frame.encodeMetadata(
+          withId(iv === undefined && hashes === undefined ? metadata : { ...metadata, ...iv, ...hashes }, transaction)
+        ),
         body
       ),
       sealed,
@@ -492,14 +500,23 @@ export class EntryWriter {
   /** Splits a batch entry into unbatched messages. */
   unbatch(entry: Entry): Array<UnbatchedMessage> {
     const pieces: Array<UnbatchedMessage> = []
+    this.restoreBytes(
+      entry,
+      (group, index, id) => pieces.push(this.unbatchedOf(group, index, id, entry.sealed?.dataKey))
+    )
+    return pieces
+  }
+
+  /** Gives the messages of a batch entry their payloads back, and calls `each` for them in order. */
+  restoreBytes(entry: Entry, each: (group: SendGroup, index: number, sequenceId: number) => void): void {
     const singles = Result.getOrThrow(readBatch(entry.batchBody!, entry.count))
+    let at = 0
     for (const { count, group, sequenceId, start } of entry.ranges) {
       for (let i = 0; i < count; i++) {
-        group.restoreBytes(start + i, singles[pieces.length].payload)
-        pieces.push(this.unbatchedOf(group, start + i, sequenceId + i, entry.sealed?.dataKey))
+        group.restoreBytes(start + i, singles[at++].payload)
+        each(group, start + i, sequenceId + i)
       }
     }
-    return pieces
   }
 
   nextFits(unbatched: UnbatchedMessage): boolean {

@@ -41,17 +41,18 @@ export const openProducer = Effect.fnUntraced(function*<A>(settings: Checked, co
   const { loaded = Effect.void } = codec
   yield* Effect.mapError(loaded, (reason) => PulsarError.make("createProducer", reason, settings.topic))
   const traps = new SendTraps(settings, internals, yield* Clock.Clock, yield* Effect.context<never>())
-  const { board, sessions } = yield* openSessions(settings, traps, combined)
+  const { board, segments, sessions } = yield* openSessions(settings, traps, combined)
   traps.onOpened(codec)
-  const plain = yield* makeSender(codec, settings, sessions, traps)
+  const plain = yield* makeSender(codec, settings, sessions, traps, segments)
   const calls = settings.tracing ?? internals.tracing
     ? traceSends(settings.baseTopic, () => internals.clusters.link.cluster.serviceUrl, plain)
     : plain
 
+  const { name } = sessions[0]
   const producer = withInspection<Producer<A>>({
     topic: settings.topic,
     connection: board,
-    name: sessions[0].name,
+    name,
     ...calls,
     // With `onQueueFull: "fail"` the sink sends one array at a time, so that it doesn't fill the queue by itself.
     sink: settings.onQueueFull === "fail"
@@ -62,7 +63,7 @@ export const openProducer = Effect.fnUntraced(function*<A>(settings: Checked, co
       traps.onLastSequenceId(sessions)
       return Math.max(...sessions.map((session) => session.pipeline.sequenceIds.last))
     }),
-    pendingMessages: Effect.sync(() => sessions.reduce((sum, session) => sum + session.pipeline.pendingMessages, 0))
-  }, () => ({ _id: "Producer", topic: settings.topic, name: sessions[0].name, connection: board }))
+    pendingMessages: Effect.sync(() => sessions.reduce((sum, session) => sum + session.pipeline.unconfirmedMessages, 0))
+  }, () => ({ _id: "Producer", topic: settings.topic, name, connection: board }))
   return { producer, board }
 })

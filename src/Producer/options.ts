@@ -27,6 +27,8 @@ import type * as Router from "./router.ts"
  */
 export interface Settings extends Part {
   readonly producerId: number
+  /** On a segment: the hashes at which its second and each later bucket begins. */
+  readonly bucketSplits?: ReadonlyArray<number> | undefined
   readonly name: string | undefined
   readonly accessMode: number
   readonly properties: ReadonlyArray<{ readonly key: string; readonly value: string }>
@@ -477,11 +479,20 @@ export const commonSettingsOf = (
   })
 }
 
+/** The options that can't work on a scalable topic, with the reasons. */
+const notOnSegments = {
+  routing: "its layout chooses the segment",
+  hashingScheme: "all clients use one hash for it",
+  initialSubscription: "the broker would not give the subscription to new segments",
+  initialSequenceId: "deduplication starts anew at each split or merge"
+}
+
 /** @internal Completes the settings for a topic and its codec. */
 export const settingsOn = (
   common: Common,
   topic: string,
-  { autoProduce, schemaInfo }: Pick<Topic<unknown>["codec"], "autoProduce" | "schemaInfo">
+  { autoProduce, schemaInfo }: Pick<Topic<unknown>["codec"], "autoProduce" | "schemaInfo">,
+  given: { readonly [option in keyof typeof notOnSegments]?: unknown }
 ): Effect.Effect<Checked, PulsarError.PulsarError> => {
   const invalid = (message: string) => Effect.fail(PulsarError.invalidConfig(operation, message, topic))
   const name = TopicName.parse(String(topic ?? ""))
@@ -490,6 +501,10 @@ export const settingsOn = (
     return invalid(
       `a non-persistent topic can't carry chunks: its entries may be lost one by one; choose sending: "batch"`
     )
+  }
+  const [option, why] = Object.entries(notOnSegments).find(([option]) => Reflect.get(given, option) != null) ?? []
+  if (name.success.scalable && option !== undefined) {
+    return invalid(`${option} can't be set on a scalable topic: ${why}; leave it out, or use a persistent:// topic`)
   }
   const fault = schemaInfo && faultOf(schemaInfo)
   return fault !== undefined ? invalid(fault) : Effect.succeed({
@@ -507,7 +522,7 @@ export const settingsOf = <A>(
 ): Effect.Effect<Checked, PulsarError.PulsarError> =>
   O.check(rules, given, { operation, topic: given?.topic?.name }).pipe(
     Effect.flatMap((options) => commonSettingsOf(options, longestGathering, given.topic.name)),
-    Effect.flatMap((common) => settingsOn(common, given.topic.name, given.topic.codec))
+    Effect.flatMap((common) => settingsOn(common, given.topic.name, given.topic.codec, given))
   )
 
 /** How long closing waits for sends. */

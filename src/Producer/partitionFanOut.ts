@@ -15,7 +15,7 @@ import { immediateExit, isEffect } from "../internal/effectInternals.ts"
 import * as PulsarError from "../PulsarError.ts"
 import type { OpenTransaction } from "../Transaction/openTransaction.ts"
 import { protect } from "./payloadGuard.ts"
-import type { Item, SendGroup, SendReceipt } from "./pipeline/pendingSend.ts"
+import type { Fields, Item, SendGroup, SendReceipt } from "./pipeline/pendingSend.ts"
 import type { SendPipeline } from "./pipeline/pipeline.ts"
 
 type Receipts = Effect.Effect<ReadonlyArray<SendReceipt>, PulsarError.PulsarError>
@@ -38,6 +38,8 @@ export class SendParts {
   /** Whether the codec has its own timeout, so that the send timeout starts after encoding. */
   readonly hasOwnTimeout: boolean
   readonly transaction: OpenTransaction | undefined
+  /** On a scalable topic: the metadata of each message, which is known before its encoding. */
+  fields: Array<Fields | undefined> | undefined
 
   constructor(
     size: number,
@@ -144,7 +146,9 @@ class SendCall {
    * commit.
    */
   interrupt(): void {
-    const cut = this.parts.find(({ group }) => !group.settled && (group.waiting > 0 || isStreaming(group)))
+    const cut = this.parts.find(({ group }) =>
+      !group.settled && (group.waiting > 0 || group.heirs !== undefined || isStreaming(group))
+    )
     cut?.group.transaction?.doomBy(PulsarError.notAllowed("send", interruptedSend, cut.pipeline.topic))
     this.abandon()
   }
@@ -161,7 +165,15 @@ class SendCall {
   }
 
   /** Encodes the call's values in a separate fiber, with the caller's services. */
-  encode({ encoding, items }: SendParts, context: Context.Context<never>): void {
+  encode({ encoding, fields, items }: SendParts, context: Context.Context<never>): void {
+    if (fields !== undefined) {
+      for (const { group, indexes, pipeline } of this.parts) {
+        pipeline.expect(
+          group,
+          indexes?.map((i) => fields[i]) ?? fields
+        )
+      }
+    }
     if (this.isOver) return
     const each = (one: Effect.Effect<void, PulsarError.PulsarError>) =>
       Effect.map(one, () => {

@@ -41,6 +41,7 @@ import type { Fields, Item, Resume, SendReceipt } from "./pipeline/pendingSend.t
 import type { SendPipeline } from "./pipeline/pipeline.ts"
 import type { Producer } from "./producer.ts"
 import * as Router from "./router.ts"
+import type { Segments } from "./segments/segments.ts"
 import type { ProducerSession } from "./session.ts"
 import type { SendTraps } from "./traps.ts"
 
@@ -55,6 +56,9 @@ const transferred =
 const noOwnSequenceId = "sequenceId can't be chosen in a transaction: the id stays used after an abort, and " +
   "deduplication would drop the next try; leave it out"
 
+const noSequenceIdOnSegments = "sequenceId can't be chosen on a scalable topic: deduplication starts anew at each " +
+  "split or merge; leave it out, or use a persistent:// topic"
+
 /** What all messages of one call share. */
 interface Call {
   /** Collects the encoded payloads, for a codec with `onUnsent`. */
@@ -65,7 +69,13 @@ interface Call {
 const plainCall: Call = { kept: undefined, added: undefined }
 
 export const makeSender = Effect.fnUntraced(
-  function*<A>(codec: Codec<A>, settings: Checked, sessions: ReadonlyArray<ProducerSession>, traps: SendTraps) {
+  function*<A>(
+    codec: Codec<A>,
+    settings: Checked,
+    sessions: ReadonlyArray<ProducerSession>,
+    traps: SendTraps,
+    segments?: Segments
+  ) {
     const clock = yield* Clock.Clock
     const { internals } = yield* PulsarClient
     const routing = {
@@ -93,6 +103,11 @@ export const makeSender = Effect.fnUntraced(
     ): ProducerSession | PulsarError.PulsarError => {
       const refusal = transaction && refusalIn(transaction, fields)
       if (refusal !== undefined) return refusal
+      if (segments !== undefined && fields !== undefined) {
+        if (fields.sequenceId !== undefined) return invalid(noSequenceIdOnSegments)
+        traps.onFields(fields)
+        return segments.sessionOf(fields) ?? route(undefined) as ProducerSession
+      }
       if (fields !== undefined) traps.onFields(fields)
       const session = route(fields?.partitionKey)
       return typeof session === "string" ? invalid(session) : session
@@ -168,7 +183,7 @@ export const makeSender = Effect.fnUntraced(
               : effectOf(itemOf(session, value, fields, Exit.succeed(item.payload), Exit.succeed(pairs))))
         }
         return autoProduce === undefined ? effectOf(prepare(session, payload, fields)) : Effect.flatMapEager(
-          session.schemas.forValue(value, autoProduce),
+          session.schemaFor(value, autoProduce),
           (schema) => effectOf(prepare(session, payload, { ...fields ?? noFields, schema }))
         )
       })
@@ -190,10 +205,12 @@ export const makeSender = Effect.fnUntraced(
     const sendItem = (
       session: ProducerSession,
       item: Prepared,
+      fields: Fields | undefined,
       transaction: OpenTransaction | undefined
     ): Effect.Effect<SendReceipt, PulsarError.PulsarError> => {
       if (transaction === undefined && isItem(item)) return submitOne(session.pipeline, item)
       const parts = new SendParts(1, session.pipeline, hasOwnTimeout, transaction)
+      if (segments !== undefined) parts.fields = [fields]
       return parts.put(0, item) ?? Effect.map(submit(parts), first)
     }
 
@@ -214,7 +231,7 @@ export const makeSender = Effect.fnUntraced(
       if (session instanceof PulsarError.PulsarError) return resume(Effect.fail(session))
       const item = itemOf(session, value, fields, encode(value, call.kept), call.added)
       if (transaction === undefined && isItem(item) && session.pipeline.joinBatch(item, resume)) return
-      resume(sendItem(session, item, transaction))
+      resume(sendItem(session, item, fields, transaction))
     }
 
     const sendOne = (value: A, sendOptions: SendOptions | undefined, call: Call) =>
@@ -272,7 +289,12 @@ export const makeSender = Effect.fnUntraced(
           : Effect.flatMapEager(added, (pairs) => itemWith(addProperties(fields ?? noFields, pairs)))
         const exit = immediateExit(item)
         if (exit?._tag === "Failure") return Effect.failCause(exit.cause)
-        return whileReading(sendItem(session, exit?.value ?? item, transaction), stream, source, session.settings.topic)
+        return whileReading(
+          sendItem(session, exit?.value ?? item, fields, transaction),
+          stream,
+          source,
+          session.settings.topic
+        )
       })
 
     /**
@@ -287,6 +309,7 @@ export const makeSender = Effect.fnUntraced(
     ): SendParts | Exit.Exit<never, PulsarError.PulsarError> => {
       const pipelines: Array<SendPipeline> | undefined = sessions.length === 1 ? undefined : new Array(values.length)
       const parts = new SendParts(values.length, pipelines ?? sessions[0].pipeline, hasOwnTimeout, transaction)
+      if (segments !== undefined) parts.fields = new Array(values.length)
       const common = typeof sendOptions === "function" ? undefined : fieldsOfSend(sendOptions)
       const encodeEach = values.length === 1 ? encode : encodeOneOfMany
       for (let i = 0; i < values.length; i++) {
@@ -296,6 +319,7 @@ export const makeSender = Effect.fnUntraced(
         const session = sessionFor(fields, transaction)
         if (session instanceof PulsarError.PulsarError) return Exit.fail(session)
         if (pipelines !== undefined) pipelines[i] = session.pipeline
+        if (parts.fields !== undefined) parts.fields[i] = fields
         const failure = parts.put(i, itemOf(session, values[i], fields, encodeEach(values[i], kept), added))
         if (failure !== undefined) return failure
       }

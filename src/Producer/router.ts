@@ -19,31 +19,47 @@ const rotate = (value: number, by: number): number => (value << by) | (value >>>
 
 const mix = (k: number): number => Math.imul(rotate(Math.imul(k, 0xcc9e2d51), 15), 0x1b873593)
 
-/** MurmurHash3 (32 bits, x86, seed 0), with the sign bit cleared. */
-export const murmur3 = (bytes: Uint8Array): number => {
+/** MurmurHash3 (32 bits, x86, seed 0) of the first `length` bytes, as a signed number. */
+export const murmur3Bits = (bytes: Uint8Array, length = bytes.length): number => {
   let hash = 0
-  const whole = bytes.length - (bytes.length % 4)
+  const whole = length - (length % 4)
   for (let i = 0; i < whole; i += 4) {
     hash ^= mix(bytes[i] | (bytes[i + 1] << 8) | (bytes[i + 2] << 16) | (bytes[i + 3] << 24))
     hash = (Math.imul(rotate(hash, 13), 5) + 0xe6546b64) | 0
   }
   let tail = 0
-  for (let i = bytes.length - 1; i >= whole; i--) tail = (tail << 8) | bytes[i]
-  if (whole < bytes.length) hash ^= mix(tail)
-  hash ^= bytes.length
+  for (let i = length - 1; i >= whole; i--) tail = (tail << 8) | bytes[i]
+  if (whole < length) hash ^= mix(tail)
+  hash ^= length
   hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b)
   hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35)
-  return (hash ^ (hash >>> 16)) & positive
+  return hash ^ (hash >>> 16)
 }
+
+/** MurmurHash3 with the sign bit cleared. */
+export const murmur3 = (bytes: Uint8Array): number => murmur3Bits(bytes) & positive
 
 const encoder = new TextEncoder()
 
 /** Encodes a key as Java does: a lone surrogate becomes a question mark, where JavaScript would write U+FFFD. */
 const utf8 = (key: string): Uint8Array => encoder.encode(key.isWellFormed() ? key : key.replace(/\p{Surrogate}/gu, "?"))
 
+const scratch = new Uint8Array(256)
+
+/** A short ASCII key needs no encoder, which costs more than the hash. */
+export const murmur3BitsOfText = (key: string): number => {
+  if (key.length > scratch.length) return murmur3Bits(utf8(key))
+  for (let i = 0; i < key.length; i++) {
+    const code = key.charCodeAt(i)
+    if (code > 0x7f) return murmur3Bits(utf8(key))
+    scratch[i] = code
+  }
+  return murmur3Bits(scratch, key.length)
+}
+
 /** Hashes a text key with the given scheme. */
 export const hash = (scheme: HashingScheme, key: string): number =>
-  scheme === "murmur3" ? murmur3(utf8(key)) : javaStringHash(key)
+  scheme === "murmur3" ? murmur3BitsOfText(key) & positive : javaStringHash(key)
 
 /**
  * How a producer chooses partitions. `"roundRobin"` spreads keyless messages evenly. `"single"` sends them all to one

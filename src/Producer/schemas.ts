@@ -49,6 +49,11 @@ export class ProducerSchemas {
     this.sessionState = sessionState
   }
 
+  /** A schema belongs to the whole topic, so a new segment goes on with that of its parent. */
+  takeAfter(parent: ProducerSchemas): void {
+    this.current = parent.current
+  }
+
   /** Creates the producer on the broker with its schema, and refreshes the schema versions of pending messages. */
   create(
     connection: Connection,

@@ -15,9 +15,11 @@ import type { MemoryBudget } from "../Client/memoryBudget.ts"
 import type { Pace } from "../Client/pace.ts"
 import { explainRefusal, mayBeScalable } from "../Client/scalableTopics.ts"
 import * as ServerError from "../Client/serverError.ts"
-import { SessionState } from "../Client/sessionState.ts"
+import { type Lost, SessionState } from "../Client/sessionState.ts"
 import type { SharedTimer } from "../Client/sharedTimer.ts"
+import type { AutoProduce } from "../Codec/model.ts"
 import type { Change } from "../ConnectionState.ts"
+import { Completion } from "../internal/completion.ts"
 import { monotonicMillis } from "../internal/monotonicMillis.ts"
 import type { RunFork } from "../internal/runFork.ts"
 import * as Frame from "../Protocol/frame.ts"
@@ -39,8 +41,10 @@ import type { PayloadEncryption } from "./encryption.ts"
 import { EntryWriter } from "./entryWriter.ts"
 import { isQuotaException, type Outage, whyNoReceipt } from "./failures.ts"
 import { longestClose, type Settings } from "./options.ts"
+import type { Successor } from "./pipeline/leaving.ts"
+import type { Fields } from "./pipeline/pendingSend.ts"
 import { SendPipeline } from "./pipeline/pipeline.ts"
-import { ProducerSchemas } from "./schemas.ts"
+import { ProducerSchemas, type Registered } from "./schemas.ts"
 
 /**
  * A producer that waits for exclusive access queues again after this time. An unloaded topic silently forgets its queue
@@ -91,6 +95,12 @@ export class ProducerSession implements ProducerHandler {
    * topic has become a scalable topic, to give a better error.
    */
   private isEnding = false
+  /** On a segment: called when the broker's answer shows that the known layout is out of date. */
+  onStale: (() => void) | undefined
+  /** On a segment: set while the session writes nothing more, and waits for the last answers of its broker. */
+  private draining: object | undefined
+  /** Set once the layout shows the segment as sealed. It completes at the hand-over, or fails with the producer. */
+  private succeeded: Completion<ProducerSession, PulsarError.PulsarError> | undefined
 
   constructor(
     settings: Settings,
@@ -123,7 +133,9 @@ export class ProducerSession implements ProducerHandler {
       events: new ChunkEvents(settings, () => this.name, deps.emit),
       now: () => monotonicMillis(this.clock),
       write: (frame, isTransactional) =>
-        isTransactional && !this.hasTransactions
+        this.draining !== undefined
+          ? false
+          : isTransactional && !this.hasTransactions
           ? this.enableTransactions()
           : this.sessionState.connection?.outbox.writeEntry(frame, onWritable) ?? false,
       whyNoReceipt: (since) => whyNoReceipt(this.sessionState, this.outage, since, settings),
@@ -194,11 +206,16 @@ export class ProducerSession implements ProducerHandler {
 
   onSendError(command: CommandSendError): void {
     const error = this.error(ServerError.toMessageReason(command.error, command.message))
+    const isSegment = this.settings.segment >= 0
+    const isSeal = error.reason._tag === "TopicTerminatedError" ||
+      command.error === pulsar.proto.ServerError.PersistenceError
+    // Such refusals go on after the broker has closed the producer, and must not end its next opening.
+    if (isSegment && isSeal) return this.sessionState.connection && this.drain(error)
     if (ServerError.sendErrorOutcome(error) === "ends") return this.endWith(error)
     if (this.pipeline.receipts.onRefusal(Uint64.toNumber(command.sequenceId), command.error, error)) {
       return this.reopenIfDue()
     }
-    this.sessionState.lose({ error })
+    this.lose({ error }, true)
   }
 
   private endWith(refusal: PulsarError.PulsarError): void {
@@ -211,31 +228,115 @@ export class ProducerSession implements ProducerHandler {
 
   /** Fails the producer permanently: all pending and later sends fail with this error. */
   fail(error: PulsarError.PulsarError): void {
-    if (this.sessionState.isClosed) return
+    if (this.isOver) return
     this.sessionState.fail(error)
     this.giveUp(error)
   }
 
+  /** A sealed segment's session has left its broker, and holds its sends until the hand-over. */
+  private get isOver(): boolean {
+    return this.succeeded?.isDone ?? this.sessionState.isClosed
+  }
+
   private giveUp(error: PulsarError.PulsarError): void {
     this.pipeline.fail(error)
+    this.succeeded?.resolve(Effect.fail(error))
     this.batchTimer.cancel(this)
     this.sweepTimer?.cancel(this)
     this.pipeline.run()
+  }
+
+  // ---- a segment's seal ----------------------------------------------------------------------------------------
+
+  /** Lets a new segment's session accept sends before it is open. */
+  takeAfter(parent: ProducerSession): void {
+    this.entries.maxMessageSize = parent.entries.maxMessageSize
+    this.schemas.takeAfter(parent.schemas)
+  }
+
+  /** The schema of an encoded value. A sealed segment leaves the question to its successor. */
+  schemaFor(value: unknown, autoProduce: AutoProduce): Effect.Effect<Registered, PulsarError.PulsarError> {
+    const own = this.schemas.forValue(value, autoProduce)
+    return this.settings.segment < 0 ? own : Effect.catchEager(own, (error) =>
+      this.succeeded === undefined
+        ? Effect.fail(error)
+        : Effect.flatMap(this.succeeded.await, (successor) => successor.schemaFor(value, autoProduce)))
+  }
+
+  /**
+   * Stops writing, and closes the producer while it still listens. The broker answers that after the last receipt, so the entries
+   * that have none by then are not stored.
+   */
+  private drain(error: PulsarError.PulsarError | undefined): void {
+    if (this.draining !== undefined) return
+    const { connection } = this.sessionState
+    if (connection === undefined) return this.lose({ error }, false)
+    const draining = this.draining = {}
+    const { producerId, topic } = this.settings
+    const closing = connection.request("close", topic, (requestId) => ({
+      type: Frame.CommandType.CLOSE_PRODUCER,
+      closeProducer: { producerId, requestId }
+    }))
+    this.runFork(Effect.map(Effect.isFailure(closing), (isUnanswered) => {
+      if (this.draining === draining) this.lose({ error: error && this.explained(error) }, isUnanswered)
+    }))
+  }
+
+  /** To a segment, these refusals mean only that a new layout is on its way. */
+  private explained(error: PulsarError.PulsarError): PulsarError.PulsarError {
+    const { _tag } = error.reason
+    if (this.settings.segment < 0 || (_tag !== "TopicTerminatedError" && _tag !== "TopicNotFoundError")) return error
+    if (this.succeeded === undefined) this.onStale?.()
+    const message = "the segment is sealed or missing, and no layout names its successor yet"
+    return PulsarError.make(error.operation, new PulsarError.ServiceNotReadyError({ message }), this.settings.topic)
+  }
+
+  /** Holds all sends back, and leaves the broker for good. Completes when no receipt can come any more. */
+  seal(): Effect.Effect<void> {
+    if (this.sessionState.isClosed) return Effect.void
+    this.succeeded = new Completion()
+    this.pipeline.isHeld = true
+    this.onFirstSend = undefined
+    this.drain(undefined)
+    return Effect.asVoid(this.sessionState.ended.await)
+  }
+
+  /** Queues a sealed segment's messages with their successors. The returned function lets them go on. */
+  handOver(successorOf: (fields: Fields | undefined) => ProducerSession): () => void {
+    if (this.isOver) return () => {}
+    const start = this.pipeline.handOver((fields): Successor => successorOf(fields).pipeline)
+    return () => {
+      this.succeeded!.resolve(Effect.succeed(successorOf(undefined)))
+      this.batchTimer.cancel(this)
+      this.sweepTimer?.cancel(this)
+      this.isSweepDue = false
+      start()
+    }
+  }
+
+  /** `isInDoubt` says that the broker may have stored entries whose receipts will not come. */
+  private lose(how: Lost, isInDoubt: boolean): void {
+    this.draining = undefined
+    if (isInDoubt && this.settings.segment >= 0) this.pipeline.receipts.doubt()
+    if (this.succeeded === undefined) return this.sessionState.lose(how)
+    const reason = new PulsarError.AlreadyClosedError({ message: "the segment is sealed" })
+    // The supervisor must not see a loss. An open session has sent its close already, and a second one does no harm.
+    this.runFork(this.sessionState.close(this.error(reason)))
   }
 
   // ---- connection ----------------------------------------------------------------------------------------------
 
   onClosed({ assignedBrokerServiceUrl, assignedBrokerServiceUrlTls }: CommandCloseProducer): void {
     const assigned = this.lookup.assigned(assignedBrokerServiceUrl, assignedBrokerServiceUrlTls)
-    this.sessionState.lose({ error: undefined, assigned })
+    this.lose({ error: undefined, assigned }, false)
   }
 
   onMigrated(command: CommandTopicMigrated): void {
-    this.sessionState.lose(this.lookup.migrated(command, this.settings.topic))
+    this.lose(this.lookup.migrated(command, this.settings.topic), true)
   }
 
   onConnectionLost(error: PulsarError.PulsarError): void {
-    this.sessionState.lose({ error })
+    this.lose({ error }, true)
   }
 
   /** Records the cause of the latest outage, for the error text of sends that time out. */
@@ -318,7 +419,7 @@ export class ProducerSession implements ProducerHandler {
       )
     const created = this.schemas.create(connection, () => this.pipeline.hasSends, create).pipe(
       Effect.mapError((error) => {
-        if (!this.opened || !ServerError.isFencedByName(error, this.name)) return error
+        if (!this.opened || !ServerError.isFencedByName(error, this.name)) return this.explained(error)
         const { message } = error.reason
         return PulsarError.make(error.operation, new PulsarError.BusyError({ message, holder: "producer" }), topic)
       }),
@@ -336,6 +437,8 @@ export class ProducerSession implements ProducerHandler {
     })
     const isQueued = accessMode === WaitForExclusive
     return this.sessionState.open(connection, isQueued ? Effect.raceFirst(created, requeue) : created, () => {
+      // The segment was not sealed when the session was lost, so it may have stored them.
+      if (this.settings.segment >= 0) this.pipeline.receipts.doubt()
       // Resend the pending entries before admitting new sends, to keep their order.
       this.pipeline.guard(() => this.pipeline.resending.writeAll())
       this.pipeline.run()
@@ -399,19 +502,23 @@ export class ProducerSession implements ProducerHandler {
    * doesn't wait.
    */
   readonly close: Effect.Effect<void> = Effect.suspend(() => {
-    if (this.sessionState.isClosed) return Effect.void
-    const closed = this.refuse()
+    if (this.isOver) return Effect.void
+    this.refuse()
     return Effect.andThen(
       Effect.raceFirst(
         Effect.ignore(this.pipeline.flush),
         Effect.sleep(longestClose(this.settings))
       ),
-      Effect.suspend(() => {
-        if (this.sessionState.isClosed) return Effect.void
-        const told = this.sessionState.close(closed)
-        this.giveUp(closed)
-        return told
-      })
+      Effect.suspend(() => this.closeNow())
     )
   })
+
+  /** Fails the remaining sends, and returns the effect that closes the producer on the broker. */
+  closeNow(): Effect.Effect<void> {
+    if (this.isOver) return Effect.void
+    const closed = this.refuse()
+    const told = this.sessionState.close(closed)
+    this.giveUp(closed)
+    return told
+  }
 }

@@ -1,5 +1,6 @@
 /**
  * The sessions of a producer, one per partition. They are opened and closed together, and new partitions add sessions.
+ * `segments/` decides which sessions a scalable topic has.
  *
  * No message passes through here; `prepareMessage.ts` chooses a session for each.
  */
@@ -18,7 +19,8 @@ import { emitter } from "../Telemetry.ts"
 import { logWarning } from "../Warnings/log.ts"
 import { makePayloadEncryption } from "./encryption.ts"
 import * as Metrics from "./metrics.ts"
-import { type Checked, sweepMillisOf } from "./options.ts"
+import { type Checked, type Settings, sweepMillisOf } from "./options.ts"
+import { makeSegments, type Segments } from "./segments/segments.ts"
 import { ProducerSession } from "./session.ts"
 import type { SendTraps } from "./traps.ts"
 
@@ -43,7 +45,7 @@ export const openSessions = Effect.fnUntraced(
     const encryption = encryptionSettings && (yield* makePayloadEncryption(encryptionSettings, settings.topic, emit))
 
     const deadline = yield* Supervisor.deadlineIn(internals.operationTimeout)
-    const { follow, parts } = yield* Parts.find(Parts.partOf(settings.topic), true, deadline, internals)
+    const { follow, layout, parts } = yield* Parts.find(Parts.partOf(settings.topic), true, deadline, internals)
 
     const owner = dedicatedConnection ? yield* internals.clusters.newOwner : undefined
     // Close all partitions concurrently before their shared scope: each may wait for receipts, and none may accept
@@ -51,10 +53,18 @@ export const openSessions = Effect.fnUntraced(
     // already.
     const scope = yield* Scope.make()
     const begun = new Set<ProducerSession>()
-    const closing = Effect.forEach(begun, (session) => Effect.andThen(pace.step, session.close), {
-      concurrency: "unbounded",
-      discard: true
-    })
+    let segments: Segments | undefined
+    let isClosing = false
+    const closeEach = (close: (session: ProducerSession) => Effect.Effect<void>) =>
+      Effect.forEach(begun, (session) => Effect.flatMap(pace.step, () => close(session)), {
+        concurrency: "unbounded",
+        discard: true
+      })
+    const closing = Effect.suspend(() =>
+      segments === undefined
+        ? closeEach((session) => session.close)
+        : Effect.andThen(segments.finish, closeEach((session) => session.closeNow()))
+    )
     const warnIfSlow = Effect.sleep("1 second").pipe(
       Effect.andThen(Effect.suspend(() => {
         const sending = [...begun].filter(({ pipeline }) => pipeline.hasSends)
@@ -71,7 +81,10 @@ export const openSessions = Effect.fnUntraced(
     )
     yield* Effect.addFinalizer((exit) =>
       pace.step.pipe(
-        Effect.map(() => begun.forEach((session) => session.refuse())),
+        Effect.map(() => {
+          isClosing = true
+          begun.forEach((session) => session.refuse())
+        }),
         Effect.andThen(internals.ending(Effect.suspend(() => Effect.raceFirst(closing, warnIfSlow)))),
         Effect.andThen(pace.step),
         Effect.andThen(Scope.close(scope, exit))
@@ -81,16 +94,17 @@ export const openSessions = Effect.fnUntraced(
     const onDeleted = (error: PulsarError.PulsarError) => begun.forEach((session) => session.fail(error))
 
     /** Makes a session that accepts sends, and isn't connected yet. */
-    const makeSession = Effect.fnUntraced(function*(part: Parts.Part) {
+    const makeSession = Effect.fnUntraced(function*(part: Partial<Settings>) {
       const { budget, lookup } = internals
       const session = new ProducerSession(
-        { ...settings, ...part, instance, producerId: internals.nextProducerId() },
+        { ...settings, instance, ...part, producerId: internals.nextProducerId() },
         { batchTimer, sweepTimer, budget, clock, lookup, pace, runFork, emit, encryption }
       )
       yield* Effect.acquireRelease(
         Effect.sync(() => begun.add(session)),
         () => Effect.andThen(session.close, Effect.sync(() => begun.delete(session)))
       )
+      if (isClosing) session.refuse()
       session.pipeline.stats.onNews = (news) => traps.onNews(session, news)
       yield* internals.clusters.onSwitch(() => session.onSwitch())
       return session
@@ -98,15 +112,17 @@ export const openSessions = Effect.fnUntraced(
 
     /** Opens a session on its broker. Without a deadline that is retried like a reconnect, until it works or fails for good. */
     const connect = Effect.fnUntraced(
-      function*(session: ProducerSession, when: Pick<Supervisor.Options, "deadline" | "foundOn">) {
+      function*(
+        session: ProducerSession,
+        when: Pick<Supervisor.Options, "deadline" | "foundOn"> & Partial<Pick<Supervisor.Options, "fail">>
+      ) {
         const { sessionState, settings: part, settings: { topic } } = session
-        const onState = yield* ConnectionState.entry([board, combined], topic, {
+        const onState = yield* ConnectionState.entry([board, combined], Parts.shownNameOf(part), {
           kind: "producer",
           clock,
           emit: internals.activity.recording(emit)
         })
         yield* Parts.supervise(part, internals, {
-          ...when,
           owner,
           sessionState,
           open: (connection, time) => session.attach(connection, time),
@@ -115,7 +131,8 @@ export const openSessions = Effect.fnUntraced(
             session.onState(change)
             onState(change)
           },
-          fail: (error) => error.reason._tag === "TopicNotFoundError" ? onDeleted(error) : session.fail(error)
+          fail: (error) => error.reason._tag === "TopicNotFoundError" ? onDeleted(error) : session.fail(error),
+          ...when
         })
         if (when.deadline === undefined) yield* sessionState.ready
         const lastSequenceId = session.pipeline.sequenceIds.last
@@ -127,10 +144,20 @@ export const openSessions = Effect.fnUntraced(
             `${Number.MAX_SAFE_INTEGER} only; choose another name`
           return yield* PulsarError.invalidConfig("createProducer", message, topic)
         }
-        yield* Metrics.register(session, internals.metrics)
+        if (part.segment < 0) yield* Metrics.register(session, internals.metrics)
         yield* Metrics.inspect(session, internals.activity, internals.activity.idOf(settings))
       }
     )
+
+    if (layout !== undefined) {
+      // Each segment counts its sequence ids anew, so a chunked message that moves needs another part of its uuid to change.
+      const makeOwn = (own: Partial<Settings>) => makeSession({ ...own, instance: uuidV4() })
+      const deps = { layout, settings, client: internals, scope, runFork, makeSession: makeOwn, connect }
+      segments = yield* makeSegments(deps, deadline)
+      yield* segments.start()
+      yield* layout.poll(updateInterval)
+      return { board, segments, sessions: segments.sessions }
+    }
 
     const openSession = (part: Parts.Part, deadline: Supervisor.Deadline) =>
       pace.step.pipe(Effect.andThen(makeSession(part)), Effect.tap((session) => connect(session, { deadline })))
@@ -173,6 +200,6 @@ export const openSessions = Effect.fnUntraced(
         Scope.provide(scope)
       )
     yield* follow({ add, onDeleted }, updateInterval)
-    return { board, sessions }
+    return { board, segments, sessions }
   }
 )

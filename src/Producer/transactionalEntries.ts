@@ -64,8 +64,8 @@ export class TransactionalEntries {
   }
 
   /** Adds a send group to a transaction. Returns an error if the transaction has already ended. */
-  join(group: SendGroup, transaction: OpenTransaction): PulsarError | undefined {
-    if (!transaction.isOpen) return transaction.endedError("send", this.pipeline.topic)
+  join(group: SendGroup, transaction: OpenTransaction, mayJoin = transaction.isOpen): PulsarError | undefined {
+    if (!mayJoin) return transaction.endedError("send", this.pipeline.topic)
     if (!transaction.sends.has(this)) transaction.sends.set(this, new TransactionSends(transaction, this.pipeline))
     group.transaction = transaction
     this.sendsOf(transaction).groups.add(group)
@@ -132,6 +132,15 @@ export class TransactionalEntries {
   onRefused(entry: Entry): void {
     const writes = entry.transaction && this.sendsOf(entry.transaction).writes
     if (writes?.get(entry) === 1) writes.delete(entry)
+  }
+
+  /** Stops tracking an entry whose messages leave a sealed segment, and aborts its transaction if they may be stored there. */
+  onMoved(entry: Entry): void {
+    const { transaction } = entry
+    if (transaction === undefined) return
+    this.sendsOf(transaction).writes.delete(entry)
+    if (entry.isInDoubt !== true) return
+    transaction.doom("disconnected", `the receipt of a message to ${this.pipeline.topic} was lost before its seal`)
   }
 
   private arrived({ transaction }: Entry): void {

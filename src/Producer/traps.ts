@@ -5,6 +5,7 @@ import type * as Clock from "effect/Clock"
 import type * as Context from "effect/Context"
 import * as Duration from "effect/Duration"
 import * as Framing from "../ClaimCheck/framing.ts"
+import { shownNameOf } from "../Client/parts.ts"
 import type { Codec } from "../Codec.ts"
 import type { Internals } from "../PulsarClient.ts"
 import type { Code } from "../Warnings/codes.ts"
@@ -72,7 +73,8 @@ export class SendTraps {
   }
 
   onLastSequenceId(sessions: ReadonlyArray<ProducerSession>): void {
-    if (this.settings.name === undefined || !sessions.some(({ pipeline }) => pipeline.isHeld)) return
+    const { lazyPartitions, name } = this.settings
+    if (name === undefined || !lazyPartitions || !sessions.some(({ pipeline }) => pipeline.isHeld)) return
     this.warn(
       "sequence_id_of_open_partitions",
       "lastSequenceId leaves out the partitions that are not open yet. Deduplication drops a message whose id they have " +
@@ -92,7 +94,7 @@ export class SendTraps {
   onNews({ pipeline, sessionState, settings }: ProducerSession, news: News): void {
     switch (news) {
       case "firstReceipt":
-        return void this.internals.traps.sentTo.set(settings.topic, true)
+        return void this.internals.traps.sentTo.set(shownNameOf(settings), true)
       case "duplicate": {
         if (!settings.isPersistent) {
           return this.warn(

@@ -5,6 +5,7 @@
  * Its bytes are either in memory, or come from a stream (`source`) while it is written.
  */
 import * as ChunkSplitter from "../Chunking/chunkSplitter.ts"
+import type { Part } from "../Client/parts.ts"
 import type { DataKey } from "../Encryption/dataKey.ts"
 import * as MessageId from "../MessageId.ts"
 import type { MessageMetadataInput } from "../Protocol/PulsarApiGenerated.js"
@@ -104,7 +105,7 @@ export class UnbatchedMessage {
   }
 
   /** Builds the message's receipt, once every chunk is confirmed. */
-  receipt(partition: number): SendReceipt {
+  receipt({ partition, segment }: Part): SendReceipt {
     const last = this.entries[this.entries.length - 1]
     return this.isDuplicate || last === undefined
       ? { _tag: "Deduplicated", sequenceId: this.sequenceId }
@@ -114,7 +115,9 @@ export class UnbatchedMessage {
         partition,
         -1,
         0,
-        this.isChunked ? this.entries : undefined
+        this.isChunked ? this.entries : undefined,
+        undefined,
+        segment
       )
   }
 }

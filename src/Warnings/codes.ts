@@ -30,6 +30,7 @@ export const codes = [
   "keys_handled_concurrently",
   "failure_breaks_order",
   "keys_moved",
+  "resent_after_seal",
   "delay_ignored",
   "pattern_starts_at_latest",
   "pattern_matches_dead_letters",

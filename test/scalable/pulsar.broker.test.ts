@@ -5,6 +5,7 @@ import { afterAll, beforeAll, describe, inject } from "vitest"
 import { type RunningBroker, startBroker } from "../pulsar/broker.ts"
 import { ofPulsar5, type ScalableBroker } from "./broker.ts"
 import { layouts } from "./layouts.ts"
+import { sending } from "./sending.ts"
 import { transactions } from "./transactions.ts"
 
 describe.skipIf("missing" in inject("broker"))("a real Pulsar 5", () => {
@@ -23,5 +24,6 @@ describe.skipIf("missing" in inject("broker"))("a real Pulsar 5", () => {
   describe.concurrent("side by side", () => {
     layouts("layouts on Pulsar", () => broker)
     transactions("transactions on Pulsar", () => broker)
+    sending("sending on Pulsar", () => broker)
   })
 })

@@ -91,7 +91,7 @@ export const openMulti = Effect.fnUntraced(function*<A>(
     yield* internals.pace.step
     const fitted = yield* fittedCodec(topic, codec)
     // A topic's producers all route alike, or `routing: "single"` would change its partition at each opening.
-    const settings = { ...yield* settingsOn(common, topic, fitted), routingStart: seed + hash("murmur3", topic) }
+    const settings = { ...yield* settingsOn(common, topic, fitted, given), routingStart: seed + hash("murmur3", topic) }
     return yield* openProducer(settings, fitted, connection)
   })
   const pool = new ProducerPool<Member<A>>({

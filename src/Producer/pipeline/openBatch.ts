@@ -70,7 +70,7 @@ export class OpenBatch {
   addSingle(item: Item, resume: Resume<SendReceipt>): void {
     // Single sends in one batch share a send group, and so a timeout. With key-based batching each needs its own group,
     // because they end up in different entries.
-    if (this.singles === undefined || this.deps.settings.batching!.byKey) {
+    if (this.singles === undefined || this.container instanceof KeyedBatches) {
       this.singles = this.state.sends.begin(new SingleSends(this.deps.now(), item, resume))
     } else {
       this.singles.add(item, resume)
@@ -116,7 +116,9 @@ export class OpenBatch {
   }
 }
 
-const containerFor = ({ batching }: Deps["settings"]): BatchCollector => {
+const containerFor = ({ batching, bucketSplits }: Deps["settings"]): BatchCollector => {
   const limits = batching ?? { maxMessages: 1, maxBytes: 1, byKey: false }
-  return limits.byKey ? new KeyedBatches(limits) : new BatchContainer(limits)
+  return limits.byKey || bucketSplits !== undefined
+    ? new KeyedBatches(limits, bucketSplits, limits.byKey)
+    : new BatchContainer(limits)
 }

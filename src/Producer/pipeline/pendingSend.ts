@@ -48,6 +48,8 @@ export interface Fields {
   readonly nullPartitionKey?: true | undefined
   /** @internal The message's own schema, in place of the producer's. */
   readonly schema?: Registered | undefined
+  /** @internal The key's hash on a scalable topic, once it is computed. */
+  keyHash?: number
 }
 
 /** One encoded message of a send group. */
@@ -87,6 +89,14 @@ export interface Messages {
   readonly count: number
 }
 
+/** @internal Stands in for messages that have moved to another segment, and must hear what their call does next. */
+export interface Heir {
+  ready(): void
+  moved(): void
+  giveUp(error: PulsarError): void
+  abandon(): void
+}
+
 /**
  * @internal Messages that are sent together and share a send timeout. The class is left out of the published type
  * declarations, which import this file and would otherwise pull in the session types.
@@ -120,6 +130,13 @@ export abstract class SendGroup {
   newer: SendGroup | undefined = undefined
   /** The number of the group's messages that are neither confirmed nor failed yet. */
   left: number
+  // Only groups of a scalable topic get the following fields, so that the others stay small.
+  /** The metadata of messages that are not encoded yet. Their keys say where they go if the segment is sealed. */
+  declare fields?: ReadonlyArray<Fields | undefined> | undefined
+  /** The stand-ins of the messages that were still waiting or streaming when their segment was sealed. */
+  declare heirs?: ReadonlyArray<Heir>
+  /** Set for a stand-in: whether its messages had a queue slot on the sealed segment. */
+  declare movedAs?: "pending" | "waiting"
 
   constructor(size: number, since: number) {
     this.size = size
@@ -137,6 +154,10 @@ export abstract class SendGroup {
   /** Returns the message at `index` of this send group. It must already be encoded. */
   item(index: number): Item {
     return this.items![index]
+  }
+
+  fieldsAt(index: number): Fields | undefined {
+    return this.items === undefined ? this.fields?.[index] : this.items[index].fields
   }
 
   /** Drops the reference to a message's payload once a batch has copied it, so that it can be garbage collected. */

@@ -23,8 +23,17 @@ import type { SequenceIds } from "../sequenceIds.ts"
 import type { SendStats } from "../stats.ts"
 import { TransactionalEntries } from "../transactionalEntries.ts"
 import type { UnbatchedMessage } from "../unbatchedMessage.ts"
+import { Leaving, type Successor } from "./leaving.ts"
 import { OpenBatch } from "./openBatch.ts"
-import { CallGroup, type Item, payloadOf, type Resume, type SendGroup, type SendReceipt } from "./pendingSend.ts"
+import {
+  CallGroup,
+  type Fields,
+  type Item,
+  payloadOf,
+  type Resume,
+  type SendGroup,
+  type SendReceipt
+} from "./pendingSend.ts"
 import { Receipts } from "./receipts.ts"
 import { Resending } from "./resending.ts"
 import { type Deps, SendState } from "./state.ts"
@@ -49,6 +58,8 @@ export class SendPipeline {
    */
   private isResuming = false
   private again = false
+  /** Set once a sealed segment has handed over. Whatever still arrives here goes to its successors. */
+  private leaving: Leaving | undefined
   private readonly admission: Admission = (error) => {
     if (error !== undefined) this.state.failWaiting(this.state.queue.clear(), this.state.error(error))
     this.run()
@@ -88,6 +99,11 @@ export class SendPipeline {
   /** The number of messages that hold a queue slot and await a receipt. */
   get pendingMessages(): number {
     return this.state.limits.places
+  }
+
+  /** Also counts the messages that come from a sealed segment, and wait for a queue slot again. */
+  get unconfirmedMessages(): number {
+    return this.pendingMessages + (this.deps.settings.segment >= 0 ? this.state.queue.movedMessages : 0)
   }
 
   /**
@@ -187,6 +203,7 @@ export class SendPipeline {
     if (group.settled) return
     group.items = items
     if (group.progressedAt === Infinity) group.progressedAt = this.deps.now()
+    if (this.leaving !== undefined) return this.passOn(group)
     for (const { source } of items) if (source !== undefined) source.onProgress = () => this.progressed(source)
     if (this.isResuming) this.admitAtOnce(group)
     this.run()
@@ -219,11 +236,13 @@ export class SendPipeline {
   /** Restarts the send timeout of a `sendAll`, because another of its values has been encoded. */
   moved(group: SendGroup): void {
     if (group.progressedAt < Infinity) group.progressedAt = this.deps.now()
+    group.heirs?.forEach((heir) => heir.moved())
   }
 
   /** Fails a queued send whose values could not be encoded. */
   giveUp(group: SendGroup, error: PulsarError.PulsarError): void {
     if (group.settled) return
+    if (group.heirs !== undefined) return group.heirs.forEach((heir) => heir.giveUp(error))
     this.state.failGroup(group, error)
     this.run()
   }
@@ -233,6 +252,10 @@ export class SendPipeline {
    * in order, except an unfinished `sendStream`, whose stream nobody reads any more.
    */
   abandon(group: SendGroup): void {
+    if (group.heirs !== undefined) {
+      group.settled = true
+      for (const heir of group.heirs) heir.abandon()
+    }
     if (group.settled) return
     group.settled = true
     this.state.done(group, this.state.queue.withdraw(group))
@@ -263,7 +286,7 @@ export class SendPipeline {
    * `memoryLimit`. Returns whether it did.
    */
   private failIfQueueFull(group: SendGroup): boolean {
-    if (this.deps.settings.onQueueFull === "wait" || group.next > 0) return false
+    if (this.deps.settings.onQueueFull === "wait" || group.next > 0 || group.movedAs !== undefined) return false
     const full = this.state.limits.checkAtHead(group.items!, this.deps.entries.maxMessageSize)
     if (full !== undefined) this.state.failGroup(group, this.state.error(full))
     return full !== undefined
@@ -439,6 +462,44 @@ export class SendPipeline {
     this.state.limits.hold(entry)
     this.deps.events.sent(unbatched, chunkId, entry.bytes)
     this.state.pending.push(entry)
+  }
+
+  // ---- a sealed segment and its successors ---------------------------------------------------------------------
+
+  /** Queues all unfinished messages with their successors. The returned function lets them go on. */
+  handOver(successorOf: (fields: Fields | undefined) => Successor): () => void {
+    const leaving = this.leaving = new Leaving(this.deps, this.state, this.batch, () => this.run(), successorOf)
+    this.guard(() => leaving.moveAll())
+    return () => leaving.start()
+  }
+
+  /** Tells the keys of a call whose values are still being encoded. */
+  expect(group: SendGroup, fields: ReadonlyArray<Fields | undefined>): void {
+    group.fields = fields
+    if (this.leaving !== undefined) this.passOn(group)
+  }
+
+  private passOn(group: SendGroup): void {
+    this.guard(() => group.items?.slice(group.heirs === undefined ? group.next : 0).forEach(protect))
+    if (group.heirs !== undefined) return group.heirs.forEach((heir) => heir.ready())
+    this.leaving!.moveWaiting()
+    this.leaving!.start()
+  }
+
+  /** Like `enter`, for messages that were accepted before: a full queue, a close or a commit doesn't reject them. */
+  adopt(group: SendGroup, transaction: OpenTransaction | undefined): void {
+    this.state.sends.begin(group)
+    const refused = this.ended ??
+      (transaction && this.state.transactional.join(group, transaction, transaction.mayWrite))
+    if (refused !== undefined) return this.state.failGroup(group, refused)
+    this.state.queue.push(group)
+    this.deps.onSend()
+  }
+
+  /** Spares the sends so far the batch delay, because a `flush` may wait for them on a sealed segment. */
+  hurry(): void {
+    this.state.sends.flush(() => {})
+    this.run()
   }
 
   // ---- timeouts, failure and flush -----------------------------------------------------------------------------

@@ -10,12 +10,15 @@ import type * as PulsarError from "../../PulsarError.ts"
 import { giveReceipts } from "../batch.ts"
 import type { Entry } from "../entryWriter.ts"
 import { isOverTopicLimit, overTopicLimit } from "../failures.ts"
+import { storedWhole } from "../segments/handover.ts"
 import type { UnbatchedMessage } from "../unbatchedMessage.ts"
 import type { Deps, SendState } from "./state.ts"
 
 export class Receipts {
   /** False for an old broker whose deduplication drops chunks, so that no chunked message arrives complete. */
   deduplicatesChunks = true
+  /** On a segment: the id of the latest receipt. Entries without one can only be stored behind it. */
+  lastId: MessageIdData | undefined
   private readonly deps: Deps
   private readonly state: SendState
   private readonly run: () => void
@@ -34,6 +37,7 @@ export class Receipts {
     const outcome = this.state.pending.receipt(sequenceId, isOutOfTurn)
     if (outcome._tag === "LostOrder") return false
     if (outcome._tag === "Completed") {
+      if (id !== undefined && this.deps.settings.segment >= 0) this.lastId = id
       this.complete(outcome.entry, id)
       this.run()
     }
@@ -71,6 +75,23 @@ export class Receipts {
     return true
   }
 
+  /** Notes that the entries written so far may be stored although no receipt comes. */
+  doubt(): void {
+    for (const entry of this.state.pending) if (entry.writtenOn !== undefined) entry.isInDoubt = true
+  }
+
+  get inDoubt(): ReadonlyArray<Entry> {
+    return [...this.state.pending].filter(({ isInDoubt }) => isInDoubt === true)
+  }
+
+  /** Completes the entries that were found on a sealed segment, with these ids. */
+  onFound(ids: ReadonlyMap<object, MessageIdData>): void {
+    const { current, pending } = this.state
+    const stored = new Set(storedWhole([...pending], (entry) => ids.has(entry), current?.sequenceId))
+    for (const entry of pending.remove((entry) => stored.has(entry))) this.complete(entry, ids.get(entry))
+    this.run()
+  }
+
   /** Completes an entry that has its receipt. Without an id, the broker deduplicated the entry. */
   private complete(entry: Entry, id: MessageIdData | undefined): void {
     this.state.transactional.onReceipt(entry, id !== undefined)
@@ -96,7 +117,7 @@ export class Receipts {
       return
     }
     this.state.stats.settled(entry.count, id === undefined, now - entry.ranges[0].group.since)
-    giveReceipts(entry.ranges, id, this.deps.settings.partition)
+    giveReceipts(entry.ranges, id, this.deps.settings)
     for (const range of entry.ranges) {
       range.group.progressedAt = now
       this.state.settle(range)
@@ -119,7 +140,7 @@ export class Receipts {
     }
     this.deps.events.completed(unbatched, now)
     this.state.stats.settled(1, isDuplicate, now - group.since)
-    group.receipts[index] = unbatched.receipt(this.deps.settings.partition)
+    group.receipts[index] = unbatched.receipt(this.deps.settings)
     this.state.settle(message)
   }
 }

@@ -36,6 +36,13 @@ export class WaitQueue {
     return count
   }
 
+  /** The number of waiting messages that awaited their receipts on a sealed segment. */
+  get movedMessages(): number {
+    let count = 0
+    for (const group of this.groups) if (group.movedAs === "pending") count += group.waiting
+    return count
+  }
+
   /** Whether the send at the head of the wait queue is still being encoded. */
   get isEncoding(): boolean {
     const { first } = this

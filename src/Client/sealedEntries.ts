@@ -1,0 +1,94 @@
+/**
+ * Reads the metadata of a sealed segment's last entries, for a producer whose receipts were lost with a connection.
+ */
+import * as Effect from "effect/Effect"
+import { randomUUID } from "node:crypto"
+import { Completion } from "../internal/completion.ts"
+import { CommandType, decodeEntry } from "../Protocol/frame.ts"
+import { type MessageIdData, type MessageMetadata, pulsar } from "../Protocol/PulsarApiGenerated.js"
+import * as PulsarError from "../PulsarError.ts"
+import type { Client } from "./brokerWatch.ts"
+import type { ConsumerHandler } from "./handlers.ts"
+
+const { CommandAck, CommandSubscribe } = pulsar.proto
+const permits = 1000
+
+/**
+ * Shows `visit` each entry from `from` on, until it returns true or the segment ends. The broker tells the end only when all is
+ * acknowledged, and no transaction is open there. Its answer to GET_LAST_MESSAGE_ID would omit the entries behind an open transaction.
+ */
+export const readSealed = Effect.fnUntraced(
+  function*(
+    topic: string,
+    from: MessageIdData | undefined,
+    visit: (metadata: MessageMetadata, id: MessageIdData) => boolean,
+    client: Client & { readonly nextConsumerId: () => number }
+  ) {
+    const connection = yield* client.pool.get(yield* client.lookup.broker(topic))
+    const consumerId = client.nextConsumerId()
+    const done = new Completion<void, PulsarError.PulsarError>()
+    const fail = (error: PulsarError.PulsarError) => done.resolve(Effect.fail(error))
+    const onClosed = () =>
+      fail(
+        PulsarError.make("receive", new PulsarError.ServiceNotReadyError({ message: "the segment has moved" }), topic)
+      )
+    const grant = (messagePermits: number) =>
+      connection.send({ type: CommandType.FLOW, flow: { consumerId, messagePermits } })
+    let last: MessageIdData | undefined
+    let used = 0
+    const handler: ConsumerHandler = {
+      reader: {
+        onMessage: ({ messageId }, body) => {
+          const entry = decodeEntry(body, false)
+          last = messageId
+          used += entry._tag === "Success" ? Math.max(1, entry.success.metadata.numMessagesInBatch) : 1
+          if (entry._tag === "Success" && visit(entry.success.metadata, messageId)) done.resolve(Effect.void)
+        }
+      },
+      buffer: {
+        onReadEnd: () => {
+          if (done.isDone) return
+          const messageId = [{ ledgerId: last!.ledgerId, entryId: last!.entryId }]
+          connection.send({
+            type: CommandType.ACK,
+            ack: { consumerId, ackType: CommandAck.AckType.Cumulative, messageId }
+          })
+          grant(used)
+          used = 0
+        }
+      },
+      onEndOfTopic: () => done.resolve(Effect.void),
+      onActiveChange: () => {},
+      onClosed,
+      onMigrated: onClosed,
+      onConnectionLost: fail
+    }
+    yield* Effect.acquireRelease(
+      Effect.sync(() => connection.handlers.addConsumer(consumerId, handler)),
+      () =>
+        Effect.sync(() => {
+          connection.handlers.removeConsumer(consumerId, handler)
+          const closeConsumer = { consumerId, requestId: connection.takeRequestId() }
+          connection.send({ type: CommandType.CLOSE_CONSUMER, closeConsumer })
+        })
+    )
+    yield* connection.request("subscribe", topic, (requestId) => ({
+      type: CommandType.SUBSCRIBE,
+      subscribe: {
+        topic,
+        subscription: `reader-receipts-${randomUUID().slice(0, 8)}`,
+        subType: CommandSubscribe.SubType.Exclusive,
+        durable: false,
+        forceTopicCreation: false,
+        consumerId,
+        requestId,
+        ...from === undefined
+          ? { initialPosition: CommandSubscribe.InitialPosition.Earliest }
+          : { startMessageId: { ledgerId: from.ledgerId, entryId: from.entryId } }
+      }
+    }))
+    grant(permits)
+    yield* done.await
+  },
+  Effect.scoped
+)
