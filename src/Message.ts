@@ -10,6 +10,7 @@ import { NodeInspectSymbol } from "effect/Inspectable"
 import { Buffer } from "node:buffer"
 import type { ChunkInfo } from "./Chunking/chunkInfo.ts"
 import type { IncompleteReason } from "./Chunking/reducer.ts"
+import { shownNameOf } from "./Client/parts.ts"
 import type { SchemaInfo } from "./Codec.ts"
 import type { DeliveredEntry } from "./Consumer/messages/deliveredEntry.ts"
 import type { EncryptionContext } from "./Encryption.ts"
@@ -132,16 +133,17 @@ export class Envelope {
   get messageId(): MessageId {
     // A streamed message's id grows with each chunk, so the cached id is valid only once the message is complete.
     if (this.id !== undefined && this.received.streamed?.isComplete !== false) return this.id
-    const { batchSize, chunk, entries, partition } = this.received
+    const { batchSize, chunk, entries, session: { settings: { partition, segment } } } = this.received
     const { entryId, ledgerId } = entries[entries.length - 1]
-    const id = new MessageId(ledgerId, entryId, partition, this.batchIndex, batchSize, chunk && entries)
+    const chunks = chunk && entries
+    const id = new MessageId(ledgerId, entryId, partition, this.batchIndex, batchSize, chunks, chunks?.[0], segment)
     this.received.named(id)
     return remember(this, "id", id)
   }
 
   /** The topic's full name, with the suffix `-partition-N` on a partitioned topic. */
   get topic(): string {
-    return this.received.topic
+    return shownNameOf(this.received.session.settings)
   }
 
   /** The message key as text. A key that was sent as bytes is given in base64. */

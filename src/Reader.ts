@@ -17,6 +17,7 @@ import type * as Scope from "effect/Scope"
 import * as Stream from "effect/Stream"
 import * as Struct from "effect/Struct"
 import { randomUUID } from "node:crypto"
+import { type Checkpoint, isCheckpoint } from "./Checkpoint.ts"
 import * as ChunkAssembler from "./Chunking/chunkAssembler.ts"
 import * as ChunkAssembly from "./Chunking/reducer.ts"
 import * as Supervisor from "./Client/supervisor.ts"
@@ -39,6 +40,7 @@ import * as MessageId from "./MessageId.ts"
 import { PulsarClient } from "./PulsarClient.ts"
 import * as PulsarError from "./PulsarError.ts"
 import { ReaderPosition } from "./Reader/readerPosition.ts"
+import { areScalable, type Horizon, noCheckpoint, ScalableReading } from "./Reader/scalableReading.ts"
 import * as TopicEnds from "./Reader/topicEnds.ts"
 import type { Readable } from "./Topic.ts"
 import { logWarning } from "./Warnings/log.ts"
@@ -56,9 +58,10 @@ export interface Options<A> {
   /**
    * Where to start: `"earliest"`, `"latest"`, a message id or a time. A time is a `Date`, milliseconds since 1970 or
    * `{ ago: "2 hours" }`, and selects the messages published then or later. A message id belongs to one partition of
-   * one topic. With several partitions or topics, pass a function that returns the position for each.
+   * one topic. With several partitions or topics, pass a function that returns the position for each. On a scalable topic a
+   * `Checkpoint` takes the place of a message id.
    */
-  readonly start: Destination
+  readonly start: Destination | Checkpoint
   /**
    * Whether to read the message that `start` names: the message with that id, or with `"latest"` the topic's last
    * message. Default false: reading starts after it.
@@ -148,7 +151,12 @@ export interface Reader<out A> {
    * Moves the reader to another position; see `Consumer.seek`. It completes when reading continues from there. With
    * `"latest"` and `inclusive`, the topic's last message is read next.
    */
-  readonly seek: Consumer.Consumer<A>["seek"]
+  readonly seek: (
+    to: Destination | Checkpoint,
+    options?: { readonly inclusive?: boolean | undefined }
+  ) => Effect.Effect<void, PulsarError.PulsarError>
+  /** The position after the messages that were read so far, for `start` or `seek`. Only a reader of one scalable topic has it. */
+  readonly checkpoint: Effect.Effect<Checkpoint, PulsarError.PulsarError>
   /** Fetches the id of the last message of each partition. See `Consumer.lastMessageIds`. */
   readonly lastMessageIds: Consumer.Consumer<A>["lastMessageIds"]
   /** The number of bytes that were received and not yet read. */
@@ -204,7 +212,10 @@ export const makeWithInternals = <A>(
 
 const rules = O.struct<Options<unknown>>()({
   ...receivingRules,
-  start: O.required({ ...O.parsedElsewhere<Destination | undefined>(), allowed: "a position, like \"earliest\"" }),
+  start: O.required({
+    ...O.parsedElsewhere<Destination | Checkpoint | undefined>(),
+    allowed: "a position, like \"earliest\""
+  }),
   inclusive: O.withDefault(O.flag, false),
   subscription: O.nonEmptyText,
   subscriptionPrefix: O.withDefault(O.text, "reader"),
@@ -220,13 +231,17 @@ const open = Effect.fnUntraced(function*<A>(
   const clock = yield* Clock.Clock
   const runFork = Effect.runForkWith(yield* Effect.context<never>())
   const options = yield* O.check(rules, given, { operation: "createReader" })
-  const { inclusive, onUndecodable, start, subscriptionPrefix } = options
+  const { inclusive, onUndecodable, subscriptionPrefix } = options
+  const isScalable = yield* areScalable(given.topic)
+  if (!isScalable && isCheckpoint(options.start)) return yield* noCheckpoint("createReader", undefined)
+  /** The start of the classic topics. */
+  const start = isScalable ? "earliest" : options.start as Destination
   const subscription = options.subscription ?? `${subscriptionPrefix}-${randomUUID().slice(0, 10)}`
 
   /** One callback per stream that waits for the topic's end. Each checks whether the end has been reached. */
   const endChecks = new Set<() => void>()
   const afterSubscribe = new Set<() => void>()
-  const { consumer, deadline, messageDelivery, queue, sessions } = yield* openConsumer<A>({
+  const { consumer, deadline, messageDelivery, queue, segments, sessions } = yield* openConsumer<A>({
     ...Struct.pick(options, Struct.keys(receivingRules)),
     topic: given.topic,
     subscription,
@@ -252,6 +267,9 @@ const open = Effect.fnUntraced(function*<A>(
   })
   const { connection, topic } = consumer
   const limit = internals.operationTimeout
+  const scalable = isScalable ? new ScalableReading(segments, topic) : undefined
+  const horizon: Effect.Effect<Horizon, PulsarError.PulsarError> = scalable?.horizon ??
+    Effect.succeed({ sessions: () => sessions, isOutdated: () => false })
 
   /** Fetches the last message id of each partition that has messages. */
   const lastIds = Effect.suspend(() => TopicEnds.askForEnds(sessions, limit))
@@ -266,10 +284,13 @@ const open = Effect.fnUntraced(function*<A>(
 
   /**
    * Whether an unread message exists. Undefined if what is left may be only a marker entry, which old brokers report as
-   * the last message but never deliver. The caller then asks again.
+   * the last message but never deliver, or a sealed segment whose end is not yet announced. The caller then asks again.
    */
-  const askForNext = Effect.map(lastIds, (ends) => {
+  const askForNext = Effect.gen(function*() {
+    const ending = (yield* horizon).sessions()
+    const ends = yield* TopicEnds.askForEnds(ending ?? [], limit)
     if (!queue.isEmpty) return true
+    if (ending === undefined) return undefined
     const left = ends.filter((end) => !TopicEnds.isReached(end, true))
     return left.length > 0 &&
         left.every(({ session }) => TopicEnds.mayEndInMarker(session) && !session.buffer.permits.isExhausted)
@@ -294,14 +315,23 @@ const open = Effect.fnUntraced(function*<A>(
       })
   )
 
-  const seek: Reader<A>["seek"] = (to, options) =>
-    Result.getOrUndefined(O.read(O.flag, options?.inclusive)) === true && isLatest(to)
-      ? seekToLast
-      : consumer.seek(to, options)
+  const seek: Reader<A>["seek"] = (to, options) => {
+    const inclusive = Result.getOrUndefined(O.read(O.flag, options?.inclusive)) === true
+    if (scalable !== undefined) {
+      return Effect.flatMap(
+        Supervisor.deadlineIn(limit),
+        (deadline) => scalable.moveTo("seek", to, inclusive, deadline)
+      )
+    }
+    if (isCheckpoint(to)) return Effect.fail(noCheckpoint("seek", topic))
+    return inclusive && isLatest(to) ? seekToLast : consumer.seek(to, options)
+  }
 
   const inTime = (move: Effect.Effect<void, PulsarError.PulsarError>) =>
     Supervisor.lastStep(move, deadline, "createReader", topic)
-  if (inclusive && isLatest(start)) {
+  if (scalable !== undefined) {
+    yield* scalable.moveTo("createReader", options.start, inclusive, deadline)
+  } else if (inclusive && isLatest(start)) {
     yield* inTime(seekToLast)
   } else {
     const moves = movesOf(sessions, start, inclusive, clock.currentTimeMillisUnsafe())
@@ -326,7 +356,10 @@ const open = Effect.fnUntraced(function*<A>(
     )
 
   /** Acknowledges a message as soon as it is read. The ack of a message from before a seek is ignored. */
-  const settle = (delivery: Delivery<A>): void => void delivery.received.ack(delivery.batchIndex)
+  const settle = (delivery: Delivery<A>): void => {
+    delivery.received.ack(delivery.batchIndex)
+    scalable?.onRead(delivery)
+  }
 
   type Admitted<B> = B | undefined | PulsarError.PulsarError
 
@@ -386,7 +419,11 @@ const open = Effect.fnUntraced(function*<A>(
         return PulsarError.isPulsarError(admitted) ? Effect.fail(admitted) : Effect.succeed(taken = admitted)
       }
     )
-    return undoOnFailure(take, () => taken && messageDelivery.putBackSettled(taken))
+    return undoOnFailure(take, () => {
+      if (taken === undefined) return
+      messageDelivery.putBackSettled(taken)
+      scalable?.onPutBack(taken)
+    })
   })
 
   const stream = <B>(
@@ -398,10 +435,12 @@ const open = Effect.fnUntraced(function*<A>(
       // this stream stopped.
       let taken: ReadonlyArray<Delivery<A>> = []
       let at = 0
-      let targets: ReadonlyArray<TopicEnds.TopicEnd> = toEnd ? yield* lastIds : []
-      const emitted = new Map<ConsumerSession, MessageId.MessageId>()
+      let ahead = toEnd ? yield* horizon : undefined
+      /** Undefined until the horizon gives the sessions to ask. */
+      let targets: ReadonlyArray<TopicEnds.TopicEnd> | undefined
+      let emitted = new WeakMap<ConsumerSession, MessageId.MessageId>()
       const isDone = (): boolean =>
-        targets.every((end) => {
+        targets !== undefined && targets.every((end) => {
           if (TopicEnds.isForeign(end)) return false
           const { last, session } = end
           const position = emitted.get(session)
@@ -410,10 +449,20 @@ const open = Effect.fnUntraced(function*<A>(
             (at === taken.length && TopicEnds.isReached(end, queue.isEmpty))
         })
 
-      const updateTargets = Effect.map(lastIds, (now) => {
-        if (targets.some(TopicEnds.isForeign)) emitted.clear()
-        targets = TopicEnds.remainingEnds(targets, now)
+      const updateTargets = Effect.suspend(() =>
+        targets === undefined ? Effect.void : Effect.map(lastIds, (now) => {
+          if (targets!.some(TopicEnds.isForeign)) emitted = new WeakMap()
+          targets = TopicEnds.remainingEnds(targets!, now)
+        })
+      )
+      const needsTargets = () =>
+        ahead !== undefined && (ahead.isOutdated() || (targets === undefined && ahead.sessions() !== undefined))
+      const findTargets = Effect.gen(function*() {
+        if (ahead!.isOutdated()) ahead = yield* horizon
+        const ending = ahead!.sessions()
+        targets = ending && (yield* TopicEnds.askForEnds(ending, limit))
       })
+      if (toEnd) yield* findTargets
 
       // A message that is being decoded has already left the queue, and the Stream must not end before it is emitted.
       let isDecoding = false
@@ -428,7 +477,7 @@ const open = Effect.fnUntraced(function*<A>(
         : Effect.suspend(() => {
           const end = new Completion()
           const checkEnd = () => {
-            if (!isDecoding && isDone()) end.resolve(Effect.void)
+            if (!isDecoding && (needsTargets() || isDone())) end.resolve(Effect.void)
           }
           const refresh = Effect.map(updateTargets, checkEnd)
           endChecks.add(checkEnd)
@@ -441,7 +490,10 @@ const open = Effect.fnUntraced(function*<A>(
       const pull: Effect.Effect<readonly [B, ...Array<B>], PulsarError.PulsarError | Cause.Done> = Effect.suspend(
         () => {
           while (true) {
-            if (targets.length > 0 && TopicEnds.isForeign(targets[0])) return Effect.andThen(updateTargets, pull)
+            if (needsTargets()) return Effect.andThen(findTargets, pull)
+            if (targets?.[0] !== undefined && TopicEnds.isForeign(targets[0])) {
+              return Effect.andThen(updateTargets, pull)
+            }
             if (toEnd && isDone()) return finish
             if (at >= taken.length) break
             const delivery = taken[at++]
@@ -486,6 +538,7 @@ const open = Effect.fnUntraced(function*<A>(
     deliveries: stream(all, false),
     deliveriesToEnd: stream(all, true),
     seek,
+    checkpoint: scalable?.checkpoint ?? Effect.fail(noCheckpoint("checkpoint", topic)),
     lastMessageIds: consumer.lastMessageIds,
     queuedBytes: consumer.queuedBytes
   }, () => ({ _id: "Reader", topic, subscription, connection }))

@@ -24,6 +24,7 @@ import { Follower } from "./TableView/follower.ts"
 import { type Change as TableChange, Table } from "./TableView/table.ts"
 import { ViewPosition } from "./TableView/viewPosition.ts"
 import type { Readable } from "./Topic.ts"
+import * as TopicName from "./TopicName.ts"
 
 /**
  * The options of a table view: the topic, and most options of the underlying reader.
@@ -118,7 +119,7 @@ export const make = Effect.fnUntraced(function*<A>(
       }
     },
     start: "earliest",
-    readCompacted: true,
+    readCompacted: !TopicName.isScalable(name),
     onUndecodable: options.onUndecodable ?? "skip"
   }, ViewPosition)
   const { connection, topic } = source.reader

@@ -2,6 +2,7 @@
  * An Apache Pulsar client for Effect. Each module is exported as a namespace.
  */
 export * as Auth from "./Auth.ts"
+export * as Checkpoint from "./Checkpoint.ts"
 export * as Chunking from "./Chunking.ts"
 export * as ClaimCheck from "./ClaimCheck.ts"
 export * as ClaimCheckStore from "./ClaimCheckStore.ts"

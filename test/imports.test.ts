@@ -21,6 +21,7 @@ const layers = [
   "Clusters",
   "Auth",
   "NodeTransport",
+  "Checkpoint",
   "ConnectionState MessageId Transport",
   "Protocol",
   "internal",

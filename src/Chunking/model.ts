@@ -207,11 +207,26 @@ export interface Taken {
 }
 
 /**
+ * The topic is terminated, and lacks the last chunk of this message. Its held chunks are acknowledged, whatever `onIncomplete` says.
+ *
+ * @category events
+ */
+export interface Cut {
+  readonly _tag: "Cut"
+  /** The topic or segment. */
+  readonly topic: string
+  /** The name of the message's producer. */
+  readonly producerName: string
+  /** The id that all chunks of the message share. */
+  readonly uuid: string
+}
+
+/**
  * An input of the reducer.
  *
  * @category events
  */
-export type Event<M> = Chunk<M> | Sweep | Epoch | Acknowledged | Stalled | Taken
+export type Event<M> = Chunk<M> | Sweep | Epoch | Acknowledged | Stalled | Taken | Cut
 
 /**
  * The received chunks of a message, in the order of their chunk ids. The same index in `payloads`, `entries` and

@@ -42,6 +42,7 @@ export type {
   AskAgain,
   Chunk,
   Config,
+  Cut,
   Deliver,
   Emit,
   Epoch,
@@ -237,6 +238,10 @@ export const step =
       }
       case "Taken": {
         turn.taken(keyOf(event.producerName, event.uuid), event)
+        break
+      }
+      case "Cut": {
+        turn.cut(keyOf(event.producerName, event.uuid))
         break
       }
       case "Acknowledged": {

@@ -34,10 +34,13 @@ export interface Options {
   readonly start: (id: number) => Request
   /** The command that ends the watch, if there is one. It has an id of its own for an answer that nobody awaits. */
   readonly stop: (id: number, requestId: number) => BaseCommandInput | undefined
+  /** Delays that command, for as long as the connection lasts. */
+  readonly stopAfterMillis?: (() => number) | undefined
+  readonly onState?: Supervisor.Options["onState"]
   /** Gets each answer without an error, the first one too. It must not throw. */
   readonly onUpdate: (command: BaseCommand) => void
-  /** Called when a watch that had begun can't go on. */
-  readonly onFailed: (error: PulsarError.PulsarError) => void
+  /** Called when a watch that had begun can't go on. Without it, the watch keeps trying. */
+  readonly onFailed?: (error: PulsarError.PulsarError) => void
 }
 
 export class BrokerWatch implements WatchHandler {
@@ -54,7 +57,7 @@ export class BrokerWatch implements WatchHandler {
         if (this.id < 0) return
         connection.handlers.removeWatch(this.id)
         const stop = options.stop(this.id, connection.takeRequestId())
-        if (stop !== undefined) connection.send(stop)
+        if (stop !== undefined) connection.sendAfter(options.stopAfterMillis?.() ?? 0, stop)
       }
     })
   }
@@ -65,7 +68,7 @@ export class BrokerWatch implements WatchHandler {
     client: Omit<Client, "clusters">
   ): Effect.Effect<void, PulsarError.PulsarError, Scope.Scope> {
     const { backoff, lookup, operationTimeout, outages, pool } = client
-    const { locate, onFailed, topic } = this.options
+    const { locate, onFailed, onState, topic } = this.options
     return Effect.andThen(
       Effect.addFinalizer(() => Effect.sync(() => this.close())),
       Supervisor.run({
@@ -75,12 +78,14 @@ export class BrokerWatch implements WatchHandler {
         pool,
         topic,
         deadline,
+        onState,
         lookup: locate === undefined ? lookup : { ...lookup, broker: () => locate },
         sessionState: this.sessionState,
+        isFinal: onFailed === undefined ? ({ reason }) => reason._tag === "AlreadyClosedError" : undefined,
         open: (connection, within) => this.attach(connection, within),
         fail: (error) => {
           this.close()
-          onFailed(error)
+          onFailed?.(error)
         }
       })
     )

@@ -164,6 +164,12 @@ export class Connection {
     this.outbox.write(Frame.encodeCommand(command))
   }
 
+  /** Sends a command later, unless the connection is lost by then. */
+  sendAfter(millis: number, command: BaseCommandInput): void {
+    if (millis === 0 || this.state === "Lost") return this.send(command)
+    this.runFork(Effect.forkIn(Effect.map(Effect.sleep(millis), () => this.send(command)), this.scope))
+  }
+
   // ---- requests ------------------------------------------------------------------------------------------------
 
   /**

@@ -70,9 +70,10 @@ export class LayoutWatch {
     return this.known!
   }
 
-  /** Calls the listener with each later layout, synchronously. It must not throw. */
-  listen(listener: (layout: Layout.Layout) => void): void {
+  /** Calls the listener with each later layout, synchronously. It must not throw. Returns the function that ends this. */
+  listen(listener: (layout: Layout.Layout) => void): () => void {
     this.listeners.add(listener)
+    return () => void this.listeners.delete(listener)
   }
 
   /** Asks for the layout now. A segment that the broker doesn't find was either pruned, or deleted with its topic. */
@@ -121,7 +122,8 @@ export class LayoutWatch {
     for (const listener of this.listeners) listener(next)
   }
 
-  private end(error: PulsarError.PulsarError): void {
+  /** Gives the topic up. The first error wins. */
+  end(error: PulsarError.PulsarError): void {
     this.error ??= error
     this.watch.close()
     this.ended.resolve(Exit.void)

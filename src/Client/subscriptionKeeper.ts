@@ -11,6 +11,8 @@ import type { PulsarError } from "../PulsarError.ts"
 export interface Keeper {
   /** Can be repeated. Puts the missing cursors of active segments at their start, and leaves the others. */
   readonly keep: (topic: string, subscription: string, type: "QUEUE" | "STREAM") => Effect.Effect<void, PulsarError>
+  /** Undoes `keep`, and deletes the cursors that are left. */
+  readonly forget: (topic: string, subscription: string) => Effect.Effect<void, PulsarError>
 }
 
 export const adminKey = "effect-pulsar/PulsarAdmin"

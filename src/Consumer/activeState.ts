@@ -7,7 +7,7 @@ import type * as Cause from "effect/Cause"
 import * as Effect from "effect/Effect"
 import * as Queue from "effect/Queue"
 import * as Stream from "effect/Stream"
-import * as TopicName from "../TopicName.ts"
+import { type Part, shownNameOf } from "../Client/parts.ts"
 
 /**
  * The partitions on which a consumer is active.
@@ -25,13 +25,15 @@ export interface ActiveState {
 
 /** @internal */
 export class Activity {
-  private readonly topics = new Set<string>()
+  /** By the name that the broker knows. */
+  private readonly topics = new Map<string, Part>()
   private readonly listeners = new Set<Queue.Queue<ActiveState, Cause.Done>>()
   private isClosed = false
 
   get state(): ActiveState {
-    const topics = new Set(this.topics)
-    return { isActive: topics.size > 0, partitions: new Set([...topics].map(TopicName.partitionIn)), topics }
+    const parts = [...this.topics.values()]
+    const partitions = new Set(parts.map(({ partition }) => partition))
+    return { isActive: parts.length > 0, partitions, topics: new Set(parts.map(shownNameOf)) }
   }
 
   readonly changes: Stream.Stream<ActiveState> = Stream.callback((queue) =>
@@ -45,9 +47,10 @@ export class Activity {
     )
   )
 
-  setActive(topic: string, isActive: boolean): void {
+  setActive(part: Part, isActive: boolean): void {
+    const { topic } = part
     if (this.isClosed || this.topics.has(topic) === isActive) return
-    if (isActive) this.topics.add(topic)
+    if (isActive) this.topics.set(topic, part)
     else this.topics.delete(topic)
     for (const queue of this.listeners) Queue.offerUnsafe(queue, this.state)
   }

@@ -38,6 +38,8 @@ import type { Options, StreamOptions } from "./options.ts"
 import * as TopicPosition from "./position.ts"
 import { Runs } from "./run/activeRuns.ts"
 import { seekCallsOf } from "./seek.ts"
+import { consumeScalable, type ScalableTopic } from "./segments/open.ts"
+import type { Segments } from "./segments/segments.ts"
 import { ConsumerSession } from "./session/session.ts"
 import { find, Sessions } from "./sessions.ts"
 import { type Checked, settingsOf } from "./settings.ts"
@@ -50,6 +52,8 @@ import { ReceiveTraps } from "./watch/traps.ts"
 export interface Opened<A> {
   readonly consumer: Consumer<A>
   readonly sessions: ReadonlyArray<ConsumerSession>
+  /** One for each scalable topic. Those of a reader have no session yet. */
+  readonly segments: ReadonlyArray<Segments>
   readonly queue: MessageQueue
   readonly messageDelivery: MessageDelivery<A>
   /** The deadline for creating the consumer or reader. */
@@ -90,7 +94,7 @@ export const open = Effect.fnUntraced(function*<A>(
   const isOfRetry = ({ baseTopic }: Pick<Part, "baseTopic">) => baseTopic === retryTopic?.baseTopic
   const { hasSeveral, named, pattern } = selection
   const deadline = yield* Supervisor.deadlineIn(internals.operationTimeout)
-  const { follow, parts } = yield* find(
+  const { follow, layouts, parts } = yield* find(
     { ...selection, named: retryTopic === undefined ? named : [...named, retryTopic] },
     (part) => options.createTopic || isOfRetry(part),
     deadline,
@@ -140,7 +144,7 @@ export const open = Effect.fnUntraced(function*<A>(
   const sessions: Sessions = new Sessions({
     limits: settings,
     startPaused: settings.startPaused,
-    isEndless: pattern !== undefined,
+    isEndless: pattern !== undefined || selection.hasScalable,
     scope: yield* Scope.fork(yield* Effect.scope, "parallel"),
     isOfRetry,
     open: openSession,
@@ -148,6 +152,17 @@ export const open = Effect.fnUntraced(function*<A>(
     pace: internals.pace
   })
   yield* sessions.openAll(parts)
+  const scalable = yield* consumeScalable(layouts, deadline, {
+    board,
+    consumerName: settings.subscribe.consumerName!,
+    internals,
+    once,
+    onRead: reading?.onRead,
+    options,
+    queue,
+    selection,
+    sessions
+  })
   traps.onOpened(
     sessions.ofTopics.flatMap(({ settings, subscription }) => subscription.beganAtEnd ? settings.topic : [])
   )
@@ -207,9 +222,10 @@ export const open = Effect.fnUntraced(function*<A>(
     deadLetter: settlement.deadLetter,
     reconsumeLater: settlement.reconsumeLater,
     ...(yield* seekCallsOf(sessions, selection, traps)),
-    ...sessionCallsOf(sessions, letters, shut, topic)
+    ...sessionCallsOf(sessions, scalable, letters, shut, topic)
   }, () => ({ _id: "Consumer", topic, subscription: options.subscription, connection: board }))
-  return { consumer, sessions: sessions.all, queue, messageDelivery, deadline }
+  const segments = Array.from(scalable, (one) => one.segments)
+  return { consumer, sessions: sessions.all, segments, queue, messageDelivery, deadline }
 })
 
 /** The error text for an option that can't be used with several partitions, if there is one. */
@@ -229,6 +245,7 @@ const unfitForParts = (
 /** Builds the consumer methods that apply to all its partitions, such as `pause`, `flushAcks` and `unsubscribe`. */
 const sessionCallsOf = (
   sessions: Sessions,
+  scalable: ReadonlySet<ScalableTopic>,
   letters: LetterWriter | undefined,
   shut: Effect.Effect<void>,
   topic: string
@@ -249,22 +266,31 @@ const sessionCallsOf = (
   flushAcks: Effect.sync(() => {
     for (const session of sessions.all) session.ackSender.flush()
   }),
-  unsubscribe: unsubscribe(sessions, shut, topic, false),
+  unsubscribe: unsubscribe(sessions, scalable, shut, topic, false),
   unsubscribeWith: (options: unknown) =>
     Effect.flatMap(
       O.check(unsubscribeRules, options, { operation: "unsubscribe", topic }),
-      ({ force }) => unsubscribe(sessions, shut, topic, force)
+      ({ force }) => unsubscribe(sessions, scalable, shut, topic, force)
     )
 })
 
-const unsubscribe = (sessions: Sessions, shut: Effect.Effect<void>, topic: string, force: boolean) =>
+const unsubscribe = (
+  sessions: Sessions,
+  scalable: ReadonlySet<ScalableTopic>,
+  shut: Effect.Effect<void>,
+  topic: string,
+  force: boolean
+) =>
   Effect.suspend(() => {
     if (sessions.isClosed) return Effect.fail(closedError("unsubscribe", topic))
     // Closed sessions were unsubscribed by an earlier call that failed on another partition.
     const remaining = sessions.all.filter(({ subscription }) => !subscription.sessionState.isClosed)
     // If any partition is disconnected, fail before unsubscribing the others.
     const disconnected = remaining.find(({ subscription }) => subscription.connection === undefined)
-    return disconnected === undefined
-      ? Effect.andThen(Effect.forEach(remaining, (session) => session.unsubscribe(force), { discard: true }), shut)
-      : disconnected.unsubscribe(force)
+    return disconnected?.unsubscribe(force) ?? Effect.all([
+      ...Array.from(scalable, (one) => one.unsubscribeRest(force)),
+      ...remaining.map((session) => session.unsubscribe(force)),
+      shut,
+      ...Array.from(scalable, (one) => one.leave)
+    ], { discard: true })
   })

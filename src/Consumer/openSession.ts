@@ -49,7 +49,7 @@ export interface Reading {
   readonly startOfNew: (
     partition: { readonly topic: string; readonly partition: number }
   ) => TopicPosition.TopicPosition
-  /** Called when arrived entries have been processed, even if none became a message. */
+  /** Called when arrived entries have been processed, even if none became a message, and when the open segments have changed. */
   readonly onRead: () => void
 }
 
@@ -95,14 +95,19 @@ export const sessionOpener = Effect.fnUntraced(
       // A subscribe can't start at a publish time. So the session starts at the earliest message, and the reader then seeks.
       return start._tag === "Place" ? start : TopicPosition.everything
     }
-    return (part: Parts.Part, { isLate, onEnded, ...share }: Opening) =>
+    return (part: Parts.Part, { isLate, ofSegment, onEnded, ...share }: Opening) =>
       Effect.gen(function*() {
         const onState = yield* ConnectionState.entry([board, internals.board], part.topic, {
           kind: "consumer",
           clock,
           emit: internals.activity.recording(emit)
         })
-        const own = { ...settings, ...(isOfRetry(part) ? retrySettings(settings) : { start: startOf(part, isLate) }) }
+        const own = {
+          ...settings,
+          ...(isOfRetry(part)
+            ? retrySettings(settings)
+            : { start: ofSegment ? ofSegment.start : startOf(part, isLate) })
+        }
         const unfit = TopicPosition.unfitFor(part.topic, own.start)
         if (unfit !== undefined) return yield* PulsarError.invalidConfig("subscribe", unfit, topic)
         const { isPersistent } = part
@@ -125,8 +130,9 @@ export const sessionOpener = Effect.fnUntraced(
             ...(isPersistent ? undefined : { readCompacted: false }),
             // Read a partition or topic that was added later from its first message.
             ...(isLate ? { initialPosition: earliest } : undefined),
-            // Subscribing must not recreate a deleted topic.
-            ...((pattern === undefined && mayCreate(part)) || isOfRetry(part)
+            ...ofSegment?.subscribe,
+            // Subscribing must not recreate a deleted topic, or the pruned partition of a migrated one.
+            ...((pattern === undefined && ofSegment === undefined && mayCreate(part)) || isOfRetry(part)
               ? undefined
               : { forceTopicCreation: false })
           },
@@ -146,9 +152,10 @@ export const sessionOpener = Effect.fnUntraced(
           emit,
           nextConsumerId: internals.nextConsumerId,
           onSilence: (cause) => onState({ _tag: "Silent", cause }),
-          onActive: isOfRetry(part) ? undefined : (isActive) => shared.activity.setActive(part.topic, isActive),
+          onActive: isOfRetry(part) ? undefined : (isActive) => shared.activity.setActive(part, isActive),
           onRead: reading?.onRead,
-          readerOf: (session) => isPersistent ? reading?.positionOf(session, isLate) : undefined,
+          readerOf: (session) =>
+            isPersistent ? reading?.positionOf(session, isLate && ofSegment === undefined) : undefined,
           onEnded
         })
         yield* session.entryReader.chunks.assemble
@@ -157,18 +164,23 @@ export const sessionOpener = Effect.fnUntraced(
           Parts.supervise(part, internals, {
             subscription: options.subscription,
             owner,
-            deadline: isLate ? undefined : deadline,
+            deadline: isLate ? undefined : ofSegment?.deadline ?? deadline,
             // Keep retrying while the other topics continue. The consumer's `connection` reports the failure.
-            isFinal: hasSeveral || isLate ? ({ reason }) => reason._tag === "AlreadyClosedError" : undefined,
+            isFinal: hasSeveral || isLate || ofSegment
+              ? ({ reason }) => reason._tag === "AlreadyClosedError"
+              : undefined,
             sessionState: session.subscription.sessionState,
             open: (connection, time) => session.subscription.attach(connection, time),
-            onState,
+            onState: ofSegment === undefined ? onState : (change) => {
+              if ("error" in change && change.error?.reason._tag === "TopicNotFoundError") ofSegment.onMissing()
+              onState(change)
+            },
             fail: (error) => session.fail(error)
           })
         yield* Effect.catchIf(
           supervise(isLate),
           // The topic was deleted between the listing and the subscribe. The next listing removes its session.
-          ({ reason }) => pattern !== undefined && reason._tag === "TopicNotFoundError",
+          ({ reason }) => pattern?.isScalable === false && reason._tag === "TopicNotFoundError",
           () => supervise(true)
         )
         yield* Effect.addFinalizer(() => session.close)

@@ -10,6 +10,7 @@ import * as Effect from "effect/Effect"
 import * as Result from "effect/Result"
 import * as Semaphore from "effect/Semaphore"
 import type { Connection } from "../Client/connection.ts"
+import { shownNameOf } from "../Client/parts.ts"
 import * as O from "../internal/options.ts"
 import { withTimeLimit } from "../internal/withTimeLimit.ts"
 import * as MessageId from "../MessageId.ts"
@@ -201,7 +202,11 @@ export const seek = (
 
 /** `seek` and `lastMessageIds` of a consumer, over all its sessions. */
 export const seekCallsOf = Effect.fnUntraced(
-  function*(sessions: Sessions, { hasSeveral, name: topic }: Topics.Selection<unknown>, traps: ReceiveTraps) {
+  function*(
+    sessions: Sessions,
+    { hasScalable, hasSeveral, name: topic }: Topics.Selection<unknown>,
+    traps: ReceiveTraps
+  ) {
     const { internals } = yield* PulsarClient
     const clock = yield* Clock.Clock
 
@@ -215,6 +220,11 @@ export const seekCallsOf = Effect.fnUntraced(
         O.check(seekRules, options, { operation: "seek", topic, warned: internals.warned }),
         ({ inclusive }) => {
           if (sessions.isClosed) return Effect.fail(closedError("seek", topic))
+          if (hasScalable) {
+            const message =
+              "a consumer can't seek on a scalable topic; use a reader, or move the subscription with PulsarAdmin"
+            return Effect.fail(PulsarError.invalidConfig("seek", message, topic))
+          }
           const now = clock.currentTimeMillisUnsafe()
           const moves = movesOf(sessions.ofTopics, to, inclusive, now, hasSeveral)
           if (moves._tag === "Failure") return Effect.fail(PulsarError.invalidConfig("seek", moves.failure, topic))
@@ -244,7 +254,7 @@ export const seekCallsOf = Effect.fnUntraced(
             unlessGone(
               session,
               Effect.map(last(session, internals.operationTimeout), ({ last }) => ({
-                topic: session.settings.topic,
+                topic: shownNameOf(session.settings),
                 messageId: last
               }))
             ),

@@ -1,12 +1,13 @@
 /**
  * The sessions of a consumer, one per partition of its topics. The initial sessions are opened all or none. Later ones
- * are added and removed as partitions and topics change. All share the capacity of the receiver queue.
+ * are added and removed as partitions and topics change, and `segments/` adds those of scalable topics. All share the capacity of the receiver queue.
  *
  * `openSession.ts` supplies the function that opens a session.
  */
 import * as Effect from "effect/Effect"
 import * as Exit from "effect/Exit"
 import * as Scope from "effect/Scope"
+import type { LayoutWatch } from "../Client/layoutWatch.ts"
 import type { Pace } from "../Client/pace.ts"
 import * as Parts from "../Client/parts.ts"
 import type { Part } from "../Client/parts.ts"
@@ -16,20 +17,27 @@ import type * as PulsarError from "../PulsarError.ts"
 import type { MessageQueue } from "./messages/messageQueue.ts"
 import type { Share } from "./session/flow/flowControl.ts"
 import type { ConsumerSession } from "./session/session.ts"
+import type { Settings } from "./settings.ts"
 import type { Selection } from "./topics.ts"
 
-/** Finds the parts of the named topics, and of those that match the pattern. Fails if any lookup fails. */
+interface Found extends Pick<Parts.Found, "parts" | "follow"> {
+  readonly layouts: ReadonlyArray<LayoutWatch>
+}
+
+/** Finds the parts of the classic topics that are named or match the pattern, and the layouts of scalable ones. Fails if any lookup fails. */
 export const find = Effect.fnUntraced(function*(
   { name, named, pattern }: Pick<Selection<unknown>, "name" | "named" | "pattern">,
   mayCreate: (part: Part) => boolean,
   deadline: Deadline,
   internals: Internals
-): Effect.fn.Return<Parts.Found, PulsarError.PulsarError, Scope.Scope> {
+): Effect.fn.Return<Found, PulsarError.PulsarError, Scope.Scope> {
   const findOne = (part: Part) => Parts.find(part, mayCreate(part), deadline, internals)
-  const all = yield* Effect.forEach(named, findOne, { concurrency: "unbounded" })
-  if (pattern !== undefined) all.unshift(yield* Parts.findMatching(name, pattern, deadline, internals))
+  const found = yield* Effect.forEach(named, findOne, { concurrency: "unbounded" })
+  const all = found.filter(({ layout }) => layout === undefined)
+  if (pattern?.isScalable === false) all.unshift(yield* Parts.findMatching(name, pattern, deadline, internals))
   return {
     parts: all.flatMap(({ parts }) => parts),
+    layouts: found.flatMap(({ layout }) => layout ?? []),
     follow: (listener, interval) => Effect.forEach(all, ({ follow }) => follow(listener, interval), { discard: true })
   }
 })
@@ -39,12 +47,23 @@ export interface Opening extends Share {
   readonly isLate: boolean
   /** Called when the session has received everything on its topic. */
   readonly onEnded: () => void
+  readonly ofSegment?: SegmentOpening
+}
+
+/** What differs for the session of a segment. */
+export interface SegmentOpening extends Pick<Settings, "start"> {
+  /** Without one, the session subscribes in the background. */
+  readonly deadline: Deadline | undefined
+  readonly subscribe: Partial<Settings["subscribe"]>
+  readonly onEnded: () => void
+  /** Called when the broker doesn't find the segment, which was pruned or deleted. */
+  readonly onMissing: () => void
 }
 
 interface Options {
   readonly limits: Share
   readonly startPaused: boolean
-  /** Whether new topics may appear after all current ones have ended, as with a pattern. */
+  /** Whether new topics may appear after all current ones have ended, as with a pattern or a scalable topic. */
   readonly isEndless: boolean
   /** The parent scope of all sessions. */
   readonly scope: Scope.Closeable
@@ -57,6 +76,12 @@ interface Options {
   readonly queue: MessageQueue
   readonly pace: Pace
 }
+
+const openingOf = (ofSegment: SegmentOpening) => ({
+  ofSegment,
+  isLate: ofSegment.deadline === undefined,
+  onEnded: ofSegment.onEnded
+})
 
 const maxQueueOverPartitions = 50_000
 /** The most sessions that wait for their broker to open them. */
@@ -103,27 +128,46 @@ export class Sessions implements Parts.Listener {
 
   /** Adds a session to the running consumer, without waiting until it has subscribed. */
   add(part: Part): Effect.Effect<void, PulsarError.PulsarError> {
+    return Effect.asVoid(this.addWith(part, { isLate: true, onEnded: this.onEnded }))
+  }
+
+  addSegment(part: Part, segment: SegmentOpening): Effect.Effect<ConsumerSession, PulsarError.PulsarError> {
+    return this.addWith(part, openingOf(segment))
+  }
+
+  /** Opens a session that stays paused, and doesn't count among the consumer's. */
+  visit(part: Part, segment: SegmentOpening): Effect.Effect<ConsumerSession, PulsarError.PulsarError, Scope.Scope> {
+    return this.options.open(part, { ...this.shareOf(1), ...openingOf(segment) })
+  }
+
+  private addWith(
+    part: Part,
+    opening: Omit<Opening, keyof Share>
+  ): Effect.Effect<ConsumerSession, PulsarError.PulsarError> {
     return Effect.map(
-      Effect.suspend(() =>
-        this.open(part, { ...this.shareOf(this.all.length + 1), isLate: true, onEnded: this.onEnded })
-      ),
+      Effect.suspend(() => this.open(part, { ...this.shareOf(this.all.length + 1), ...opening })),
       (session) => {
         this.all.push(session)
         this.share()
         if (!this.isPaused) session.buffer.permits.raise({ _tag: "Resumed" })
+        return session
       }
     )
   }
 
-  /** Closes the session of a topic, and drops its queued messages. */
   remove(topic: string): Effect.Effect<void> {
+    return Effect.suspend(() => this.drop(this.all.find(({ settings }) => settings.topic === topic)))
+  }
+
+  /** Closes a session, and drops its queued messages. */
+  drop(session: ConsumerSession | undefined): Effect.Effect<void> {
     return Effect.suspend(() => {
-      const at = this.all.findIndex(({ settings }) => settings.topic === topic)
-      if (at < 0) return Effect.void
-      const [session] = this.all.splice(at, 1)
+      if (session === undefined || !this.scopes.has(session)) return Effect.void
+      this.all.splice(this.all.indexOf(session), 1)
       const scope = this.scopes.get(session)!
       this.scopes.delete(session)
-      this.options.queue.clear(session)
+      // Messages can arrive until the session has closed.
+      session.buffer.setAside()
       this.share()
       return Scope.close(scope, Exit.void)
     })
@@ -147,7 +191,7 @@ export class Sessions implements Parts.Listener {
           this.scopes.set(session, scope)
           this.known.add(session)
           return Scope.addFinalizer(scope, Effect.suspend(() => this.isClosed ? pace.step : Effect.void))
-        })
+        }).pipe(Effect.onError((cause) => Scope.close(scope, Exit.failCause(cause))))
     )
   }
 

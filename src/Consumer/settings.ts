@@ -19,6 +19,7 @@ import * as DeadLetter from "./deadLetter/policy.ts"
 import * as KeyShared from "./keyShared.ts"
 import type { CheckedOptions } from "./optionRules.ts"
 import * as TopicPosition from "./position.ts"
+import { unfitOption } from "./segments/plan.ts"
 import type { PositionKind } from "./session/position/cursor.ts"
 import type * as Topics from "./topics.ts"
 
@@ -149,6 +150,8 @@ export const settingsOf = <A>(
   const { codecs, named, pattern } = selection
   const { ackGrouping, durable, type } = options
   const streaming = options.assembly === "stream"
+  const unfit = selection.hasScalable ? unfitOption(options) : undefined
+  if (unfit !== undefined) return invalid(unfit)
   if (options.nackDelay !== undefined && options.nackBackoff !== undefined) {
     return invalid("nackDelay and nackBackoff are both given; choose one")
   }

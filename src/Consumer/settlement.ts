@@ -272,9 +272,11 @@ export class Settlement {
     if (retry !== undefined) return retry
     if (isAlone && this.settings.hasSeveral) return Topics.withoutTopic(id)
     const found = ofTopics.find(({ settings }) =>
-      settings.partition === id.partition && (isAlone || settings.topic === named.topic)
+      settings.partition === id.partition && settings.segment === id.segment &&
+      (isAlone || shownNameOf(settings) === named.topic)
     )
-    return found ?? `${id} does not belong to a ${isAlone ? "partition" : "topic"} that this consumer reads`
+    const kind = id.segment >= 0 ? "segment" : isAlone ? "partition" : "topic"
+    return found ?? `${id} does not belong to a ${kind} that this consumer reads`
   }
 
   private notAllowed(operation: string, message: string): Settled {

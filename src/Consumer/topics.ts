@@ -18,6 +18,7 @@ type Codec<A> = Topic.Readable<A>["codec"]
 export interface Pattern {
   readonly namespace: string
   readonly isPersistent: boolean
+  readonly isScalable: boolean
   /** The regular expression for the broker's filter. It accepts at least all matching topics. */
   readonly expression: string
   readonly matches: (topic: string) => boolean
@@ -33,6 +34,8 @@ export interface Selection<out A> {
   readonly hasSeveral: boolean
   /** Whether all the topics store their messages. */
   readonly isPersistent: boolean
+  /** Whether any topic is scalable. */
+  readonly hasScalable: boolean
   /** The codec of each topic. A pattern has one codec for all topics. */
   readonly codecs: ReadonlyMap<string, Codec<A>>
 }
@@ -56,6 +59,7 @@ export const resolve = <A>(topics: Topics<A>): Result.Result<Selection<A>, strin
         pattern,
         hasSeveral: true,
         isPersistent: pattern.isPersistent,
+        hasScalable: pattern.isScalable,
         codecs: new Map([[name, codec]])
       })
     )
@@ -83,6 +87,7 @@ export const resolve = <A>(topics: Topics<A>): Result.Result<Selection<A>, strin
     pattern: undefined,
     hasSeveral: codecs.size > 1,
     isPersistent: [...named.values()].every(({ isPersistent }) => isPersistent),
+    hasScalable: [...named.keys()].some(TopicName.isScalable),
     codecs
   })
 }
@@ -116,6 +121,7 @@ const compile = (pattern: string): Result.Result<Pattern, string> => {
   return Result.succeed({
     namespace: `${tenant}/${namespace}`,
     isPersistent: persistent,
+    isScalable: name.success.scalable === true,
     expression: brokerPattern(topic),
     matches: (topic) => {
       const local = TopicName.baseOf(topic).slice(prefix.length)

@@ -20,5 +20,11 @@ export const makeKeeper = (rest: Rest): Keeper => ({
       "subscriptions.create",
       topic,
       (target) => Effect.flatMap(pathOf(target, name), (path) => rest.send("PUT", `${path}?type=${type}`))
+    ),
+  forget: (topic, name) =>
+    onScalable(
+      "subscriptions.delete",
+      topic,
+      (target) => Effect.flatMap(pathOf(target, name), (path) => rest.send("DELETE", path))
     )
 })

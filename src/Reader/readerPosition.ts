@@ -7,7 +7,7 @@ import { Component } from "../Consumer/session/component.ts"
 import type { Last } from "../Consumer/session/position/continuity.ts"
 import type { Located, ReaderHooks } from "../Consumer/session/position/readerHooks.ts"
 import type { ConsumerSession } from "../Consumer/session/session.ts"
-import type { EntryId } from "../MessageId.ts"
+import type { EntryId, MessageId } from "../MessageId.ts"
 import type { MessageMetadata } from "../Protocol/PulsarApiGenerated.js"
 import { LookBack } from "./lookBack.ts"
 import { ReaderCursor } from "./readerCursor.ts"
@@ -24,6 +24,8 @@ export class ReaderPosition extends Component<Deps> implements ReaderHooks {
   readsCompacted = this.settings.subscribe.readCompacted === true
   readonly session = this.deps.session
   readonly cursor = new ReaderCursor("nonDurable")
+  /** The last message that the application has got. The cursor is ahead of it, because a Stream takes messages in groups. */
+  lastRead: MessageId | undefined
   private readonly skips = new SkipWatch(this.settings, { ...this.deps, cursor: this.cursor })
   private lookBack = LookBack.of(this.settings.start)
 

@@ -41,9 +41,17 @@ export const askForEnds = (
   sessions: ReadonlyArray<ConsumerSession>,
   limit: Duration.Duration
 ): Effect.Effect<ReadonlyArray<TopicEnd>, PulsarError> =>
-  Effect.forEach(sessions, (session) => askForEnd(session, limit), { concurrency: "unbounded" }).pipe(
-    Effect.map((ends) => ends.filter(({ last }) => MessageId.isEntry(last)))
+  Effect.forEach(
+    [...sessions],
+    (session) => Effect.catchIf(askForEnd(session, limit), (error) => isLeft(session, error), () => Effect.undefined),
+    { concurrency: "unbounded" }
+  ).pipe(
+    Effect.map((ends) => ends.flatMap((end) => end !== undefined && MessageId.isEntry(end.last) ? end : []))
   )
+
+/** Whether the session of a segment has closed during a request, because the segment is finished or pruned. */
+const isLeft = ({ settings, subscription }: ConsumerSession, { reason }: PulsarError): boolean =>
+  settings.segment >= 0 && subscription.sessionState.isClosed && reason._tag !== "TopicNotFoundError"
 
 /**
  * Advances the mark-delete position. Compacted-away entries never arrive, so only a cumulative acknowledgement moves past
@@ -84,6 +92,7 @@ const isAhead = ({ epoch, last, mark, session }: TopicEnd): boolean =>
  */
 export const isReached = (end: TopicEnd, isQueueEmpty: boolean): boolean => {
   const { last, session, session: { position: { cursor } } } = end
+  if (session.end.isReached && session.subscription.sessionState.isClosed && session.settings.segment >= 0) return true
   const isIdle = isQueueEmpty && session.isDrained
   return cursor.isPast(last, isIdle) || (isIdle && !isAhead(end) && !cursor.wantsUpTo(last))
 }
@@ -117,7 +126,7 @@ export const requireNotMigrated = (
   client: { readonly nextConsumerId: () => number; readonly operationTimeout: Duration.Duration }
 ): Effect.Effect<void, PulsarError> => {
   const { settings, settings: { topic }, subscription: { lastConnection, sessionState } } = session
-  if (lastConnection === undefined || !mayBeScalable(lastConnection, topic)) return Effect.void
+  if (lastConnection === undefined || settings.segment >= 0 || !mayBeScalable(lastConnection, topic)) return Effect.void
   const askOn = (connection: Connection) =>
     !mayBeScalable(connection, topic) ? Effect.undefined : Effect.catchIf(
       findMigration(connection, topic, false),

@@ -29,6 +29,9 @@ export class Follower<A> {
    * last load. When these counts change, the view reloads.
    */
   private known = { trims: 0, replacements: 0 }
+  /** The counts of the segments that the reader has left. Without them the sums would fall, and the view reload. */
+  private readonly ofClosed = { trims: 0, replacements: 0 }
+  private counted = new Set<ViewPosition>()
   /**
    * Whether the topic is known to be compacted, because a load has read messages from before the trimmed position. Such
    * a topic loses no keys by trimming, so a key that is missing from it was deleted.
@@ -60,7 +63,14 @@ export class Follower<A> {
   }
 
   private get counts(): Follower<A>["known"] {
-    const sum = (count: keyof Follower<A>["known"]) => this.stored.reduce((sum, it) => sum + it[count], 0)
+    const { counted, ofClosed, stored } = this
+    for (const position of stored) counted.delete(position)
+    for (const gone of counted) {
+      ofClosed.trims += gone.trims
+      ofClosed.replacements += gone.replacements
+    }
+    this.counted = new Set(stored)
+    const sum = (count: keyof Follower<A>["known"]) => stored.reduce((sum, it) => sum + it[count], ofClosed[count])
     return { trims: sum("trims"), replacements: sum("replacements") }
   }
 
@@ -114,7 +124,8 @@ export class Follower<A> {
         const first = oldest.get(session.settings.topic)
         return first !== undefined && trimmedUpTo !== undefined && comparePositions(first, trimmedUpTo) <= 0
       })
-      const isInterrupted = (yield* state) !== before && this.stored.length > 0
+      // The state also changes when a segment comes or goes, but a layout shows a recreation by itself.
+      const isInterrupted = (yield* state) !== before && this.stored.some(({ session }) => session.settings.segment < 0)
       const dropsKeys = this.isCompacted || this.isProvisional || replacements !== this.known.replacements
       this.known = this.counts
       this.isProvisional = isInterrupted && dropsKeys
@@ -199,6 +210,7 @@ export class Follower<A> {
     if (result._tag === "Success") return this.isOutdated ? undefined : this.answer(waiting, Exit.void)
     const error = result.failure
     const isFinal = error.reason._tag === "DecodeError" || error.reason._tag === "TopicTerminatedError" ||
+      error.reason._tag === "TopicNotFoundError" && error.operation === "layout" ||
       this.source.sessions.some(({ subscription }) => subscription.sessionState.isClosed)
     if (isFinal) return yield* error
     this.answer(waiting, Exit.fail(error))

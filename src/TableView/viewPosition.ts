@@ -6,8 +6,8 @@ import { ReaderPosition } from "../Reader/readerPosition.ts"
 
 export class ViewPosition extends ReaderPosition {
   readonly seeksItself = true
-  /** Only a load reads the compacted topic. On a partition that is added later, the view must see the tombstones. */
-  override readsCompacted = !this.deps.isLate
+  /** Only a load reads the compacted topic. On a partition that is added later, and on a segment, the view must see the tombstones. */
+  override readsCompacted = !this.deps.isLate && this.settings.segment < 0
   /**
    * How often the broker had, or may have, trimmed the entries at which the session wanted to resume. An added partition may
    * have been compacted and trimmed before the view found it, so it causes a reread too.

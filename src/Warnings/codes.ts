@@ -88,9 +88,13 @@ export const codes = [
   "claim_not_removed",
   "s3_stalled",
   "s3_upload_left",
+  // Scalable topics
+  "subscription_unprotected",
+  "segment_holds_back",
   // Readers and table views
   "reader_missed_messages",
   "reader_redelivers",
+  "reader_not_positioned",
   "first_chunk_missing",
   "time_skips_compacted",
   "view_without_keys",

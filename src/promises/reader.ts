@@ -1,6 +1,7 @@
 /**
  * A reader and a table view with promises.
  */
+import type { Checkpoint } from "../Checkpoint.ts"
 import type { TopicMessageId } from "../Consumer.ts"
 import type { Delivery, Message } from "../Message.ts"
 import type * as Core from "../Reader.ts"
@@ -52,8 +53,13 @@ export class Reader<A> extends Resource implements AsyncIterable<Message<A>> {
   readonly hasNext = (): Promise<boolean> => this.life.call(this.core.hasNext)
 
   /** Moves the reader to `"earliest"`, `"latest"`, a time, or after a message id (with `inclusive`: to it). */
-  readonly seek = (to: Core.Destination, options?: { readonly inclusive?: boolean | undefined }): Promise<void> =>
-    this.life.call(this.core.seek(to, options))
+  readonly seek = (
+    to: Core.Destination | Checkpoint,
+    options?: { readonly inclusive?: boolean | undefined }
+  ): Promise<void> => this.life.call(this.core.seek(to, options))
+
+  /** The position after the messages that were read so far. Only a reader of one scalable topic has it. */
+  readonly checkpoint = (): Checkpoint => this.life.read(this.core.checkpoint)
 
   /** Gets the id of the last message of each partition from the broker. */
   readonly lastMessageIds = (): Promise<ReadonlyArray<TopicMessageId>> => this.life.call(this.core.lastMessageIds)

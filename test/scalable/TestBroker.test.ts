@@ -5,7 +5,9 @@ import { Effect, Exit, Scope } from "effect"
 import { afterAll, beforeAll, describe } from "vitest"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { ofTestBroker5, type ScalableBroker } from "./broker.ts"
+import { consuming } from "./consuming.ts"
 import { layouts } from "./layouts.ts"
+import { reading } from "./reading.ts"
 
 const scope = Scope.makeUnsafe()
 let broker: ScalableBroker
@@ -19,4 +21,6 @@ afterAll(() => Effect.runPromise(Scope.close(scope, Exit.void)))
 // These tests mostly wait, and each has its own topics and client.
 describe.concurrent("side by side", () => {
   layouts("layouts on the TestBroker", () => broker)
+  consuming("consuming on the TestBroker", () => broker)
+  reading("reading on the TestBroker", () => broker)
 })

@@ -4,7 +4,9 @@
 import { afterAll, beforeAll, describe, inject } from "vitest"
 import { type RunningBroker, startBroker } from "../pulsar/broker.ts"
 import { ofPulsar5, type ScalableBroker } from "./broker.ts"
+import { consuming } from "./consuming.ts"
 import { layouts } from "./layouts.ts"
+import { reading } from "./reading.ts"
 import { sending } from "./sending.ts"
 import { transactions } from "./transactions.ts"
 
@@ -23,6 +25,8 @@ describe.skipIf("missing" in inject("broker"))("a real Pulsar 5", () => {
   // These tests mostly wait, and each has its own topics and client.
   describe.concurrent("side by side", () => {
     layouts("layouts on Pulsar", () => broker)
+    consuming("consuming on Pulsar", () => broker)
+    reading("reading on Pulsar", () => broker)
     transactions("transactions on Pulsar", () => broker)
     sending("sending on Pulsar", () => broker)
   })

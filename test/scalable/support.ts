@@ -4,7 +4,7 @@
 import { assert } from "@effect/vitest"
 import { Effect, type Scope } from "effect"
 import { randomUUID } from "node:crypto"
-import { Codec, type PulsarClient, Topic } from "../../src/index.ts"
+import { Codec, Producer, type PulsarClient, Topic } from "../../src/index.ts"
 import { testOn } from "../conformance/support.ts"
 import { keepingNamespace, type ScalableBroker } from "./broker.ts"
 
@@ -41,3 +41,23 @@ export const assertWhole = (received: ReadonlyArray<string>, sent: ReadonlyArray
   assert.strictEqual(received.length, sent.length, "the number of messages")
   assert.deepStrictEqual(grouped(received), grouped(sent))
 }
+
+/** Sends keyed values in four parts, while a topic of one segment splits, merges and is rebucketed. */
+export const sendAcrossChanges = Effect.fnUntraced(
+  function*(broker: ScalableBroker, topic: Topic.Topic<string>, count: number) {
+    const producer = yield* Producer.make({ topic, compression: "lz4" })
+    const sent = keyed(count)
+    const changes = [
+      () => broker.split(topic.name, 0),
+      () => broker.merge(topic.name, 1, 2),
+      () => broker.rebucket(topic.name, 3, 8)
+    ]
+    const send = (i: number) => producer.sendAll(sent.slice(i * count / 4, (i + 1) * count / 4), byKey)
+    yield* send(0)
+    for (const [i, change] of changes.entries()) {
+      yield* Effect.all([Effect.promise(change), send(i + 1)], { concurrency: 2 })
+    }
+    return sent
+  },
+  Effect.scoped
+)

@@ -315,6 +315,14 @@ export class AssemblyStep<M> {
     this.discarded(assembly.source, assembly.uuid, "late", assembly.slots.count, assembly.numChunks)
   }
 
+  cut(key: string): void {
+    const assembly = this.held(key)
+    if (assembly === undefined) return
+    this.lost(assembly, "expired")
+    this.acknowledge(assembly)
+    this.discarded(assembly.source, assembly.uuid, "restarted", assembly.slots.count, assembly.numChunks)
+  }
+
   /** Drops all pending messages of the topic, which the broker will redeliver. */
   epoch(): void {
     for (const assembly of this.byProgress()) {

@@ -248,6 +248,11 @@ export const resolve = (options: DeadLetterOptions, source: Source): Result.Resu
     if (!parsed.success.persistent) {
       return Result.fail(`deadLetter.${option} must be a persistent topic, or messages could be lost; name one`)
     }
+    if (parsed.success.scalable) {
+      return Result.fail(
+        `deadLetter.${option} must be a classic topic, because a scalable one can delete unread messages`
+      )
+    }
     const name = TopicName.format(parsed.success)
     return source.isConsumed(name)
       ? Result.fail(`deadLetter.${option} is consumed itself; its messages would come back for ever`)
@@ -275,7 +280,8 @@ export const resolve = (options: DeadLetterOptions, source: Source): Result.Resu
 export const topicFor = ({ subscription, topic }: Policy, messageTopic: string): string =>
   topic ?? defaultName(TopicName.baseOf(messageTopic), subscription, "-DLQ")
 
-const defaultName = (topic: string, subscription: string, suffix: string): string => `${topic}-${subscription}${suffix}`
+const defaultName = (topic: string, subscription: string, suffix: string): string =>
+  `${TopicName.isScalable(topic) ? TopicName.classicOf(topic) : topic}-${subscription}${suffix}`
 
 /** Whether a message has used up its redeliveries, which takes `maxRedeliverCount` + 1 deliveries. */
 export const isExhausted = (policy: Policy, redeliveryCount: number): boolean =>

@@ -144,9 +144,8 @@ export const entriesOf = (id: MessageId): ReadonlyArray<EntryId> => {
 
 export class DeliveredEntry {
   readonly session: Session
+  /** The name that the broker knows, which on a scalable topic is that of a segment. */
   readonly topic: string
-  /** The partition index, or -1 on a topic without partitions. */
-  readonly partition: number
   /** The session's epoch (its count of subscribes and redeliver-all requests) when the entry was received. */
   readonly epoch: number
   /** The entry's id, or the ids of all chunks in order. */
@@ -214,7 +213,6 @@ export class DeliveredEntry {
   ) {
     this.session = session
     this.topic = session.settings.topic
-    this.partition = session.settings.partition
     this.epoch = session.epoch
     this.entries = fields.entries
     this.stale = fields.stale ?? none

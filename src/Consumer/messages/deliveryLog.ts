@@ -6,6 +6,7 @@
  *
  * In doubt a list forgets an entry, because a missed warning is better than a false one.
  */
+import { type Part, shownNameOf } from "../../Client/parts.ts"
 import { type EntryId, lastOf, MessageId } from "../../MessageId.ts"
 import { State } from "./messageState.ts"
 
@@ -92,7 +93,7 @@ export class DeliveryLog {
 
 interface Deps {
   readonly log: DeliveryLog
-  readonly part: { readonly topic: string; readonly partition: number }
+  readonly part: Part
   /** Whether messages wait to be settled. They don't in a reader, or on a non-persistent topic. */
   readonly needsSettling: boolean
   /** Whether an entry is acknowledged cumulatively, or through another delivery of it. */
@@ -175,12 +176,12 @@ export class DeliveryList {
     this.forgetCovered()
     if (this.ends.next === this.ends) return undefined
     const { batchSize, entries, since, states, takenAs } = this.ends.next
-    const { partition, topic } = this.deps.part
+    const { part, part: { partition, segment } } = this.deps
     const { entryId, ledgerId } = entries[entries.length - 1]
     const batchIndex = states?.indexOf(State.delivered) ?? batchSize - 1
     const chunks = entries.length > 1 ? entries : undefined
-    const messageId = new MessageId(ledgerId, entryId, partition, batchIndex, batchSize, chunks)
-    return { topic, messageId, since, takenAs, isOvertaken: takenAs < this.log.furthestSettled }
+    const messageId = new MessageId(ledgerId, entryId, partition, batchIndex, batchSize, chunks, chunks?.[0], segment)
+    return { topic: shownNameOf(part), messageId, since, takenAs, isOvertaken: takenAs < this.log.furthestSettled }
   }
 
   private forgetCovered(): void {

@@ -167,6 +167,11 @@ export class MessageQueue {
     this.fail(error)
   }
 
+  has(session: Session): boolean {
+    const aside = this.aside.get(session.settings.topic) ?? []
+    return [...this.returned, ...aside, ...this.messages].some(({ received }) => received.session === session)
+  }
+
   /** Takes all of one session's messages out, and leaves the others in their order. */
   clear(session: Session): ReadonlyArray<Queued> {
     const isOthers = ({ received }: Queued) => received.session !== session

@@ -21,7 +21,7 @@ export type Ordering = NonNullable<RunOptions<never, never>["ordering"]>
  */
 export const laneOf: Record<Ordering, (message: Envelope) => string | undefined> = {
   none: () => undefined,
-  partition: (message) => message.topic,
+  partition: (message) => message.received.topic,
   key: ({ key, orderingKey }) =>
     orderingKey === undefined
       ? key === undefined ? undefined : `k${key}`

@@ -26,6 +26,7 @@ import { Component } from "../component.ts"
 import type { SessionBuffer } from "../flow/sessionBuffer.ts"
 import type { SessionPosition } from "../position/sessionPosition.ts"
 import type { Redelivery } from "../redelivering/redelivery.ts"
+import { probe } from "../subscription/probe.ts"
 import type { Subscription } from "../subscription/subscription.ts"
 import type { Timers } from "../timers.ts"
 import { StallWatch } from "./stalls.ts"
@@ -43,6 +44,7 @@ export interface Deps {
   readonly emit: Emit | undefined
   readonly letters: LetterWriter | undefined
   readonly traps: ReceiveTraps
+  readonly nextConsumerId: () => number
   readonly entryReader: {
     drop(entries: ReadonlyArray<MessageId.EntryId>, permits: number): void
     warnNoMemory(what: string, cause: Error): void
@@ -168,6 +170,30 @@ export class ChunkReceiver extends Component<Deps> {
       )
     })
     timers.runUntilStopped(Effect.map(Effect.ignore(asked), () => timers.startIn("stall", next)))
+  }
+
+  /**
+   * Acknowledges the chunks of messages that the seal of a segment has cut. Their producers send them again whole, and the chunks would
+   * keep the segment from ending. Another consumer may have the rest, so this reads the segment to be sure that no last chunk is stored.
+   */
+  acknowledgeCutMessages(whole: Set<string>): Effect.Effect<void> {
+    const { nextConsumerId, subscription: { connection } } = this.deps
+    const { topic } = this.settings
+    const pending = ChunkAssembly.pendingOf(this.assembly, topic).filter(({ uuid }) => !whole.has(uuid))
+    if (connection === undefined || pending.length === 0) return Effect.void
+    const cut = new Map(pending.map((message) => [message.uuid, message]))
+    const from = MessageId.firstOf(pending.map(({ entry }) => entry))
+    const until = ({ chunkId, numChunksFromMsg, uuid }: MessageMetadata) => {
+      if (chunkId === numChunksFromMsg - 1 && cut.delete(uuid)) whole.add(uuid)
+      return cut.size === 0
+    }
+    const options = { consumerId: nextConsumerId(), purpose: "chunks", from, listenFor: "10 minutes", until } as const
+    return Effect.ignore(Effect.map(probe(connection, this.settings, options), (heard) => {
+      if (heard !== "endOfTopic") return
+      for (const { producerName, uuid } of cut.values()) {
+        this.stepOutsideRead({ _tag: "Cut", topic, producerName, uuid })
+      }
+    }))
   }
 
   private step(event: ChunkAssembly.Event<MessageMetadata>): void {

@@ -184,7 +184,20 @@ export class SessionBuffer extends Component<Deps> {
     this.aside ??= [...this.deps.queue.clear(this.deps.session)]
   }
 
-  /** Puts the messages that were held back during a seek into the receiver queue again, because the seek has failed. */
+  /** Like {@link setAside}, but the application gets the rest of each batch that it has begun, so that it can settle the whole. */
+  withhold(): void {
+    const queued = this.deps.queue.clear(this.deps.session)
+    this.aside = queued.filter(({ received }) => received.takenAs === 0)
+    this.deps.queue.offer(queued.filter(({ received }) => received.takenAs > 0))
+  }
+
+  /** How many messages have arrived, and are not passed to the receiver queue. */
+  get countWithheld(): number {
+    const all = [...this.aside ?? [], ...this.gathered, ...this.early.map(({ message }) => message)]
+    return all.reduce((sum, queued) => sum + (queued._tag === "Batch" ? queued.length : 1), 0)
+  }
+
+  /** Puts the messages that were held back into the receiver queue again, for example because a seek has failed. */
   restoreSetAside(): void {
     const { aside } = this
     this.aside = undefined

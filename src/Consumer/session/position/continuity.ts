@@ -57,6 +57,8 @@ const startsBeyond = (end: EntryId, from: EntryId | undefined): boolean =>
 export class Continuity {
   private readonly durable: boolean
   private readonly isReader: boolean
+  /** The last id of a sealed segment leaves out what was committed after the seal. */
+  private readonly isSegment: boolean
   /** The furthest entry that the topic is known to have had. */
   private reach: EntryId | undefined
   /**
@@ -76,9 +78,10 @@ export class Continuity {
   private unreached: { readonly end: EntryId; readonly ledgerId: bigint } | undefined
   private isContradicted = false
 
-  constructor({ durable, isReader }: { readonly durable: boolean; readonly isReader: boolean }) {
+  constructor({ durable, isReader, isSegment = false }: { durable: boolean; isReader: boolean; isSegment?: boolean }) {
     this.durable = durable
     this.isReader = isReader
+    this.isSegment = isSegment
   }
 
   /** Forgets the known positions, because the session itself seeks or switches clusters. */
@@ -150,7 +153,7 @@ export class Continuity {
     const { last, mark } = answer
     // A trimmed topic has no last message, but the mark-delete position shows where it ends.
     const end = later(last, mark)
-    const endsEarly = this.reach !== undefined && !isEnd(end) && isBefore(end, this.reach)
+    const endsEarly = !this.isSegment && this.reach !== undefined && !isEnd(end) && isBefore(end, this.reach)
     if ((endsEarly && !this.mayHideEnd(last, mark, subscribed)) || this.lacksPosition(mark, from)) return "otherTopic"
     if (known === undefined && startsBeyond(end, from)) return "otherTopic"
     if (this.durable) {

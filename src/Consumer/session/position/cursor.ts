@@ -45,7 +45,7 @@ export class Cursor {
   /** The entry at which the last subscribe asked the broker to start. */
   private from: EntryId | undefined
   /** The start position. Messages up to this id are never delivered. */
-  private start: MessageId | undefined
+  start: MessageId | undefined
   /**
    * Messages up to this id were delivered before the resubscribe. They are dropped unless their redelivery was
    * requested.

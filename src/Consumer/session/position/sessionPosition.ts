@@ -49,7 +49,11 @@ export class SessionPosition {
     const namesStart = kind === "nonDurable" && subscribe.readCompacted === true && !isFromLatest
     this.cursor = reader?.cursor ?? new Cursor(kind, !singleActive)
     this.cursor.moveTo(namesStart ? start : settings.start)
-    this.continuity = new Continuity({ durable: !this.cursor.isLocal, isReader: reader !== undefined })
+    this.continuity = new Continuity({
+      durable: !this.cursor.isLocal,
+      isReader: reader !== undefined,
+      isSegment: settings.segment >= 0
+    })
     this.resumeTime.moveTo(start, now)
   }
 

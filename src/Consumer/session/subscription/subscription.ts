@@ -139,6 +139,8 @@ export class Subscription extends Component<Deps> implements ConsumerHandler {
   markAtStart: MessageId.EntryId | undefined
   /** Whether the topic had messages at the last subscribe, and the subscription stood after them. */
   beganAtEnd = false
+  /** Whether the subscription had a backlog at the last subscribe. Undefined if the broker didn't say. */
+  hadBacklog: boolean | undefined
   /**
    * The connection of the latest subscribe, even while that is unanswered. A broker may announce the topic's end before it
    * answers the subscribe.
@@ -353,8 +355,8 @@ export class Subscription extends Component<Deps> implements ConsumerHandler {
         Effect.map((answer) => {
           this.isMoved = false
           this.markAtStart = answer?.mark
-          this.beganAtEnd = answer?.mark !== undefined && MessageId.isEntry(answer.last) &&
-            !isBefore(answer.mark, answer.last)
+          this.hadBacklog = answer?.mark && MessageId.isEntry(answer.last) && isBefore(answer.mark, answer.last)
+          this.beganAtEnd = this.hadBacklog === false && MessageId.isEntry(answer!.last)
           // If the broker reports no mark-delete position, the first delivered message sets the session's position instead.
           if (needsPin && answer?.mark !== undefined) cursor.pin(answer.mark)
           // Old brokers such as 2.10.5 report the last compacted message as the topic's last, even to a consumer without
@@ -527,7 +529,7 @@ export class Subscription extends Component<Deps> implements ConsumerHandler {
   }
 
   private askForLast(connection: Connection): Effect.Effect<Last, PulsarError.PulsarError> {
-    const { consumerId, partition, topic } = this.settings
+    const { consumerId, partition, segment, topic } = this.settings
     // Answer locally for a non-persistent topic, which stores no message. Brokers refuse the request, and 2.10 closes the
     // connection.
     if (!this.settings.isPersistent) return Effect.succeed({ last: MessageId.earliest, mark: undefined })
@@ -539,7 +541,7 @@ export class Subscription extends Component<Deps> implements ConsumerHandler {
       ({ getLastMessageIdResponse }) => {
         const { consumerMarkDeletePosition, lastMessageId } = getLastMessageIdResponse!
         return {
-          last: MessageId.fromProto(lastMessageId, partition),
+          last: MessageId.fromProto(lastMessageId, partition, segment),
           mark: consumerMarkDeletePosition == null ? undefined : MessageId.entryFromProto(consumerMarkDeletePosition)
         }
       }

@@ -41,9 +41,9 @@ export const inDoubt = (refusal: PulsarError, topic: string): PulsarError => {
  */
 const errorAtEnd = (
   connection: Connection,
-  topic: string
+  { segment, topic }: Settings
 ): Effect.Effect<PulsarError | undefined, PulsarError> =>
-  !mayBeScalable(connection, topic) ? Effect.undefined : findMigration(connection, topic, true).pipe(
+  segment >= 0 || !mayBeScalable(connection, topic) ? Effect.undefined : findMigration(connection, topic, true).pipe(
     Effect.retry({ ...migrationRetries, while: (error) => error.isRetryable && connection.lost === undefined }),
     Effect.catchIf(() => connection.lost === undefined, (refusal) => Effect.succeed(inDoubt(refusal, topic)))
   )
@@ -76,7 +76,7 @@ export class Termination extends Component<Deps> {
     if (this.isReached) return
     const { buffer, onEnded, position, subscription, timers } = this.deps
     const { movedAt } = position
-    const end = Effect.map(errorAtEnd(subscription.lastConnection!, this.settings.topic), (error) => {
+    const end = Effect.map(errorAtEnd(subscription.lastConnection!, this.settings), (error) => {
       if (movedAt !== position.movedAt) return
       this.reachedAt = movedAt
       this.error = error
@@ -101,7 +101,7 @@ export class Termination extends Component<Deps> {
       if (!(yield* hasAll) || !(yield* isTerminated(connection, this.deps.nextConsumerId(), this.settings))) {
         return false
       }
-      this.error = yield* errorAtEnd(connection, this.settings.topic)
+      this.error = yield* errorAtEnd(connection, this.settings)
       return (yield* hasAll) && epoch === position.epoch && !redelivery.hasNacks
     }).pipe(Effect.orElseSucceed(() => false))
   }

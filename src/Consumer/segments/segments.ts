@@ -1,0 +1,279 @@
+/**
+ * Opens and closes a consumer's sessions on one scalable topic, as its layout, the member's assignment and the ends of segments change.
+ * `plan.ts` decides. One fiber carries that out, so a segment never has two sessions.
+ *
+ * A segment is finished when the broker announces its end: it is sealed, and the subscription has no backlog on it.
+ */
+import * as Duration from "effect/Duration"
+import * as Effect from "effect/Effect"
+import * as Latch from "effect/Latch"
+import type * as Scope from "effect/Scope"
+import * as Semaphore from "effect/Semaphore"
+import type { Layout, Segment } from "../../Client/layout.ts"
+import type { LayoutWatch } from "../../Client/layoutWatch.ts"
+import { partOfSegment } from "../../Client/parts.ts"
+import type { Deadline } from "../../Client/supervisor.ts"
+import { pulsar } from "../../Protocol/PulsarApiGenerated.js"
+import type { PulsarError } from "../../PulsarError.ts"
+import { logWarning } from "../../Warnings/log.ts"
+import type { MessageQueue } from "../messages/messageQueue.ts"
+import * as TopicPosition from "../position.ts"
+import { seek } from "../seek.ts"
+import type { ConsumerSession } from "../session/session.ts"
+import type { SegmentOpening, Sessions } from "../sessions.ts"
+import * as Plan from "./plan.ts"
+import type { Visit } from "./protection.ts"
+import { tendSealed } from "./sealed.ts"
+
+export interface Deps {
+  readonly layout: LayoutWatch
+  readonly sessions: Sessions
+  readonly queue: MessageQueue
+  readonly scope: Scope.Scope
+  readonly subscription: string
+  readonly operationTimeout: Duration.Duration
+  /** Called after a segment was finished, or has got its session. */
+  readonly onChange: (() => void) | undefined
+  /** Asks the controller to look at the backlogs again soon. */
+  readonly remindController: Effect.Effect<void>
+}
+
+interface Open {
+  readonly session: ConsumerSession
+  isPositioned: boolean
+  isTended?: boolean
+  isLeaving?: boolean
+}
+
+const { Earliest, Latest } = pulsar.proto.CommandSubscribe.InitialPosition
+
+export class Segments {
+  readonly layout: LayoutWatch
+  /** The sealed segments of the layout that are read to their end. */
+  readonly finished = new Set<number>()
+  /** How often `startAt` was called. */
+  starts = 0
+  private order: Plan.Order
+  /** Undefined for a durable subscription, whose cursors the broker has. */
+  private from: { readonly position: Plan.From; readonly layout: Layout } | undefined
+  private known: Layout
+  private readonly deps: Deps
+  private readonly open = new Map<number, Open>()
+  private readonly changed = Latch.makeUnsafe()
+  private readonly turns = Semaphore.makeUnsafe(1)
+  private isDoubted = false
+
+  constructor(order: Plan.Order, deps: Deps) {
+    this.order = order
+    this.deps = deps
+    this.layout = deps.layout
+    this.known = deps.layout.current
+    deps.layout.listen(this.wake)
+  }
+
+  private readonly wake = (): void => void this.changed.openUnsafe()
+
+  assign(segments: ReadonlySet<number>): void {
+    this.order = segments
+    this.wake()
+  }
+
+  /** The segment's session, once that is at its start position. */
+  sessionOf(id: number): ConsumerSession | undefined {
+    const open = this.open.get(id)
+    return open?.isPositioned === true ? open.session : undefined
+  }
+
+  startOf(segment: Segment): Plan.Start | undefined {
+    return this.from && Plan.startOf(this.from.position, this.from.layout, segment)
+  }
+
+  /** Subscribes to the segments that can be read now. With a position, it first drops all sessions and their messages. */
+  startAt(position: Plan.From | undefined, deadline: Deadline | undefined): Effect.Effect<void, PulsarError> {
+    const start = Effect.gen({ self: this }, function*() {
+      const before = [...this.open.values()]
+      this.starts++
+      this.open.clear()
+      this.finished.clear()
+      for (const { session } of before) session.position.onSeek(TopicPosition.everything, 0)
+      yield* Effect.forEach(before, ({ session }) => this.deps.sessions.drop(session), { concurrency: "unbounded" })
+      const layout = this.known = this.layout.current
+      this.from = position && { position, layout }
+      for (const segment of layout.segments.values()) {
+        if (this.startOf(segment) === "finished") this.finished.add(segment.id)
+      }
+      yield* this.update(deadline)
+    })
+    // After a failure, `follow` opens the rest.
+    return Effect.ensuring(this.turns.withPermit(start), Effect.sync(this.wake))
+  }
+
+  /** Follows the changes, until it is interrupted. */
+  readonly follow: Effect.Effect<never> = Effect.forever(Effect.gen({ self: this }, function*() {
+    yield* this.changed.await
+    this.changed.closeUnsafe()
+    if (this.isDoubted) yield* this.fork(Effect.ignore(this.layout.refresh))
+    this.isDoubted = false
+    // A session that opens in the background has no error to return.
+    yield* Effect.orDie(this.turns.withPermit(this.update(undefined)))
+  }))
+
+  fail(error: PulsarError): void {
+    for (const { session } of this.open.values()) session.subscription.sessionState.fail(error)
+  }
+
+  readonly close: Effect.Effect<void> = Effect.suspend(() =>
+    Effect.forEach([...this.open.values()], ({ session }) => this.deps.sessions.drop(session), {
+      concurrency: "unbounded",
+      discard: true
+    })
+  )
+
+  visitor(deadline: Deadline): Visit {
+    return (segment, isFromEarliest) =>
+      this.deps.sessions.visit(partOfSegment(this.known, segment), this.openingOf(segment, deadline, isFromEarliest))
+        .pipe(
+          // Java's members have a segment of their own as Exclusive consumers.
+          Effect.catchIf(
+            (error) => isMissing(error) || (this.isAssigned && error.reason._tag === "BusyError"),
+            () => Effect.undefined
+          )
+        )
+  }
+
+  private get isAssigned(): boolean {
+    return typeof this.order !== "string"
+  }
+
+  private update(deadline: Deadline | undefined): Effect.Effect<void, PulsarError> {
+    return Effect.gen({ self: this }, function*() {
+      const { deps: { onChange, queue, sessions }, finished, open } = this
+      if (sessions.isClosed || this.layout.error !== undefined) return
+      for (const [id, { session }] of open) {
+        if (!session.end.isReached || finished.has(id)) continue
+        // A reader's message is acknowledged when it is read, and an interrupted read puts it back.
+        if (session.buffer.isEmpty && !queue.has(session)) yield* this.finish(id)
+        else yield* this.fork(Effect.map(Effect.sleep("100 millis"), this.wake))
+      }
+      yield* this.takeLayout()
+      const wanted = Plan.wanted(this.known, this.order, finished)
+      const missing = wanted.filter(({ id }) => !open.has(id))
+      // Open before closing, so that the topic's metrics go on counting.
+      yield* Effect.forEach(missing, (segment) => this.add(segment, deadline), { concurrency: 50, discard: true })
+      const kept = new Set(wanted.map(({ id }) => id))
+      for (const [id, entry] of open) {
+        const segment = this.known.segments.get(id)
+        if (!kept.has(id) && entry.isLeaving !== true) yield* this.fork(this.leave(id, entry))
+        if (segment?.isSealed !== true || entry.isTended === true) continue
+        entry.isTended = true
+        entry.session.timers.runUntilStopped(tendSealed(entry.session, this.order !== "any"))
+      }
+      onChange?.()
+    })
+  }
+
+  /** The controller looks for drained segments at intervals that grow to 15 minutes. It assigns one until it has noticed. */
+  private finish(id: number): Effect.Effect<void> {
+    this.finished.add(id)
+    const isUnnoticed = () => typeof this.order !== "string" && this.order.has(id)
+    const remind = Effect.suspend(() => isUnnoticed() ? this.deps.remindController : Effect.void)
+    return isUnnoticed() ? this.fork(Effect.delay(remind, "5 seconds")) : Effect.void
+  }
+
+  /** Forgets the segments that the broker has pruned. It keeps those with a durable backlog, but waits for no reader. */
+  private takeLayout(): Effect.Effect<void> {
+    const { known, layout: { current } } = this
+    this.known = current
+    const lost = [...known.segments.keys()].filter((id) => !current.segments.has(id) && !this.finished.delete(id))
+    return this.from === undefined ? Effect.void : warnOfPruned(current.topic, lost)
+  }
+
+  private openingOf(segment: Segment, deadline: Deadline | undefined, isFromEarliest: boolean): SegmentOpening {
+    const start = this.startOf(segment)
+    return {
+      deadline,
+      // A subscribe can't start at a publish time, so a seek follows.
+      start: typeof start !== "object" ? undefined : start._tag === "Place" ? start : TopicPosition.everything,
+      subscribe: {
+        initialPosition: isFromEarliest ? Earliest : Latest,
+        // A broker removes a non-durable subscription only some time after its consumer has closed.
+        ...(this.starts > 1 && { subscription: `${this.deps.subscription}-${this.starts}` }),
+        ...(this.isAssigned && { keySharedMeta: Plan.bucketDispatchOf(segment) })
+      },
+      onEnded: this.wake,
+      onMissing: () => {
+        this.isDoubted = true
+        this.wake()
+      }
+    }
+  }
+
+  private add(segment: Segment, deadline: Deadline | undefined): Effect.Effect<void, PulsarError> {
+    const { operationTimeout, sessions } = this.deps
+    const add = (deadline: Deadline | undefined) =>
+      sessions.addSegment(partOfSegment(this.known, segment), this.openingOf(segment, deadline, true))
+    // The former owner of an assigned segment may still have it.
+    const added = Effect.catchIf(add(this.isAssigned ? undefined : deadline), isMissing, () => add(undefined))
+    return Effect.map(added, (session) => {
+      const start = this.startOf(segment)
+      const time = typeof start === "object" && start._tag === "Time" ? start : undefined
+      const entry: Open = { session, isPositioned: time === undefined }
+      this.open.set(segment.id, entry)
+      if (session.end.isReached) this.wake()
+      if (time === undefined) return
+      session.buffer.setAside()
+      const moved = Effect.tapError(
+        seek(session, time, operationTimeout),
+        (error) =>
+          Effect.delay(
+            logWarning("reader_not_positioned", this.known.topic, `${error.message}; trying again`),
+            "1 second"
+          )
+      )
+      session.timers.runUntilStopped(Effect.map(Effect.eventually(moved), () => {
+        entry.isPositioned = true
+        this.wake()
+      }))
+    })
+  }
+
+  /**
+   * Closes a session. If its segment goes to another member, the application first settles what it has of it, so that no key is with two
+   * members at once.
+   */
+  private leave(id: number, entry: Open): Effect.Effect<void> {
+    const { session, session: { buffer, stats, timers } } = entry
+    const isBack = () => typeof this.order !== "string" && this.order.has(id)
+    const isOver = () => this.finished.has(id) || !this.known.segments.has(id)
+    entry.isLeaving = true
+    return Effect.gen({ self: this }, function*() {
+      const limit = timers.now + Duration.toMillis(this.deps.operationTimeout)
+      if (!isOver()) buffer.withhold()
+      while (!isOver() && !isBack() && stats.unsettled > buffer.countWithheld && timers.now < limit) {
+        yield* Effect.sleep("20 millis")
+      }
+      if (!isOver() && isBack()) buffer.restoreSetAside()
+      else {
+        yield* this.deps.sessions.drop(session)
+        if (this.open.get(id) === entry) this.open.delete(id)
+      }
+      entry.isLeaving = false
+      this.wake()
+    })
+  }
+
+  private fork(effect: Effect.Effect<void>): Effect.Effect<void> {
+    return Effect.asVoid(Effect.forkIn(effect, this.deps.scope))
+  }
+}
+
+const isMissing = ({ reason }: PulsarError): boolean => reason._tag === "TopicNotFoundError"
+
+export const warnOfPruned = (topic: string, segments: ReadonlyArray<number>): Effect.Effect<void> =>
+  segments.length === 0 ? Effect.void : logWarning(
+    "reader_missed_messages",
+    topic,
+    `${topic}: the broker has deleted the segments ${
+      segments.join(", ")
+    }, which may not have been read to their end; raise the retention`
+  )

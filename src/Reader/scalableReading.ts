@@ -1,0 +1,167 @@
+/**
+ * What a reader does otherwise on scalable topics: where it starts, where the topics end, and its checkpoint.
+ *
+ * A broker's last id of a sealed segment leaves out what transactions have committed after the seal. So a sealed segment ends only when it
+ * is finished, and only active segments are asked for their last id.
+ */
+import * as Clock from "effect/Clock"
+import * as Effect from "effect/Effect"
+import * as Result from "effect/Result"
+import * as Checkpoint from "../Checkpoint.ts"
+import type { Deadline } from "../Client/supervisor.ts"
+import * as TopicPosition from "../Consumer/position.ts"
+import { type From, isFinishedMark } from "../Consumer/segments/plan.ts"
+import { type Segments, warnOfPruned } from "../Consumer/segments/segments.ts"
+import type { ConsumerSession } from "../Consumer/session/session.ts"
+import type { Envelope } from "../Message.ts"
+import * as MessageId from "../MessageId.ts"
+import * as PulsarError from "../PulsarError.ts"
+import * as TopicName from "../TopicName.ts"
+import type { ReaderPosition } from "./readerPosition.ts"
+
+/** The segments that the topics have at one moment. */
+export interface Horizon {
+  /** Undefined until the sealed ones are finished. Then the sessions of the others, whose last ids are the end. */
+  sessions(): ReadonlyArray<ConsumerSession> | undefined
+  /** Whether the reader has moved since. */
+  isOutdated(): boolean
+}
+
+const oneTopic = "a checkpoint is a position on one scalable topic"
+
+export const noCheckpoint = (operation: string, topic: string | undefined): PulsarError.PulsarError =>
+  PulsarError.invalidConfig(operation, `${oneTopic}; on a classic topic use a message id`, topic)
+
+/** Whether the option `topic` names scalable topics. Fails for a mixture, which no position could describe. */
+export const areScalable = (topics: unknown): Effect.Effect<boolean, PulsarError.PulsarError> => {
+  const kinds = new Set(
+    [topics].flat().map((topic) => TopicName.isScalable(String((topic as { name?: unknown })?.name)))
+  )
+  const message = "a reader reads either classic or scalable topics; make one for each kind"
+  return kinds.size > 1
+    ? Effect.fail(PulsarError.invalidConfig("createReader", message))
+    : Effect.succeed(kinds.has(true))
+}
+
+const positionOf = ({ received }: Envelope) => (received.session as ConsumerSession).position.reader as ReaderPosition
+
+const fromOf = (
+  to: TopicPosition.Destination | Checkpoint.Checkpoint,
+  topic: string,
+  inclusive: boolean,
+  now: number
+): Result.Result<From, string> =>
+  Result.gen(function*() {
+    if (Checkpoint.isCheckpoint(to)) return to.positions
+    const given = typeof to !== "function" ? to : yield* Result.try({
+      try: () => to({ topic, partition: -1 }),
+      catch: (cause) => `the function that gives positions failed: ${cause}`
+    })
+    const position = typeof given === "object" && given !== null && "messageId" in given ? given.messageId : given
+    const place = yield* TopicPosition.resolve(position!, false, now)
+    if (place._tag === "Time") return place
+    const isLatest = isFinishedMark(place.after)
+    if (TopicPosition.isEnd(place.after) && !(isLatest && inclusive)) return isLatest ? "latest" : "earliest"
+    return yield* Result.fail(
+      "one message is no position on a scalable topic, which has several segments; use a checkpoint or a time"
+    )
+  })
+
+export class ScalableReading {
+  private readonly topics: ReadonlyArray<Segments>
+  private readonly name: string
+
+  constructor(topics: ReadonlyArray<Segments>, name: string) {
+    this.topics = topics
+    this.name = name
+  }
+
+  moveTo(
+    operation: string,
+    to: TopicPosition.Destination | Checkpoint.Checkpoint,
+    inclusive: boolean,
+    deadline: Deadline
+  ) {
+    return Effect.gen({ self: this }, function*() {
+      const now = yield* Clock.currentTimeMillis
+      const froms = Checkpoint.isCheckpoint(to) && this.topics.length > 1
+        ? Result.fail(oneTopic)
+        : Result.all(this.topics.map(({ layout }) => fromOf(to, layout.topic, inclusive, now)))
+      if (froms._tag === "Failure") return yield* PulsarError.invalidConfig(operation, froms.failure, this.name)
+      for (const [i, segments] of this.topics.entries()) {
+        const from = froms.success[i]
+        const layout = segments.starts === 0 ? segments.layout.current : yield* segments.layout.refresh
+        const named = from instanceof Map ? [...from as ReadonlyMap<number, MessageId.MessageId>] : []
+        const newest = Math.max(...layout.active.map(({ id }) => id))
+        if (named.some(([id]) => id > newest)) {
+          return yield* PulsarError.invalidConfig(
+            operation,
+            "the checkpoint has segments that this topic never had",
+            this.name
+          )
+        }
+        const lost = named.filter(([id, after]) => !layout.segments.has(id) && !isFinishedMark(after))
+        yield* warnOfPruned(layout.topic, lost.map(([id]) => id))
+        yield* segments.startAt(from, deadline)
+      }
+    })
+  }
+
+  /** An incomplete chunked message comes late, so it must not move the position back. */
+  onRead(message: Envelope): void {
+    const position = positionOf(message)
+    const { messageId } = message
+    if (position.lastRead === undefined || MessageId.Order(position.lastRead, messageId) < 0) {
+      position.lastRead = messageId
+    }
+  }
+
+  onPutBack(message: Envelope): void {
+    positionOf(message).lastRead = TopicPosition.ofMessage(message.messageId, true).after
+  }
+
+  readonly horizon: Effect.Effect<Horizon, PulsarError.PulsarError> = Effect.suspend(() =>
+    Effect.map(
+      Effect.forEach(this.topics, (segments) =>
+        Effect.map(
+          segments.layout.refresh,
+          (layout) => ({ segments, starts: segments.starts, left: [...layout.segments.values()] })
+        )),
+      (topics) => ({
+        isOutdated: () => topics.some(({ segments, starts }) => segments.starts !== starts),
+        sessions: () => {
+          const sessions: Array<ConsumerSession> = []
+          for (const { left, segments } of topics) {
+            const isOver = ({ id }: { readonly id: number }) =>
+              segments.finished.has(id) || !segments.layout.current.segments.has(id)
+            while (left.length > 0 && isOver(left[0])) left.shift()
+            for (const segment of left) {
+              if (isOver(segment)) continue
+              const session = segment.isSealed ? undefined : segments.sessionOf(segment.id)
+              if (session === undefined) return undefined
+              sessions.push(session)
+            }
+          }
+          return sessions
+        }
+      })
+    )
+  )
+
+  readonly checkpoint: Effect.Effect<Checkpoint.Checkpoint, PulsarError.PulsarError> = Effect.suspend(() => {
+    if (this.topics.length > 1) return Effect.fail(PulsarError.invalidConfig("checkpoint", oneTopic, this.name))
+    const [segments] = this.topics
+    const positions = new Map<number, MessageId.MessageId>()
+    for (const segment of segments.layout.current.segments.values()) {
+      const { position } = segments.sessionOf(segment.id) ?? {}
+      const start = segments.startOf(segment)
+      // A segment that waits for its seek to a time is left out, so it would be read from its first message.
+      const after = segments.finished.has(segment.id)
+        ? MessageId.latest
+        : (position?.reader as ReaderPosition | undefined)?.lastRead ?? position?.cursor.start ??
+          (typeof start === "object" && start._tag === "Place" ? start.after : undefined)
+      if (after !== undefined && MessageId.Order(after, MessageId.earliest) !== 0) positions.set(segment.id, after)
+    }
+    return Effect.succeed(Checkpoint.make(positions))
+  })
+}

@@ -1,0 +1,352 @@
+import { assert, describe } from "@effect/vitest"
+import { Effect, Exit, Fiber, Layer, Scope, Stream } from "effect"
+import { Codec, Consumer, MessageId, Producer, PulsarAdmin, PulsarClient, Topic } from "../../src/index.ts"
+import { eventually, nothingFor, rawProducer, receiveN } from "../conformance/support.ts"
+import { logged } from "../Warnings/support.ts"
+import { keepingNamespace, type ScalableBroker } from "./broker.ts"
+import {
+  assertWhole,
+  byKey,
+  keyed,
+  scalableName,
+  scalableTopic,
+  sendAcrossChanges,
+  type Suite,
+  testsOn
+} from "./support.ts"
+
+const types = ["exclusive", "shared", "keyShared"] as const
+
+/** Runs a consumer in the background, and gives the values that it has handled so far. */
+const handled = Effect.fnUntraced(function*(options: Consumer.Options<string>) {
+  const consumer = yield* Consumer.make(options)
+  const values: Array<string> = []
+  yield* Effect.forkScoped(consumer.run(({ value }) => Effect.sync(() => values.push(value))))
+  return { consumer, values }
+})
+
+const untilCount = (values: ReadonlyArray<unknown>, count: number, seconds = 60) =>
+  eventually("received", async () => values.length, (length) => length >= count, seconds)
+
+const drained = (broker: ScalableBroker, topic: string) =>
+  eventually("backlog", () => broker.scalableBacklog(topic, "s"), (backlog) => backlog === 0, 20)
+
+const send = (topic: Topic.Topic<string>, values: ReadonlyArray<string>) =>
+  Effect.scoped(Effect.flatMap(Producer.make({ topic }), (producer) => producer.sendAll(values, byKey)))
+
+const cutConnection = Effect.fnUntraced(function*(topic: string) {
+  const { lookup, pool } = (yield* PulsarClient.PulsarClient).internals
+  const connection = yield* pool.get(yield* lookup.broker(topic))
+  connection.lookupRejected(1, Infinity)
+}, Effect.scoped)
+
+export const consuming: Suite = (title, getBroker) =>
+  describe(title, () => {
+    const { slow, test } = testsOn(getBroker)
+
+    for (const type of types) {
+      test(`${type} gets everything across a split, a merge and a rebucket`, (broker) =>
+        logged(Effect.fnUntraced(function*(log) {
+          const topic = yield* scalableTopic(broker)
+          const { consumer, values } = yield* handled({ topic, subscription: "s", type })
+          const sent = yield* sendAcrossChanges(broker, topic, 2000)
+          yield* untilCount(values, sent.length)
+          if (type === "shared") assert.sameMembers(values, [...sent])
+          else assertWhole(values, sent)
+          yield* drained(broker, topic.name)
+          yield* eventually("sessions", () => Effect.runPromise(consumer.permits), ({ length }) => length === 1)
+          assert.deepStrictEqual(log.codes(), ["subscription_unprotected"])
+        })))
+
+      test(`a new ${type} subscription on a split topic gets what is sent after make, and nothing older`, (broker) =>
+        Effect.gen(function*() {
+          const topic = yield* scalableTopic(broker)
+          yield* send(topic, keyed(20))
+          yield* Effect.promise(() => broker.split(topic.name, 0))
+          yield* send(topic, keyed(20, 20, 20))
+          const { values } = yield* handled({ topic, subscription: "s", type })
+          yield* send(topic, keyed(20, 20, 40))
+          yield* untilCount(values, 20)
+          assertWhole(values, keyed(20, 20, 40))
+        }))
+
+      test(`${type} with a backlog on the parent also gets what was sent to the children while it was closed`, (broker) =>
+        Effect.gen(function*() {
+          const topic = yield* scalableTopic(broker)
+          yield* Effect.scoped(Consumer.make({ topic, subscription: "s", type: "keyShared" }))
+          yield* send(topic, keyed(20))
+          yield* Effect.promise(() => broker.split(topic.name, 0))
+          yield* send(topic, keyed(20, 20, 20))
+          const { values } = yield* handled({ topic, subscription: "s", type })
+          yield* untilCount(values, 40)
+          assert.sameMembers(values, [...keyed(40)])
+        }))
+
+      test(`${type} acknowledges the chunks that a seal has cut, and goes on with the children`, (broker) =>
+        logged(Effect.fnUntraced(function*(log) {
+          const topic = yield* scalableTopic(broker)
+          const deadLetter = type === "exclusive" ? undefined : { maxRedeliverCount: 1 }
+          const { values } = yield* handled({ topic, subscription: "s", type, deadLetter })
+          const raw = yield* rawProducer(broker, `${topic.name.replace("topic:", "segment:")}/0000-ffff-0`)
+          for (const chunkId of [0, 1]) yield* raw.chunk("cut", chunkId, ["a", "b", "c"])
+          yield* Effect.promise(() => broker.split(topic.name, 0))
+          yield* send(topic, keyed(5))
+          yield* untilCount(values, 5, 20)
+          yield* drained(broker, topic.name)
+          assert.sameMembers(values, [...keyed(5)])
+          assert.deepStrictEqual(log.codes(), ["subscription_unprotected"])
+        })))
+    }
+
+    test("a Shared consumer keeps the first chunks of a message whose last chunk is stored", (broker) =>
+      Effect.gen(function*() {
+        const topic = yield* scalableTopic(broker)
+        const chunks = { expireIncompleteAfter: "4 seconds" } as const
+        const consumer = yield* Consumer.make({
+          topic,
+          subscription: "s",
+          type: "shared",
+          chunks,
+          deliverIncomplete: true
+        })
+        const raw = yield* rawProducer(broker, `${topic.name.replace("topic:", "segment:")}/0000-ffff-0`)
+        for (const chunkId of [0, 2]) yield* raw.chunk("holed", chunkId, ["a", "b", "c"])
+        yield* Effect.promise(() => broker.split(topic.name, 0))
+        const [delivery] = yield* Stream.runCollect(Stream.take(consumer.deliveries, 1))
+        assert.strictEqual(delivery._tag, "Incomplete")
+      }))
+
+    for (const type of ["exclusive", "keyShared"] as const) {
+      const holdsBack = (millis: number) => (broker: ScalableBroker) =>
+        logged(Effect.fnUntraced(function*(log) {
+          const topic = yield* scalableTopic(broker)
+          const consumer = yield* Consumer.make({ topic, subscription: "s", type })
+          yield* send(topic, ["a:1"])
+          const held = yield* consumer.receive
+          yield* Effect.promise(() => broker.split(topic.name, 0))
+          yield* send(topic, ["a:2"])
+          yield* nothingFor(consumer, millis)
+          assert.strictEqual(log.codes().includes("segment_holds_back"), millis > 60_000)
+          yield* consumer.ack(
+            MessageId.fromBytes(MessageId.toBytes(held.messageId)).pipe(Effect.fromResult, Effect.runSync)
+          )
+          const next = yield* Effect.timeout(consumer.receive, "15 seconds")
+          assert.deepStrictEqual([next.value, next.topic, held.messageId.segment], ["a:2", topic.name, 0])
+          assert.isAbove(next.messageId.segment, 0)
+        }))
+      test(`${type} gets a child's message only after the parent's is acknowledged`, holdsBack(1000))
+      slow(
+        `${type} warns of a parent that holds its children back for 70 s, and then gets them soon`,
+        holdsBack(70_000)
+      )
+    }
+
+    test("members that come and go under traffic keep each key's order, and never share a key", (broker) =>
+      Effect.gen(function*() {
+        const topic = yield* scalableTopic(broker, 2)
+        const values: Array<string> = []
+        const busy = new Set<string>()
+        let overlaps = 0
+        const member = Effect.gen(function*() {
+          const scope = yield* Scope.fork(yield* Effect.scope)
+          const consumer = yield* Scope.provide(Consumer.make({ topic, subscription: "s", type: "keyShared" }), scope)
+          const handle = Effect.fnUntraced(function*({ key, value }: { key: string | undefined; value: string }) {
+            if (busy.has(key!)) overlaps++
+            busy.add(key!)
+            yield* Effect.sleep("2 millis")
+            values.push(value)
+            busy.delete(key!)
+          })
+          yield* Effect.forkChild(consumer.run(handle, { concurrency: 4, ordering: "key" }))
+          return Scope.close(scope, Exit.void)
+        })
+        const producer = yield* Producer.make({ topic })
+        const sent: Array<string> = []
+        const traffic = Effect.suspend(() => {
+          const more = keyed(200, 20, sent.length)
+          sent.push(...more)
+          return Effect.andThen(producer.sendAll(more, byKey), untilCount(values, sent.length - 150))
+        })
+        const leaves = []
+        for (let i = 0; i < 4; i++) leaves.push(yield* Effect.tap(member, traffic))
+        yield* Effect.promise(() => broker.split(topic.name, 0))
+        for (const leave of leaves.slice(1)) yield* Effect.andThen(traffic, leave)
+        yield* untilCount(values, sent.length)
+        assertWhole(values, sent)
+        assert.strictEqual(overlaps, 0)
+      }))
+
+    test("a failed message becomes one letter on a classic topic, before and after a split", (broker) =>
+      Effect.gen(function*() {
+        const topic = yield* scalableTopic(broker)
+        const deadLetter = { maxRedeliverCount: 1 }
+        const consumer = yield* Consumer.make({
+          topic,
+          subscription: "s",
+          type: "keyShared",
+          deadLetter,
+          nackDelay: 50
+        })
+        const values: Array<string> = []
+        yield* Effect.forkScoped(
+          consumer.run(({ value }) =>
+            value.startsWith("bad") ? Effect.fail("no") : Effect.sync(() => values.push(value))
+          )
+        )
+        const producer = yield* Producer.make({ topic, sending: "auto" })
+        const bad = (n: number) => [`bad${n}:`, `bad${n}:`.padEnd(6 * 1024 * 1024, "x")]
+        yield* producer.sendAll(bad(1), byKey)
+        yield* Effect.promise(() => broker.split(topic.name, 0))
+        yield* producer.sendAll([...bad(2), "good:1"], byKey)
+        const letters = yield* Consumer.make({
+          topic: Topic.make(`${topic.name.replace("topic:", "persistent:")}-s-DLQ`, { codec: Codec.string }),
+          subscription: "s",
+          initialPosition: "earliest"
+        })
+        const got = yield* receiveN(letters, 4)
+        assert.sameMembers(
+          got.map(({ value }) => `${value.slice(0, 4)} ${value.length}`),
+          [...bad(1), ...bad(2)].map((it) => `${it.slice(0, 4)} ${it.length}`)
+        )
+        assert.deepStrictEqual(new Set(got.map(({ properties }) => properties["REAL_TOPIC"])), new Set([topic.name]))
+        yield* drained(broker, topic.name)
+        yield* nothingFor(letters, 100)
+        assert.deepStrictEqual(values, ["good:1"])
+      }))
+
+    test("a pattern takes a new topic from its start, drops a deleted one, and doesn't create it again", (broker) =>
+      Effect.gen(function*() {
+        const prefix = scalableName()
+        const [first, second] = ["a", "b"].map((name) => Topic.make(`${prefix}-${name}`, { codec: Codec.string }))
+        yield* Effect.promise(() => broker.createScalable(first.name, 1))
+        const topic = Topic.matching(`${prefix}-.*`, { codec: Codec.string })
+        const { consumer, values } = yield* handled({
+          topic,
+          subscription: "s",
+          type: "shared",
+          initialPosition: "latest"
+        })
+        yield* send(first, ["a:1"])
+        yield* send(second, ["b:1"])
+        yield* untilCount(values, 2)
+        yield* Effect.promise(() => broker.deleteScalable(first.name, true))
+        const active = () => Effect.runPromise(Effect.all([consumer.activeState, consumer.connection.state]))
+        yield* eventually("left", active, ([{ topics }, { _tag }]) => !topics.has(first.name) && _tag === "Connected")
+        yield* send(second, ["b:2"])
+        yield* untilCount(values, 3)
+        assert.sameMembers(values, ["a:1", "b:1", "b:2"])
+        assert.strictEqual((yield* Effect.flip(PulsarClient.partitions(first))).reason._tag, "TopicNotFoundError")
+      }))
+
+    test("a consumer fails when its topic is deleted, and follows a split that it missed without a connection", (broker) =>
+      Effect.gen(function*() {
+        const topic = yield* scalableTopic(broker)
+        const consumer = yield* Consumer.make({ topic, subscription: "s", type: "keyShared" })
+        const values: Array<string> = []
+        const run = yield* Effect.forkScoped(consumer.run(({ value }) => Effect.sync(() => values.push(value))))
+        yield* cutConnection(topic.name)
+        yield* Effect.promise(() => broker.split(topic.name, 0))
+        yield* send(topic, keyed(20))
+        yield* untilCount(values, 20)
+        yield* Effect.promise(() => broker.deleteScalable(topic.name, true))
+        assert.include((yield* Effect.flip(Fiber.join(run))).message, "the topic was deleted")
+        assert.strictEqual((yield* consumer.connection.state)._tag, "Failed")
+      }))
+
+    test("a migrated topic's old messages come before the new ones, beside a classic topic", (broker) =>
+      Effect.gen(function*() {
+        const topic = Topic.make(scalableName(), { codec: Codec.string })
+        const [old, other] = [topic.name, scalableName()].map((name) =>
+          Topic.make(name.replace("topic:", "persistent:"), { codec: Codec.string })
+        )
+        yield* Effect.promise(() => broker.createPartitionedTopic(old.name, 2))
+        yield* Effect.scoped(Consumer.make({ topic: [old, other], subscription: "s" }))
+        yield* send(old, keyed(40))
+        yield* send(other, ["other:1"])
+        yield* Effect.promise(() => broker.migrate(old.name))
+        yield* send(topic, keyed(40, 20, 40))
+        const { values } = yield* handled({ topic: [topic, other], subscription: "s" })
+        yield* untilCount(values, 81)
+        assertWhole(values, [...keyed(80), "other:1"])
+      }))
+
+    test("unsubscribe deletes the backlog of segments that were not open yet", (broker) =>
+      Effect.gen(function*() {
+        const topic = yield* scalableTopic(broker)
+        const consumer = yield* Consumer.make({ topic, subscription: "s" })
+        yield* send(topic, keyed(20))
+        yield* Effect.promise(() => broker.split(topic.name, 0))
+        yield* send(topic, keyed(20))
+        yield* consumer.unsubscribe
+        const { values } = yield* handled({ topic, subscription: "s" })
+        yield* send(topic, keyed(20, 20, 100))
+        yield* untilCount(values, 20)
+        assertWhole(values, keyed(20, 20, 100))
+      }).pipe(Effect.provide(adminOf(broker))))
+
+    const closedAcrossSplit = (namespace: string, millis: number) => (broker: ScalableBroker) =>
+      logged(Effect.fnUntraced(function*(log) {
+        const topic = yield* scalableTopic(broker, 1, namespace)
+        const options = { topic, subscription: "s", type: "keyShared" } as const
+        yield* Effect.scoped(Consumer.make(options))
+        if (millis > 0) yield* send(topic, keyed(50))
+        yield* Effect.promise(() => broker.split(topic.name, 0))
+        yield* send(topic, keyed(50, 20, 50))
+        yield* Effect.sleep(millis)
+        const { values } = yield* handled(options)
+        const sent = millis > 0 ? keyed(100) : keyed(50, 20, 50)
+        yield* untilCount(values, sent.length)
+        assertWhole(values, sent)
+        assert.deepStrictEqual(log.codes(), [])
+      })).pipe(Effect.provide(adminOf(broker)))
+    test("with PulsarAdmin a subscription without a consumer gets the children", closedAcrossSplit(keepingNamespace, 0))
+    slow(
+      "with PulsarAdmin the broker keeps a closed subscription's backlog",
+      closedAcrossSplit("public/default", 130_000)
+    )
+
+    slow("the broker keeps a paused consumer's parent, and prunes it once it is read", (broker) =>
+      logged(Effect.fnUntraced(function*(log) {
+        const topic = yield* scalableTopic(broker, 1, "public/default")
+        const { consumer, values } = yield* handled({ topic, subscription: "s", type: "shared", startPaused: true })
+        yield* send(topic, keyed(100))
+        yield* Effect.promise(() => broker.split(topic.name, 0))
+        yield* Effect.sleep("130 seconds")
+        yield* consumer.resume
+        yield* untilCount(values, 100)
+        yield* eventually("pruned", () => broker.segments(topic.name), ({ length }) => length === 2, 130)
+        yield* send(topic, keyed(20, 20, 100))
+        yield* untilCount(values, 120)
+        assert.sameMembers(values, [...keyed(120)])
+        assert.deepStrictEqual(log.codes(), ["subscription_unprotected"])
+      })))
+
+    test("what can't work on a scalable topic is refused with the reason", (broker) =>
+      Effect.gen(function*() {
+        const topic = yield* scalableTopic(broker)
+        const refused: ReadonlyArray<readonly [Partial<Consumer.Options<string>>, string]> = [
+          [{ type: "failover" }, "use \"keyShared\""],
+          [{ type: "keyShared", keyShared: { allowOutOfOrder: true } }, "its controller spreads the keys"],
+          [{ type: "keyShared", durable: false }, "follows durable cursors"],
+          [{ replicateSubscription: true }, "no geo-replication"],
+          [{ durable: false, startAfter: MessageId.earliest }, "start a reader at a checkpoint"],
+          [{ receiverQueueSize: 0 }, "use 1 or more"],
+          [{ readCompacted: true }, "a key of its parent was deleted"],
+          [{ type: "shared", deadLetter: { topic: scalableName() } }, "must be a classic topic"]
+        ]
+        for (const [options, reason] of refused) {
+          const error = yield* Effect.flip(Consumer.make({ topic, subscription: "s", ...options }))
+          assert.deepStrictEqual(
+            [error.reason._tag, error.message.includes(reason)],
+            ["InvalidConfigError", true],
+            error.message
+          )
+        }
+        const consumer = yield* Consumer.make({ topic, subscription: "s" })
+        assert.include((yield* Effect.flip(consumer.seek("earliest"))).message, "use a reader")
+        assert.strictEqual((yield* Effect.flip(Consumer.make({ topic, subscription: "s" }))).reason._tag, "BusyError")
+      }))
+  })
+
+const adminOf = ({ adminUrl }: ScalableBroker) =>
+  Layer.provide(PulsarAdmin.layer({ adminUrl }), PulsarAdmin.layerHttpClient())

@@ -1,0 +1,134 @@
+import { assert, describe } from "@effect/vitest"
+import { Effect, Fiber, Stream } from "effect"
+import { Checkpoint, Codec, MessageId, Producer, Reader, TableView, Topic } from "../../src/index.ts"
+import { eventually, rawProducer, textTopic } from "../conformance/support.ts"
+import { logged } from "../Warnings/support.ts"
+import { assertWhole, byKey, keyed, scalableTopic, sendAcrossChanges, type Suite, testsOn } from "./support.ts"
+
+const valuesOf = <E>(messages: Stream.Stream<{ readonly value: string }, E>) =>
+  Stream.runCollect(Stream.map(messages, ({ value }) => value))
+
+const readFrom = (topic: Topic.Topic<string>, start: Reader.Options<string>["start"]) =>
+  Effect.scoped(Effect.flatMap(Reader.make({ topic, start }), (reader) => valuesOf(reader.messagesToEnd)))
+
+const stored = (checkpoint: Checkpoint.Checkpoint) =>
+  Effect.fromResult(Checkpoint.fromBytes(Checkpoint.toBytes(checkpoint)))
+
+export const reading: Suite = (title, getBroker) =>
+  describe(title, () => {
+    const { slow, test } = testsOn(getBroker)
+
+    test("a reader gets everything in order across changes, while they happen and afterwards", (broker) =>
+      logged(Effect.fnUntraced(function*(log) {
+        const topic = yield* scalableTopic(broker)
+        const reader = yield* Reader.make({ topic, start: "latest" })
+        assert.isFalse(yield* reader.hasNext)
+        const live = yield* Effect.forkChild(valuesOf(Stream.take(reader.messages, 2000)))
+        const sent = yield* sendAcrossChanges(broker, topic, 2000)
+        assertWhole(yield* Fiber.join(live), sent)
+        assert.isFalse(yield* reader.hasNext)
+        yield* reader.seek("earliest")
+        assert.isTrue(yield* reader.hasNext)
+        assertWhole(yield* valuesOf(reader.messagesToEnd), sent)
+        assert.deepStrictEqual(yield* readFrom(topic, "latest"), [])
+        assert.deepStrictEqual(log.codes(), [])
+      })))
+
+    test("each checkpoint resumes with exactly the rest, also from inside a batch", (broker) =>
+      Effect.gen(function*() {
+        const topic = yield* scalableTopic(broker)
+        const atStart = yield* Effect.flatMap(Reader.make({ topic, start: "latest" }), ({ checkpoint }) => checkpoint)
+        const sent = yield* sendAcrossChanges(broker, topic, 400)
+        assertWhole(yield* readFrom(topic, yield* stored(atStart)), sent)
+        const read: Array<string> = []
+        let start: Checkpoint.Checkpoint | "earliest" = "earliest"
+        for (const count of [7, 0, 131, 1, 150]) {
+          start = yield* Effect.scoped(Effect.gen(function*() {
+            const reader = yield* Reader.make({ topic, start })
+            read.push(...yield* valuesOf(Stream.take(reader.messages, count)))
+            return yield* stored(yield* reader.checkpoint)
+          }))
+        }
+        assertWhole([...read, ...yield* readFrom(topic, start)], sent)
+      }))
+
+    test("a reader starts at a time on each segment", (broker) =>
+      Effect.gen(function*() {
+        const topic = yield* scalableTopic(broker)
+        const producer = yield* Producer.make({ topic })
+        yield* producer.sendAll(keyed(20), byKey)
+        yield* Effect.promise(() => broker.split(topic.name, 0))
+        yield* producer.sendAll(keyed(20, 20, 20), byKey)
+        const time = Date.now() + 1
+        yield* eventually("a later time", async () => Date.now(), (now) => now >= time)
+        yield* producer.sendAll(keyed(20, 20, 40), byKey)
+        yield* Effect.promise(() => broker.merge(topic.name, 1, 2))
+        yield* producer.sendAll(keyed(20, 20, 60), byKey)
+        assertWhole(yield* readFrom(topic, time), keyed(40, 20, 40))
+      }))
+
+    test("a reader passes the chunks that a seal has cut", (broker) =>
+      Effect.gen(function*() {
+        const topic = yield* scalableTopic(broker)
+        const raw = yield* rawProducer(broker, `${topic.name.replace("topic:", "segment:")}/0000-ffff-0`)
+        yield* raw.chunk("cut", 0, ["a", "b"])
+        yield* raw.plain("key0:0")
+        yield* Effect.promise(() => broker.split(topic.name, 0))
+        yield* Effect.flatMap(Producer.make({ topic }), (producer) => producer.send("key0:1", { key: "key0" }))
+        assert.deepStrictEqual(yield* Effect.timeout(readFrom(topic, "earliest"), "15 seconds"), ["key0:0", "key0:1"])
+      }))
+
+    test("a table view has each key's latest value across changes, and never reloads", (broker) =>
+      logged(Effect.fnUntraced(function*(log) {
+        const topic = yield* scalableTopic(broker)
+        const view = yield* TableView.make({ topic })
+        const changes: Array<string> = []
+        yield* Effect.forkScoped(Stream.runForEach(view.changes, ({ _tag }) => Effect.sync(() => changes.push(_tag))))
+        const sent = yield* sendAcrossChanges(broker, topic, 400)
+        yield* Effect.flatMap(Producer.make({ topic }), (producer) => producer.send("", { key: "key0" }))
+        const latest = new Map(sent.map((value) => [byKey(value).key, value]))
+        latest.delete("key0")
+        yield* view.refresh
+        assert.deepStrictEqual(yield* view.entries, latest)
+        assert.deepStrictEqual(yield* Effect.flatMap(TableView.make({ topic }), ({ entries }) => entries), latest)
+        yield* eventually("changes", async () => changes.length, (count) => count === sent.length + 2)
+        assert.deepStrictEqual(log.codes(), [])
+      })))
+
+    slow("a view keeps the keys of a pruned segment, and a reader that had not finished it warns", (broker) =>
+      logged(Effect.fnUntraced(function*(log) {
+        const topic = yield* scalableTopic(broker, 1, "public/default")
+        const view = yield* TableView.make({ topic })
+        const reader = yield* Reader.make({ topic, start: "earliest" })
+        const producer = yield* Producer.make({ topic })
+        yield* producer.sendAll(keyed(20), byKey)
+        yield* reader.readNext
+        const checkpoint = yield* reader.checkpoint
+        yield* Effect.promise(() =>
+          broker.split(topic.name, 0)
+        )
+        yield* producer.send("new:1", { key: "new" })
+        yield* eventually("pruned", () => broker.segments(topic.name), ({ length }) => length === 2, 130)
+        yield* view.refresh
+        assert.strictEqual(yield* view.size, 21)
+        assert.strictEqual((yield* valuesOf(reader.messagesToEnd)).at(-1), "new:1")
+        assert.deepStrictEqual(yield* readFrom(topic, checkpoint), ["new:1"])
+        assert.deepStrictEqual(log.codes(), ["reader_missed_messages", "reader_missed_messages"])
+      })))
+
+    test("a position of the other kind of topic is refused with the reason", (broker) =>
+      Effect.gen(function*() {
+        const [topic, classic] = [yield* scalableTopic(broker), textTopic()]
+        const why = (options: Reader.Options<string>) =>
+          Effect.map(Effect.flip(Reader.make(options)), ({ message }) => message)
+        const foreign = Checkpoint.make(new Map([[7, new MessageId.MessageId(1n, 1n)]]))
+        assert.include(yield* why({ topic, start: new MessageId.MessageId(1n, 1n) }), "use a checkpoint or a time")
+        assert.include(yield* why({ topic, start: "latest", inclusive: true }), "use a checkpoint or a time")
+        assert.include(yield* why({ topic, start: foreign }), "segments that this topic never had")
+        assert.include(yield* why({ topic: classic, start: foreign }), "on a classic topic use a message id")
+        assert.include(yield* why({ topic: [topic, classic], start: "earliest" }), "make one for each kind")
+        const missing = Topic.make(`${topic.name}-missing`, { codec: Codec.string })
+        const error = yield* Effect.flip(Reader.make({ topic: missing, start: "earliest", createTopic: false }))
+        assert.strictEqual(error.reason._tag, "TopicNotFoundError")
+      }))
+  })
