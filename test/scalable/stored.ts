@@ -6,7 +6,7 @@ import { randomUUID } from "node:crypto"
 import { PulsarClient, PulsarError } from "../../src/index.ts"
 import { readBatch } from "../../src/Protocol/batchView.ts"
 import { CommandType, decodeEntry, type Entry } from "../../src/Protocol/frame.ts"
-import type { BaseCommand } from "../../src/Protocol/PulsarApiGenerated.js"
+import { type BaseCommand, type BaseCommandInput, type CommandSend, pulsar } from "../../src/Protocol/PulsarApiGenerated.js"
 import * as Uint64 from "../../src/Protocol/uint64.ts"
 import * as TopicName from "../../src/TopicName.ts"
 import { eventually } from "../conformance/support.ts"
@@ -16,7 +16,8 @@ import type { ScalableBroker } from "./broker.ts"
 export const connectionOf = Effect.fnUntraced(function*(topic: string) {
   const { lookup, pool } = (yield* PulsarClient.PulsarClient).internals
   const connection = yield* pool.get(yield* lookup.broker(topic))
-  const { handlers } = connection
+  const { handlers, outbox } = connection
+  const writeEntry = outbox.writeEntry.bind(outbox)
   const dispatch = handlers.dispatch.bind(handlers)
   return {
     connection,
@@ -26,6 +27,19 @@ export const connectionOf = Effect.fnUntraced(function*(topic: string) {
       handlers.dispatch = (command, body) =>
         isSwallowed(command) ? void swallowed.push(command) : dispatch(command, body)
       return swallowed
+    },
+    /** Gives the client a command as if it came from the broker. */
+    tell: (command: BaseCommandInput) =>
+      dispatch(pulsar.proto.BaseCommand.decode(pulsar.proto.BaseCommand.encode(command).finish()), undefined),
+    /** Lets some more entries reach the broker, and then loses all of one session. Returns their commands. */
+    loseEntries: (after = 0) => {
+      const lost: Array<CommandSend> = []
+      outbox.writeEntry = (frame, onWritable) => {
+        const { send } = pulsar.proto.BaseCommand.decode(frame.head.subarray(8), Buffer.from(frame.head).readUInt32BE(4))
+        const isLost = after-- <= 0 && `${send!.producerId}` === `${(lost[0] ?? send).producerId}`
+        return isLost ? lost.push(send!) > 0 : writeEntry(frame, onWritable)
+      }
+      return lost
     },
     cut: () => connection.die(PulsarError.make("connection", new PulsarError.ConnectionError({ message: "cut" })))
   }

@@ -122,10 +122,10 @@ export class Segments {
       this.members.delete(id)
       yield* Scope.close(scope, Exit.void)
     }
-    if (this.owners.every((owner) => stateOf(owner) === "open" || stateOf(owner) === "lazy")) {
-      this.deadline = undefined
-      this.opened.resolve(Effect.void)
-    }
+    if (this.opened.isDone || this.owners.some((it) => stateOf(it) !== "open" && stateOf(it) !== "lazy")) return
+    for (const { session, state } of this.members.values()) if (state === "lazy") session.takeAfter(this.sessions[0])
+    this.deadline = undefined
+    this.opened.resolve(Effect.void)
   }
 
   private own(owners: ReadonlyArray<Segment>): void {
