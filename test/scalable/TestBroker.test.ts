@@ -8,6 +8,7 @@ import { ofTestBroker5, type ScalableBroker } from "./broker.ts"
 import { consuming } from "./consuming.ts"
 import { layouts } from "./layouts.ts"
 import { reading } from "./reading.ts"
+import { sending } from "./sending.ts"
 
 const scope = Scope.makeUnsafe()
 let broker: ScalableBroker
@@ -21,6 +22,7 @@ afterAll(() => Effect.runPromise(Scope.close(scope, Exit.void)))
 // These tests mostly wait, and each has its own topics and client.
 describe.concurrent("side by side", () => {
   layouts("layouts on the TestBroker", () => broker)
+  sending("sending on the TestBroker", () => broker)
   consuming("consuming on the TestBroker", () => broker)
   reading("reading on the TestBroker", () => broker)
 })

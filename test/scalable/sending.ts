@@ -187,7 +187,9 @@ export const sending: Suite = (title, getBroker) =>
         Effect.gen(function*() {
           const topic = yield* scalableTopic(broker, 2)
           const producer = yield* Producer.make({ topic, batching: { maxMessages: 2 }, onQueueFull: "fail" })
-          const seen = yield* start(Stream.runCollect(Stream.takeUntil(producer.connection.changes, ({ _tag }) => _tag === "Failed")))
+          const seen = yield* start(
+            Stream.runCollect(Stream.takeUntil(producer.connection.changes, ({ _tag }) => _tag === "Failed"))
+          )
           const { loseEntries, swallow, tell } = yield* connectionOf(topic.name)
           const values = Array.from({ length: 12 }, (_, i) => `${["a", "hello", "customer-7"][i % 3]}:${i}`)
           const lost = loseEntries()
@@ -200,8 +202,12 @@ export const sending: Suite = (title, getBroker) =>
           const refuse = ({ sequenceId }: typeof lost[0], error: number) =>
             tell({ type: CommandType.SEND_ERROR, sendError: { producerId, sequenceId, error, message: "sealed" } })
           if (form === "refusals around a close") refuse(lost.at(-1)!, 2)
-          if (form.endsWith("close")) tell({ type: CommandType.CLOSE_PRODUCER, closeProducer: { producerId, requestId: 0 } })
-          if (form.includes("refusal")) refuse(lost[0], 15)
+          if (form.endsWith("close")) {
+            tell({ type: CommandType.CLOSE_PRODUCER, closeProducer: { producerId, requestId: 0 } })
+          }
+          if (form.includes("refusal")) {
+            refuse(lost[0], 15)
+          }
           const late = yield* start(producer.sendAll(values.slice(6), byKey))
           assert.strictEqual(idOf(yield* producer.send("ab:0", { key: "ab" })).segment, 1)
           assert.isUndefined(flushed.pollUnsafe())
@@ -231,7 +237,11 @@ export const sending: Suite = (title, getBroker) =>
       Effect.gen(function*() {
         const { name } = yield* scalableTopic(broker)
         const encoded = yield* Latch.make()
-        const codec = { ...Codec.string, encode: (text: string) => Effect.andThen(text.endsWith("0") ? encoded.await : Effect.void, Codec.string.encode(text)) }
+        const codec = {
+          ...Codec.string,
+          encode: (text: string) =>
+            Effect.andThen(text.endsWith("0") ? encoded.await : Effect.void, Codec.string.encode(text))
+        }
         const scope = yield* Scope.fork(yield* Effect.scope)
         const producer = yield* Scope.provide(Producer.make({ topic: Topic.make(name, { codec }) }), scope)
         const values = keyed(40, 8)
@@ -264,7 +274,11 @@ export const sending: Suite = (title, getBroker) =>
           swallow(({ type }) => (receipts += Number(type === CommandType.SEND_RECEIPT), false))
           const lost = loseEntries(chunks)
           const sent = yield* start(send)
-          yield* eventually("the chunks", async () => [receipts, lost.length], (it) => `${it}` === `${chunks},${5 - chunks}`)
+          yield* eventually(
+            "the chunks",
+            async () => [receipts, lost.length],
+            (it) => `${it}` === `${chunks},${5 - chunks}`
+          )
           yield* split(broker, topic, segment)
           return yield* Fiber.join(sent)
         })
@@ -274,12 +288,15 @@ export const sending: Suite = (title, getBroker) =>
         const error = yield* Effect.flip(cutAfter(2, 3, stream))
         assert.isTrue(error.isRetryable && error.message.includes("send it again"), error.message)
         const messages = Map.groupBy(yield* storedEntries(broker, topic.name), ({ metadata }) => metadata.uuid)
-        assert.deepStrictEqual([...messages.values()].map((chunks) => `${chunks[0].segment} ${chunks.flatMap(textsOf).join("")}`), [
-          "0 abcd",
-          "1 abcdefghij",
-          "3 0123456789",
-          "3 0123"
-        ])
+        assert.deepStrictEqual(
+          [...messages.values()].map((chunks) => `${chunks[0].segment} ${chunks.flatMap(textsOf).join("")}`),
+          [
+            "0 abcd",
+            "1 abcdefghij",
+            "3 0123456789",
+            "3 0123"
+          ]
+        )
       }))
 
     test("a transaction's sends move with their segment, also during its commit", (broker) =>
@@ -298,7 +315,10 @@ export const sending: Suite = (title, getBroker) =>
           return rest
         }))
         for (const id of yield* Fiber.join(rest)) assert.isAbove(idOf(id).segment, 0)
-        const onChildren = Effect.map(storedEntries(broker, topic.name), (all) => all.filter(({ segment }) => segment > 0))
+        const onChildren = Effect.map(
+          storedEntries(broker, topic.name),
+          (all) => all.filter(({ segment }) => segment > 0)
+        )
         const committed = yield* Effect.repeat(onChildren, { until: (all) => all.flatMap(textsOf).length >= 20 })
         assertWhole(committed.flatMap(textsOf), values.slice(20))
       }))
@@ -308,14 +328,18 @@ export const sending: Suite = (title, getBroker) =>
         const topic = yield* scalableTopic(broker)
         const producer = yield* Producer.make({ topic })
         const { cut, swallow } = yield* connectionOf(topic.name)
-        const error = yield* Effect.flip(Transaction.withTransaction({ scalable: true })(Effect.gen(function*() {
-          const lost = swallow(({ type }) => type === CommandType.SEND_RECEIPT || type === CommandType.CLOSE_PRODUCER || isLayout({ type }))
-          const sent = yield* start(producer.send("in doubt"))
-          yield* some("the receipt", lost)
-          yield* split(broker, topic)
-          cut()
-          yield* Fiber.join(sent)
-        })))
+        const error = yield* Effect.flip(
+          Transaction.withTransaction({ scalable: true })(Effect.gen(function*() {
+            const lost = swallow(({ type }) =>
+              type === CommandType.SEND_RECEIPT || type === CommandType.CLOSE_PRODUCER || isLayout({ type })
+            )
+            const sent = yield* start(producer.send("in doubt"))
+            yield* some("the receipt", lost)
+            yield* split(broker, topic)
+            cut()
+            yield* Fiber.join(sent)
+          }))
+        )
         assert.include(error.message, "was lost before its seal")
       }))
 
@@ -330,7 +354,10 @@ export const sending: Suite = (title, getBroker) =>
         const { swallow, tell } = yield* connectionOf(topic.name)
         const held = swallow(isLayout)
         yield* Effect.promise(() => broker.merge(topic.name, 1, 2))
-        yield* Effect.provide(rival, yield* Layer.build(Layer.provide(PulsarClient.layer({ serviceUrl: broker.clientUrl }), NodeTransport.layer)))
+        yield* Effect.provide(
+          rival,
+          yield* Layer.build(Layer.provide(PulsarClient.layer({ serviceUrl: broker.clientUrl }), NodeTransport.layer))
+        )
         swallow(() => false)
         held.forEach(tell)
         assert.strictEqual((yield* Effect.flip(producer.send("late"))).reason._tag, "ProducerFencedError")
@@ -339,18 +366,26 @@ export const sending: Suite = (title, getBroker) =>
     test("a schema belongs to the whole topic", (broker) =>
       Effect.gen(function*() {
         const { name } = yield* scalableTopic(broker)
-        const of = <S extends Schema.Codec<any, any>>(schema: S) => Topic.make(name, { codec: Codec.avro(schema, { name: "Order" }) })
+        const of = <S extends Schema.Codec<any, any>>(schema: S) =>
+          Topic.make(name, { codec: Codec.avro(schema, { name: "Order" }) })
         const first = of(Schema.Struct({ id: Schema.String }))
         const encoder = yield* Producer.makeEncoder({ topic: first })
         yield* Effect.flatMap(Producer.make({ topic: first }), ({ send }) => send({ id: "a" }))
         const relay = yield* Producer.make({ topic: Topic.make(name, { codec: Codec.encodedAs("message") }) })
-        ;(yield* connectionOf(name)).loseEntries()
+        const lost = (yield* connectionOf(name)).loseEntries()
         const moved = yield* start(relay.sendAll(yield* encoder.encodeAll([{ id: "b" }])))
+        yield* some("the send", lost)
         yield* split(broker, { name })
         yield* Fiber.join(moved)
         const second = of(Schema.Struct({ id: Schema.String, note: Schema.NullOr(Schema.String) }))
-        yield* Effect.flatMap(Producer.make({ topic: second }), ({ send }) => send({ id: "c", note: null }, { key: "ab" }))
-        assert.deepStrictEqual((yield* storedEntries(broker, name)).map(({ metadata }) => metadata.schemaVersion.at(-1)), [0, 0, 1])
+        yield* Effect.flatMap(
+          Producer.make({ topic: second }),
+          ({ send }) => send({ id: "c", note: null }, { key: "ab" })
+        )
+        assert.deepStrictEqual(
+          (yield* storedEntries(broker, name)).map(({ metadata }) => metadata.schemaVersion.at(-1)),
+          [0, 0, 1]
+        )
         const wrong = yield* Effect.flip(Producer.make({ topic: of(Schema.Struct({ id: Schema.Boolean })) }))
         assert.strictEqual(wrong.reason._tag, "IncompatibleSchemaError")
       }))
@@ -381,7 +416,9 @@ export const sending: Suite = (title, getBroker) =>
     test("options that need partitions or one line of sequence ids are refused", (broker) =>
       Effect.gen(function*() {
         const topic = yield* scalableTopic(broker)
-        const refused = [{ routing: "roundRobin" }, { hashingScheme: "murmur3" }, { initialSubscription: "s" }, { initialSequenceId: 0 }] as const
+        const refused = [{ routing: "roundRobin" }, { hashingScheme: "murmur3" }, { initialSubscription: "s" }, {
+          initialSequenceId: 0
+        }] as const
         const producer = yield* Producer.make({ topic, routing: undefined })
         const errors = yield* Effect.forEach([
           ...refused.map((options) => Effect.asVoid(Producer.make({ topic, ...options }))),
@@ -395,6 +432,8 @@ export const sending: Suite = (title, getBroker) =>
 
     test("a sealed segment's session is freed, and its counts stay in the topic's series", (broker) => churn(broker, 2))
 
-    slow("after 500 splits and merges the heap is as after 50", (broker) =>
-      Effect.map(churn(broker, 250), (growth) => assert.isBelow(growth, 3_000_000)))
+    slow(
+      "after 500 splits and merges the heap is as after 50",
+      (broker) => Effect.map(churn(broker, 250), (growth) => assert.isBelow(growth, 3_000_000))
+    )
   })

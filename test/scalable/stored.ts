@@ -6,7 +6,12 @@ import { randomUUID } from "node:crypto"
 import { PulsarClient, PulsarError } from "../../src/index.ts"
 import { readBatch } from "../../src/Protocol/batchView.ts"
 import { CommandType, decodeEntry, type Entry } from "../../src/Protocol/frame.ts"
-import { type BaseCommand, type BaseCommandInput, type CommandSend, pulsar } from "../../src/Protocol/PulsarApiGenerated.js"
+import {
+  type BaseCommand,
+  type BaseCommandInput,
+  type CommandSend,
+  pulsar
+} from "../../src/Protocol/PulsarApiGenerated.js"
 import * as Uint64 from "../../src/Protocol/uint64.ts"
 import * as TopicName from "../../src/TopicName.ts"
 import { eventually } from "../conformance/support.ts"
@@ -35,7 +40,10 @@ export const connectionOf = Effect.fnUntraced(function*(topic: string) {
     loseEntries: (after = 0) => {
       const lost: Array<CommandSend> = []
       outbox.writeEntry = (frame, onWritable) => {
-        const { send } = pulsar.proto.BaseCommand.decode(frame.head.subarray(8), Buffer.from(frame.head).readUInt32BE(4))
+        const { send } = pulsar.proto.BaseCommand.decode(
+          frame.head.subarray(8),
+          Buffer.from(frame.head).readUInt32BE(4)
+        )
         const isLost = after-- <= 0 && `${send!.producerId}` === `${(lost[0] ?? send).producerId}`
         return isLost ? lost.push(send!) > 0 : writeEntry(frame, onWritable)
       }
