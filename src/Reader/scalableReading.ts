@@ -1,8 +1,8 @@
 /**
  * What a reader does otherwise on scalable topics: where it starts, where the topics end, and its checkpoint.
  *
- * A broker's last id of a sealed segment leaves out what transactions have committed after the seal. So a sealed segment ends only when it
- * is finished, and only active segments are asked for their last id.
+ * A segment has a session only when its parents are finished. So a read to the end first finishes the sealed segments, and then asks the
+ * active ones for their last id.
  */
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"

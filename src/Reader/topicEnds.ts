@@ -18,6 +18,7 @@ import { inDoubt, isTerminated, migrationRetries } from "../Consumer/session/sub
 import { withTimeLimit } from "../internal/withTimeLimit.ts"
 import * as MessageId from "../MessageId.ts"
 import type { PulsarError } from "../PulsarError.ts"
+import type { ReaderPosition } from "./readerPosition.ts"
 
 export interface TopicEnd extends Last {
   readonly session: ConsumerSession
@@ -33,8 +34,9 @@ export interface TopicEnd extends Last {
 /** Whether this last message id came from a cluster that the client has since left. */
 export const isForeign = ({ session, switches }: TopicEnd): boolean => switches !== session.position.history.switches
 
-export const mayEndInMarker = ({ subscription }: ConsumerSession): boolean =>
-  !BrokerVersion.hidesMarkers(subscription.connection?.serverVersion ?? "")
+/** The last entry of a segment may be one of an aborted transaction, which the broker also acknowledges itself. */
+export const mayEndInMarker = ({ settings, subscription }: ConsumerSession): boolean =>
+  settings.segment >= 0 || !BrokerVersion.hidesMarkers(subscription.connection?.serverVersion ?? "")
 
 /** Requests the last message id of each partition, and leaves out the empty partitions. */
 export const askForEnds = (
@@ -71,7 +73,11 @@ const askForEnd = (session: ConsumerSession, limit: Duration.Duration): Effect.E
     // subscription.
     if (session.subscription.connection === undefined) return askForEnd(session, limit)
     const epoch = session.position.reader?.cursor.gap === undefined ? session.epoch : undefined
-    return Effect.succeed({ ...end, session, switches: session.position.history.switches, epoch })
+    // The id of a segment's last entry doesn't tell how many messages it has.
+    const last = session.settings.segment < 0
+      ? end.last
+      : new MessageId.MessageId(end.last.ledgerId, end.last.entryId, -1, 2 ** 31 - 1)
+    return Effect.succeed({ ...end, last, session, switches: session.position.history.switches, epoch })
   })
 }
 
@@ -86,13 +92,23 @@ const isAhead = ({ epoch, last, mark, session }: TopicEnd): boolean =>
   // ledger.
   (!MessageId.isEntry(mark) && session.position.readsCompacted)
 
+const isSegmentRead = (
+  { end, position: { cursor, reader }, subscription }: ConsumerSession,
+  last: MessageId.MessageId
+): boolean => {
+  const { lastRead } = reader as ReaderPosition
+  return (end.isReached && subscription.sessionState.isClosed) ||
+    (lastRead !== undefined && MessageId.comparePositions(last, TopicPosition.entryAfter(lastRead)) < 0 &&
+      !cursor.wantsUpTo(last))
+}
+
 /**
  * Whether the reader has delivered everything up to the partition's last message. The mark-delete position alone doesn't
  * prove that, because after a reconnect it may be past queued messages.
  */
 export const isReached = (end: TopicEnd, isQueueEmpty: boolean): boolean => {
   const { last, session, session: { position: { cursor } } } = end
-  if (session.end.isReached && session.subscription.sessionState.isClosed && session.settings.segment >= 0) return true
+  if (session.settings.segment >= 0 && isSegmentRead(session, last)) return true
   const isIdle = isQueueEmpty && session.isDrained
   return cursor.isPast(last, isIdle) || (isIdle && !isAhead(end) && !cursor.wantsUpTo(last))
 }

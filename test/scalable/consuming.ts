@@ -149,7 +149,10 @@ export const consuming: Suite = (title, getBroker) =>
         let overlaps = 0
         const member = Effect.gen(function*() {
           const scope = yield* Scope.fork(yield* Effect.scope)
-          const consumer = yield* Scope.provide(Consumer.make({ topic, subscription: "s", type: "keyShared" }), scope)
+          const consumer = yield* Scope.provide(
+            Consumer.make({ topic, subscription: "s", type: "keyShared", batchIndexAck: true }),
+            scope
+          )
           const handle = Effect.fnUntraced(function*({ key, value }: { key: string | undefined; value: string }) {
             if (busy.has(key!)) overlaps++
             busy.add(key!)

@@ -30,7 +30,15 @@ export const placeCursors = Effect.fnUntraced(
     const place = Effect.fnUntraced(function*(segment: Segment) {
       const followsBacklog = isFromEarliest || segment.parents.some((parent) => isBehind.get(parent))
       const session = yield* visit(segment, followsBacklog)
-      isBehind.set(segment.id, followsBacklog || session?.subscription.hadBacklog !== false)
+      const connection = session?.subscription.connection
+      // In doubt there is a backlog.
+      const backlog = connection === undefined || followsBacklog || !segment.isSealed
+        ? 1
+        : yield* Effect.match(session!.subscription.view(connection), {
+          onSuccess: (view) => view.backlog,
+          onFailure: () => 1
+        })
+      isBehind.set(segment.id, backlog > 0)
     }, Effect.scoped)
     while (isBehind.size < current.segments.size) {
       yield* Effect.forEach(readable(current, ({ id }) => isBehind.has(id)), place, { concurrency: 50, discard: true })

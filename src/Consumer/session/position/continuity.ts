@@ -57,7 +57,7 @@ const startsBeyond = (end: EntryId, from: EntryId | undefined): boolean =>
 export class Continuity {
   private readonly durable: boolean
   private readonly isReader: boolean
-  /** The last id of a sealed segment leaves out what was committed after the seal. */
+  /** The last id that a broker gives for a segment can be outdated. */
   private readonly isSegment: boolean
   /** The furthest entry that the topic is known to have had. */
   private reach: EntryId | undefined

@@ -1,14 +1,15 @@
 /**
  * A short-lived non-durable subscription at one position. It answers questions for which the protocol has no request:
- * whether a topic is terminated, whether the broker can deliver the next entry at all, and whether it has a certain entry.
+ * where a segment ends, whether a topic is terminated, whether the broker can deliver the next entry at all, and whether it has a certain entry.
  */
 import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
+import { constVoid } from "effect/Function"
 import { randomUUID } from "node:crypto"
 import type { Connection } from "../../../Client/connection.ts"
 import type { ConsumerHandler } from "../../../Client/handlers.ts"
 import { Completion } from "../../../internal/completion.ts"
-import { entryFromProto, type EntryId } from "../../../MessageId.ts"
+import { entryFromProto, type EntryId, fromProto } from "../../../MessageId.ts"
 import { CommandType, decodeEntry } from "../../../Protocol/frame.ts"
 import { type MessageMetadata, pulsar } from "../../../Protocol/PulsarApiGenerated.js"
 import * as TopicPosition from "../../position.ts"
@@ -28,14 +29,60 @@ interface Options {
   readonly until?: (metadata: MessageMetadata) => boolean
 }
 
+const deaf: ConsumerHandler = {
+  reader: { onMessage: constVoid },
+  buffer: { onReadEnd: constVoid },
+  onEndOfTopic: constVoid,
+  onActiveChange: constVoid,
+  onClosed: constVoid,
+  onMigrated: constVoid,
+  onConnectionLost: constVoid
+}
+
+/** Subscribes until the scope closes. */
+const subscribeFor = Effect.fnUntraced(function*(
+  connection: Connection,
+  { subscribe, topic }: Settings,
+  { consumerId, from, purpose, readCompacted }: Omit<Options, "listenFor">,
+  listener: ConsumerHandler
+) {
+  yield* Effect.acquireRelease(
+    Effect.sync(() => connection.handlers.addConsumer(consumerId, listener)),
+    () =>
+      Effect.sync(() => {
+        connection.handlers.removeConsumer(consumerId, listener)
+        connection.send({
+          type: CommandType.CLOSE_CONSUMER,
+          closeConsumer: { consumerId, requestId: connection.takeRequestId() }
+        })
+      })
+  )
+  yield* connection.request("subscribe", topic, (requestId) => ({
+    type: CommandType.SUBSCRIBE,
+    subscribe: {
+      topic,
+      // Begin the name with the consumer's subscription name: a role may be authorized only for names with that prefix.
+      subscription: `${subscribe.subscription}-${purpose}-${randomUUID().slice(0, 8)}`,
+      subType: pulsar.proto.CommandSubscribe.SubType.Exclusive,
+      durable: false,
+      forceTopicCreation: false,
+      readCompacted,
+      consumerId,
+      requestId,
+      ...(from && { startMessageId: TopicPosition.toStart(from) })
+    }
+  }))
+})
+
 export const probe = Effect.fnUntraced(
-  function*(connection: Connection, { subscribe, topic }: Settings, options: Options) {
-    const { consumerId, from, listenFor, purpose, readCompacted, until } = options
+  function*(connection: Connection, settings: Settings, options: Options) {
+    const { consumerId, listenFor, until } = options
     const answer = new Completion<Heard>()
     const hear = (heard: Heard) => () => answer.resolve(Effect.succeed(heard))
     const grant = (messagePermits: number) =>
       connection.send({ type: CommandType.FLOW, flow: { consumerId, messagePermits } })
     const listener: ConsumerHandler = {
+      ...deaf,
       reader: {
         onMessage: ({ messageId }, body) => {
           const decoded = until && decodeEntry(body)
@@ -47,39 +94,12 @@ export const probe = Effect.fnUntraced(
           grant(Math.max(1, decoded.success.metadata.numMessagesInBatch))
         }
       },
-      buffer: { onReadEnd: () => {} },
       onEndOfTopic: hear("endOfTopic"),
-      onActiveChange: () => {},
       onClosed: hear("closed"),
       onMigrated: hear("closed"),
       onConnectionLost: hear("closed")
     }
-    yield* Effect.acquireRelease(
-      Effect.sync(() => connection.handlers.addConsumer(consumerId, listener)),
-      () =>
-        Effect.sync(() => {
-          connection.handlers.removeConsumer(consumerId, listener)
-          connection.send({
-            type: CommandType.CLOSE_CONSUMER,
-            closeConsumer: { consumerId, requestId: connection.takeRequestId() }
-          })
-        })
-    )
-    yield* connection.request("subscribe", topic, (requestId) => ({
-      type: CommandType.SUBSCRIBE,
-      subscribe: {
-        topic,
-        // Begin the name with the consumer's subscription name: a role may be authorized only for names with that prefix.
-        subscription: `${subscribe.subscription}-${purpose}-${randomUUID().slice(0, 8)}`,
-        subType: pulsar.proto.CommandSubscribe.SubType.Exclusive,
-        durable: false,
-        forceTopicCreation: false,
-        readCompacted,
-        consumerId,
-        requestId,
-        ...(from && { startMessageId: TopicPosition.toStart(from) })
-      }
-    }))
+    yield* subscribeFor(connection, settings, options, listener)
     grant(until === undefined ? 1 : 100)
     return yield* Effect.timeoutOrElse(answer.await, {
       duration: listenFor,
@@ -88,3 +108,20 @@ export const probe = Effect.fnUntraced(
   },
   Effect.scoped
 )
+
+/**
+ * The last stored entry, committed or not. With transactions on, Pulsar 5.0.1 gives as a segment's last id what it was when the segment
+ * was loaded. The mark-delete position of a new subscription at the end is right.
+ */
+export const lastStored = Effect.fnUntraced(function*(connection: Connection, settings: Settings, consumerId: number) {
+  yield* subscribeFor(connection, settings, { consumerId, purpose: "end" }, deaf)
+  const { getLastMessageIdResponse: answer } = yield* connection.request(
+    "lastMessageIds",
+    settings.topic,
+    (requestId) => ({
+      type: CommandType.GET_LAST_MESSAGE_ID,
+      getLastMessageId: { consumerId, requestId }
+    })
+  )
+  return fromProto(answer!.consumerMarkDeletePosition ?? answer!.lastMessageId, -1, settings.segment)
+}, Effect.scoped)

@@ -37,6 +37,7 @@ import { Component } from "../component.ts"
 import { isBefore, type Last } from "../position/continuity.ts"
 import type { Located } from "../position/readerHooks.ts"
 import type { SessionPosition } from "../position/sessionPosition.ts"
+import { lastStored } from "./probe.ts"
 
 /**
  * Upper bounds in bytes, for fitting a command into a frame: of a message id, a 64-bit word of its ack set, and the rest
@@ -96,6 +97,7 @@ export interface Listener {
 
 interface Deps {
   readonly lookup: Lookup
+  readonly nextConsumerId: () => number
   readonly position: SessionPosition
   readonly session: {
     readonly entryReader: ConsumerHandler["reader"]
@@ -139,8 +141,6 @@ export class Subscription extends Component<Deps> implements ConsumerHandler {
   markAtStart: MessageId.EntryId | undefined
   /** Whether the topic had messages at the last subscribe, and the subscription stood after them. */
   beganAtEnd = false
-  /** Whether the subscription had a backlog at the last subscribe. Undefined if the broker didn't say. */
-  hadBacklog: boolean | undefined
   /**
    * The connection of the latest subscribe, even while that is unanswered. A broker may announce the topic's end before it
    * answers the subscribe.
@@ -355,8 +355,8 @@ export class Subscription extends Component<Deps> implements ConsumerHandler {
         Effect.map((answer) => {
           this.isMoved = false
           this.markAtStart = answer?.mark
-          this.hadBacklog = answer?.mark && MessageId.isEntry(answer.last) && isBefore(answer.mark, answer.last)
-          this.beganAtEnd = this.hadBacklog === false && MessageId.isEntry(answer!.last)
+          this.beganAtEnd = answer?.mark !== undefined && MessageId.isEntry(answer.last) &&
+            !isBefore(answer.mark, answer.last)
           // If the broker reports no mark-delete position, the first delivered message sets the session's position instead.
           if (needsPin && answer?.mark !== undefined) cursor.pin(answer.mark)
           // Old brokers such as 2.10.5 report the last compacted message as the topic's last, even to a consumer without
@@ -522,14 +522,18 @@ export class Subscription extends Component<Deps> implements ConsumerHandler {
 
   /** Requests the topic's last message id and the subscription's mark-delete position. */
   last(connection: Connection): Effect.Effect<Last, PulsarError.PulsarError> {
-    return Effect.map(this.askForLast(connection), (answer) => {
+    const asked = this.settings.segment < 0 ? this.askForLast(connection) : Effect.flatMap(
+      Effect.suspend(() => lastStored(connection, this.settings, this.deps.nextConsumerId())),
+      (last) => Effect.map(this.askForLast(connection), ({ mark }) => ({ last, mark }))
+    )
+    return Effect.map(asked, (answer) => {
       if (this.connection === connection && !this.isSeeking) this.deps.position.onAnswer(answer)
       return answer
     })
   }
 
   private askForLast(connection: Connection): Effect.Effect<Last, PulsarError.PulsarError> {
-    const { consumerId, partition, segment, topic } = this.settings
+    const { consumerId, partition, topic } = this.settings
     // Answer locally for a non-persistent topic, which stores no message. Brokers refuse the request, and 2.10 closes the
     // connection.
     if (!this.settings.isPersistent) return Effect.succeed({ last: MessageId.earliest, mark: undefined })
@@ -541,7 +545,7 @@ export class Subscription extends Component<Deps> implements ConsumerHandler {
       ({ getLastMessageIdResponse }) => {
         const { consumerMarkDeletePosition, lastMessageId } = getLastMessageIdResponse!
         return {
-          last: MessageId.fromProto(lastMessageId, partition, segment),
+          last: MessageId.fromProto(lastMessageId, partition),
           mark: consumerMarkDeletePosition == null ? undefined : MessageId.entryFromProto(consumerMarkDeletePosition)
         }
       }
