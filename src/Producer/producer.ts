@@ -19,7 +19,7 @@ export interface Producer<A> {
   readonly topic: string
   /** The producer's connection state, combined over all partitions. */
   readonly connection: ConnectionState.Connection
-  /** The producer's name on the broker. On a partitioned topic, its name on the first partition. */
+  /** The producer's name on the broker. With several partitions or segments, its name on the first one. */
   readonly name: string
   /**
    * Sends one message, and succeeds with the broker's receipt. Concurrent sends share a batch, so run sends
@@ -95,7 +95,7 @@ export interface Producer<A> {
   readonly sink: Sink.Sink<void, A, never, PulsarError.PulsarError>
   /** Waits until all earlier sends have completed. Fails if one of them fails during the wait. */
   readonly flush: Effect.Effect<void, PulsarError.PulsarError>
-  /** The highest sequence id that the broker has confirmed, or -1 if there is none. */
+  /** The highest sequence id that the broker has confirmed, or -1 if there is none. Each segment of a scalable topic counts anew. */
   readonly lastSequenceId: Effect.Effect<number>
   /** The number of messages that await their receipts. */
   readonly pendingMessages: Effect.Effect<number>

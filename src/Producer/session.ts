@@ -328,7 +328,8 @@ export class ProducerSession implements ProducerHandler {
 
   onClosed({ assignedBrokerServiceUrl, assignedBrokerServiceUrlTls }: CommandCloseProducer): void {
     const assigned = this.lookup.assigned(assignedBrokerServiceUrl, assignedBrokerServiceUrlTls)
-    this.lose({ error: undefined, assigned }, false)
+    // A seal closes the producer after the last receipt. A topic that moves may still be storing.
+    this.lose({ error: undefined, assigned }, assigned !== undefined)
   }
 
   onMigrated(command: CommandTopicMigrated): void {

@@ -1,12 +1,29 @@
 import { assert, describe } from "@effect/vitest"
-import { Effect, Exit, Fiber, Latch, Layer, Scope, Stream } from "effect"
+import { Effect, Exit, Fiber, Latch, Layer, Random, Scope, Stream } from "effect"
 import * as Schema from "effect/Schema"
-import { Codec, NodeTransport, Producer, PulsarClient, PulsarError, Topic, Transaction } from "../../src/index.ts"
+import { SqlClient } from "effect/sql"
+import {
+  ClaimCheck,
+  ClaimCheckStore,
+  Codec,
+  NodeTransport,
+  Producer,
+  PulsarClient,
+  PulsarError,
+  Reader,
+  Topic,
+  Transaction
+} from "../../src/index.ts"
 import { CommandType } from "../../src/Protocol/frame.ts"
-import { eventually, idOf } from "../conformance/support.ts"
+import * as SqlOutbox from "../../src/SqlOutbox.ts"
+import { eventually, idOf, noise } from "../conformance/support.ts"
+import { noPostgres, postgresProgram, startPostgres } from "../servers/postgres.ts"
+import { count, database, newDatabase, until } from "../Sql/support.ts"
+import { makePair, sourceOf } from "../support/keys.ts"
 import { logs } from "../support/logs.ts"
 import { collect, heldMemory } from "../support/memory.ts"
 import { ownRegistry, states } from "../support/metrics.ts"
+import { isMissing } from "../support/skipping.ts"
 import type { ScalableBroker } from "./broker.ts"
 import { connectionOf, storedEntries, storedTexts, textsOf } from "./stored.ts"
 import { assertWhole, byKey, keyed, scalableName, scalableTopic, type Suite, testsOn } from "./support.ts"
@@ -436,4 +453,79 @@ export const sending: Suite = (title, getBroker) =>
       "after 500 splits and merges the heap is as after 50",
       (broker) => Effect.map(churn(broker, 250), (growth) => assert.isBelow(growth, 3_000_000))
     )
+
+    test("compressed, encrypted and claim-checked messages can be read after they have moved", (broker) =>
+      Effect.gen(function*() {
+        const { name } = yield* scalableTopic(broker)
+        const topic = Topic.make(name, { codec: ClaimCheck.wrap(Codec.string, { threshold: 500 }) })
+        const keys = sourceOf({ k: makePair("P-256") })
+        const producer = yield* Producer.make({
+          topic,
+          compression: "zstd",
+          sending: "auto",
+          maxMessageSize: 200,
+          batching: { byKey: true },
+          encryption: { keyNames: ["k"], keys }
+        })
+        const values = keyed(30, 4).map((value, i) => `${value}:${noise([0, 0, 0, 200, 400][i % 5]).toString("hex")}`)
+        const lost = (yield* connectionOf(name)).loseEntries()
+        const sent = yield* sendEach(producer, values)
+        yield* some("the entries", lost, 15)
+        yield* split(broker, topic)
+        yield* Fiber.join(sent)
+        const reader = yield* Reader.make({ topic, start: "earliest", encryption: { keys } })
+        assertWhole((yield* Stream.runCollect(Stream.take(reader.messages, 30))).map(({ value }) => value), values)
+      }).pipe(Effect.provide(ClaimCheckStore.layerMemory)))
+
+    slow("sends stay whole through sixty splits and merges under full load", (broker) =>
+      Effect.gen(function*() {
+        const topic = yield* scalableTopic(broker, 2)
+        const producer = yield* Producer.make({ topic, sendTimeout: "2 minutes" })
+        const sent: Array<string> = []
+        let isOver = false
+        const round = Effect.suspend(() => {
+          const values = keyed(25, 20, sent.length)
+          sent.push(...values)
+          return sent.length % 2 === 0
+            ? producer.sendAll(values, byKey)
+            : Effect.flatMap(sendEach(producer, values), Fiber.join)
+        })
+        const traffic = yield* start(
+          Effect.replicateEffect(Effect.repeat(round, { until: () => isOver }), 8, { concurrency: 8 })
+        )
+        const change = Effect.gen(function*() {
+          const active = (yield* Effect.promise(() => broker.segments(topic.name))).filter(({ isSealed }) => !isSealed)
+            .sort((a, b) => a.start - b.start)
+          const at = yield* Random.nextIntBetween(0, active.length - 1)
+          if (at > 0 && active.length > 2) {
+            yield* Effect.promise(() => broker.merge(topic.name, active[at - 1].id, active[at].id))
+          } else yield* split(broker, topic, active[at].id)
+        })
+        for (let i = 0; i < 60; i++) yield* Effect.delay(change, 200)
+        isOver = true
+        yield* Fiber.join(traffic)
+        assertWhole(yield* storedTexts(broker, topic.name), sent)
+      }).pipe(Random.withSeed(1)))
+
+    if (!isMissing(postgresProgram, noPostgres)) {
+      slow("an outbox publishes its rows in order across a split", (broker) =>
+        Effect.gen(function*() {
+          const postgres = yield* Effect.acquireRelease(
+            Effect.promise(() => startPostgres()),
+            (it) => Effect.promise(() => it.stop())
+          )
+          const topic = yield* scalableTopic(broker)
+          const values = keyed(200)
+          yield* Effect.gen(function*() {
+            const outbox = yield* SqlOutbox.make({ topic })
+            const lost = (yield* connectionOf(topic.name)).loseEntries(5)
+            yield* (yield* SqlClient.SqlClient).withTransaction(outbox.sendAll(values, byKey))
+            yield* Effect.forkScoped(outbox.relay())
+            yield* some("the rows", lost)
+            yield* split(broker, topic)
+            yield* until(count("pulsar_outbox"), (rows) => rows === 0)
+          }).pipe(Effect.scoped, Effect.provide(database(yield* newDatabase(postgres.url))))
+          assertWhole(yield* storedTexts(broker, topic.name), values)
+        }))
+    }
   })

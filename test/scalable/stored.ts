@@ -89,14 +89,14 @@ export const storedEntries = Effect.fnUntraced(function*(broker: ScalableBroker,
         requestId
       }
     }))
-    connection.send({ type: CommandType.FLOW, flow: { consumerId, messagePermits: 1_000_000 } })
+    connection.send({ type: CommandType.FLOW, flow: { consumerId, messagePermits: 100_000_000 } })
     const { getLastMessageIdResponse } = yield* connection.request("last", topic, (requestId) => ({
       type: CommandType.GET_LAST_MESSAGE_ID,
       getLastMessageId: { consumerId, requestId }
     }))
     const { entryId, ledgerId } = getLastMessageIdResponse!.lastMessageId
     if (!Uint64.isMax(entryId)) {
-      yield* eventually("the last entry", async () => at, (it) => it === `${ledgerId}:${entryId}`)
+      yield* eventually("the last entry", async () => at, (it) => it === `${ledgerId}:${entryId}`, 60)
     }
     yield* connection.request("close", topic, (requestId) => ({
       type: CommandType.CLOSE_CONSUMER,

@@ -114,6 +114,8 @@ class StandIn implements Heir {
       this.state.sends.fail(origin, error!)
     }
     this.state.settle({ group: origin, start: indexes[0], count: indexes.length }, error)
+    // As in any failed call, the messages that still wait are not sent.
+    if (error !== undefined) origin.heirs?.forEach((heir) => heir.abandon())
     this.run()
   }
 
