@@ -9,6 +9,8 @@ import { consuming } from "./consuming.ts"
 import { layouts } from "./layouts.ts"
 import { reading } from "./reading.ts"
 import { sending } from "./sending.ts"
+import { transactions } from "./transactions.ts"
+import { wire } from "./wire.ts"
 
 const scope = Scope.makeUnsafe()
 let broker: ScalableBroker
@@ -21,6 +23,8 @@ afterAll(() => Effect.runPromise(Scope.close(scope, Exit.void)))
 
 // These tests mostly wait, and each has its own topics and client.
 describe.concurrent("side by side", () => {
+  wire("frames on the TestBroker", () => broker)
+  transactions("transactions on the TestBroker", () => broker)
   layouts("layouts on the TestBroker", () => broker)
   sending("sending on the TestBroker", () => broker)
   consuming("consuming on the TestBroker", () => broker)

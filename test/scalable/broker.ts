@@ -24,6 +24,8 @@ export interface ScalableBroker extends Broker {
   readonly rebucket: (topic: string, segment: number, buckets: number) => Promise<void>
   /** Migrates a classic topic, with whatever is connected to it. */
   readonly migrate: (topic: string) => Promise<void>
+  /** Lets TestBroker prune now. A real broker does so once a minute, and can't be told to. */
+  readonly prune: (topic: string) => Promise<void>
   /** The entries of all segments that the subscription has not acknowledged. */
   readonly scalableBacklog: (topic: string, subscription: string) => Promise<number>
   /** The URL of the admin API. */
@@ -61,6 +63,7 @@ export const ofPulsar5 = async (serviceUrl: string, adminUrl: string): Promise<S
     merge: (topic, first, second) => ask("POST", topic, `/merge/${first}/${second}`),
     rebucket: (topic, segment, buckets) => ask("POST", topic, `/rebucket/${segment}?bucketCount=${buckets}`),
     migrate: (topic) => ask("POST", topic, "/migrate?force=true"),
+    prune: async () => {},
     scalableBacklog: async (topic, subscription) =>
       (await ask<{ subscriptions: Record<string, { msgBacklog: number }> }>("GET", topic, "/stats"))
         .subscriptions[subscription].msgBacklog
@@ -70,5 +73,6 @@ export const ofPulsar5 = async (serviceUrl: string, adminUrl: string): Promise<S
 /** The broker needs the option `adminPort`. Its layouts change through the same routes as those of a real broker. */
 export const ofTestBroker5 = async (broker: TestBroker.TestBroker): Promise<ScalableBroker> => ({
   ...await ofPulsar5(broker.serviceUrl, broker.adminUrl!),
-  ...ofTestBroker(broker)
+  ...ofTestBroker(broker),
+  prune: async (topic) => void broker.pruneSegments(topic)
 })

@@ -9,6 +9,7 @@ import { layouts } from "./layouts.ts"
 import { reading } from "./reading.ts"
 import { sending } from "./sending.ts"
 import { transactions } from "./transactions.ts"
+import { wire } from "./wire.ts"
 
 describe.skipIf("missing" in inject("broker"))("a real Pulsar 5", () => {
   let own: RunningBroker | undefined
@@ -24,6 +25,7 @@ describe.skipIf("missing" in inject("broker"))("a real Pulsar 5", () => {
 
   // These tests mostly wait, and each has its own topics and client.
   describe.concurrent("side by side", () => {
+    wire("frames on Pulsar", () => broker)
     layouts("layouts on Pulsar", () => broker)
     consuming("consuming on Pulsar", () => broker)
     reading("reading on Pulsar", () => broker)

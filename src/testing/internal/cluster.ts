@@ -9,8 +9,9 @@ import type { Link } from "./consumer.ts"
 import { type CoordinatorOptions, Coordinators, type TransactionFields } from "./coordinators.ts"
 import { topicsHash } from "./hash.ts"
 import { type Refusal, refusal } from "./refusal.ts"
-import { type ScalableOptions, ScalableTopics } from "./scalable/registry.ts"
-import { isSegmentName, scalableNameOf } from "./scalable/segments.ts"
+import { ScalableTopics } from "./scalable/registry.ts"
+import type { ScalableOptions } from "./scalable/scalableTopic.ts"
+import { isSegmentName, scalableNameOf, type Urls } from "./scalable/segments.ts"
 import { SchemaRegistry } from "./schemaRegistry.ts"
 import { partitionOf, Topic, type TopicContext } from "./topic.ts"
 import type { TransactionRef } from "./transactionBuffer.ts"
@@ -20,12 +21,6 @@ export interface ClusterOptions extends Omit<TopicContext, "nextLedgerId">, Coor
   readonly autoCreateTopics: boolean
   readonly deduplication: boolean
   readonly retainedBytes: number
-}
-
-/** A service's addresses, without and with TLS. */
-export interface Urls {
-  readonly url: string
-  readonly tlsUrl: string | undefined
 }
 
 interface Watcher {

@@ -296,7 +296,8 @@ export const consuming: { readonly [Name in CommandName]?: Handler } = {
     if (!topic.isPersistent) {
       return connection.sendError(requestId, "UnknownError", "Failed to recover Transaction Buffer.")
     }
-    const last = topic.lastMessage(place.consumer.readsCompacted)
+    const last = topic.firstLastMessage ?? topic.lastMessage(place.consumer.readsCompacted)
+    if (topic.isSegment && connection.broker.cluster.options.transactionCoordinators > 0) topic.firstLastMessage = last
     const { cursor, trimmedTo } = subscription
     const mark = cursor.mark === trimmedTo?.index ? trimmedTo.position : topic.log.position(cursor.mark)
     connection.send({

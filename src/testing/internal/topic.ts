@@ -64,8 +64,8 @@ export class Topic {
   maxMessageSize: number | undefined
   isTerminated = false
   messagesIn = 0
-  /** The readable end of a segment at its seal. Pulsar 5.0.1 leaves later commits out of the last message id. */
-  private endAtSeal = Infinity
+  /** With transactions on, Pulsar 5.0.1 repeats its first answer for a segment's last message until the segment is loaded again. */
+  firstLastMessage: ReturnType<Topic["lastMessage"]> | undefined
   private epoch: number | undefined
   private exclusive: Producer | undefined
   private readonly waiting: Array<{ readonly producer: Producer; readonly ready: (topicEpoch: number) => void }> = []
@@ -255,7 +255,6 @@ export class Topic {
   }
 
   terminate(): void {
-    if (this.isSegment && !this.isTerminated) this.endAtSeal = this.transactions.readableEnd(this.log.end)
     this.isTerminated = true
     this.dropProducers()
     for (const { consumers, dispatcher } of this.subscriptions.values()) {
@@ -277,6 +276,7 @@ export class Topic {
 
   /** Reloads the topic: no client is connected, and a new ledger begins. The caller has notified the clients. */
   reload(): void {
+    this.firstLastMessage = undefined
     this.dropProducers()
     for (const subscription of this.subscriptions.values()) {
       subscription.removeAll()
@@ -309,7 +309,7 @@ export class Topic {
     readsCompacted = false
   ): { readonly ledgerId: number; readonly entryId: number; readonly batchIndex: number } {
     const { log, transactions } = this
-    let end = Math.min(transactions.readableEnd(log.end), this.endAtSeal)
+    let end = transactions.readableEnd(log.end)
     while (transactions.isAborted(end - 1)) end--
     const compacted = readsCompacted && end <= (log.compacted?.horizon ?? -1) ? log.compacted : undefined
     const entry = compacted === undefined ? log.at(end - 1) : [...compacted.entries.values()].at(-1)

@@ -5,7 +5,7 @@ import { classicNameOf } from "../scalable/segments.ts"
 import { deleteScalable, makeScalableVerbs } from "../scalable/verbs.ts"
 import type { Topic } from "../topic.ts"
 import { type AdminRequest, isForced, refuse, unsupported } from "./request.ts"
-import { layoutOf, scalableStatsOf } from "./scalableStats.ts"
+import { layoutOf, scalableStatsOf, segmentStatsOf } from "./scalableStats.ts"
 import { answerSubscription } from "./subscriptions.ts"
 
 /** Whether a topic has a producer or consumer that doesn't say that it can follow a migration. */
@@ -88,7 +88,16 @@ export const answerScalable = (
     case "POST merge":
       return verbs.mergeSegments(name, Number(first), Number(second))
     case "POST rebucket":
-      return verbs.rebucketSegment(name, Number(first), Number(query.get("bucketCount")))
+      try {
+        return verbs.rebucketSegment(name, Number(first), Number(query.get("bucketCount")))
+      } catch (error) {
+        return refuse(412, (error as Error).message)
+      }
+    case "GET segments": {
+      if (second !== "stats") unsupported()
+      const part = cluster.topics.get(topic.segments.find(({ id }) => id === Number(first))?.topic ?? "")
+      return segmentStatsOf(part ?? refuse(404, `Segment ${first} not found in scalable topic ${name}`), broker.now())
+    }
     case "GET autoScalePolicy":
       return topic.autoScalePolicy
     case "POST autoScalePolicy":

@@ -1,6 +1,7 @@
 /** A scalable topic's layout and statistics in the form of the admin API. TestBroker computes no rates. */
 import type { ScalableTopic } from "../scalable/scalableTopic.ts"
 import { bucketSplitsOf, isLegacy, type Segment } from "../scalable/segments.ts"
+import type { Topic } from "../topic.ts"
 import { statsOf } from "./stats.ts"
 
 const stateOf = ({ sealed }: Segment) => sealed === undefined ? "ACTIVE" : "SEALED"
@@ -33,6 +34,32 @@ export const layoutOf = ({ autoScalePolicy, epoch, nextId, properties, segments 
     legacy: isLegacy(segment)
   }))
 })
+
+const timeOf = (millis: number) => millis === 0 ? undefined : new Date(millis).toJSON()
+
+export const segmentStatsOf = (segment: Topic, now: number) => {
+  const { backlogSize, isTerminated, publishers, storageSize, subscriptions } = statsOf(segment)
+  const own = Object.entries(subscriptions).map(([name, stats]) => {
+    const { backlogSize, consumers, earliestMsgPublishTimeInBacklog: oldest, msgBacklog, type, unackedMessages } = stats
+    const lastAckedTime = timeOf(stats.lastAckedTimestamp)
+    return [name, {
+      type,
+      msgBacklog,
+      backlogSize,
+      unackedMessages,
+      lastAckedTime,
+      oldestBacklogMessageAgeSeconds: msgBacklog === 0 ? -1 : Math.floor((now - oldest) / 1000),
+      consumers: consumers.map((consumer) => ({ ...consumer, lastAckedTime }))
+    }] as const
+  })
+  return {
+    terminated: isTerminated,
+    storageSize,
+    backlogSize,
+    producers: publishers,
+    subscriptions: Object.fromEntries(own)
+  }
+}
 
 type PartStats = ReadonlyMap<string, ReturnType<typeof statsOf>>
 

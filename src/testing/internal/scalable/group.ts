@@ -21,6 +21,8 @@ interface Member {
   /** Undefined while it has no connection. */
   link: Link | undefined
   readonly id: number
+  /** The open connections on which this name has registered, with the id that it has there. */
+  readonly registrations: Map<Link, number>
   cancelEviction?: () => void
 }
 
@@ -46,7 +48,7 @@ export class Group {
   join(name: string, link: Link, id: number, isStream: boolean): ScalableConsumerAssignmentInput {
     const before = this.members.get(name)
     before?.cancelEviction?.()
-    this.members.set(name, { link, id })
+    this.members.set(name, { link, id, registrations: (before?.registrations ?? new Map()).set(link, id) })
     if (isStream) this.hadStreamMember = true
     else this.hadCheckpointMember = true
     if (before === undefined) this.changed(name)
@@ -54,12 +56,16 @@ export class Group {
   }
 
   leave(link: Link, id: number): void {
-    for (const [name, member] of this.members) if (member.link === link && member.id === id) this.remove(name)
+    for (const [name, member] of this.members) {
+      if (member.registrations.get(link) === id) member.registrations.delete(link)
+      if (member.link === link && member.id === id) this.remove(name)
+    }
   }
 
+  /** As on Pulsar 5.0.1, the end of an older connection counts too, even if the member has registered on a new one. */
   disconnected(link: Link): void {
     for (const [name, member] of this.members) {
-      if (member.link !== link) continue
+      if (!member.registrations.delete(link) || member.link === undefined) continue
       member.link = undefined
       member.cancelEviction = this.context.schedule(graceMillis, () => this.remove(name))
     }

@@ -1,16 +1,10 @@
 /** The scalable topics of a cluster, and the clients that watch a layout or a namespace. */
 import { CommandType } from "../../../Protocol/frame.ts"
 import type { ScalableTopicDAGInput } from "../../../Protocol/PulsarApiGenerated.js"
-import type { Cluster, Urls } from "../cluster.ts"
 import type { Link } from "../consumer.ts"
 import type { Group } from "./group.ts"
-import { ScalableTopic } from "./scalableTopic.ts"
-import { classicNameOf, legacySegments, toWire } from "./segments.ts"
-
-export interface ScalableOptions {
-  readonly scalableTopics: boolean
-  readonly drainCheckMillis: number
-}
+import { type Cluster, ScalableTopic } from "./scalableTopic.ts"
+import { classicNameOf, initialRanges, legacySegments, toWire, type Urls } from "./segments.ts"
 
 interface Watch {
   readonly link: Link
@@ -140,7 +134,8 @@ export class ScalableTopics {
   /** What a broker answers for a classic name, even if no such topic exists. */
   private madeUpLayout(topic: string): ScalableTopicDAGInput {
     const created = { epoch: 0, millis: Math.floor(this.cluster.options.now()) }
-    return toWire(0, legacySegments(this.cluster.partitionNames(classicNameOf(topic)), created))
+    const segments = legacySegments(this.cluster.partitionNames(classicNameOf(topic)), created)
+    return toWire(0, initialRanges(segments.length).map((range, i) => ({ ...segments[i], ...range })))
   }
 
   private tellNamespace(topic: ScalableTopic, diff: { added?: Array<string>; removed?: Array<string> }): void {

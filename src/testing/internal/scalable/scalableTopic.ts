@@ -4,18 +4,36 @@
  *
  * It loses messages where Pulsar 5.0.1 does: only a known subscription gets cursors on new segments, or keeps a sealed one.
  */
-import type { Cluster } from "../cluster.ts"
-import type { Topic } from "../topic.ts"
+import type { Topic, TopicContext } from "../topic.ts"
 import { Group } from "./group.ts"
 import {
   initialBuckets,
   initialRanges,
+  isLegacy,
   legacySegments,
   type Moment,
   type Range,
   type Segment,
   segmentName
 } from "./segments.ts"
+
+export interface ScalableOptions {
+  readonly scalableTopics: boolean
+  readonly drainCheckMillis: number
+}
+
+/** The part of the cluster that scalable topics use. */
+export interface Cluster {
+  readonly options: ScalableOptions & Pick<TopicContext, "now" | "schedule">
+  readonly topics: ReadonlyMap<string, Topic>
+  readonly create: (name: string) => Topic
+  readonly partitionNames: (topic: string) => ReadonlyArray<string>
+  readonly scalable: {
+    readonly topics: ReadonlyMap<string, ScalableTopic>
+    readonly nextMillis: () => number
+    readonly tellLayout: (topic: string) => void
+  }
+}
 
 /** How a change of the layout ends the segments that it replaces. */
 export interface Sealing {
@@ -93,13 +111,19 @@ export class ScalableTopic {
     this.change([parent], [parent], buckets, sealing)
   }
 
-  /** Takes the sealed segments that all known subscriptions have drained out of the layout. The caller deletes their topics. */
+  /**
+   * Takes the sealed segments that all known subscriptions have drained out of the layout, but none before its parents. A former
+   * partition waits for its other subscriptions too. The caller deletes their topics.
+   */
   prune(): ReadonlyArray<Segment> {
-    const gone = this.segments.filter((segment) =>
-      segment.sealed !== undefined && this.knownSubscriptions.every((name) => this.isDrained(segment, name))
-    )
-    if (gone.length === 0) return gone
+    const gone: Array<Segment> = []
     const stays = (id: number) => gone.every((segment) => segment.id !== id)
+    for (const segment of this.segments) {
+      if (segment.sealed === undefined || segment.parents.some(stays)) continue
+      const classic = isLegacy(segment) ? this.cluster.topics.get(segment.topic)?.subscriptions.keys() ?? [] : []
+      if ([...this.knownSubscriptions, ...classic].every((name) => this.isDrained(segment, name))) gone.push(segment)
+    }
+    if (gone.length === 0) return gone
     this.segments = this.segments.filter(({ id }) => stays(id))
     for (const segment of this.segments) {
       segment.parents = segment.parents.filter(stays)

@@ -4,12 +4,17 @@
  * It shares no code with the client's layouts, so that a mistake there shows in tests.
  */
 import type { ScalableTopicDAGInput } from "../../../Protocol/PulsarApiGenerated.js"
-import type { Urls } from "../cluster.ts"
 
 /** Hashes from `start` to `end`, both included. */
 export interface Range {
   readonly start: number
   readonly end: number
+}
+
+/** A service's addresses, without and with TLS. */
+export interface Urls {
+  readonly url: string
+  readonly tlsUrl: string | undefined
 }
 
 /** When a segment was created or sealed. */
