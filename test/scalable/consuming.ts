@@ -1,5 +1,5 @@
 import { assert, describe } from "@effect/vitest"
-import { Effect, Exit, Fiber, Layer, Scope, Stream } from "effect"
+import { Effect, Exit, Fiber, Layer, Scope } from "effect"
 import { Codec, Consumer, MessageId, Producer, PulsarAdmin, PulsarClient, Topic } from "../../src/index.ts"
 import { eventually, nothingFor, rawProducer, receiveN } from "../conformance/support.ts"
 import { logged } from "../Warnings/support.ts"
@@ -101,19 +101,16 @@ export const consuming: Suite = (title, getBroker) =>
     test("a Shared consumer keeps the first chunks of a message whose last chunk is stored", (broker) =>
       Effect.gen(function*() {
         const topic = yield* scalableTopic(broker)
-        const chunks = { expireIncompleteAfter: "4 seconds" } as const
         const consumer = yield* Consumer.make({
           topic,
           subscription: "s",
-          type: "shared",
-          chunks,
-          deliverIncomplete: true
+          type: "shared"
         })
         const raw = yield* rawProducer(broker, `${topic.name.replace("topic:", "segment:")}/0000-ffff-0`)
         for (const chunkId of [0, 2]) yield* raw.chunk("holed", chunkId, ["a", "b", "c"])
         yield* Effect.promise(() => broker.split(topic.name, 0))
-        const [delivery] = yield* Stream.runCollect(Stream.take(consumer.deliveries, 1))
-        assert.strictEqual(delivery._tag, "Incomplete")
+        yield* nothingFor(consumer, 4000)
+        assert.strictEqual(yield* Effect.promise(() => broker.scalableBacklog(topic.name, "s")), 2)
       }))
 
     for (const type of ["exclusive", "keyShared"] as const) {
