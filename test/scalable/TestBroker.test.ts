@@ -4,6 +4,7 @@
 import { Effect, Exit, Scope } from "effect"
 import { afterAll, beforeAll, describe } from "vitest"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
+import { migrations } from "../conformance/migrations.ts"
 import { ofTestBroker5, type ScalableBroker } from "./broker.ts"
 import { consuming } from "./consuming.ts"
 import { layouts } from "./layouts.ts"
@@ -25,6 +26,7 @@ afterAll(() => Effect.runPromise(Scope.close(scope, Exit.void)))
 describe.concurrent("side by side", () => {
   wire("frames on the TestBroker", () => broker)
   transactions("transactions on the TestBroker", () => broker)
+  migrations("migrations on the TestBroker", () => broker)
   layouts("layouts on the TestBroker", () => broker)
   sending("sending on the TestBroker", () => broker)
   consuming("consuming on the TestBroker", () => broker)
