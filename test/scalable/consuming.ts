@@ -7,6 +7,7 @@ import { keepingNamespace, type ScalableBroker } from "./broker.ts"
 import {
   assertWhole,
   byKey,
+  cutConnection,
   keyed,
   scalableName,
   scalableTopic,
@@ -33,12 +34,6 @@ const drained = (broker: ScalableBroker, topic: string) =>
 
 const send = (topic: Topic.Topic<string>, values: ReadonlyArray<string>) =>
   Effect.scoped(Effect.flatMap(Producer.make({ topic }), (producer) => producer.sendAll(values, byKey)))
-
-const cutConnection = Effect.fnUntraced(function*(topic: string) {
-  const { lookup, pool } = (yield* PulsarClient.PulsarClient).internals
-  const connection = yield* pool.get(yield* lookup.broker(topic))
-  connection.lookupRejected(1, Infinity)
-}, Effect.scoped)
 
 export const consuming: Suite = (title, getBroker) =>
   describe(title, () => {

@@ -8,6 +8,7 @@ import { consuming } from "./consuming.ts"
 import { layouts } from "./layouts.ts"
 import { reading } from "./reading.ts"
 import { sending } from "./sending.ts"
+import { soak } from "./soak.ts"
 import { transactions } from "./transactions.ts"
 import { wire } from "./wire.ts"
 
@@ -32,4 +33,7 @@ describe.skipIf("missing" in inject("broker"))("a real Pulsar 5", () => {
     transactions("transactions on Pulsar", () => broker)
     sending("sending on Pulsar", () => broker)
   })
+
+  // One of these measures the heap.
+  if (process.env["SCALABLE"] === "all") soak("long runs on Pulsar", () => broker)
 })

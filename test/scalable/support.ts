@@ -4,7 +4,7 @@
 import { assert } from "@effect/vitest"
 import { Effect, type Scope } from "effect"
 import { randomUUID } from "node:crypto"
-import { Codec, Producer, type PulsarClient, Topic } from "../../src/index.ts"
+import { Codec, Producer, PulsarClient, Topic } from "../../src/index.ts"
 import { testOn } from "../conformance/support.ts"
 import { keepingNamespace, type ScalableBroker } from "./broker.ts"
 
@@ -61,3 +61,10 @@ export const sendAcrossChanges = Effect.fnUntraced(
   },
   Effect.scoped
 )
+
+/** Makes the client lose its connection to the topic's broker. */
+export const cutConnection = Effect.fnUntraced(function*(topic: string) {
+  const { lookup, pool } = (yield* PulsarClient.PulsarClient).internals
+  const connection = yield* pool.get(yield* lookup.broker(topic))
+  connection.lookupRejected(1, Infinity)
+}, Effect.scoped)
