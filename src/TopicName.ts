@@ -113,7 +113,8 @@ export const withoutDomain = (name: string): string => name.replace(/^(?:persist
 /** @internal What the short form of a name leaves out. */
 export const defaultPrefix = /^persistent:\/\/(public\/default\/)?/
 
-const scalableNameOf = (name: string): string =>
+/** @internal The name that a classic topic has after its migration. */
+export const scalableNameOf = (name: string): string =>
   isPersistent(name) ? `topic://${withoutDomain(baseOf(name))}` : baseOf(name)
 
 /** @internal The advice that ends every error text about the classic name of a scalable topic. */

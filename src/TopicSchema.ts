@@ -56,13 +56,14 @@ export const versions: (topic: string) => Effect.Effect<ReadonlyArray<Version>, 
 export const policy: (topic: string) => Effect.Effect<Policy, PulsarError.PulsarError, PulsarAdmin> = Effect.fnUntraced(
   function*(topic: string) {
     const admin = yield* PulsarAdmin
-    const [, tenant, namespace, local] = /^[^/]+\/\/([^/]+)\/([^/]+)\/(.*)$/s.exec(yield* fullNameOf("policy", topic))!
+    const name = yield* fullNameOf("policy", topic)
+    const [, tenant, namespace, local] = /^[^/]+\/\/([^/]+)\/([^/]+)\/(.*)$/s.exec(name)!
       .map(encodeURIComponent)
     const answer = yield* admin.request("GET", `namespaces/${tenant}/${namespace}`)
     const shared = isObject(answer) ? answer : {}
     // Ask for the applied strategy, because only this endpoint includes the broker's default. A broker without topic-level
-    // policies refuses the request, and then the namespace's strategy is used.
-    const applied = yield* admin.request(
+    // policies refuses the request, and then the namespace's strategy is used. A scalable topic has no such endpoint.
+    const applied = TopicName.isScalable(name) ? undefined : yield* admin.request(
       "GET",
       `persistent/${tenant}/${namespace}/${local}/schemaCompatibilityStrategy?applied=true`
     ).pipe(Effect.catchIf(({ isRetryable }) => !isRetryable, () => Effect.undefined))

@@ -420,8 +420,9 @@ const tables = [
     stalledAfter: time,
     previous: object
   }),
-  table<{ partitions: 0 }>("topics.create", onAdmin((it, options) => it.topics.create("t", options)), {
-    partitions: count
+  table<{ partitions: 0; segments: 0 }>("topics.create", onAdmin((it, options) => it.topics.create("t", options)), {
+    partitions: count,
+    segments: count
   }),
   table<{ oldestInBacklog: 0 }>("topics.stats", onAdmin((it, options) => it.topics.stats("t", options)), {
     oldestInBacklog: flag

@@ -7,7 +7,7 @@ import * as HttpServerResponse from "effect/http/HttpServerResponse"
 import type * as Layer from "effect/Layer"
 import * as O from "../internal/options.ts"
 import * as PulsarAdmin from "../PulsarAdmin.ts"
-import { countClients } from "../PulsarAdmin/clients.ts"
+import { countConsumers } from "../PulsarAdmin/clients.ts"
 import type { PulsarClient } from "../PulsarClient.ts"
 import { contentSecurityPolicy, page } from "./page.ts"
 import { snapshot } from "./snapshot.ts"
@@ -66,7 +66,7 @@ const brokerViewOf = (name: string) =>
           name,
           type,
           backlog: msgBacklog,
-          consumers: countClients(stats!, (part) => part.subscriptions[name]?.consumers?.length ?? 0),
+          consumers: countConsumers(stats!, name),
           rate: msgRateOut,
           permits: consumers.reduce((sum, { availablePermits }) => sum + availablePermits, 0),
           unacknowledged: type.endsWith("Shared") ? unackedMessages : null

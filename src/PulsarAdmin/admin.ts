@@ -102,10 +102,43 @@ export interface DeleteOptions {
 
 /** The statistics of a topic: the sums over its partitions. */
 export interface TopicStats extends PartitionStats {
-  /** The statistics of each partition. Empty for a topic without partitions. */
+  /**
+   * The statistics of each partition, or of each segment of a scalable topic. Empty for any other topic. Segments have rates, but
+   * their counters are zero.
+   */
   readonly partitions: ByPartition<PartitionStats>
   /** The partitions for which no broker answered. They are not included in the sums. */
   readonly missingPartitions: ReadonlyArray<string>
+  /** Only on a scalable topic: for each subscription, the active segments that keep no messages for it. */
+  readonly uncoveredSegments?: Readonly<Record<string, ReadonlyArray<number>>>
+}
+
+/** One segment of a scalable topic. */
+export interface SegmentInfo {
+  /** A later segment has a higher id. */
+  readonly id: number
+  /** The lowest key hash that it takes, from 0 to 65535. */
+  readonly start: number
+  /** The highest key hash that it takes. */
+  readonly end: number
+  /** Whether it takes no more messages. The broker deletes it later. */
+  readonly isSealed: boolean
+  /** The segments that it replaced, as far as the broker still has them. */
+  readonly parents: ReadonlyArray<number>
+  /** The most Key_Shared consumers that can share it. */
+  readonly buckets: number
+  /** When it was opened, in milliseconds since 1970. */
+  readonly createdAt: number
+  /** The classic topic or partition that it was before a migration. */
+  readonly classicTopic: string | undefined
+}
+
+/** The segments of a scalable topic. */
+export interface TopicLayout {
+  /** Rises with each split or merge. */
+  readonly epoch: number
+  /** The sealed and the active segments, by id. */
+  readonly segments: ReadonlyArray<SegmentInfo>
 }
 
 /** A message of a backlog. The broker replaces characters outside Latin-1 in the key and properties of an unbatched message. */
@@ -196,7 +229,10 @@ export interface Namespaces {
   readonly revoke: (namespace: string, role: string) => Call
 }
 
-/** The calls on topics. A call on a partitioned topic covers all its partitions. */
+/**
+ * The calls on topics. A call on a partitioned topic covers all its partitions. `exists`, `create`, `partitions`, `delete`, `stats` and
+ * the calls on layouts take a `topic://` name. The others refuse it with an `InvalidConfigError`.
+ */
 export interface Topics {
   /** The full names of a namespace's topics, sorted, without system topics. A partitioned topic appears once. */
   readonly list: (namespace: string) => Call<ReadonlyArray<string>>
@@ -204,9 +240,23 @@ export interface Topics {
   readonly exists: (topic: string) => Call<boolean>
   /**
    * Creates a topic, by default without partitions. If it exists, the call fails with an error that `isAlreadyThere`
-   * matches.
+   * matches. A scalable topic begins with `segments` segments, by default one.
    */
-  readonly create: (topic: string, options?: { readonly partitions?: number | undefined }) => Call
+  readonly create: (
+    topic: string,
+    options?: { readonly partitions?: number | undefined; readonly segments?: number | undefined }
+  ) => Call
+  /** The segments of a scalable topic. */
+  readonly layout: (topic: string) => Call<TopicLayout>
+  /** Seals an active segment, and opens one for each half of its range. The request is not repeated. */
+  readonly split: (topic: string, segment: number) => Call
+  /** Seals two active neighbours, and opens one segment for both ranges. The request is not repeated. */
+  readonly merge: (topic: string, first: number, second: number) => Call
+  /**
+   * Turns a classic topic into the scalable topic of the same name, for good. Its partitions become sealed segments. Connected clients
+   * cause a conflict, or with `force` they fail with the new name.
+   */
+  readonly migrate: (topic: string, options?: { readonly force?: boolean | undefined }) => Call
   /** The number of partitions; 0 for a topic without partitions. */
   readonly partitions: (topic: string) => Call<number>
   /** Raises the number of partitions of a partitioned topic. */
@@ -251,16 +301,22 @@ export interface Topics {
   readonly setPolicies: (topic: string, changes: TopicChanges) => Call
 }
 
-/** The calls on subscriptions. A message id as a position is inclusive: that message is delivered next. */
+/**
+ * The calls on subscriptions. A message id as a position is inclusive: that message is delivered next. `countMessages`, `skip`, `expire`,
+ * `peek` and message ids don't work on a scalable topic.
+ */
 export interface Subscriptions {
   /** The names of a topic's subscriptions, sorted. */
   readonly list: (topic: string) => Call<ReadonlyArray<string>>
   /**
    * Creates a subscription, by default at `"latest"`. For a message id on a partitioned topic, name the partition.
    * Partitions that already have the subscription keep their position.
+   *
+   * On a scalable topic it begins by default at the start of the active segments. The call succeeds for an existing subscription too,
+   * and makes the broker keep its backlog while no consumer runs.
    */
   readonly create: (topic: string, subscription: string, options?: { readonly at?: Position | undefined }) => Call
-  /** Deletes the subscription, and so its backlog. */
+  /** Deletes the subscription, and so its backlog. On a scalable topic its consumers must stop first, even with `force`. */
   readonly delete: (topic: string, subscription: string, options?: DeleteOptions) => Call
   /** The number of unacknowledged entries. Fails when a partition has no broker. */
   readonly backlog: (topic: string, subscription: string) => Call<number>

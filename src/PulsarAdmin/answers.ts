@@ -126,9 +126,66 @@ export const PartitionStats = Schema.Struct({
 /** The statistics of one partition, or of a topic without partitions. Sizes are in bytes. */
 export interface PartitionStats extends Schema.Schema.Type<typeof PartitionStats> {}
 
+/** The fields of a subscription that no sum gives, from the parts of its topic. */
+export const acrossParts = (parts: ReadonlyArray<PartitionStats>, name: string) => {
+  const own = parts.flatMap(({ subscriptions }) => Object.hasOwn(subscriptions, name) ? [subscriptions[name]] : [])
+  const oldest = own.map((one) => one.earliestMsgPublishTimeInBacklog).filter((time) => time > 0)
+  return {
+    ...(oldest.length > 0 && { earliestMsgPublishTimeInBacklog: Math.min(...oldest) }),
+    lastMarkDeleteAdvancedTimestamp: Math.max(0, ...own.map((one) => one.lastMarkDeleteAdvancedTimestamp)),
+    type: own.find(({ type }) => type !== "None")?.type ?? "None",
+    durable: own.some(({ durable }) => durable),
+    blockedSubscriptionOnUnackedMsgs: own.some((one) => one.blockedSubscriptionOnUnackedMsgs),
+    lastAckedTimestamp: Math.max(0, ...own.map((one) => one.lastAckedTimestamp)),
+    lastConsumedTimestamp: Math.max(0, ...own.map((one) => one.lastConsumedTimestamp)),
+    consumers: own.flatMap(({ consumers }) => consumers)
+  }
+}
+
 export const PartitionedStats = Schema.Struct({
   ...PartitionStats.fields,
   partitions: or(Schema.Record(Schema.String, PartitionStats), {})
+})
+
+const Fields = Schema.Record(Schema.String, Schema.Unknown)
+const ids = or(Schema.Array(Schema.Int), [])
+const byName = <S extends Schema.Top>(schema: S) => or(Schema.Record(Schema.String, schema), {} as never)
+
+/** The statistics of a scalable topic, or of one segment. The other fields are kept for `scalableStats.ts`, which renames them. */
+export const ScalableStats = Schema.StructWithRest(
+  Schema.Struct({
+    layout: or(Schema.Struct({ segments: byName(Schema.Struct({ name: text, state: text })) }), {}),
+    producers: or(Schema.Array(Fields), []),
+    subscriptions: byName(Schema.StructWithRest(
+      Schema.Struct({
+        consumers: or(Schema.Array(Fields), []),
+        segments: byName(Schema.Struct({ consumerCount: number })),
+        uncoveredSegmentIds: ids
+      }),
+      [Fields]
+    ))
+  }),
+  [Fields]
+)
+export type ScalableStats = typeof ScalableStats.Type
+
+export const hasConsumers = ({ segments }: ScalableStats["subscriptions"][string]): boolean =>
+  Object.values(segments).some(({ consumerCount }) => consumerCount > 0)
+
+export const Layout = Schema.Struct({
+  epoch: number,
+  segments: Schema.Record(
+    Schema.String,
+    Schema.Struct({
+      segmentId: number,
+      hashRange: Schema.Struct({ start: number, end: number }),
+      state: text,
+      parentIds: ids,
+      entryBucketSplits: ids,
+      createdAtMs: number,
+      legacyTopicName: text
+    })
+  )
 })
 
 const CursorStats = Schema.Struct({

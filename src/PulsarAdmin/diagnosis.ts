@@ -14,7 +14,7 @@ import * as TopicName from "../TopicName.ts"
 import type { Service, Topics, TopicStats } from "./admin.ts"
 import type { InternalStats, PartitionStats } from "./answers.ts"
 import { entryAt, unacknowledgedOf } from "./storage.ts"
-import { connectedAt, judge, type Judgement, needsCursor } from "./verdict.ts"
+import { connectedAt, judge, type Judgement, needsCursor, onSegment } from "./verdict.ts"
 
 /**
  * Why a topic's messages are not being consumed.
@@ -42,7 +42,7 @@ export interface Finding {
   readonly cause: StallCause
   /** The affected subscription. Undefined when the cause is about the whole topic. */
   readonly subscription: string | undefined
-  /** The full names of the affected partitions, or the name of a topic without partitions. */
+  /** The full names of the affected partitions or segments, or the name of a topic without partitions. */
   readonly partitions: ReadonlyArray<string>
   /** A sentence for people that describes the cause and what to do about it. */
   readonly message: string
@@ -133,7 +133,7 @@ const Layout = Schema.Struct({
 
 /** The segments of the scalable topic of this name. None when there is no such topic, or the broker doesn't say. */
 const segmentsOf = ({ request }: Service, topic: string) => {
-  if (!TopicName.isPersistent(topic)) return Effect.succeed([])
+  if (!TopicName.isPersistent(topic) || TopicName.isScalable(topic)) return Effect.succeed([])
   const path = TopicName.withoutDomain(TopicName.baseOf(topic)).split("/")
   return request("GET", `scalable/${path.map(encodeURIComponent).join("/")}`).pipe(
     Effect.flatMap(Schema.decodeUnknownEffect(Layout)),
@@ -193,6 +193,7 @@ export const diagnose = Effect.fnUntraced(function*(
   const parts = Object.entries(Object.keys(partitions).length > 0 ? partitions : { [topic]: stats })
   const earlier = new Map(options.previous?.verdicts.map((one) => [`${one.partition}\n${one.subscription}`, one]))
   const verdicts: Array<Verdict> = []
+  const withBacklog = new Set<string>()
   for (const [partition, part] of parts) {
     const askStorage = yield* Effect.cached(
       Effect.orElseSucceed(Effect.map(topics.internalStats(partition), (all) => all[partition]), () => undefined)
@@ -217,6 +218,11 @@ export const diagnose = Effect.fnUntraced(function*(
       if (judgement.state === "notAcknowledging") {
         const oldest = yield* oldestOf(topics, partition, subscription, yield* askStorage)
         judgement = judge(subscription, { ...evidence, oldest })
+      }
+      if (TopicName.isScalable(topic)) {
+        const hasConsumers = stats.subscriptions[subscription]?.consumers.length > 0
+        judgement = onSegment(judgement, own, { hasConsumers, hasEarlierBacklog: withBacklog.has(subscription) })
+        if (own.msgBacklog > 0) withBacklog.add(subscription)
       }
       verdicts.push({ ...judgement, subscription, partition, consumedSince: since === Infinity ? undefined : since })
     }

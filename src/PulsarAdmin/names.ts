@@ -70,9 +70,13 @@ export const onTopic = <A>(
   const paths = Effect.all([namespacePath(`${tenant}/${namespace}`), segmentOf("topic", local)])
   return named(
     operation,
-    Effect.flatMap(paths, ([namespace, local]) => {
-      const path = `${TopicName.isPersistent(name) ? "persistent" : "non-persistent"}/${namespace}/${local}`
+    Effect.flatMap(paths, ([namespace, encoded]) => {
+      const path = `${TopicName.isPersistent(name) ? "persistent" : "non-persistent"}/${namespace}/${encoded}`
       if (!parsed.success.scalable) return call({ ...Parts.partOf(name), path })
+      // Some of these routes decode the name, and the others don't. So only a name that needs no encoding means the same to all.
+      if (!/^[\w.:=-]+$/.test(local)) {
+        return invalid("the admin API takes only letters, digits and _ . : = - in the name of a scalable topic")
+      }
       const classic = { ...Parts.partOf(TopicName.classicOf(name)), path }
       return scalable({ topic: name, route: `scalable/${namespace}/${local}`, namespace, classic })
     }),

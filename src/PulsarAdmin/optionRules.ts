@@ -32,7 +32,8 @@ export const checkNewTenant = checker(
 
 export const checkNewTopic = checker(
   O.struct<OptionsOf<Topics["create"]>>()({
-    partitions: O.withDefault(O.integer(0, 2 ** 31 - 1), 0)
+    partitions: O.withDefault(O.integer(0, 2 ** 31 - 1), 0),
+    segments: O.integer(1, 65_536)
   })
 )
 

@@ -51,6 +51,10 @@ export interface Rest {
 /** Fails a call. `named` in `names.ts` later replaces the operation name "admin". */
 export const fail = (reason: PulsarError.Reason): Call<never> => Effect.fail(PulsarError.make("admin", reason))
 export const invalid = (message: string): Call<never> => fail(new PulsarError.InvalidConfigError({ message }))
+export const conflict = (message: string): Call<never> =>
+  fail(new PulsarError.NotAllowedError({ message, conflict: "state" }))
+export const noSubscription = (name: string): Call<never> =>
+  fail(new PulsarError.TopicNotFoundError({ message: `there is no subscription ${JSON.stringify(name)}` }))
 
 /** The limit on concurrent HTTP requests of one admin call. */
 export const concurrency = 8

@@ -6,7 +6,7 @@ import { Buffer } from "node:buffer"
 import type { SchemaInfo } from "../Codec/schemaInfo.ts"
 import type { PulsarError } from "../PulsarError.ts"
 import * as TopicName from "../TopicName.ts"
-import type { Schemas } from "./admin.ts"
+import type { Call, Schemas } from "./admin.ts"
 import * as Answers from "./answers.ts"
 import { onTopic, type Target } from "./names.ts"
 import type { Rest } from "./rest.ts"
@@ -32,16 +32,20 @@ const bodyOf = (schema: SchemaInfo) => ({
 
 const isIncompatible = ({ reason }: PulsarError) => reason._tag === "IncompatibleSchemaError"
 
+/** A scalable topic has its schema under the classic name. */
+const onSchema = <A>(operation: string, topic: string, call: (target: Target) => Call<A>): Call<A> =>
+  onTopic(operation, topic, call, ({ classic }) => call(classic))
+
 export const makeSchemas = (rest: Rest): Schemas => ({
   versions: (topic) =>
     Effect.map(
-      onTopic("schemas.versions", topic, (target) => rest.get(Answers.SchemaVersions, `${pathOf(target)}/schemas`)),
+      onSchema("schemas.versions", topic, (target) => rest.get(Answers.SchemaVersions, `${pathOf(target)}/schemas`)),
       ({ getSchemaResponses }) => getSchemaResponses.toSorted((a, b) => a.version - b.version)
     ),
   create: (topic, schema) =>
-    onTopic("schemas.create", topic, (target) => rest.send("POST", `${pathOf(target)}/schema`, bodyOf(schema))),
+    onSchema("schemas.create", topic, (target) => rest.send("POST", `${pathOf(target)}/schema`, bodyOf(schema))),
   isCompatible: (topic, schema) =>
-    onTopic(
+    onSchema(
       "schemas.isCompatible",
       topic,
       (target) =>
@@ -50,5 +54,5 @@ export const makeSchemas = (rest: Rest): Schemas => ({
           Effect.catchIf(isIncompatible, () => Effect.succeed(false))
         )
     ),
-  delete: (topic) => onTopic("schemas.delete", topic, (target) => rest.send("DELETE", `${pathOf(target)}/schema`))
+  delete: (topic) => onSchema("schemas.delete", topic, (target) => rest.send("DELETE", `${pathOf(target)}/schema`))
 })

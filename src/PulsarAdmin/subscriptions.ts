@@ -11,13 +11,15 @@ import * as MessageId from "../MessageId.ts"
 import * as PulsarError from "../PulsarError.ts"
 import { logWarning } from "../Warnings/log.ts"
 import { timeUnitText } from "../Warnings/timeUnit.ts"
-import type { Call, PeekedMessage, Subscriptions } from "./admin.ts"
+import type { Call, PeekedMessage, Subscriptions, TopicStats } from "./admin.ts"
 import { countOf, timeOf } from "./amounts.ts"
 import * as Answers from "./answers.ts"
 import { isAlreadyThere, isConflict, isNotAllowed, isNotFound } from "./errors.ts"
-import { onTopic, partsOf, segmentOf, type Target } from "./names.ts"
+import { onTopic, partsOf, type ScalableTarget, segmentOf, type Target } from "./names.ts"
 import { checkCounting, checkDelete, checkNewSubscription } from "./optionRules.ts"
-import { fail, invalid, type Rest } from "./rest.ts"
+import { fail, invalid, noSubscription, type Rest } from "./rest.ts"
+import { scalableStatsOf } from "./scalableStats.ts"
+import { makeScalableSubscriptions } from "./scalableSubscriptions.ts"
 import { isFuture, locate } from "./storage.ts"
 import { countPartitions, eachPartition, eachStoredPartition, peekAt, statsOf } from "./topics.ts"
 
@@ -70,15 +72,20 @@ const warnOfFuture = (millis: number): Call =>
 /** The largest backlog whose messages a broker is asked to count. The entry limit is the broker's own default. */
 export const countable = { entries: 10_000, bytes: 64 * 1024 * 1024 }
 
-const notFound = (subscription: string) =>
-  fail(new PulsarError.TopicNotFoundError({ message: `there is no subscription ${JSON.stringify(subscription)}` }))
+const backlogIn = (name: string) => ({ missingPartitions, subscriptions }: TopicStats): Call<number> =>
+  missingPartitions.length > 0
+    ? fail(new PulsarError.ServiceNotReadyError({ message: `no broker answers for ${missingPartitions.join(", ")}` }))
+    : Object.hasOwn(subscriptions, name)
+    ? Effect.succeed(subscriptions[name].msgBacklog)
+    : noSubscription(name)
 
 /** The path of the subscription on a topic or partition. */
 type PathOn = (target: Target) => string
 
 const onSubscription = <Args extends ReadonlyArray<unknown>, A>(
   verb: string,
-  call: (subject: { readonly topic: Target; readonly name: string; readonly on: PathOn }, ...args: Args) => Call<A>
+  call: (subject: { readonly topic: Target; readonly name: string; readonly on: PathOn }, ...args: Args) => Call<A>,
+  scalable?: (topic: ScalableTarget, name: string, ...args: Args) => Call<A>
 ) =>
 (topic: string, name: string, ...args: Args): Call<A> =>
   onTopic(`subscriptions.${verb}`, topic, (topic) =>
@@ -87,9 +94,10 @@ const onSubscription = <Args extends ReadonlyArray<unknown>, A>(
       // Encode the subscription's name a second time, because a broker URL-decodes it twice.
       (segment) =>
         call({ topic, name, on: ({ path }) => `${path}/subscription/${encodeURIComponent(segment)}` }, ...args)
-    ))
+    ), scalable && ((topic) => scalable(topic, name, ...args)))
 
 export const makeSubscriptions = (rest: Rest): Subscriptions => {
+  const scalable = makeScalableSubscriptions(rest)
   const list = ({ path }: Target) => rest.get(Answers.Names, `${path}/subscriptions`)
 
   const requireOnePartition = (topic: Target, what: string) =>
@@ -172,7 +180,7 @@ export const makeSubscriptions = (rest: Rest): Subscriptions => {
   })
 
   return {
-    list: (topic) => Effect.map(onTopic("subscriptions.list", topic, list), (names) => names.toSorted()),
+    list: (topic) => Effect.map(onTopic("subscriptions.list", topic, list, scalable.list), (names) => names.toSorted()),
     create: onSubscription(
       "create",
       Effect.fnUntraced(function*({ name, on, topic }, options) {
@@ -199,30 +207,33 @@ export const makeSubscriptions = (rest: Rest): Subscriptions => {
           )
         )
         if (refusals.every((refusal) => refusal !== undefined)) return yield* refusals[0]
+      }),
+      Effect.fnUntraced(function*(topic, name, options) {
+        const { at } = yield* checkNewSubscription(options)
+        const end = choiceOf(["earliest", "latest"], at)
+        if (at !== undefined && end === undefined) {
+          return yield* invalid(`on a scalable topic a subscription begins at "earliest" or "latest"; then reset it`)
+        }
+        yield* scalable.create(topic, name, end)
       })
     ),
     delete: onSubscription(
       "delete",
       ({ on, topic }, options) =>
-        Effect.flatMap(checkDelete(options), ({ force }) => rest.send("DELETE", `${on(topic)}?force=${force}`))
+        Effect.flatMap(checkDelete(options), ({ force }) => rest.send("DELETE", `${on(topic)}?force=${force}`)),
+      (topic, name, options) => Effect.andThen(checkDelete(options), scalable.delete(topic, name))
     ),
     backlog: onSubscription(
       "backlog",
-      Effect.fnUntraced(function*({ name, topic }) {
-        const { missingPartitions, subscriptions } = yield* statsOf(rest, topic)
-        if (missingPartitions.length > 0) {
-          const message = `no broker answers for ${missingPartitions.join(", ")}`
-          return yield* fail(new PulsarError.ServiceNotReadyError({ message }))
-        }
-        return Object.hasOwn(subscriptions, name) ? subscriptions[name].msgBacklog : yield* notFound(name)
-      })
+      ({ name, topic }) => Effect.flatMap(statsOf(rest, topic), backlogIn(name)),
+      (topic, name) => Effect.flatMap(scalableStatsOf(rest, topic), backlogIn(name))
     ),
     countMessages: onSubscription(
       "countMessages",
       Effect.fnUntraced(function*({ name, on, topic }, given) {
         const options = yield* checkCounting(given)
         const { missingPartitions, partitions, subscriptions } = yield* statsOf(rest, topic)
-        if (!Object.hasOwn(subscriptions, name)) return yield* notFound(name)
+        if (!Object.hasOwn(subscriptions, name)) return yield* noSubscription(name)
         const { backlogSize, msgBacklog } = subscriptions[name]
         if (missingPartitions.length > 0 || msgBacklog > countable.entries || backlogSize > countable.bytes) {
           return undefined
@@ -252,7 +263,7 @@ export const makeSubscriptions = (rest: Rest): Subscriptions => {
         yield* rest.send("POST", `${on(topic)}/skip/${entries}`, undefined, { kind: "once" })
       })
     ),
-    skipAll: onSubscription("skipAll", ({ on, topic }) => rest.send("POST", `${on(topic)}/skip_all`)),
+    skipAll: onSubscription("skipAll", ({ on, topic }) => rest.send("POST", `${on(topic)}/skip_all`), scalable.skipAll),
     expire: onSubscription(
       "expire",
       Effect.fnUntraced(function*({ name, on, topic }, olderThan) {
@@ -276,6 +287,19 @@ export const makeSubscriptions = (rest: Rest): Subscriptions => {
         const to = yield* resolve(position)
         if (typeof to === "number") yield* Effect.andThen(warnOfUnit(topic.topic, to), warnOfFuture(to))
         yield* reset(topic, on, to)
+      }),
+      Effect.fnUntraced(function*(topic, name, position) {
+        const to = yield* resolve(position)
+        if (typeof to === "number") {
+          yield* Effect.andThen(warnOfUnit(topic.topic, to), warnOfFuture(to))
+          return yield* scalable.seek(topic, name, to)
+        }
+        if (!isEnd(to)) {
+          return yield* invalid("a subscription of a scalable topic moves to a time or an end, not to an id")
+        }
+        yield* MessageId.compareEntries(to, MessageId.latest) === 0
+          ? scalable.skipAll(topic, name)
+          : scalable.seek(topic, name, 0)
       })
     ),
     peek: onSubscription(
@@ -284,7 +308,7 @@ export const makeSubscriptions = (rest: Rest): Subscriptions => {
         const count = yield* countOf("count", wanted ?? 1, 1)
         const all = yield* eachStoredPartition(rest, topic, (part) => peek(part, name, on, count))
         const parts = Object.values(all).filter((messages) => messages !== undefined)
-        if (parts.length === 0) return yield* notFound(name)
+        if (parts.length === 0) return yield* noSubscription(name)
         return (parts.length === 1 ? parts[0] : parts.flat().sort((a, b) => a.publishTime - b.publishTime)).slice(
           0,
           count

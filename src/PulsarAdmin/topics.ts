@@ -10,11 +10,14 @@ import type { ByPartition, Call, PeekedMessage, Topics, TopicStats } from "./adm
 import { countOf } from "./amounts.ts"
 import * as Answers from "./answers.ts"
 import { isNotAllowed, isNotFound } from "./errors.ts"
+import { layoutOf } from "./layouts.ts"
 import { onNamespace, onTopic, partsOf, type Target } from "./names.ts"
 import { checkDelete, checkNewTopic, checkStats } from "./optionRules.ts"
 import { explainPeek, messagesOf } from "./peek.ts"
 import * as Policies from "./policies.ts"
-import { concurrency, decode, fail, type Rest } from "./rest.ts"
+import { concurrency, conflict, decode, fail, invalid, type Rest } from "./rest.ts"
+import { scalableStatsOf } from "./scalableStats.ts"
+import { createScalable, deleteScalable, isFound, makeLayoutCalls } from "./scalableTopics.ts"
 
 export const countPartitions = (rest: Rest, { partition, path }: Target): Call<number> =>
   partition >= 0
@@ -88,21 +91,7 @@ export const statsOf = Effect.fnUntraced(function*(
   return {
     ...sums,
     publishers: parts.flatMap(({ publishers }) => publishers),
-    subscriptions: Record.map(sums.subscriptions, (sum, name) => {
-      const own = parts.flatMap(({ subscriptions }) => Object.hasOwn(subscriptions, name) ? [subscriptions[name]] : [])
-      const oldest = own.map((one) => one.earliestMsgPublishTimeInBacklog).filter((time) => time > 0)
-      return {
-        ...sum,
-        ...(oldest.length > 0 && { earliestMsgPublishTimeInBacklog: Math.min(...oldest) }),
-        lastMarkDeleteAdvancedTimestamp: Math.max(0, ...own.map((one) => one.lastMarkDeleteAdvancedTimestamp)),
-        type: own.find(({ type }) => type !== "None")?.type ?? "None",
-        durable: own.some(({ durable }) => durable),
-        blockedSubscriptionOnUnackedMsgs: own.some((one) => one.blockedSubscriptionOnUnackedMsgs),
-        lastAckedTimestamp: Math.max(0, ...own.map((one) => one.lastAckedTimestamp)),
-        lastConsumedTimestamp: Math.max(0, ...own.map((one) => one.lastConsumedTimestamp)),
-        consumers: own.flatMap(({ consumers }) => consumers)
-      }
-    }),
+    subscriptions: Record.map(sums.subscriptions, (sum, name) => ({ ...sum, ...Answers.acrossParts(parts, name) })),
     partitions: Object.fromEntries(present.map((name, index) => [name, parts[index]])),
     missingPartitions: names.filter((_, index) => all[index] === undefined)
   }
@@ -147,6 +136,7 @@ export const makeTopics = (rest: Rest): Topics => {
   })
 
   return {
+    ...makeLayoutCalls(rest),
     list: (namespace) =>
       onNamespace(
         "topics.list",
@@ -163,24 +153,46 @@ export const makeTopics = (rest: Rest): Topics => {
           )
           const bases = new Set(partitioned.flat())
           const plain = all.filter((name) => !bases.has(TopicName.baseOf(name)))
-          return [...new Set([...bases, ...plain])].filter((name) => !systemTopic.test(name)).sort()
+          // A broker before Pulsar 5 doesn't have this route.
+          const scalable = yield* Effect.catchIf(
+            rest.get(Answers.Names, `scalable/${path}`),
+            (error) => isNotAllowed(error) || isNotFound(error),
+            () => Effect.succeed([])
+          )
+          return [...new Set([...bases, ...plain, ...scalable])].filter((name) => !systemTopic.test(name)).sort()
         })
       ),
     exists: (topic) =>
       onTopic(
         "topics.exists",
         topic,
-        (target) =>
-          Effect.catchIf(Effect.as(countOfExisting(rest, target), true), isNotFound, () => Effect.succeed(false))
+        (target) => isFound(countOfExisting(rest, target)),
+        (target) => isFound(layoutOf(rest, target))
       ),
     create: (topic, options) =>
-      onTopic("topics.create", topic, ({ path }) =>
-        Effect.flatMap(
-          checkNewTopic(options),
-          ({ partitions: count }) =>
-            count === 0 ? rest.send("PUT", path) : rest.send("PUT", `${path}/partitions`, count)
-        )),
-    partitions: (topic) => onTopic("topics.partitions", topic, (target) => countOfExisting(rest, target)),
+      onTopic(
+        "topics.create",
+        topic,
+        ({ path }) =>
+          Effect.flatMap(checkNewTopic(options), ({ partitions: count, segments }) =>
+            segments !== undefined
+              ? invalid("only a scalable topic has segments; name it topic://tenant/namespace/topic")
+              : count === 0
+              ? rest.send("PUT", path)
+              : rest.send("PUT", `${path}/partitions`, count)),
+        (target) =>
+          Effect.flatMap(checkNewTopic(options), ({ partitions, segments = 1 }) =>
+            partitions > 0
+              ? invalid("a scalable topic has segments, and no partitions")
+              : createScalable(rest, target, segments, isFound(countOfExisting(rest, target.classic))))
+      ),
+    partitions: (topic) =>
+      onTopic(
+        "topics.partitions",
+        topic,
+        (target) => countOfExisting(rest, target),
+        (target) => Effect.as(layoutOf(rest, target), 0)
+      ),
     setPartitions: (topic, partitions) =>
       onTopic(
         "topics.setPartitions",
@@ -192,7 +204,7 @@ export const makeTopics = (rest: Rest): Topics => {
             const message = count === 0
               ? "a topic without partitions cannot get partitions; create a new topic"
               : `the topic has ${count} partitions, and Pulsar cannot remove a partition`
-            return yield* fail(new PulsarError.NotAllowedError({ message, conflict: "state" }))
+            return yield* conflict(message)
           }
           if (wanted > count) yield* rest.send("POST", `${target.path}/partitions`, wanted)
         })
@@ -207,7 +219,9 @@ export const makeTopics = (rest: Rest): Topics => {
               "DELETE",
               // All partitions share one schema, which Pulsar 2.10 would delete along with a single partition.
               `${target.path}${count > 0 ? "/partitions" : ""}?force=${force}&deleteSchema=${target.partition < 0}`
-            ))
+            )),
+        (target) =>
+          deleteScalable(rest, target, options)
       ),
     unload: (topic) => onTopic("topics.unload", topic, ({ path }) => rest.send("PUT", `${path}/unload`)),
     terminate: onEach(
@@ -233,7 +247,9 @@ export const makeTopics = (rest: Rest): Topics => {
       onTopic(
         "topics.stats",
         topic,
-        (target) => Effect.flatMap(checkStats(options), ({ oldestInBacklog }) => statsOf(rest, target, oldestInBacklog))
+        (target) =>
+          Effect.flatMap(checkStats(options), ({ oldestInBacklog }) => statsOf(rest, target, oldestInBacklog)),
+        (target) => Effect.andThen(checkStats(options), scalableStatsOf(rest, target))
       ),
     internalStats: onEach("topics.internalStats", ({ path }) =>
       Effect.map(

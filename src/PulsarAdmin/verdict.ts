@@ -170,6 +170,25 @@ const judgeStill = (evidence: Evidence, quietSince: number): Judgement => {
     }
 }
 
+/**
+ * Corrects a judgement of one segment of a scalable topic. Its statistics show no cursor, no delayed messages and no transactions, and
+ * ordered consumers leave it alone while an earlier segment has a backlog.
+ */
+export const onSegment = (
+  judgement: Judgement,
+  own: SubscriptionStats,
+  whole: { readonly hasConsumers: boolean; readonly hasEarlierBacklog: boolean }
+): Judgement => {
+  const { state } = judgement
+  const isIdle = state === "noConsumer" || state === "noPermits" || state === "notDelivering"
+  if (isIdle && whole.hasConsumers && whole.hasEarlierBacklog && own.type !== "Shared") {
+    return unknown("its consumers may be waiting for the end of an earlier segment")
+  }
+  return state === "notDelivering" || (state === "noPermits" && !isShared(own))
+    ? unknown("nothing is acknowledged, and a scalable topic doesn't show why; read the consumers' logs")
+    : judgement
+}
+
 export const judge = (name: string, evidence: Evidence): Judgement => {
   const { now, stalledAfterMillis, subscription } = evidence
   const { consumers, msgBacklog, msgDelayed } = subscription

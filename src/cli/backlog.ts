@@ -19,6 +19,12 @@ export const protectSystem = (subscription: string, isAllowed: boolean) =>
       "pass --allow-system if you want that"
   ))
 
+/** Refuses a scalable topic, mostly because no route shows its cursors and entries. */
+export const requireClassic = (topic: string, what: string, instead?: string) =>
+  TopicName.isScalable(topic)
+    ? Effect.fail(Errors.usage(`${what} does not work on a scalable topic${instead ? `; ${instead}` : ""}`))
+    : Effect.void
+
 /** Fails if a partition has no broker, because the preview of a change would then count too few messages. */
 export const requireAllPartitions = ({ missingPartitions }: PulsarAdmin.TopicStats) =>
   missingPartitions.length === 0
@@ -88,7 +94,12 @@ export const partitionOf = ({ cursors }: Backlog, { partition }: MessageId): str
 
 /** Opens a reader that starts after each cursor's mark-delete position. It also reads individually acknowledged messages. */
 export const openBehindMarks = (look: Look, backlog: Backlog | undefined) =>
-  openReader(look, ({ partition, topic }) => {
-    const mark = backlog?.cursors[topic]?.mark
-    return mark === undefined || mark.entryId < 0n ? "earliest" : new MessageId(mark.ledgerId, mark.entryId, partition)
-  })
+  openReader(
+    look,
+    backlog === undefined ? "earliest" : ({ partition, topic }) => {
+      const mark = backlog.cursors[topic]?.mark
+      return mark === undefined || mark.entryId < 0n
+        ? "earliest"
+        : new MessageId(mark.ledgerId, mark.entryId, partition)
+    }
+  )

@@ -12,6 +12,7 @@ import * as ClaimCheck from "../ClaimCheck.ts"
 import * as ClaimCheckStore from "../ClaimCheckStore.ts"
 import type { Envelope } from "../Message.ts"
 import { compareEntries } from "../MessageId.ts"
+import { isScalable } from "../TopicName.ts"
 import { orphans } from "./claimOrphans.ts"
 import { framesOf } from "./claimScan.ts"
 import { isDeliverable, openStore, requireReadable, storeFlags, unlessMissing } from "./claimSources.ts"
@@ -106,7 +107,9 @@ const runShow = Effect.fnUntraced(function*(input: Command.Command.Config.Infer<
   const write = yield* Output.stdoutWriter
   const wanted = Option.getOrUndefined(input.messageId)
   const source = wanted === undefined ? input : { ...input, topic: topicOf(input.topic, wanted) }
-  const reader = yield* unlessMissing(source.topic, openReader(source, wanted ?? "earliest", true))
+  // A reader of a scalable topic can't start at an id, and its ids don't rise.
+  const start = isScalable(input.topic) ? undefined : wanted
+  const reader = yield* unlessMissing(source.topic, openReader(source, start ?? "earliest", true))
   const messages = Stream.filter(
     reader === undefined
       ? Stream.empty
@@ -117,7 +120,7 @@ const runShow = Effect.fnUntraced(function*(input: Command.Command.Config.Infer<
           compactedOnly(source),
           Stream.takeWhile(
             reader.deliveriesToEnd,
-            ({ messageId }) => compareEntries(messageId.firstChunk ?? messageId, wanted) <= 0
+            ({ messageId }) => start === undefined || compareEntries(messageId.firstChunk ?? messageId, wanted) <= 0
           )
         ),
         ({ messageId }) => isMeant(wanted, messageId)

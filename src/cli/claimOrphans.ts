@@ -11,6 +11,7 @@ import * as Option from "effect/Option"
 import * as Stream from "effect/Stream"
 import * as ClaimCheckStore from "../ClaimCheckStore.ts"
 import type { Delivery } from "../Message.ts"
+import { requireClassic } from "./backlog.ts"
 import { carryOut, dryRun } from "./change.ts"
 import { makeScan } from "./claimScan.ts"
 import { isBucket, isDeliverable, openStore, requireReadable, storeFlags, unlessMissing } from "./claimSources.ts"
@@ -154,6 +155,9 @@ export const orphans = Command.make(
     const quiet = yield* Flags.Quiet
     yield* Client.run("claim", { ...input, topic: input.topics[0] }, () =>
       Effect.gen(function*() {
+        for (const topic of input.topics) {
+          yield* requireClassic(topic, "claim orphans", "nothing proves that all of it was read")
+        }
         if (input.delete && isBucket(input.store)) {
           return yield* Errors.usage(
             "--delete is unsafe for a bucket, because an object may be uploaded again meanwhile; use a lifecycle rule"

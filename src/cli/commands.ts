@@ -13,6 +13,7 @@ import { consume } from "./consume.ts"
 import * as Errors from "./errors.ts"
 import { Quiet, Verbose } from "./flags.ts"
 import { inspect } from "./inspect.ts"
+import { topic } from "./layouts.ts"
 import { letters } from "./letters.ts"
 import * as Output from "./output.ts"
 import { policies } from "./policies.ts"
@@ -62,6 +63,7 @@ Exit codes:
     policies,
     unload,
     deleteTopic,
+    topic,
     transactions,
     letters,
     inspect,

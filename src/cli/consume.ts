@@ -17,6 +17,7 @@ import type { PulsarError } from "../PulsarError.ts"
 import { Telemetry, type TelemetryEvent } from "../Telemetry.ts"
 import * as Topic from "../Topic.ts"
 import * as TopicName from "../TopicName.ts"
+import * as Warnings from "../Warnings.ts"
 import { protectSystem } from "./backlog.ts"
 import * as Client from "./client.ts"
 import * as Errors from "./errors.ts"
@@ -111,6 +112,12 @@ const receive = Effect.fnUntraced(function*(input: Input, quiet: boolean) {
     return yield* Errors.usage("--subscription is empty; give the subscription a name")
   }
   yield* protectSystem(input.subscription, input.allowSystem)
+  if (TopicName.isScalable(input.topic) && input.type !== "failover") {
+    yield* Effect.logWarning(
+      `the broker can lose messages of ${input.subscription} while no consumer runs, unless you have once run ` +
+        `effect-pulsar subscribe ${input.topic} -s ${input.subscription}`
+    )
+  }
   const stdio = yield* Stdio.Stdio
   const count = Option.getOrUndefined(input.count)
   const toTerminal = yield* stdio.stdoutIsTerminal
@@ -136,11 +143,11 @@ const receive = Effect.fnUntraced(function*(input: Input, quiet: boolean) {
    * acknowledged.
    */
   const insideBatch = new Set<string>()
-  const done = ({ messageId: { batchIndex, batchSize }, topic }: Envelope, bytes: number): void => {
+  const done = ({ messageId: { batchIndex, batchSize, segment }, topic }: Envelope, bytes: number): void => {
     state.messages++
     state.bytes += bytes
-    if (batchIndex < batchSize - 1) insideBatch.add(topic)
-    else insideBatch.delete(topic)
+    if (batchIndex < batchSize - 1) insideBatch.add(`${topic} ${segment}`)
+    else insideBatch.delete(`${topic} ${segment}`)
   }
 
   const printAll = Effect.gen(function*() {
@@ -221,7 +228,9 @@ export const consume = Command.make(
   flags,
   Effect.fnUntraced(function*(input) {
     const quiet = yield* Flags.Quiet
-    yield* Client.run("consume", input, () => receive(input, quiet))
+    // The client's warning names a cure for programs, so `receive` has its own.
+    const inOwnWords = Warnings.silence("subscription_unprotected")
+    yield* Client.run("consume", input, () => Effect.provide(receive(input, quiet), inOwnWords))
   })
 ).pipe(
   Command.withShortDescription("Write a subscription's messages to standard output or into a folder"),

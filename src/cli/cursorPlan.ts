@@ -125,8 +125,9 @@ const planPartition = Effect.fnUntraced(
     const { subscriptions, topics } = yield* PulsarAdmin.PulsarAdmin
     const { rewinds, to } = move
     // Go on without the internal statistics if they are forbidden: a role may be allowed to move the cursor, but not to read
-    // them.
-    const storage =
+    // them. A scalable topic has none.
+    const storage = TopicName.isScalable(partition) ?
+      undefined :
       (yield* Effect.catchIf(topics.internalStats(partition), PulsarAdmin.isNotAllowed, () => Effect.undefined))
         ?.[partition]
     const place = storage && isMessageId(to) ? locate(storage, to) : "here"
@@ -200,7 +201,7 @@ export const planMove = Effect.fnUntraced(function*(
   move: Move,
   read?: ReadEntries
 ) {
-  const isPartitioned = Object.keys(stats.partitions).length > 0
+  const isPartitioned = !TopicName.isScalable(topic) && Object.keys(stats.partitions).length > 0
   const all: PulsarAdmin.ByPartition<PulsarAdmin.PartitionStats> = isPartitioned ? stats.partitions : { [topic]: stats }
   const names = (yield* partitionsOf(Object.keys(all), isPartitioned, move))
     .filter((name) => Object.hasOwn(all[name].subscriptions, subscription))

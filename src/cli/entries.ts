@@ -16,6 +16,7 @@ import { pulsar } from "../Protocol/PulsarApiGenerated.js"
 import * as PulsarAdmin from "../PulsarAdmin.ts"
 import { type Internals, PulsarClient } from "../PulsarClient.ts"
 import type { PulsarError } from "../PulsarError.ts"
+import { isScalable } from "../TopicName.ts"
 import * as Client from "./client.ts"
 import * as Errors from "./errors.ts"
 import type { AdminConnection } from "./flags.ts"
@@ -112,7 +113,7 @@ export const withEntries = <A, E, R>(
   topic: string,
   plan: (read: ReadEntries | undefined) => Effect.Effect<A, E, R>
 ) =>
-  brokerUrlOf(input, topic).pipe(
+  isScalable(topic) ? plan(undefined) : brokerUrlOf(input, topic).pipe(
     Effect.flatMap((url) =>
       Client.run("plan", { ...input, url: Option.some(url) }, () =>
         PulsarClient.use(({ internals }) =>

@@ -39,7 +39,8 @@ export const wholeNumber = (name: string, minimum: number, maximum: number, what
 
 export const topic = Argument.String("topic").pipe(
   Argument.withDescription(
-    "The topic: persistent://tenant/namespace/name, or just name for persistent://public/default/name"
+    "The topic: persistent://tenant/namespace/name, or just name for persistent://public/default/name. " +
+      "A scalable one: topic://tenant/namespace/name"
   )
 )
 

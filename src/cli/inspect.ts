@@ -7,6 +7,7 @@ import * as Effect from "effect/Effect"
 import * as Stream from "effect/Stream"
 import * as Inspector from "../Inspector.ts"
 import { isMessageId } from "../MessageId.ts"
+import { requireClassic } from "./backlog.ts"
 import * as Client from "./client.ts"
 import * as Flags from "./flags.ts"
 import * as Output from "./output.ts"
@@ -26,6 +27,7 @@ const chunkPatienceSeconds = 60
 
 const inspectTopic = Effect.fnUntraced(function*(input: Command.Command.Config.Infer<typeof flags>) {
   const { from, topic } = input
+  if (isMessageId(from)) yield* requireClassic(topic, "--from with an id", "give a time")
   const { serveOnLoopback } = yield* Effect.promise(() => import("./loopback.ts"))
   const look = { ...input, topic: isMessageId(from) ? topicOf(topic, from) : topic, timeout: chunkPatienceSeconds }
   const reader = yield* openReader(look, from, isMessageId(from))

@@ -15,13 +15,20 @@ import { compactionSubscription } from "../PulsarAdmin/verdict.ts"
 import * as PulsarClient from "../PulsarClient.ts"
 import * as TopicName from "../TopicName.ts"
 import { countOf, entryOf } from "./ackByIds.ts"
-import { type Backlog, findBacklog, hasOpenTransaction, openBehindMarks, transactionWarning } from "./backlog.ts"
+import {
+  type Backlog,
+  findBacklog,
+  hasOpenTransaction,
+  openBehindMarks,
+  requireClassic,
+  transactionWarning
+} from "./backlog.ts"
 import * as Client from "./client.ts"
 import * as Errors from "./errors.ts"
 import * as Flags from "./flags.ts"
 import { timeOf } from "./jsonLine.ts"
 import { byTime, matcher } from "./reading.ts"
-import { fullName, namespaceOf, shortName } from "./table.ts"
+import { fullName, letterBaseOf, namespaceOf, shortName } from "./table.ts"
 import { formatId, isMeant } from "./values.ts"
 
 export const choice = {
@@ -47,6 +54,10 @@ export const findKeeper = Effect.fnUntraced(function*({ subscription: given, top
   const { topics } = yield* PulsarAdmin.PulsarAdmin
   if (Option.contains(given, compactionSubscription)) {
     return yield* Errors.usage(`${compactionSubscription} is a system subscription, and keeps no dead letters`)
+  }
+  if (TopicName.isScalable(topic)) {
+    const others = (yield* deadLetterTopicsOf(topic)).join(", ") || "the classic topic NAME-SUBSCRIPTION-DLQ"
+    yield* requireClassic(topic, "finding unacknowledged letters", `its dead letters are in ${others}`)
   }
   const { subscriptions } = yield* topics.stats(topic)
   const names = Object.keys(subscriptions).filter((name) =>
@@ -96,7 +107,7 @@ export const isStranger = (topic: string) => ({ originTopic }: Letter): boolean 
 
 /** Finds a topic's dead letter topics by their default names. Empty if the role may not list topics. */
 export const deadLetterTopicsOf = Effect.fnUntraced(function*(topic: string) {
-  const name = fullName(topic)
+  const name = letterBaseOf(fullName(topic))
   const all = yield* Effect.orElseSucceed((yield* PulsarAdmin.PulsarAdmin).topics.list(namespaceOf(name)), () => [])
   return all.filter((one) => one.startsWith(`${name}-`) && one.slice(name.length + 1).endsWith("-DLQ")).map(shortName)
 })

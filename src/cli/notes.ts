@@ -15,7 +15,12 @@ import { keepsMessages } from "./policyText.ts"
 import { fullName, namespaceOf, shortName } from "./table.ts"
 
 export interface Note {
-  readonly code: "letters_expire" | "messages_not_kept" | "delayed_may_expire" | "subscription_not_replicated"
+  readonly code:
+    | "letters_expire"
+    | "messages_not_kept"
+    | "delayed_may_expire"
+    | "subscription_not_replicated"
+    | "segments_not_subscribed"
   /** The full name of the topic whose policy it is. */
   readonly topic: string
   readonly subscription: string | null
@@ -93,6 +98,21 @@ const notesOf = (facts: Facts): ReadonlyArray<Note> => {
   return notes
 }
 
+const gapsOf = (
+  topic: string,
+  { subscriptions, uncoveredSegments = {} }: PulsarAdmin.TopicStats
+): ReadonlyArray<Note> =>
+  Object.entries(uncoveredSegments).filter(([name, ids]) => ids.length > 0 && subscriptions[name].durable).map((
+    [subscription, ids]
+  ) => ({
+    code: "segments_not_subscribed",
+    topic,
+    subscription,
+    message:
+      `${subscription} is missing on segment ${ids.join(", ")}, so its backlog lacks their messages, and it can lose ` +
+      `them; run effect-pulsar subscribe ${topic} -s ${subscription}`
+  }))
+
 /** The value in effect: the topic's, or else the namespace's or the broker's. */
 const applied = <A>({ request }: PulsarAdmin.Service, topic: string, policy: string, schema: Schema.Decoder<A>) =>
   onTopic(
@@ -124,6 +144,7 @@ export const findNotes = Effect.fnUntraced(
   function*(given: string, stats: PulsarAdmin.TopicStats | undefined, options?: { readonly holdsLetters: boolean }) {
     const topic = TopicName.baseOf(fullName(given))
     if (stats === undefined || stats.missingPartitions.length > 0) return []
+    if (TopicName.isScalable(topic)) return gapsOf(topic, stats)
     if (!TopicName.isPersistent(topic) || systemTopic.test(topic)) return []
     const admin = yield* PulsarAdmin.PulsarAdmin
     const holdsLetters = options?.holdsLetters ?? /-(DLQ|RETRY)$/.test(topic)

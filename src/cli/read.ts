@@ -11,12 +11,20 @@ import type { Envelope } from "../Message.ts"
 import { isMessageId, type MessageId } from "../MessageId.ts"
 import * as PulsarAdmin from "../PulsarAdmin.ts"
 import * as PulsarClient from "../PulsarClient.ts"
-import { findBacklog, hasOpenTransaction, isWaiting, openBehindMarks, transactionWarning } from "./backlog.ts"
+import { isScalable } from "../TopicName.ts"
+import {
+  findBacklog,
+  hasOpenTransaction,
+  isWaiting,
+  openBehindMarks,
+  requireClassic,
+  transactionWarning
+} from "./backlog.ts"
 import * as Client from "./client.ts"
 import * as Errors from "./errors.ts"
 import * as Flags from "./flags.ts"
 import { makePrinter } from "./printer.ts"
-import { compactedOnly, isEmpty, lastMessages, matcher, openReader, topicOf } from "./reading.ts"
+import { compactedOnly, isEmpty, lastMessages, lastOfSegments, matcher, openReader, topicOf } from "./reading.ts"
 import { counted } from "./table.ts"
 import { isMeant, parsePosition } from "./values.ts"
 
@@ -88,7 +96,10 @@ const warnIfMissed = <A extends Envelope, E>(deliveries: Stream.Stream<A, E>, fr
 }
 
 const deliveriesOf = Effect.fnUntraced(function*(input: Input) {
+  if (Option.exists(input.from, isMessageId)) yield* requireClassic(input.topic, "--from with an id", "give a time")
+  if (input.follow && Option.isSome(input.until)) yield* requireClassic(input.topic, "--until with --follow")
   if (Option.isSome(input.subscription)) {
+    yield* requireClassic(input.topic, "--subscription", "stats shows the backlog's size")
     const backlog = yield* Client.runAdmin("read", input, findBacklog(input.topic, input.subscription.value))
     if (!input.follow && hasOpenTransaction(backlog.stats)) yield* transactionWarning
     const reader = yield* openBehindMarks(input, backlog)
@@ -101,6 +112,11 @@ const deliveriesOf = Effect.fnUntraced(function*(input: Input) {
     if (from === "earliest") yield* warnOfCompacted(input)
     const deliveries = input.follow ? reader.deliveries : reader.deliveriesToEnd
     return isMessageId(from) ? warnIfMissed(deliveries, from) : deliveries
+  }
+  if (isScalable(input.topic)) {
+    const reader = yield* openReader(input, "earliest")
+    const found = yield* lastOfSegments(Stream.filter(reader.deliveriesToEnd, matcher(input)), input.last.value)
+    return Stream.concat(Stream.fromArray(found), input.follow ? reader.deliveries : Stream.empty)
   }
   const ends = yield* Effect.scoped(Effect.flatMap(openReader(input, "latest"), (reader) => reader.lastMessageIds))
   const found = yield* lastMessages(input, ends, input.last.value, matcher(input))
@@ -118,12 +134,18 @@ const deliveriesOf = Effect.fnUntraced(function*(input: Input) {
 const endAt = Effect.fnUntraced(function*<A extends Envelope, E>(deliveries: Stream.Stream<A, E>, input: Input) {
   if (Option.isNone(input.until)) return deliveries
   const until = input.until.value.getTime()
-  const partitions = Option.exists(input.from, isMessageId) ? 1 : (yield* PulsarClient.partitions(input.topic)).length
+  // Segments come and go, so a scalable topic is read to its end.
+  const partitions = isScalable(input.topic)
+    ? Infinity
+    : Option.exists(input.from, isMessageId)
+    ? 1
+    : (yield* PulsarClient.partitions(input.topic)).length
   const passed = new Set<string>()
   return deliveries.pipe(
     Stream.map((message) => {
-      if (message.publishTime > until) passed.add(message.topic)
-      return { message, isLater: passed.has(message.topic), isEnd: passed.size >= partitions }
+      const part = `${message.topic} ${message.messageId.segment}`
+      if (message.publishTime > until) passed.add(part)
+      return { message, isLater: passed.has(part), isEnd: passed.size >= partitions }
     }),
     Stream.takeWhile(({ isEnd }) => !isEnd),
     Stream.filter(({ isLater }) => !isLater),

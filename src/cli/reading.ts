@@ -71,7 +71,7 @@ const compactedOnlyOf = Effect.fnUntraced(function*(look: Look) {
 
 /** The messages that only the compacted topic still has. Other readers get none of them. */
 export const compactedOnly = (look: Look) =>
-  !TopicName.isPersistent(look.topic) ? Stream.empty : Stream.flatMap(
+  !TopicName.isPersistent(look.topic) || TopicName.isScalable(look.topic) ? Stream.empty : Stream.flatMap(
     Stream.fromArrayEffect(PulsarClient.partitions(look.topic)),
     (topic) => compactedOnlyOf({ ...look, topic }),
     { concurrency: 8 }
@@ -149,3 +149,18 @@ export const lastMessages = (
     }),
     (parts) => byTime(parts, ({ publishTime }) => publishTime).slice(-count)
   )
+
+/** As `lastMessages`, on a scalable topic. A reader can't start at an id there, so this takes all messages. */
+export const lastOfSegments = Effect.fnUntraced(function*<E>(wanted: Stream.Stream<Raw, E>, count: number) {
+  let found: Array<Raw> = []
+  const last = () =>
+    byTime(
+      [...Map.groupBy(found, ({ messageId }) => messageId.segment)].sort(([a], [b]) => a - b).map(([, own]) => own),
+      ({ publishTime }) => publishTime
+    ).slice(-count)
+  yield* Stream.runForEach(wanted, (message) =>
+    Effect.sync(() => {
+      if (message.isComplete && found.push(message) >= 2 * count) found = last()
+    }))
+  return last()
+})

@@ -6,7 +6,7 @@
 import * as Clock from "effect/Clock"
 import * as Effect from "effect/Effect"
 import * as PulsarAdmin from "../PulsarAdmin.ts"
-import { countClients } from "../PulsarAdmin/clients.ts"
+import { countClients, countConsumers } from "../PulsarAdmin/clients.ts"
 import * as TopicName from "../TopicName.ts"
 
 export interface Sample extends PulsarAdmin.Diagnosis {
@@ -52,14 +52,19 @@ const worstOf = (verdicts: ReadonlyArray<PulsarAdmin.Verdict>) => {
 
 const round = (rate: number): number => Math.abs(rate) < 10 ? Math.round(rate * 10) / 10 : Math.round(rate) || 0
 
-const consumersOf = (stats: PulsarAdmin.TopicStats, subscription: string) =>
+/** The id of a segment. One that was a classic topic has no id in its name, and keeps that name. */
+export const segmentIn = (name: string): number | string =>
+  TopicName.isScalable(name) ? Number(name.slice(name.lastIndexOf("-") + 1)) : name
+
+const consumersOf = (topic: string, stats: PulsarAdmin.TopicStats, subscription: string) =>
   Object.entries(Object.keys(stats.partitions).length > 0 ? stats.partitions : { "": stats }).flatMap(
     ([name, part]) => {
       const own: PulsarAdmin.SubscriptionStats | undefined = part.subscriptions[subscription]
       return own?.consumers?.map((consumer) => ({
         name: consumer.consumerName,
         address: consumer.address.replace(/^\//, ""),
-        partition: name === "" ? null : TopicName.partitionIn(name),
+        partition: name === "" || TopicName.isScalable(topic) ? null : TopicName.partitionIn(name),
+        ...(TopicName.isScalable(topic) && { segment: segmentIn(name) }),
         permits: consumer.availablePermits,
         unacknowledged: own.type.endsWith("Shared") ? consumer.unackedMessages : null,
         blocked: consumer.blockedConsumerOnUnackedMsgs,
@@ -77,15 +82,18 @@ export const reportOf = (
   messages?: ReadonlyMap<string, number | undefined>
 ) => {
   const seconds = Math.max(0.001, (at - (before?.at ?? 0)) / 1000)
-  // A counter restarts when a broker loads the topic, so a smaller value gives no rate.
+  const isScalable = TopicName.isScalable(topic)
+  const parts = stats === undefined ? 0 : Object.keys(stats.partitions).length + stats.missingPartitions.length
+  // A counter restarts when a broker loads the topic, so a smaller value gives no rate. A scalable topic has no counters.
   const rate = (now = 0, then: number | undefined, otherwise = 0) =>
-    round(then === undefined || now < then ? otherwise : (now - then) / seconds)
+    round(isScalable || then === undefined || now < then ? otherwise : (now - then) / seconds)
   const old = before?.stats
   const verdictsOf = Map.groupBy(verdicts, ({ subscription }) => subscription)
   return {
     topic,
     time: new Date(at).toISOString(),
-    partitions: stats === undefined ? 0 : Object.keys(stats.partitions).length + stats.missingPartitions.length,
+    partitions: isScalable ? 0 : parts,
+    ...(isScalable && { segments: parts }),
     producers: stats === undefined ? 0 : countClients(stats, ({ publishers }) => publishers.length),
     storageSize: stats?.storageSize ?? 0,
     rateIn: rate(stats?.msgInCounter, old?.msgInCounter, stats?.msgRateIn),
@@ -116,8 +124,8 @@ export const reportOf = (
         state,
         reason: message,
         cause: findings.find(({ subscription }) => subscription === name)?.cause ?? null,
-        consumerCount: countClients(stats, ({ subscriptions }) => subscriptions[name]?.consumers?.length ?? 0),
-        consumers: consumersOf(stats, name)
+        consumerCount: countConsumers(stats, name),
+        consumers: consumersOf(topic, stats, name)
       }
     }),
     findings

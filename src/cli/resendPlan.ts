@@ -10,7 +10,7 @@ import { compactionSubscription } from "../PulsarAdmin/verdict.ts"
 import * as TopicName from "../TopicName.ts"
 import type { Letter } from "./letterList.ts"
 import { keepsMessages } from "./policyText.ts"
-import { counted, fullName, shortName } from "./table.ts"
+import { counted, fullName, letterBaseOf, shortName } from "./table.ts"
 
 export interface Route {
   /** The dead letter topic. */
@@ -43,7 +43,10 @@ export const lookAtTarget = Effect.fnUntraced(
     const stats = yield* topics.stats(topic)
     if (stats.missingPartitions.length > 0) return `no broker serves ${shortName(stats.missingPartitions[0])}`
     const parts = Object.keys(stats.partitions).length > 0 ? Object.values(stats.partitions) : [stats]
-    const isEverywhere = (name: string) => parts.every(({ subscriptions }) => Object.hasOwn(subscriptions, name))
+    const isEverywhere = (name: string) =>
+      stats.uncoveredSegments === undefined
+        ? parts.every(({ subscriptions }) => Object.hasOwn(subscriptions, name))
+        : stats.uncoveredSegments[name]?.length === 0
     const subscriptions = Object.keys(stats.subscriptions).sort()
       .filter((name) => stats.subscriptions[name].durable && name !== compactionSubscription)
     const everywhere = subscriptions.filter(isEverywhere)
@@ -69,7 +72,7 @@ export const lookAtTarget = Effect.fnUntraced(
  * of several topics names its retry topic after the first topic.
  */
 export const candidatesOf = ({ originSubscription, originTopic }: Waiting, route: Route): ReadonlyArray<string> => {
-  const origin = originTopic && TopicName.baseOf(originTopic)
+  const origin = originTopic && letterBaseOf(TopicName.baseOf(originTopic))
   const names = route.to !== undefined ? [route.to] : !route.toRetry ? [originTopic] : [
     origin?.endsWith("-RETRY") ? origin : origin && originSubscription && `${origin}-${originSubscription}-RETRY`,
     /^.*(?=-DLQ$)/.exec(TopicName.baseOf(route.topic))?.[0].concat("-RETRY")

@@ -12,7 +12,7 @@ import { compareEntries, type MessageId } from "../MessageId.ts"
 import * as PulsarAdmin from "../PulsarAdmin.ts"
 import * as TopicName from "../TopicName.ts"
 import { countOf, entryOf, planDrop } from "./ackByIds.ts"
-import { type Backlog, findBacklog, isWaiting, openBehindMarks, protectSystem } from "./backlog.ts"
+import { type Backlog, findBacklog, isWaiting, openBehindMarks, protectSystem, requireClassic } from "./backlog.ts"
 import { carryOut, type Choices } from "./change.ts"
 import * as Client from "./client.ts"
 import { type Copy, copyOf, makeLetterCopier } from "./copies.ts"
@@ -111,6 +111,7 @@ const planLetters = Effect.fnUntraced(function*(input: Input, found: ReadonlyArr
   if (TopicName.baseOf(topic) === source || !TopicName.isPersistent(topic)) {
     return yield* Errors.usage("--to must be another topic, and a persistent one")
   }
+  yield* requireClassic(topic, "--to", "the broker may delete letters there")
   const policy: Policy.Policy = {
     topic,
     retryTopic,

@@ -12,7 +12,7 @@ import * as Flags from "./flags.ts"
 import { findNotes, type Note } from "./notes.ts"
 import * as Output from "./output.ts"
 import { size } from "./progress.ts"
-import { countMessages, type Report, reportOf, sample, stateNames } from "./report.ts"
+import { countMessages, type Report, reportOf, sample, segmentIn, stateNames } from "./report.ts"
 import { counted, table } from "./table.ts"
 
 export const namespaces = Command.make("namespaces", {
@@ -92,13 +92,13 @@ const subscriptionTable = ({ subscriptions }: Report) =>
     ])
   )
 
-const consumerTable = ({ subscriptions, time }: Report) => {
+const consumerTable = ({ segments, subscriptions, time }: Report) => {
   const rows = subscriptions.flatMap(({ consumers, name }) =>
     consumers.map((one) => [
       name,
       one.name,
       one.address,
-      one.partition ?? "",
+      one.segment ?? one.partition ?? "",
       one.permits,
       one.unacknowledged ?? "",
       one.lastAcknowledged === null
@@ -106,7 +106,15 @@ const consumerTable = ({ subscriptions, time }: Report) => {
         : `${Math.max(0, Math.round((Date.parse(time) - Date.parse(one.lastAcknowledged)) / 1000))} s ago`
     ])
   )
-  const head = ["SUBSCRIPTION", "CONSUMER", "ADDRESS", "PARTITION", "PERMITS", "UNACKED", "LAST ACK"]
+  const head = [
+    "SUBSCRIPTION",
+    "CONSUMER",
+    "ADDRESS",
+    segments === undefined ? "PARTITION" : "SEGMENT",
+    "PERMITS",
+    "UNACKED",
+    "LAST ACK"
+  ]
   return rows.length === 0 ? [] : table(head, rows)
 }
 
@@ -114,6 +122,8 @@ const findingLines = (report: Report) =>
   report.findings.map(({ cause, message, partitions, subscription }) => {
     const where = partitions.length < report.partitions
       ? ` (partition ${partitions.map(TopicName.partitionIn).join(", ")})`
+      : partitions.length < (report.segments ?? 0)
+      ? ` (segment ${partitions.map(segmentIn).join(", ")})`
       : ""
     const isFull = subscription === undefined && cause === "blocked"
     return `${subscription ?? "the topic"} ${isFull ? "is full" : "is stalled"}${where}: ${message}`
@@ -130,6 +140,7 @@ const statsLines = (report: Report, notes: ReadonlyArray<Note>): ReadonlyArray<s
       report.topic,
       [
         ...report.partitions > 0 ? [counted(report.partitions, "partition")] : [],
+        ...report.segments === undefined ? [] : [counted(report.segments, "segment")],
         counted(report.producers, "producer"),
         `${size(report.storageSize)} stored`
       ].join(", "),
@@ -172,7 +183,8 @@ export const stats = Command.make("stats", {
       const notes = yield* findNotes(last.topic, last.stats)
       if (input.json) yield* Output.printJson([{ ...report, notes }])
       else if (
-        last.stats !== undefined && last.stats.missingPartitions.length < Math.max(1, report.partitions)
+        last.stats !== undefined &&
+        last.stats.missingPartitions.length < Math.max(1, report.segments ?? report.partitions)
       ) yield* Output.print(statsLines(report, notes))
       yield* requireBroker(report)
     })

@@ -13,7 +13,8 @@ import * as PulsarAdmin from "../PulsarAdmin.ts"
 import { isFuture } from "../PulsarAdmin/storage.ts"
 import { compactionSubscription } from "../PulsarAdmin/verdict.ts"
 import type { PulsarError } from "../PulsarError.ts"
-import { hasOpenTransaction, protectSystem, statsWith } from "./backlog.ts"
+import { isScalable } from "../TopicName.ts"
+import { hasOpenTransaction, protectSystem, requireClassic, statsWith } from "./backlog.ts"
 import { changeFlags, type Outcome, planned, printDone, unless } from "./change.ts"
 import * as Client from "./client.ts"
 import { countLeft, describeAmount, entries, type Move, type MovePlan, planMove } from "./cursorPlan.ts"
@@ -118,6 +119,7 @@ const change = <To extends Move["to"]>(command: "reset" | "skip" | "unsubscribe"
     planned(input, function*({ subscriptions }) {
       const { subscription, topic } = input
       yield* protectSystem(subscription, input.allowSystem)
+      if (isMessageId(intent.move.to)) yield* requireClassic(topic, "--to with an id", "give a time")
       const stats = yield* statsWith(topic, subscription)
       const backlogBefore = stats.subscriptions[subscription].msgBacklog
       const plan = yield* withEntries(
@@ -180,6 +182,7 @@ export const skip = Command.make(
   },
   Effect.fnUntraced(function*(input) {
     const { count, olderThan, subscription, topic } = input
+    if (!input.all) yield* requireClassic(topic, "skipping a part of a backlog", "pass --all, or reset to a time")
     if (input.id.length > 0) {
       const facts = yield* Client.run("skip", input, () => skipIds(input))
       if (facts !== undefined) yield* printDone(input, facts, yield* Client.runAdmin("skip", input, outcomeOf(input)))
@@ -245,11 +248,11 @@ export const unsubscribe = Command.make(
     change("unsubscribe", input, {
       move: { to: "latest", rewinds: false },
       summary: (subject) => `delete ${subject}`,
-      onConsumers: "must stop first, or be disconnected by --force",
+      onConsumers: isScalable(input.topic) ? "must stop first" : "must stop first, or be disconnected by --force",
       apply: (subscriptions) =>
         Effect.catchIf(
           subscriptions.delete(input.topic, input.subscription, { force: input.force }),
-          PulsarAdmin.isConflict,
+          (error) => PulsarAdmin.isConflict(error) && !isScalable(input.topic),
           ({ reason }) => Errors.failure(`${reason.message}; stop the consumers, or pass --force`, reason)
         )
     })

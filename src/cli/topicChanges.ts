@@ -6,11 +6,11 @@ import * as Flag from "effect/cli/Flag"
 import * as Effect from "effect/Effect"
 import * as Option from "effect/Option"
 import * as PulsarAdmin from "../PulsarAdmin.ts"
-import { countClients } from "../PulsarAdmin/clients.ts"
+import { countConnected } from "../PulsarAdmin/clients.ts"
 import { systemTopic } from "../PulsarAdmin/topics.ts"
 import { compactionSubscription } from "../PulsarAdmin/verdict.ts"
 import * as TopicName from "../TopicName.ts"
-import { protectSystem, requireAllPartitions } from "./backlog.ts"
+import { protectSystem, requireAllPartitions, requireClassic } from "./backlog.ts"
 import { changeFlags, changeJson, dryRun, planned, unless } from "./change.ts"
 import * as Client from "./client.ts"
 import { planMove } from "./cursorPlan.ts"
@@ -23,12 +23,6 @@ const common = { topic: Flags.topic, json: changeJson, ...Flags.adminConnection 
 
 const partitionCount = (name: string, description: string) =>
   Flag.withDescription(Flags.wholeNumber(name, 1, 100_000, "expected a whole number from 1 to 100000"), description)
-
-const connected = (stats: PulsarAdmin.TopicStats): number =>
-  Object.keys(stats.subscriptions).reduce(
-    (sum, name) => sum + countClients(stats, ({ subscriptions }) => subscriptions[name]?.consumers?.length ?? 0),
-    countClients(stats, ({ publishers }) => publishers.length)
-  )
 
 /** What each subscription loses when the topic's messages before a position go. Fails when it can't see all partitions. */
 export const lossesOf = Effect.fnUntraced(
@@ -49,7 +43,12 @@ export const lossesOf = Effect.fnUntraced(
 
 export const create = Command.make(
   "create",
-  { ...common, partitions: Flag.optional(partitionCount("partitions", "The partitions. Default: none")), dryRun },
+  {
+    ...common,
+    partitions: Flag.optional(partitionCount("partitions", "The partitions. Default: none")),
+    segments: Flag.optional(partitionCount("segments", "The first segments of a topic:// name. Default: 1")),
+    dryRun
+  },
   (input) =>
     Client.runAdmin(
       "create",
@@ -57,10 +56,18 @@ export const create = Command.make(
       planned({ ...input, yes: true }, function*({ topics }) {
         const { topic } = input
         const partitions = Option.getOrElse(input.partitions, () => 0)
+        const isScalable = TopicName.isScalable(topic)
+        if (Option.isSome(isScalable ? input.partitions : input.segments)) {
+          return yield* Errors.usage("--segments is for a topic:// name, and --partitions for any other")
+        }
+        const segments = isScalable ? Option.getOrElse(input.segments, () => 1) : undefined
+        const parts = segments === undefined
+          ? partitions > 0 && counted(partitions, "partition")
+          : counted(segments, "segment")
         return {
-          summary: `create ${topic}${partitions === 0 ? "" : ` with ${counted(partitions, "partition")}`}`,
-          facts: { topic, partitions },
-          act: topics.create(topic, { partitions }),
+          summary: `create ${topic}${parts ? ` with ${parts}` : ""}`,
+          facts: { topic, partitions, segments },
+          act: topics.create(topic, { partitions, segments }),
           check: unless(topics.exists(topic), `${topic} does not exist`)
         }
       })
@@ -76,10 +83,7 @@ export const subscribe = Command.make(
   {
     ...common,
     subscription: Flags.subscription("The new subscription"),
-    at: Flag.withDefault(
-      Flags.position("at", "Its first message, by default the next one that is sent"),
-      "latest" as const
-    ),
+    at: Flag.optional(Flags.position("at", "Its first message, by default the next one that is sent")),
     allowSystem: Flags.allowSystem,
     dryRun
   },
@@ -88,12 +92,19 @@ export const subscribe = Command.make(
       "subscribe",
       input,
       planned({ ...input, yes: true }, function*({ subscriptions, topics }) {
-        const { at, subscription, topic } = input
+        const { subscription, topic } = input
+        const at = Option.getOrElse(input.at, () => TopicName.isScalable(topic) ? undefined : "latest" as const)
+        if (typeof at === "object") {
+          yield* requireClassic(topic, "--at with a time or an id", "subscribe, and then reset")
+        }
         yield* protectSystem(subscription, input.allowSystem)
         // Check that the topic exists, or the broker would create a mistyped one.
-        yield* topics.stats(topic)
+        const stats = yield* topics.stats(topic)
+        const place = typeof at === "object" ? at.toJSON() : at ?? "the start of the active segments"
         return {
-          summary: `create subscription ${subscription} of ${topic} at ${typeof at === "string" ? at : at.toJSON()}`,
+          summary: TopicName.isScalable(topic) && Object.hasOwn(stats.subscriptions, subscription)
+            ? `keep subscription ${subscription} of ${topic} where it is, also without a consumer,`
+            : `create subscription ${subscription} of ${topic} at ${place}`,
           details: ["the broker keeps its messages until a consumer acknowledges them"],
           facts: { topic, subscription },
           act: subscriptions.create(topic, subscription, { at }),
@@ -106,7 +117,10 @@ export const subscribe = Command.make(
     )
 ).pipe(
   Command.withShortDescription("Create a subscription"),
-  Command.withDescription("Create a subscription without a consumer, so that the broker keeps messages for it."),
+  Command.withDescription(
+    "Create a subscription without a consumer, so that the broker keeps messages for it. On a scalable topic it begins by " +
+      "default at the start of the active segments, and an existing one is protected from losing its backlog."
+  ),
   Command.withExamples([{
     command: "effect-pulsar subscribe orders -s audit --at earliest",
     description: "Keep everything"
@@ -122,6 +136,7 @@ export const partitions = Command.make(
       input,
       planned(input, function*({ topics }) {
         const { to, topic } = input
+        yield* requireClassic(topic, "partitions", "use topic split")
         const before = yield* topics.partitions(topic)
         if (before === 0) {
           return yield* Errors.failure(`${topic} has no partitions, and can't get any; create a new topic`)
@@ -159,7 +174,8 @@ export const unload = Command.make(
       input,
       planned(input, function*({ topics }) {
         const { topic } = input
-        const clients = connected(yield* topics.stats(topic))
+        yield* requireClassic(topic, "unload")
+        const clients = countConnected(yield* topics.stats(topic))
         return {
           summary: `unload ${topic}`,
           details: [
@@ -200,7 +216,7 @@ export const deleteTopic = Command.make(
           return yield* Errors.usage(`${topic} is a system topic`)
         }
         const stats = yield* topics.stats(topic)
-        const clients = connected(stats)
+        const clients = countConnected(stats)
         if (clients > 0 && !force) {
           return yield* Errors.failure(
             `${counted(clients, "client is", "clients are")} connected; stop them, or pass --force`

@@ -8,6 +8,7 @@ import * as Option from "effect/Option"
 import * as Schema from "effect/Schema"
 import * as PulsarAdmin from "../PulsarAdmin.ts"
 import * as TopicName from "../TopicName.ts"
+import { requireClassic } from "./backlog.ts"
 import { changeFlags, planned, unless } from "./change.ts"
 import * as Client from "./client.ts"
 import * as Errors from "./errors.ts"
@@ -76,6 +77,7 @@ const names = (topics: ReadonlyArray<string>): string =>
   [...new Set(topics.map(TopicName.baseOf))].map(shortName).join(", ")
 
 const show = Effect.fnUntraced(function*({ json, only }: Input) {
+  if (Option.isSome(only)) yield* requireClassic(only.value, "transactions", "its coordinators are not listed")
   const isWanted = (topic: string) =>
     Option.exists(only, (name) => [topic, TopicName.baseOf(topic)].includes(fullName(name)))
   const all = (yield* list(yield* PulsarAdmin.PulsarAdmin))

@@ -33,14 +33,25 @@ export const parseDuration = (text: string): number | undefined => {
   return text === "" || rest !== "" || Number.isNaN(millis) ? undefined : Math.round(millis)
 }
 
-/** `LEDGER:ENTRY`, then the partition, then the index in a batch. The id of a chunked message is `FIRST;LAST` or `FIRST..LAST`. */
+/** `LEDGER:ENTRY`, then the partition, then the index in a batch. The id of a chunked message is `FIRST;LAST` or `FIRST..LAST`.
+ * On a scalable topic `@SEGMENT` follows. */
 export const parseId = (text: string): MessageId | undefined => {
+  const [, classic, segment = -1] = /^(.*?)(?:@(\d{1,9}))?$/s.exec(text.trim())!
   const match = /^(?:(\d{1,18}):(\d{1,18}):-?\d+(?:;|\.\.))?(\d{1,19}):(\d{1,19})(?::(-1|\d{1,9})(?::(-1|\d{1,9}))?)?$/
-    .exec(text.trim())
+    .exec(classic)
   if (match === null) return undefined
   const [, firstLedger, firstEntry, ledger, entry, partition = -1, index = -1] = match
   const first = firstLedger === undefined ? undefined : { ledgerId: BigInt(firstLedger), entryId: BigInt(firstEntry) }
-  return new MessageId(BigInt(ledger), BigInt(entry), Number(partition), Number(index), 0, undefined, first)
+  return new MessageId(
+    BigInt(ledger),
+    BigInt(entry),
+    Number(partition),
+    Number(index),
+    0,
+    undefined,
+    first,
+    Number(segment)
+  )
 }
 
 /** Formats an id without the `;` of a chunked id, at which a shell would end the command. */
@@ -53,6 +64,7 @@ export const formatId = (id: MessageId): string => String(id).replace(";", "..")
 export const isMeant = (typed: MessageId, id: MessageId): boolean =>
   [id, id.firstChunk].some((entry) => entry !== undefined && compareEntries(typed, entry) === 0) &&
   (typed.partition < 0 || id.partition < 0 || typed.partition === id.partition) &&
+  (typed.segment < 0 || id.segment < 0 || typed.segment === id.segment) &&
   (typed.batchIndex < 0 || typed.batchIndex === id.batchIndex)
 
 /** A time in ISO 8601. A time without a zone is local. */

@@ -5,7 +5,9 @@ import { Effect, Exit, Scope } from "effect"
 import { afterAll, beforeAll, describe } from "vitest"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { migrations } from "../conformance/migrations.ts"
+import { admin } from "./admin.ts"
 import { ofTestBroker5, type ScalableBroker } from "./broker.ts"
+import { commands } from "./cli.ts"
 import { consuming } from "./consuming.ts"
 import { layouts } from "./layouts.ts"
 import { reading } from "./reading.ts"
@@ -29,6 +31,8 @@ describe.concurrent("side by side", () => {
   migrations("migrations on the TestBroker", () => broker)
   layouts("layouts on the TestBroker", () => broker)
   sending("sending on the TestBroker", () => broker)
+  admin("the admin client on the TestBroker", () => broker)
+  commands("the command line on the TestBroker", () => broker)
   consuming("consuming on the TestBroker", () => broker)
   reading("reading on the TestBroker", () => broker)
 })

@@ -3,7 +3,9 @@
  */
 import { afterAll, beforeAll, describe, inject } from "vitest"
 import { type RunningBroker, startBroker } from "../pulsar/broker.ts"
+import { admin } from "./admin.ts"
 import { ofPulsar5, type ScalableBroker } from "./broker.ts"
+import { commands } from "./cli.ts"
 import { consuming } from "./consuming.ts"
 import { layouts } from "./layouts.ts"
 import { reading } from "./reading.ts"
@@ -30,6 +32,8 @@ describe.skipIf("missing" in inject("broker"))("a real Pulsar 5", () => {
     layouts("layouts on Pulsar", () => broker)
     consuming("consuming on Pulsar", () => broker)
     reading("reading on Pulsar", () => broker)
+    admin("the admin client on Pulsar", () => broker)
+    commands("the command line on Pulsar", () => broker)
     transactions("transactions on Pulsar", () => broker)
     sending("sending on Pulsar", () => broker)
   })
