@@ -9,7 +9,7 @@ import { FrameSplitter } from "../../src/Protocol/frameSplitter.ts"
 import type { BaseCommand } from "../../src/Protocol/PulsarApiGenerated.js"
 import { type CommandName, nameOf } from "../../src/testing/internal/script.ts"
 
-type Rule = (forward: () => void, cut: () => void) => void
+type Rule = (forward: () => void, cut: () => void, frame: Frame.Frame) => void
 
 export type Tap = Effect.Success<ReturnType<typeof tap>>
 
@@ -20,6 +20,7 @@ export const tap = Effect.fnUntraced(function*(
   const { hostname, port } = new URL(serviceUrl)
   const passed: Array<{ readonly name: CommandName; readonly command: BaseCommand }> = []
   const rules = new Map<CommandName, Rule>()
+  const lastingRules = new Map<CommandName, Rule>()
   const sockets = new Set<Net.Socket>()
   const pump = (from: Net.Socket, to: Net.Socket) => {
     const splitter = new FrameSplitter()
@@ -37,9 +38,9 @@ export const tap = Effect.fnUntraced(function*(
           passed.push({ name, command })
           to.write(whole)
         }
-        const rule = rules.get(name) ?? forward
+        const rule = rules.get(name) ?? lastingRules.get(name) ?? forward
         rules.delete(name)
-        rule(forward, cut)
+        rule(forward, cut, decoded.success)
       }))
   }
   const server = Net.createServer((client) => {
@@ -70,6 +71,10 @@ export const tap = Effect.fnUntraced(function*(
   ).pipe(Layer.provide(NodeTransport.layer))
   return {
     client: yield* Effect.provide(PulsarClient.make({ serviceUrl, ...options }), transport),
+    /** For a client that is led here in another way. */
+    url: `pulsar://${own.host}:${own.port}`,
+    /** Decides about each command of this name, until it is called without a rule. */
+    onEach: (name: CommandName, rule?: Rule) => void (rule ? lastingRules.set(name, rule) : lastingRules.delete(name)),
     /** Cuts the client off for good, as a crash of its process does. */
     stop,
     /** The names of the commands that have passed, in both directions. */
