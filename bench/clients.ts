@@ -3,6 +3,7 @@
  */
 import { cpSync, globSync, mkdirSync } from "node:fs"
 import { basename, delimiter, join, resolve } from "node:path"
+import { javaV5Args } from "../test/interop/peers.ts"
 import { javaCommand, maven, run } from "../test/pulsar/cache.ts"
 import type { Client, Command } from "./table.ts"
 
@@ -16,6 +17,8 @@ const javaClasses: Record<Driver, string> = { bytes: "Bytes", service: "Service"
 export interface Clients {
   /** Java first, because the other rows are compared with it. */
   readonly peers: (driver: Driver) => ReadonlyArray<Client>
+  /** The typed service on a scalable topic, if Java is there. Built on demand, because it needs the jars of Pulsar 5. */
+  readonly javaV5: () => Promise<ReadonlyArray<Client>>
   /** This checkout, and those that are measured beside it. */
   readonly own: (driver: Driver) => ReadonlyArray<Client>
   /** The typed service of this checkout with `effect-pulsar/promises`. */
@@ -76,6 +79,11 @@ export const buildClients = async (checkouts: ReadonlyArray<string>): Promise<Cl
       ...java === undefined ? [] : [{ label: "Java", command: [...java, javaClasses[driver]] }],
       ...go === undefined || driver !== "bytes" ? [] : [{ label: "Go", command: [go] }]
     ],
+    javaV5: async () => {
+      const sources = ["Service", "v5/ScalableService"].map((name) => join(root, `bench/drivers/java/${name}.java`))
+      const args = await optional("Java v5", () => javaV5Args(...sources))
+      return args === undefined ? [] : [{ label: "Java", command: [javaCommand(), ...args, "ScalableService"] }]
+    },
     own: (driver) =>
       [{ label: "effect-pulsar", folder: drivers }, ...others].map(({ folder, label }) => ({
         label,

@@ -11,19 +11,27 @@ import { exec } from "../test/pulsar/cache.ts"
 import { compareBytes } from "./bytesWorkloads.ts"
 import { buildClients, type Settings } from "./clients.ts"
 import { compareScale } from "./scaleWorkloads.ts"
+import { compareSegments } from "./segmentWorkloads.ts"
 import { compareServices } from "./serviceWorkloads.ts"
 import { type Command, printHeader } from "./table.ts"
 
 const { values: args } = parseArgs({
   options: {
-    tables: { type: "string", default: "service,stub,real,scale" },
+    tables: { type: "string", default: "service,stub,real,scale,segments" },
     only: { type: "string", default: "" },
     rounds: { type: "string", default: "5" },
     scale: { type: "string", default: "1" },
     "max-pending": { type: "string", default: "1000" },
+    url: { type: "string" },
+    "admin-url": { type: "string" },
     beside: { type: "string", multiple: true, default: [] }
   }
 })
+
+const { "admin-url": adminUrl, url: serviceUrl } = args
+if ((serviceUrl === undefined) !== (adminUrl === undefined)) {
+  throw new Error("give both --url and --admin-url, or neither")
+}
 
 const tables = args.tables.split(",")
 const settings: Settings = {
@@ -80,6 +88,13 @@ if (tables.includes("scale")) {
     }
   })
   await compareScale(settings, broker).finally(() => broker.stop())
+}
+if (tables.includes("segments")) {
+  const broker = serviceUrl && adminUrl
+    ? { serviceUrl, adminUrl, stop: async () => {} }
+    : await startBroker({ version: "5.0.1" })
+  printHeader("A typed service on segments")
+  await compareSegments(settings, broker).finally(() => broker.stop())
 }
 const { stubBroker } = settings.clients
 if (tables.includes("stub") && stubBroker !== undefined) await compareOnStub(stubBroker)

@@ -39,6 +39,13 @@ export class Results {
     if (!runs.includes(undefined)) runs.push(await runDriver(command))
   }
 
+  cpuRatio(label: string, base: string): string {
+    const [runs, baseRuns] = [this.runs.get(label), this.runs.get(base)]
+    return isWhole(runs) && isWhole(baseRuns)
+      ? (median(runs, "cpu_s") / median(baseRuns, "cpu_s")).toFixed(2)
+      : "unknown"
+  }
+
   print(workload: string, count: number): void {
     const java = this.runs.get("Java")
     for (const [i, [label, runs]] of [...this.runs].entries()) {

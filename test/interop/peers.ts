@@ -7,10 +7,12 @@ import * as Effect from "effect/Effect"
 import { spawn } from "node:child_process"
 import { createHash } from "node:crypto"
 import { readFile } from "node:fs/promises"
-import { join } from "node:path"
+import { devNull } from "node:os"
+import { delimiter, join } from "node:path"
 import { fileURLToPath } from "node:url"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { cached, exec, javaCommand, maven, requireJava, run } from "../pulsar/cache.ts"
+import { ensureJars } from "../pulsar/versions.ts"
 
 /** What `produce` prints of a message. */
 export interface ProducedLine {
@@ -90,6 +92,16 @@ export const javaTransactions = async (
 export const spawnJava = async (program: string, ...args: ReadonlyArray<string>) => {
   const log = `-Dorg.slf4j.simpleLogger.defaultLogLevel=${process.env["JAVA_LOG"] ?? "off"}`
   return spawn(javaCommand(), [...await javaArgs(), log, program, ...args], { stdio: ["pipe", "pipe", "inherit"] })
+}
+
+/** Compiles programs for the Java v5 client, which is among the jars of Pulsar 5. Gives the arguments of `java` that find them. */
+export const javaV5Args = async (...sources: ReadonlyArray<string>): Promise<ReadonlyArray<string>> => {
+  await requireJava(17)
+  const jars = join(await ensureJars("5.0.1"), "lib", "*")
+  const classes = await cached(`interop-v5-${await hashOf(...sources)}`, async (dir) => {
+    await run(javaCommand("javac"), ["-proc:none", "-cp", jars, "-d", dir, ...sources])
+  })
+  return ["-Dlog4j2.level=off", `-Djava.util.logging.config.file=${devNull}`, "-cp", classes + delimiter + jars]
 }
 
 const javaArgs = async (): Promise<ReadonlyArray<string>> => {

@@ -1,0 +1,37 @@
+/**
+ * The typed service by key on four segments of a scalable topic, beside the same work on four partitions of the same broker.
+ */
+import { randomUUID } from "node:crypto"
+import { admin } from "../test/pulsar/admin.ts"
+import type { RunningBroker } from "../test/pulsar/broker.ts"
+import { keepingNamespace, ofPulsar5 } from "../test/scalable/broker.ts"
+import type { Settings } from "./clients.ts"
+import { Results } from "./table.ts"
+
+export const compareSegments = async (
+  { clients, rounds, scale }: Settings,
+  { adminUrl, serviceUrl }: Pick<RunningBroker, "adminUrl" | "serviceUrl">
+) => {
+  const broker = await ofPulsar5(serviceUrl, adminUrl)
+  const count = Math.ceil(100_000 * scale)
+  const results = Object.entries({ produce: new Results(), consume: new Results() })
+  const own = clients.own("service")[0].command
+  const drivers = [
+    ...(await clients.javaV5()).map((java) => ({ ...java, isScalable: true })),
+    { label: "4 partitions", command: own, isScalable: false },
+    { label: "4 segments", command: own, isScalable: true }
+  ]
+  for (let round = 0; round < rounds; round++) {
+    for (const { command, isScalable, label } of drivers) {
+      const topic = `${isScalable ? "topic" : "persistent"}://${keepingNamespace}/bench-${randomUUID()}`
+      await (isScalable ? broker.createScalable : broker.createPartitionedTopic)(topic, 4)
+      for (const [mode, result] of results) {
+        await result.measure(label, [...command, serviceUrl, topic, `${mode}-by-key`, "json", String(count)])
+      }
+      await (isScalable ? broker.deleteScalable(topic, true) : admin(adminUrl).deleteTopic(topic, true))
+    }
+  }
+  for (const [mode, result] of results) result.print(`${mode} JSON by key`, count)
+  const ratios = results.map(([mode, result]) => `${result.cpuRatio("4 segments", "4 partitions")} to ${mode}`)
+  console.log(`\nThe CPU on segments to that on partitions: ${ratios.join(", ")}.`)
+}
