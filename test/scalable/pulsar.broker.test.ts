@@ -4,9 +4,11 @@
 import { afterAll, beforeAll, describe, inject } from "vitest"
 import { type RunningBroker, startBroker } from "../pulsar/broker.ts"
 import { admin } from "./admin.ts"
+import { besideJava } from "./besideJava.ts"
 import { ofPulsar5, type ScalableBroker } from "./broker.ts"
 import { commands } from "./cli.ts"
 import { consuming } from "./consuming.ts"
+import { java } from "./java.ts"
 import { layouts } from "./layouts.ts"
 import { reading } from "./reading.ts"
 import { sending } from "./sending.ts"
@@ -34,6 +36,8 @@ describe.skipIf("missing" in inject("broker"))("a real Pulsar 5", () => {
     reading("reading on Pulsar", () => broker)
     admin("the admin client on Pulsar", () => broker)
     commands("the command line on Pulsar", () => broker)
+    java("with the Java client", () => broker)
+    besideJava("across a change, beside the Java client", () => broker)
     transactions("transactions on Pulsar", () => broker)
     sending("sending on Pulsar", () => broker)
   })

@@ -12,11 +12,13 @@ export type Suite = (title: string, getBroker: () => ScalableBroker) => void
 
 type Body = (broker: ScalableBroker) => Effect.Effect<unknown, unknown, PulsarClient.PulsarClient | Scope.Scope>
 
+export const runsSlowTests = process.env["SCALABLE"] === "all"
+
 /** `slow` is for a test that waits for a real broker's timers, or runs for long. Only `npm run test:scalable` runs those. */
 export const testsOn = (getBroker: () => ScalableBroker) => {
   const within = (millis: number) => (title: string, body: Body, options?: Omit<PulsarClient.Options, "serviceUrl">) =>
     testOn(getBroker, millis)(title, () => body(getBroker()), options)
-  return { test: within(90_000), slow: process.env["SCALABLE"] === "all" ? within(1_200_000) : () => {} }
+  return { test: within(90_000), slow: runsSlowTests ? within(1_200_000) : () => {} }
 }
 
 export const scalableName = (namespace = keepingNamespace) => `topic://${namespace}/t-${randomUUID()}`
