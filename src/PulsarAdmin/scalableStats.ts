@@ -36,6 +36,8 @@ const asClassic = (stats: Answers.ScalableStats, now: number): Call<Answers.Part
         ...own,
         ...timesOf(own),
         msgThroughputOut: own.byteRateOut,
+        // The broker's count can be negative after a consumer has left.
+        unackedMessages: Math.max(0, Number(own.unackedMessages) || 0),
         earliestMsgPublishTimeInBacklog: age >= 0 ? now - age * 1000 : 0,
         consumers: own.consumers.map((one) => ({ ...one, ...timesOf(one) }))
       }

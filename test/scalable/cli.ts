@@ -131,7 +131,10 @@ export const commands: Suite = (title, getBroker) =>
         assertWhole(yield* lines(`read ${name} --from ${between}`), keyed(10, 4, 10))
         assertWhole(yield* lines(`read ${name} --until ${between}`), keyed(10, 4))
         assert.deepStrictEqual(yield* lines(`read ${name} --last 3 --key key1`), ["key1:9", "key1:13", "key1:17"])
-        assertWhole(yield* lines(`consume ${name} -s s -n 20`), keyed(20, 4))
+        const { stderr, stdout } = yield* inTime("consume", (yield* begin(`consume ${name} -s s -n 20`)).ended)
+        assertWhole(String(stdout).trim().split("\n"), keyed(20, 4))
+        assert.include(stderr, `effect-pulsar subscribe ${name} -s s`)
+        assert.notInclude(stderr, "PulsarAdmin")
         const { messageId } = all[15]
         const claims = yield* json(`claim show ${name} --store ${yield* claimStore} --message-id ${messageId}`)
         assert.deepStrictEqual(claims.map((one) => one.messageId), [messageId])
