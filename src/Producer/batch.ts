@@ -79,9 +79,10 @@ export class KeyedBatches implements BatchCollector {
   takeAll(): ReadonlyArray<TakenBatch> {
     const taken: Array<TakenBatch> = []
     for (const batch of this.batches.values()) {
-      taken.push(batch.take(true)!)
+      if (batch.count > 0) taken.push(batch.take(true)!)
     }
-    this.batches = new Map()
+    // Buckets are few, and each keeps its container, which knows how large a buffer it needs.
+    if (this.byKey) this.batches = new Map()
     this.count = 0
     this.bytes = 0
     return taken.sort((a, b) => a.lastSequenceId - b.lastSequenceId)

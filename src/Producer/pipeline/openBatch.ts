@@ -69,8 +69,8 @@ export class OpenBatch {
   /** Adds a single send that bypassed the wait queue. Its memory must already be reserved. */
   addSingle(item: Item, resume: Resume<SendReceipt>): void {
     // Single sends in one batch share a send group, and so a timeout. With key-based batching each needs its own group,
-    // because they end up in different entries.
-    if (this.singles === undefined || this.container instanceof KeyedBatches) {
+    // because they may end up in as many entries.
+    if (this.singles === undefined || this.deps.settings.batching!.byKey) {
       this.singles = this.state.sends.begin(new SingleSends(this.deps.now(), item, resume))
     } else {
       this.singles.add(item, resume)

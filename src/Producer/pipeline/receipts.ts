@@ -12,6 +12,7 @@ import type { Entry } from "../entryWriter.ts"
 import { isOverTopicLimit, overTopicLimit } from "../failures.ts"
 import { storedWhole } from "../segments/handover.ts"
 import type { UnbatchedMessage } from "../unbatchedMessage.ts"
+import { CallGroup } from "./pendingSend.ts"
 import type { Deps, SendState } from "./state.ts"
 
 export class Receipts {
@@ -119,7 +120,8 @@ export class Receipts {
     this.state.stats.settled(entry.count, id === undefined, now - entry.ranges[0].group.since)
     giveReceipts(entry.ranges, id, this.deps.settings)
     for (const range of entry.ranges) {
-      range.group.progressedAt = now
+      // Separate calls gain no time from the receipt of another bucket.
+      if (range.group instanceof CallGroup) range.group.progressedAt = now
       this.state.settle(range)
     }
   }
