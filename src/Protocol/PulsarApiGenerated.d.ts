@@ -1213,7 +1213,7 @@ export interface ScalableTopicDAG {
   readonly controllerBrokerUrlTls: string
 }
 export interface ScalableTopicDAGInput {
-  readonly epoch: U64Input
+  readonly epoch?: U64Input | null | undefined
   readonly segments?: ReadonlyArray<SegmentInfoProtoInput> | null | undefined
   readonly segmentBrokers?: ReadonlyArray<SegmentBrokerAddressInput> | null | undefined
   readonly controllerBrokerUrl?: string | null | undefined
@@ -1234,15 +1234,15 @@ export interface SegmentInfoProto {
   readonly entryBucketSplits: Array<number>
 }
 export interface SegmentInfoProtoInput {
-  readonly segmentId: U64Input
-  readonly hashStart: number
-  readonly hashEnd: number
-  readonly state: number
+  readonly segmentId?: U64Input | null | undefined
+  readonly hashStart?: number | null | undefined
+  readonly hashEnd?: number | null | undefined
+  readonly state?: number | null | undefined
   readonly parentIds?: ReadonlyArray<U64Input> | null | undefined
   readonly childIds?: ReadonlyArray<U64Input> | null | undefined
-  readonly createdAtEpoch: U64Input
+  readonly createdAtEpoch?: U64Input | null | undefined
   readonly sealedAtEpoch?: U64Input | null | undefined
-  readonly createdAtMs: U64Input
+  readonly createdAtMs?: U64Input | null | undefined
   readonly sealedAtMs?: U64Input | null | undefined
   readonly legacyTopicName?: string | null | undefined
   readonly entryBucketSplits?: ReadonlyArray<number> | null | undefined

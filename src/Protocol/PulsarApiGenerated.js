@@ -9733,7 +9733,8 @@ export const pulsar = $root.pulsar = (() => {
                     _depth = 0;
                 if (_depth > $util.recursionLimit)
                     throw $Error("max depth exceeded");
-                writer.uint32(8).uint64(message.epoch);
+                if (message.epoch != null && $Object.hasOwnProperty.call(message, "epoch"))
+                    writer.uint32(8).uint64(message.epoch);
                 if (message.segments != null && message.segments.length)
                     for (let i = 0; i < message.segments.length; ++i)
                         $root.pulsar.proto.SegmentInfoProto.encode(message.segments[i], writer.uint32(18).fork(), _depth + 1).ldelim();
@@ -9825,8 +9826,6 @@ export const pulsar = $root.pulsar = (() => {
                 }
                 if (_end !== $undefined)
                     throw $Error("missing end group");
-                if (!$Object.hasOwnProperty.call(message, "epoch"))
-                    throw $util.ProtocolError("missing required 'epoch'", { instance: message });
                 return message;
             };
 
@@ -9865,20 +9864,26 @@ export const pulsar = $root.pulsar = (() => {
                     _depth = 0;
                 if (_depth > $util.recursionLimit)
                     throw $Error("max depth exceeded");
-                writer.uint32(8).uint64(message.segmentId);
-                writer.uint32(16).uint32(message.hashStart);
-                writer.uint32(24).uint32(message.hashEnd);
-                writer.uint32(32).int32(message.state);
+                if (message.segmentId != null && $Object.hasOwnProperty.call(message, "segmentId"))
+                    writer.uint32(8).uint64(message.segmentId);
+                if (message.hashStart != null && $Object.hasOwnProperty.call(message, "hashStart"))
+                    writer.uint32(16).uint32(message.hashStart);
+                if (message.hashEnd != null && $Object.hasOwnProperty.call(message, "hashEnd"))
+                    writer.uint32(24).uint32(message.hashEnd);
+                if (message.state != null && $Object.hasOwnProperty.call(message, "state"))
+                    writer.uint32(32).int32(message.state);
                 if (message.parentIds != null && message.parentIds.length)
                     for (let i = 0; i < message.parentIds.length; ++i)
                         writer.uint32(40).uint64(message.parentIds[i]);
                 if (message.childIds != null && message.childIds.length)
                     for (let i = 0; i < message.childIds.length; ++i)
                         writer.uint32(48).uint64(message.childIds[i]);
-                writer.uint32(56).uint64(message.createdAtEpoch);
+                if (message.createdAtEpoch != null && $Object.hasOwnProperty.call(message, "createdAtEpoch"))
+                    writer.uint32(56).uint64(message.createdAtEpoch);
                 if (message.sealedAtEpoch != null && $Object.hasOwnProperty.call(message, "sealedAtEpoch"))
                     writer.uint32(64).uint64(message.sealedAtEpoch);
-                writer.uint32(72).uint64(message.createdAtMs);
+                if (message.createdAtMs != null && $Object.hasOwnProperty.call(message, "createdAtMs"))
+                    writer.uint32(72).uint64(message.createdAtMs);
                 if (message.sealedAtMs != null && $Object.hasOwnProperty.call(message, "sealedAtMs"))
                     writer.uint32(80).uint64(message.sealedAtMs);
                 if (message.legacyTopicName != null && $Object.hasOwnProperty.call(message, "legacyTopicName"))
@@ -10029,18 +10034,6 @@ export const pulsar = $root.pulsar = (() => {
                 }
                 if (_end !== $undefined)
                     throw $Error("missing end group");
-                if (!$Object.hasOwnProperty.call(message, "segmentId"))
-                    throw $util.ProtocolError("missing required 'segmentId'", { instance: message });
-                if (!$Object.hasOwnProperty.call(message, "hashStart"))
-                    throw $util.ProtocolError("missing required 'hashStart'", { instance: message });
-                if (!$Object.hasOwnProperty.call(message, "hashEnd"))
-                    throw $util.ProtocolError("missing required 'hashEnd'", { instance: message });
-                if (!$Object.hasOwnProperty.call(message, "state"))
-                    throw $util.ProtocolError("missing required 'state'", { instance: message });
-                if (!$Object.hasOwnProperty.call(message, "createdAtEpoch"))
-                    throw $util.ProtocolError("missing required 'createdAtEpoch'", { instance: message });
-                if (!$Object.hasOwnProperty.call(message, "createdAtMs"))
-                    throw $util.ProtocolError("missing required 'createdAtMs'", { instance: message });
                 return message;
             };
 

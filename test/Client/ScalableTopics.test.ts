@@ -11,10 +11,9 @@ import * as TestBroker from "../../src/testing/TestBroker.ts"
 import { commandsOf, settle, stageOf } from "../support/consuming.ts"
 import { clientOf, topic, topicName } from "../support/memoryClient.ts"
 
-const segment = { segmentId: 0, hashStart: 0, hashEnd: 0xffff, state: 0, createdAtEpoch: 0, createdAtMs: 0 }
 const layouts = {
-  classic: { dag: { epoch: 0, segments: [{ ...segment, legacyTopicName: topicName }] } },
-  migrated: { dag: { epoch: 0, segments: [{ ...segment, legacyTopicName: topicName }, segment] } },
+  classic: { dag: { segments: [{ legacyTopicName: topicName }] } },
+  migrated: { dag: { segments: [{ legacyTopicName: topicName }, {}] } },
   refused: { error: pulsar.proto.ServerError.AuthorizationError, message: "not authorized" }
 }
 

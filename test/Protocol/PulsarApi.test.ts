@@ -38,6 +38,9 @@ const enumOf = (message: string, type: string): ReadonlyMap<string, string> | un
 /** In our file every enum is an int32, so that numbers newer than this client survive decoding. */
 const expected = facts.map((fact) => {
   const values = fact.kind === "message" ? enumOf(fact.name, fact.type) : undefined
+  if (["ScalableTopicDAG", "SegmentInfoProto"].includes(fact.name) && fact.rule === "required") {
+    fact = { ...fact, rule: "optional" }
+  }
   return line(
     values === undefined ? fact : { ...fact, type: "int32", default: values.get(fact.default) ?? fact.default }
   )

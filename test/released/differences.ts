@@ -56,10 +56,18 @@ export const differences: ReadonlyArray<Difference> = [
   },
   {
     kind: "decision",
+    reason: "A topic:// name is no longer refused.",
+    failures: { ae51ba5: [["TopicName", "a scalable topic is not supported", /'' to include 'scalable topics/]] }
+  },
+  {
+    kind: "decision",
     reason: "A probable mistake logs a warning. These programs never acknowledge, or repeat a sequence id.",
     failures: {
       "ae51ba5": [
         ["Telemetry", "Telemetry.layer", /closes without having acknowledged any message/],
+        ["Sql/sql.broker", "work without the CREATE privilege", /closes without having acknowledged any message/],
+        // The warning follows the JSON that its program prints.
+        ["ClaimCheck/s3.broker", "doesn't buffer a whole stream", /after JSON at position \d+ \(line 2/],
         ["Telemetry", "slow listener effects delay shutdown once", /to have a length of 1 but got 2/],
         ["options", "an unknown key is reported once in nested options", /null \(reading 'slice'\)/]
       ]
@@ -103,7 +111,6 @@ export const differences: ReadonlyArray<Difference> = [
         ["cli/cli", "a wrong or missing token", /requires authentication/],
         ["cli/cli", "one that is not a store", /is not a claim store/],
         ["cli/cli.broker", "one that is not a store", /is not a claim store/],
-        ["cli/changes.broker", "compacted messages can be read", /is a system subscription/],
         ["cli/changes.broker", "spares a topic that holds no letters", /may not be a dead letter topic/],
         ["cli/changes.broker", "names an id that it does not find", /no unacknowledged dead letter/],
         ["cli/roles.broker", "an abort hides what was sent", /no consumer gets what it has sent/],
@@ -250,11 +257,11 @@ export const differences: ReadonlyArray<Difference> = [
       "itself after a trim, which looks like a topic that was deleted and created again.",
     failures: {
       ae51ba5: [
-        ["TableView", "when GET_LAST_MESSAGE_ID fails", /expected \{ a: 1, b: 2 \} to deeply equal \{ b: 2 \}/],
+        ["TableView", "when GET_LAST_MESSAGE_ID fails", /expected \{ b: 2, a: 1 \} to deeply equal \{ b: 2 \}/],
         ["TableView", "never has keys of a deleted topic", /Test timed out/],
         ...["conformance/continuity", "conformance/continuity.broker"].flatMap((file): Array<AcceptedFailure> => [
           [file, "a cluster with higher ids", /the view: \[\["0","0"\],\["1","1"\],\["2","2"\],\["old","old"\]\]/],
-          [file, "after its topic is created again", /expected \{ a: 'a', b: 'b', c: 'c' \} to deeply equal \{ b: /],
+          [file, "after its topic is created again", /expected \{ b: 'b', c: 'c', a: 'a' \} to deeply equal \{ b: /],
           [file, "also trims the view's read", /the view: \[\["a","a"\],\["b","b"\],\["c","c"\],\["d","d"\]\]/]
         ])
       ]

@@ -1,6 +1,8 @@
 /**
  * Scalable topics on a real Pulsar 5: the one that PULSAR_5_URL and PULSAR_5_ADMIN_URL name, or one of this file's own.
  */
+import { findJava } from "../pulsar/java.ts"
+import { isMissing } from "../support/skipping.ts"
 import { afterAll, beforeAll, describe, inject } from "vitest"
 import { type RunningBroker, startBroker } from "../pulsar/broker.ts"
 import { admin } from "./admin.ts"
@@ -16,7 +18,10 @@ import { soak } from "./soak.ts"
 import { transactions } from "./transactions.ts"
 import { wire } from "./wire.ts"
 
-describe.skipIf("missing" in inject("broker"))("a real Pulsar 5", () => {
+const java = await findJava(21).catch(() => undefined)
+const isSkipped = "missing" in inject("broker") || isMissing(java, "Pulsar 5 needs Java 21 or later")
+
+describe.skipIf(isSkipped)("a real Pulsar 5", () => {
   let own: RunningBroker | undefined
   let broker: ScalableBroker
   beforeAll(async () => {
