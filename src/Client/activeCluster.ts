@@ -67,6 +67,7 @@ const followingLookup = (current: () => Lookup): Lookup => ({
   topics: (...args) => Effect.suspend(() => current().topics(...args)),
   watchTopics: (...args) => Effect.suspend(() => current().watchTopics(...args)),
   assigned: (...args) => current().assigned(...args),
+  named: (...args) => current().named(...args),
   migrated: (...args) => current().migrated(...args)
 })
 

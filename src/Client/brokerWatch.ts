@@ -91,6 +91,11 @@ export class BrokerWatch implements WatchHandler {
     )
   }
 
+  /** Sends the request again, with the same id. */
+  repeat(): void {
+    this.sessionState.connection?.send(this.options.start(this.id))
+  }
+
   /** Ends the watch on this connection, and asks again at once. */
   restart(): void {
     this.sessionState.leave()

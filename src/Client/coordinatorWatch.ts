@@ -37,7 +37,7 @@ export class CoordinatorWatch {
   locate(id: number): Effect.Effect<Target, PulsarError.PulsarError, Scope.Scope> {
     return Effect.flatMap(this.count, () => {
       const assignment = this.assignments.get(id)
-      const target = this.client.lookup.assigned(assignment?.brokerServiceUrl, assignment?.brokerServiceUrlTls)
+      const target = this.client.lookup.named(assignment?.brokerServiceUrl, assignment?.brokerServiceUrlTls)
       if (target !== undefined) return Effect.succeed(target)
       const message = assignment === undefined
         ? `no broker runs coordinator ${id} yet`

@@ -2,8 +2,8 @@
  * The layout of a scalable topic: which segment takes which keys, and which segments must be read before which. Pure.
  *
  * A key's hash has 32 bits. The high 16 choose the segment, and the low 16 the bucket in it. A split, a merge or a rebucket seals
- * segments and opens their children. The broker later prunes a sealed segment, and with it the links to it, even between two that stay.
- * So the order of segments is derived from their ranges and ids, and not from those links.
+ * segments and opens their children. The order of segments is derived from their ranges and ids, and not from the
+ * broker's links between them, so it holds whichever sealed segments the broker prunes.
  */
 import * as Result from "effect/Result"
 import type { Long, ScalableTopicDAG } from "../Protocol/PulsarApiGenerated.js"

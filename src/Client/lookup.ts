@@ -74,6 +74,8 @@ export interface Lookup {
    * matches this client's use of TLS. The caller then does a lookup.
    */
   readonly assigned: (url: string | null | undefined, tlsUrl?: string | null) => Target | undefined
+  /** Like `assigned`, for a broker that no lookup can find. So it is also used with an HTTP service URL. */
+  readonly named: Lookup["assigned"]
   /** Resolves a TOPIC_MIGRATED command to the new cluster, or to an error if it names no usable address. */
   readonly migrated: (command: CommandTopicMigrated, topic: string) => {
     readonly migrated: Cluster | undefined
@@ -297,6 +299,7 @@ export const make = (pool: ConnectionPool, options: Options): Lookup => {
       const { addresses, current } = home.hosts
       return proxied ? through(addresses[current], address) : { address, proxyToBroker: undefined }
     },
+    named: (url, tlsUrl) => self.assigned(url, tlsUrl),
     migrated: ({ brokerServiceUrl, brokerServiceUrlTls }, topic) => {
       const hosts = pickHosts(brokerServiceUrl, brokerServiceUrlTls, false)
       if (hosts !== undefined) return { migrated: { hosts: ServiceHosts.make(hosts) }, error: undefined }

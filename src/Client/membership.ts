@@ -40,7 +40,7 @@ export const join = (
     const consumerType = pulsar.proto.ScalableConsumerType[member.type]
     const locate = Effect.suspend(() => {
       const { tlsUrl, url } = layout.current.controller
-      const named = client.lookup.assigned(url, tlsUrl)
+      const named = client.lookup.named(url, tlsUrl)
       return named === undefined ? client.lookup.broker(topic) : Effect.succeed(named)
     })
     const watch: BrokerWatch = new BrokerWatch({
@@ -71,5 +71,11 @@ export const join = (
       if (now.url !== controller.url && watch.sessionState.connection !== undefined) watch.restart()
       controller = now
     })
-    return Effect.andThen(Effect.addFinalizer(() => Effect.sync(forget)), watch.run(deadline, client))
+    // When a broker notices late that a member's former connection is lost, it takes the member for lost and evicts it after a minute.
+    const stayKnown = Effect.forever(Effect.map(Effect.sleep("20 seconds"), () => watch.repeat()))
+    return Effect.all([
+      Effect.addFinalizer(() => Effect.sync(forget)),
+      watch.run(deadline, client),
+      Effect.forkScoped(stayKnown)
+    ], { discard: true })
   })

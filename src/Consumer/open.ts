@@ -186,6 +186,7 @@ export const open = Effect.fnUntraced(function*<A>(
 
   const settlement = new Settlement({ ...settings, topic, type: options.type, hasSeveral, isOfRetry }, {
     sessions,
+    scalable,
     letters,
     client: internals,
     messageDelivery,

@@ -21,6 +21,7 @@ import { idKeyOf, type MessageHolder } from "./messages/messageIndex.ts"
 import { State } from "./messages/messageState.ts"
 import type { SubscriptionType } from "./options.ts"
 import type { TopicMessageId } from "./position.ts"
+import type { ScalableTopic } from "./segments/open.ts"
 import { ofAnotherCluster } from "./session/position/clusterHistory.ts"
 import type { ConsumerSession } from "./session/session.ts"
 import type { Sessions } from "./sessions.ts"
@@ -39,6 +40,7 @@ interface Settings extends Pick<Checked, "singleActive" | "streaming"> {
 
 interface Deps {
   readonly sessions: Sessions
+  readonly scalable: ReadonlySet<ScalableTopic>
   readonly letters: LetterWriter | undefined
   readonly client: object
   readonly messageDelivery: Returns
@@ -168,6 +170,9 @@ export class Settlement {
 
   private unfitForCumulative(message: Named): string | undefined {
     const { isOfRetry, singleActive, streaming, type } = this.settings
+    if ((message && idOf(message))?.segment >= 0) {
+      return "it would cover one segment of a scalable topic, and the others would hold back all later messages; use ackAll"
+    }
     if (streaming) {
       return "messages that come as streams end in another order than they begin; acknowledge them one by one"
     }
@@ -210,7 +215,7 @@ export class Settlement {
   ): Settled {
     return Effect.suspend(() => {
       if (this.deps.sessions.isClosed) return Effect.fail(closedError(operation, this.settings.topic))
-      const all = Array.from(messages)
+      const all = Array.from(messages).filter((named) => isMessage(named) || !this.isOfPastSegment(named))
       const sessions: Array<ConsumerSession> = []
       for (const named of all) {
         const session = this.sessionOf(named)
@@ -240,6 +245,15 @@ export class Settlement {
       }
       return receipts.size === 0 ? Effect.void : Effect.forEach(receipts, (receipt) => receipt.await, { discard: true })
     })
+  }
+
+  /** Such a message is acknowledged already, and its segment has no session. */
+  private isOfPastSegment(named: TopicMessageId | MessageId.MessageId): boolean {
+    const id = MessageId.isMessageId(named) ? named : named?.messageId
+    if (!(id?.segment >= 0) || (id === named && this.settings.hasSeveral)) return false
+    return [...this.deps.scalable].some(({ segments }) =>
+      (id === named || segments.layout.topic === (named as TopicMessageId).topic) && segments.isPast(id.segment)
+    )
   }
 
   /** The deliveries with this id that the client holds. None on a non-persistent topic, where all ids are equal. */

@@ -50,7 +50,7 @@ const fromOf = (
   topic: string,
   inclusive: boolean,
   now: number
-): Result.Result<From, string> =>
+): Result.Result<From | TopicPosition.PublishTime, string> =>
   Result.gen(function*() {
     if (Checkpoint.isCheckpoint(to)) return to.positions
     const given = typeof to !== "function" ? to : yield* Result.try({
@@ -89,9 +89,11 @@ export class ScalableReading {
         : Result.all(this.topics.map(({ layout }) => fromOf(to, layout.topic, inclusive, now)))
       if (froms._tag === "Failure") return yield* PulsarError.invalidConfig(operation, froms.failure, this.name)
       for (const [i, segments] of this.topics.entries()) {
-        const from = froms.success[i]
+        const given = froms.success[i]
         const layout = segments.starts === 0 ? segments.layout.current : yield* segments.layout.refresh
-        const named = from instanceof Map ? [...from as ReadonlyMap<number, MessageId.MessageId>] : []
+        const isTime = typeof given === "object" && "_tag" in given
+        const from = isTime ? yield* segments.positionsAt(given, deadline) : given
+        const named = isTime || typeof from === "string" ? [] : [...from]
         const newest = Math.max(...layout.active.map(({ id }) => id))
         if (named.some(([id]) => id > newest)) {
           return yield* PulsarError.invalidConfig(
@@ -155,11 +157,10 @@ export class ScalableReading {
     for (const segment of segments.layout.current.segments.values()) {
       const { position } = segments.sessionOf(segment.id) ?? {}
       const start = segments.startOf(segment)
-      // A segment that waits for its seek to a time is left out, so it would be read from its first message.
       const after = segments.finished.has(segment.id)
         ? MessageId.latest
         : (position?.reader as ReaderPosition | undefined)?.lastRead ?? position?.cursor.start ??
-          (typeof start === "object" && start._tag === "Place" ? start.after : undefined)
+          (typeof start === "object" ? start.after : undefined)
       if (after !== undefined && MessageId.Order(after, MessageId.earliest) !== 0) positions.set(segment.id, after)
     }
     return Effect.succeed(Checkpoint.make(positions))

@@ -91,10 +91,10 @@ export const codes = [
   // Scalable topics
   "subscription_unprotected",
   "segment_holds_back",
+  "segment_left_unsettled",
   // Readers and table views
   "reader_missed_messages",
   "reader_redelivers",
-  "reader_not_positioned",
   "first_chunk_missing",
   "time_skips_compacted",
   "view_without_keys",

@@ -51,6 +51,7 @@ const rig = Effect.fnUntraced(function*(
         topics: () => Effect.succeed({ topics: [], hash: "" }),
         watchTopics: () => Effect.void,
         assigned: () => undefined,
+        named: () => undefined,
         migrated: () => ({ migrated: undefined, error: undefined })
       },
       outages: yield* Outages.make,

@@ -1,6 +1,7 @@
 import { assert, describe } from "@effect/vitest"
 import { Effect, Exit, Fiber, Layer, Scope } from "effect"
 import { Codec, Consumer, MessageId, Producer, PulsarAdmin, PulsarClient, Topic } from "../../src/index.ts"
+import type { BaseCommand } from "../../src/Protocol/PulsarApiGenerated.js"
 import { eventually, nothingFor, rawProducer, receiveN } from "../conformance/support.ts"
 import { logged } from "../Warnings/support.ts"
 import { keepingNamespace, type ScalableBroker } from "./broker.ts"
@@ -125,6 +126,8 @@ export const consuming: Suite = (title, getBroker) =>
           const next = yield* Effect.timeout(consumer.receive, "15 seconds")
           assert.deepStrictEqual([next.value, next.topic, held.messageId.segment], ["a:2", topic.name, 0])
           assert.isAbove(next.messageId.segment, 0)
+          yield* consumer.ack(held.messageId)
+          assert.include((yield* Effect.flip(consumer.ackCumulative(next))).message, "use ackAll")
         }))
       test(`${type} gets a child's message only after the parent's is acknowledged`, holdsBack(1000))
       slow(
@@ -169,6 +172,45 @@ export const consuming: Suite = (title, getBroker) =>
         yield* untilCount(values, sent.length)
         assertWhole(values, sent)
         assert.strictEqual(overlaps, 0)
+      }))
+
+    test("a member that keeps a message too long gives its segment up with a warning", (broker) =>
+      logged(Effect.fnUntraced(function*(log) {
+        const topic = yield* scalableTopic(broker, 2)
+        const first = yield* Consumer.make({ topic, subscription: "s", type: "keyShared" })
+        yield* send(topic, ["a:1", "ab:1"])
+        yield* receiveN(first, 2)
+        const second = yield* Consumer.make({ topic, subscription: "s", type: "keyShared" })
+        yield* receiveN(second, 1)
+        assert.include(log.codes(), "segment_left_unsettled")
+      })), { operationTimeout: "4 seconds" })
+
+    test("a Shared consumer that hears of a split late gets what was sent meanwhile", (broker) =>
+      Effect.gen(function*() {
+        const topic = yield* scalableTopic(broker)
+        const { values } = yield* handled({ topic, subscription: "s", type: "shared" })
+        const { lookup, pool } = (yield* PulsarClient.PulsarClient).internals
+        const connection = yield* pool.get(yield* lookup.broker(topic.name))
+        const { handlers } = connection
+        const [dispatch, heldBack, firstOfProducer] = [
+          handlers.dispatch.bind(handlers),
+          new Array<BaseCommand>(),
+          connection.takeRequestId()
+        ]
+        handlers.dispatch = (command, body) =>
+          (command.scalableTopicUpdate?.sessionId.low ?? Infinity) < firstOfProducer
+            ? void heldBack.push(command)
+            : dispatch(command, body)
+        yield* Effect.promise(() =>
+          broker.split(topic.name, 0)
+        )
+        yield* send(topic, keyed(100))
+        yield* eventually("held back", async () =>
+          heldBack.length, (count) => count > 0)
+        assert.isEmpty(values)
+        for (const command of heldBack) dispatch(command, undefined)
+        yield* untilCount(values, 100)
+        assert.sameMembers(values, [...keyed(100)])
       }))
 
     test("a failed message becomes one letter on a classic topic, before and after a split", (broker) =>

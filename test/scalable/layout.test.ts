@@ -11,7 +11,12 @@ import { pulsar, type SegmentInfoProtoInput } from "../../src/Protocol/PulsarApi
 const topic = "topic://t/n/x"
 const { ScalableTopicDAG } = pulsar.proto
 
-const segment = (id: number, hashStart: number, hashEnd: number, more: Partial<SegmentInfoProtoInput> = {}) => ({
+const segment = (
+  id: number,
+  hashStart: number,
+  hashEnd: number,
+  more: Omit<SegmentInfoProtoInput, "hashStart" | "hashEnd"> = {}
+) => ({
   segmentId: id,
   hashStart,
   hashEnd,

@@ -1,10 +1,10 @@
 /**
  * Scalable topics on a real Pulsar 5: the one that PULSAR_5_URL and PULSAR_5_ADMIN_URL name, or one of this file's own.
  */
-import { findJava } from "../pulsar/java.ts"
-import { isMissing } from "../support/skipping.ts"
 import { afterAll, beforeAll, describe, inject } from "vitest"
 import { type RunningBroker, startBroker } from "../pulsar/broker.ts"
+import { findJava } from "../pulsar/java.ts"
+import { isMissing } from "../support/skipping.ts"
 import { admin } from "./admin.ts"
 import { besideJava } from "./besideJava.ts"
 import { ofPulsar5, type ScalableBroker } from "./broker.ts"

@@ -52,7 +52,7 @@ export const reading: Suite = (title, getBroker) =>
         assertWhole([...read, ...yield* readFrom(topic, start)], sent)
       }))
 
-    test("a reader starts at a time on each segment", (broker) =>
+    test("a reader starts at a time on each segment, and its checkpoint keeps that", (broker) =>
       Effect.gen(function*() {
         const topic = yield* scalableTopic(broker)
         const producer = yield* Producer.make({ topic })
@@ -65,6 +65,8 @@ export const reading: Suite = (title, getBroker) =>
         yield* Effect.promise(() => broker.merge(topic.name, 1, 2))
         yield* producer.sendAll(keyed(20, 20, 60), byKey)
         assertWhole(yield* readFrom(topic, time), keyed(40, 20, 40))
+        const checkpoint = yield* Effect.flatMap(Reader.make({ topic, start: time }), ({ checkpoint }) => checkpoint)
+        assertWhole(yield* readFrom(topic, yield* stored(checkpoint)), keyed(40, 20, 40))
       }))
 
     test("a reader passes the chunks that a seal has cut", (broker) =>

@@ -318,7 +318,7 @@ export class AssemblyStep<M> {
   cut(key: string): void {
     const assembly = this.held(key)
     if (assembly === undefined) return
-    this.lost(assembly, "expired")
+    this.lost(assembly, "restarted")
     this.acknowledge(assembly)
     this.discarded(assembly.source, assembly.uuid, "restarted", assembly.slots.count, assembly.numChunks)
   }

@@ -103,6 +103,7 @@ export const make = Effect.fnUntraced(function*(
       watchTopics: () => Effect.void,
       // A gateway may rewrite the addresses of lookups, so the address that a broker announces may be unreachable.
       assigned: () => undefined,
+      named: binary.named,
       migrated: binary.migrated
     }),
     schema: (topic, version) =>

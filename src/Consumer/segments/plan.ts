@@ -17,19 +17,18 @@ export const wanted = (layout: Layout, order: Order, finished: ReadonlySet<numbe
     : [...layout.segments.values()].filter(({ id }) => !finished.has(id) && (order === "any" || order.has(id)))
 
 /** Where a reader, or a consumer that isn't durable, begins. */
-export type From = Checkpoint["positions"] | TopicPosition.PublishTime
+export type From = Checkpoint["positions"]
 
-export type Start = TopicPosition.TopicPosition | TopicPosition.PublishTime | "finished"
+export type Start = TopicPosition.TopicPosition | "finished"
 
-/** `first` is the layout at the beginning. An end or a time holds only for its segments: later ones have only later messages. */
+/** `first` is the layout at the beginning. The end holds only for its segments: later ones have only later messages. */
 export const startOf = (from: From, first: Layout, { id }: Segment): Start => {
   const known = first.segments.get(id)
-  if (typeof from === "object" && !("_tag" in from)) {
+  if (typeof from === "object") {
     const after = from.get(id) ?? MessageId.earliest
     return known?.isSealed === true && isFinishedMark(after) ? "finished" : TopicPosition.ofMessage(after, false)
   }
   if (known === undefined || from === "earliest") return TopicPosition.everything
-  if (from !== "latest") return from
   return known.isSealed ? "finished" : TopicPosition.ofMessage(MessageId.latest, false)
 }
 

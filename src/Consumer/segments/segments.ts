@@ -9,10 +9,12 @@ import * as Effect from "effect/Effect"
 import * as Latch from "effect/Latch"
 import type * as Scope from "effect/Scope"
 import * as Semaphore from "effect/Semaphore"
+import { randomUUID } from "node:crypto"
 import type { Layout, Segment } from "../../Client/layout.ts"
 import type { LayoutWatch } from "../../Client/layoutWatch.ts"
 import { partOfSegment } from "../../Client/parts.ts"
 import type { Deadline } from "../../Client/supervisor.ts"
+import * as MessageId from "../../MessageId.ts"
 import { pulsar } from "../../Protocol/PulsarApiGenerated.js"
 import type { PulsarError } from "../../PulsarError.ts"
 import { logWarning } from "../../Warnings/log.ts"
@@ -40,7 +42,6 @@ export interface Deps {
 
 interface Open {
   readonly session: ConsumerSession
-  isPositioned: boolean
   isTended?: boolean
   isLeaving?: boolean
 }
@@ -78,10 +79,8 @@ export class Segments {
     this.wake()
   }
 
-  /** The segment's session, once that is at its start position. */
   sessionOf(id: number): ConsumerSession | undefined {
-    const open = this.open.get(id)
-    return open?.isPositioned === true ? open.session : undefined
+    return this.open.get(id)?.session
   }
 
   startOf(segment: Segment): Plan.Start | undefined {
@@ -141,6 +140,35 @@ export class Segments {
         )
   }
 
+  /** Where the messages from a time on begin, on each segment that there is now. Later segments have only later messages. */
+  positionsAt(time: TopicPosition.PublishTime, deadline: Deadline): Effect.Effect<Plan.From, PulsarError> {
+    const { current } = this.layout
+    const subscription = `${this.deps.subscription}-${randomUUID().slice(0, 8)}`
+    const find = Effect.fnUntraced({ self: this }, function*(segment: Segment) {
+      const opening = {
+        ...this.openingOf(segment, deadline, true),
+        start: TopicPosition.everything,
+        subscribe: { subscription }
+      }
+      const session = yield* this.deps.sessions.visit(partOfSegment(current, segment), opening)
+      yield* seek(session, time, this.deps.operationTimeout)
+      const { entryId, ledgerId } = session.subscription.markAtStart ?? MessageId.earliest
+      return [[segment.id, new MessageId.MessageId(ledgerId, entryId)] as const]
+    })
+    const findUnlessPruned = (segment: Segment) =>
+      Effect.catchIf(Effect.scoped(find(segment)), isMissing, () => Effect.succeed([]))
+    return Effect.map(
+      Effect.forEach(current.segments.values(), findUnlessPruned, { concurrency: 50 }),
+      (all) => new Map(all.flat())
+    )
+  }
+
+  /** Whether the segment is read to its end, or pruned. */
+  isPast(id: number): boolean {
+    const { active, segments } = this.known
+    return this.finished.has(id) || (!segments.has(id) && active.some((later) => later.id > id))
+  }
+
   private get isAssigned(): boolean {
     return typeof this.order !== "string"
   }
@@ -192,8 +220,7 @@ export class Segments {
     const start = this.startOf(segment)
     return {
       deadline,
-      // A subscribe can't start at a publish time, so a seek follows.
-      start: typeof start !== "object" ? undefined : start._tag === "Place" ? start : TopicPosition.everything,
+      start: start === "finished" ? undefined : start,
       subscribe: {
         initialPosition: isFromEarliest ? Earliest : Latest,
         // A broker removes a non-durable subscription only some time after its consumer has closed.
@@ -209,31 +236,14 @@ export class Segments {
   }
 
   private add(segment: Segment, deadline: Deadline | undefined): Effect.Effect<void, PulsarError> {
-    const { operationTimeout, sessions } = this.deps
+    const { sessions } = this.deps
     const add = (deadline: Deadline | undefined) =>
       sessions.addSegment(partOfSegment(this.known, segment), this.openingOf(segment, deadline, true))
     // The former owner of an assigned segment may still have it.
     const added = Effect.catchIf(add(this.isAssigned ? undefined : deadline), isMissing, () => add(undefined))
     return Effect.map(added, (session) => {
-      const start = this.startOf(segment)
-      const time = typeof start === "object" && start._tag === "Time" ? start : undefined
-      const entry: Open = { session, isPositioned: time === undefined }
-      this.open.set(segment.id, entry)
+      this.open.set(segment.id, { session })
       if (session.end.isReached) this.wake()
-      if (time === undefined) return
-      session.buffer.setAside()
-      const moved = Effect.tapError(
-        seek(session, time, operationTimeout),
-        (error) =>
-          Effect.delay(
-            logWarning("reader_not_positioned", this.known.topic, `${error.message}; trying again`),
-            "1 second"
-          )
-      )
-      session.timers.runUntilStopped(Effect.map(Effect.eventually(moved), () => {
-        entry.isPositioned = true
-        this.wake()
-      }))
     })
   }
 
@@ -244,13 +254,18 @@ export class Segments {
   private leave(id: number, entry: Open): Effect.Effect<void> {
     const { session, session: { buffer, stats, timers } } = entry
     const isBack = () => typeof this.order !== "string" && this.order.has(id)
-    const isOver = () => this.finished.has(id) || !this.known.segments.has(id)
+    const isOver = () => this.isPast(id)
     entry.isLeaving = true
     return Effect.gen({ self: this }, function*() {
       const limit = timers.now + Duration.toMillis(this.deps.operationTimeout)
       if (!isOver()) buffer.withhold()
-      while (!isOver() && !isBack() && stats.unsettled > buffer.countWithheld && timers.now < limit) {
-        yield* Effect.sleep("20 millis")
+      while (!isOver() && !isBack() && stats.unsettled > buffer.countWithheld) {
+        if (timers.now < limit) {
+          yield* Effect.sleep("20 millis")
+          continue
+        }
+        yield* warnOfUnsettled(session, stats.unsettled - buffer.countWithheld)
+        break
       }
       if (!isOver() && isBack()) buffer.restoreSetAside()
       else {
@@ -268,6 +283,17 @@ export class Segments {
 }
 
 const isMissing = ({ reason }: PulsarError): boolean => reason._tag === "TopicNotFoundError"
+
+const warnOfUnsettled = (
+  { settings: { baseTopic, segment, subscribe } }: ConsumerSession,
+  count: number
+): Effect.Effect<void> =>
+  logWarning(
+    "segment_left_unsettled",
+    baseTopic,
+    `${baseTopic}: segment ${segment} goes to another consumer of subscription ${subscribe.subscription}, which also gets the ` +
+      `${count} messages that this one has not settled within operationTimeout; settle them sooner, or raise that`
+  )
 
 export const warnOfPruned = (topic: string, segments: ReadonlyArray<number>): Effect.Effect<void> =>
   segments.length === 0 ? Effect.void : logWarning(

@@ -96,7 +96,10 @@ export const watchProgress = Effect.fnUntraced(function*(options: CheckedOptions
       const isUntouched = sessions.all.every(({ settings, stats }) =>
         settings.isPersistent && stats.acknowledged + stats.nacked + stats.timedOut === 0
       )
-      if (!isUntouched) return
+      // A segment that has ended is no longer among the sessions.
+      if (!isUntouched || (sessions.all.some(({ settings }) => settings.segment >= 0) && log.furthestSettled > 0)) {
+        return
+      }
       once.warn(
         "nothing_acknowledged",
         topic,
