@@ -7,7 +7,6 @@ import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
 import type { BaseCommand, BaseCommandInput } from "../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../PulsarError.ts"
-import type { ActiveCluster } from "./activeCluster.ts"
 import type { Connection } from "./connection.ts"
 import type { Target } from "./connectionPool.ts"
 import type { WatchHandler } from "./handlers.ts"
@@ -20,7 +19,10 @@ import * as Supervisor from "./supervisor.ts"
 export interface Client
   extends Pick<Supervisor.Options, "backoff" | "lookup" | "operationTimeout" | "outages" | "pool">
 {
-  readonly clusters: ActiveCluster
+  readonly clusters: NonNullable<Supervisor.Options["clusters"]> & {
+    readonly hasSeveral?: boolean
+    readonly onSwitch: (listener: () => void) => Effect.Effect<void, never, Scope.Scope>
+  }
 }
 
 export interface Options {

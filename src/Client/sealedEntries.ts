@@ -1,31 +1,42 @@
 /**
- * Reads the metadata of a sealed segment's last entries, for a producer whose receipts were lost with a connection.
+ * Reads the metadata of a sealed segment's last entries: for a producer whose receipts were lost, and for a consumer that waits for a
+ * last chunk.
  */
 import * as Effect from "effect/Effect"
 import { randomUUID } from "node:crypto"
 import { Completion } from "../internal/completion.ts"
 import { CommandType, decodeEntry } from "../Protocol/frame.ts"
-import { type MessageIdData, type MessageMetadata, pulsar } from "../Protocol/PulsarApiGenerated.js"
+import {
+  type MessageIdData,
+  type MessageIdDataInput,
+  type MessageMetadata,
+  pulsar
+} from "../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../PulsarError.ts"
-import type { Client } from "./brokerWatch.ts"
+import type { Connection } from "./connection.ts"
 import type { ConsumerHandler } from "./handlers.ts"
+
+interface Options {
+  readonly topic: string
+  readonly consumerId: number
+  /** The beginning of the subscription's name. A role may be authorized only for some. */
+  readonly prefix: string
+  readonly from: MessageIdDataInput | undefined
+}
 
 const { CommandAck, CommandSubscribe } = pulsar.proto
 const permits = 1000
 
 /**
  * Shows `visit` each entry from `from` on, until it returns true or the segment ends. The broker tells the end only when all is
- * acknowledged, and no transaction is open there. Its answer to GET_LAST_MESSAGE_ID would omit the entries behind an open transaction.
+ * acknowledged, and no transaction is open there. Its answer to GET_LAST_MESSAGE_ID can be outdated.
  */
 export const readSealed = Effect.fnUntraced(
   function*(
-    topic: string,
-    from: MessageIdData | undefined,
-    visit: (metadata: MessageMetadata, id: MessageIdData) => boolean,
-    client: Client & { readonly nextConsumerId: () => number }
+    connection: Connection,
+    { consumerId, from, prefix, topic }: Options,
+    visit: (metadata: MessageMetadata, id: MessageIdData) => boolean
   ) {
-    const connection = yield* client.pool.get(yield* client.lookup.broker(topic))
-    const consumerId = client.nextConsumerId()
     const done = new Completion<void, PulsarError.PulsarError>()
     const fail = (error: PulsarError.PulsarError) => done.resolve(Effect.fail(error))
     const onClosed = () =>
@@ -76,7 +87,7 @@ export const readSealed = Effect.fnUntraced(
       type: CommandType.SUBSCRIBE,
       subscribe: {
         topic,
-        subscription: `reader-receipts-${randomUUID().slice(0, 8)}`,
+        subscription: `${prefix}-${randomUUID().slice(0, 8)}`,
         subType: CommandSubscribe.SubType.Exclusive,
         durable: false,
         forceTopicCreation: false,

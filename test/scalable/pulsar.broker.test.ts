@@ -18,8 +18,8 @@ import { soak } from "./soak.ts"
 import { transactions } from "./transactions.ts"
 import { wire } from "./wire.ts"
 
-const java = await findJava(21).catch(() => undefined)
-const isSkipped = "missing" in inject("broker") || isMissing(java, "Pulsar 5 needs Java 21 or later")
+const java21 = await findJava(21).catch(() => undefined)
+const isSkipped = "missing" in inject("broker") || isMissing(java21, "Pulsar 5 needs Java 21 or later")
 
 describe.skipIf(isSkipped)("a real Pulsar 5", () => {
   let own: RunningBroker | undefined

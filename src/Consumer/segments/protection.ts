@@ -65,7 +65,7 @@ export const keep = Effect.fnUntraced(function*(topic: string, subscription: str
       `the broker can lose messages of subscription ${subscription} when the topic splits or merges while no consumer runs; ${cure}`
     )
   if (keeper === undefined) {
-    warn(`provide PulsarAdmin, or run "effect-pulsar subscription create" once and silence this warning`)
+    warn(`provide PulsarAdmin, or run "effect-pulsar subscribe" once and silence this warning`)
     return Effect.void
   }
   yield* Effect.catch(

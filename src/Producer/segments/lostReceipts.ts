@@ -33,7 +33,15 @@ export const findLostReceipts = Effect.fnUntraced(function*(session: ProducerSes
   }
   // Leave the sends most of their time, for the case that they must be sent again.
   const time = Duration.min(client.operationTimeout, Duration.divideUnsafe(longestClose(settings), 3))
-  const read = readSealed(topic, receipts.lastId, visit, client)
+  const read = Effect.scoped(Effect.gen(function*() {
+    const connection = yield* client.pool.get(yield* client.lookup.broker(topic))
+    yield* readSealed(connection, {
+      topic,
+      consumerId: client.nextConsumerId(),
+      prefix: "reader-receipts",
+      from: receipts.lastId
+    }, visit)
+  }))
   yield* Effect.catch(Supervisor.retryCreate(topic, read, yield* Supervisor.deadlineIn(time), client), (error) => {
     const count = doubtful.reduce((sum, entry) => found.has(entry) ? sum : sum + entry.count, 0)
     const why = error.reason._tag === "TimeoutError" ? "its end didn't come in time" : whyOf(error)

@@ -11,6 +11,7 @@ import * as ChunkTelemetry from "../../../Chunking/chunkTelemetry.ts"
 import * as ChunkAssembly from "../../../Chunking/reducer.ts"
 import { SpareBuffers } from "../../../Chunking/spareBuffers.ts"
 import * as BrokerVersion from "../../../Client/brokerVersion.ts"
+import { readSealed } from "../../../Client/sealedEntries.ts"
 import { pinsMore } from "../../../internal/bytes.ts"
 import { IncompleteMessage, Message } from "../../../Message.ts"
 import * as MessageId from "../../../MessageId.ts"
@@ -26,7 +27,6 @@ import { Component } from "../component.ts"
 import type { SessionBuffer } from "../flow/sessionBuffer.ts"
 import type { SessionPosition } from "../position/sessionPosition.ts"
 import type { Redelivery } from "../redelivering/redelivery.ts"
-import { probe } from "../subscription/probe.ts"
 import type { Subscription } from "../subscription/subscription.ts"
 import type { Timers } from "../timers.ts"
 import { StallWatch } from "./stalls.ts"
@@ -178,7 +178,7 @@ export class ChunkReceiver extends Component<Deps> {
    */
   acknowledgeCutMessages(whole: Set<string>): Effect.Effect<void> {
     const { nextConsumerId, subscription: { connection } } = this.deps
-    const { topic } = this.settings
+    const { subscribe, topic } = this.settings
     const pending = ChunkAssembly.pendingOf(this.assembly, topic).filter(({ uuid }) => !whole.has(uuid))
     if (connection === undefined || pending.length === 0) return Effect.void
     const cut = new Map(pending.map((message) => [message.uuid, message]))
@@ -187,9 +187,13 @@ export class ChunkReceiver extends Component<Deps> {
       if (chunkId === numChunksFromMsg - 1 && cut.delete(uuid)) whole.add(uuid)
       return cut.size === 0
     }
-    const options = { consumerId: nextConsumerId(), purpose: "chunks", from, listenFor: "10 minutes", until } as const
-    return Effect.ignore(Effect.map(probe(connection, this.settings, options), (heard) => {
-      if (heard !== "endOfTopic") return
+    const options = {
+      topic,
+      consumerId: nextConsumerId(),
+      prefix: `${subscribe.subscription}-chunks`,
+      from: MessageId.entryToProto(from)
+    }
+    return Effect.ignore(Effect.map(Effect.timeout(readSealed(connection, options, until), "5 minutes"), () => {
       for (const { producerName, uuid } of cut.values()) {
         this.stepOutsideRead({ _tag: "Cut", topic, producerName, uuid })
       }

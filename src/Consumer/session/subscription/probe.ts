@@ -1,6 +1,6 @@
 /**
  * A short-lived non-durable subscription at one position. It answers questions for which the protocol has no request:
- * where a segment ends, whether a topic is terminated, whether the broker can deliver the next entry at all, and whether it has a certain entry.
+ * where a segment ends, whether a topic is terminated, whether the broker can deliver the next entry at all, and which entry that is.
  */
 import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
@@ -10,8 +10,8 @@ import type { Connection } from "../../../Client/connection.ts"
 import type { ConsumerHandler } from "../../../Client/handlers.ts"
 import { Completion } from "../../../internal/completion.ts"
 import { entryFromProto, type EntryId, fromProto } from "../../../MessageId.ts"
-import { CommandType, decodeEntry } from "../../../Protocol/frame.ts"
-import { type MessageMetadata, pulsar } from "../../../Protocol/PulsarApiGenerated.js"
+import { CommandType } from "../../../Protocol/frame.ts"
+import { pulsar } from "../../../Protocol/PulsarApiGenerated.js"
 import * as TopicPosition from "../../position.ts"
 import type { Settings } from "../../settings.ts"
 
@@ -25,8 +25,6 @@ interface Options {
   readonly from?: EntryId
   readonly listenFor: Duration.Input
   readonly readCompacted?: boolean
-  /** Reads on until this entry, or the end of a terminated topic. By default the first entry is the answer. */
-  readonly until?: (metadata: MessageMetadata) => boolean
 }
 
 const deaf: ConsumerHandler = {
@@ -76,31 +74,19 @@ const subscribeFor = Effect.fnUntraced(function*(
 
 export const probe = Effect.fnUntraced(
   function*(connection: Connection, settings: Settings, options: Options) {
-    const { consumerId, listenFor, until } = options
+    const { consumerId, listenFor } = options
     const answer = new Completion<Heard>()
     const hear = (heard: Heard) => () => answer.resolve(Effect.succeed(heard))
-    const grant = (messagePermits: number) =>
-      connection.send({ type: CommandType.FLOW, flow: { consumerId, messagePermits } })
     const listener: ConsumerHandler = {
       ...deaf,
-      reader: {
-        onMessage: ({ messageId }, body) => {
-          const decoded = until && decodeEntry(body)
-          // An unreadable entry may be the one.
-          if (decoded?._tag !== "Success" || until!(decoded.success.metadata)) return hear(entryFromProto(messageId))()
-          // The broker announces the end when everything is acknowledged.
-          const ack = { consumerId, ackType: pulsar.proto.CommandAck.AckType.Cumulative, messageId: [messageId] }
-          connection.send({ type: CommandType.ACK, ack })
-          grant(Math.max(1, decoded.success.metadata.numMessagesInBatch))
-        }
-      },
+      reader: { onMessage: ({ messageId }) => hear(entryFromProto(messageId))() },
       onEndOfTopic: hear("endOfTopic"),
       onClosed: hear("closed"),
       onMigrated: hear("closed"),
       onConnectionLost: hear("closed")
     }
     yield* subscribeFor(connection, settings, options, listener)
-    grant(until === undefined ? 1 : 100)
+    connection.send({ type: CommandType.FLOW, flow: { consumerId, messagePermits: 1 } })
     return yield* Effect.timeoutOrElse(answer.await, {
       duration: listenFor,
       orElse: () => Effect.succeed<Heard>("nothing")
