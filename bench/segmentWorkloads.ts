@@ -17,21 +17,25 @@ export const compareSegments = async (
   const results = Object.entries({ produce: new Results(), consume: new Results() })
   const own = clients.own("service")[0].command
   const drivers = [
-    ...(await clients.javaV5()).map((java) => ({ ...java, isScalable: true })),
-    { label: "4 partitions", command: own, isScalable: false },
-    { label: "4 segments", command: own, isScalable: true }
+    ...(await clients.javaV5()).map((java) => ({ ...java, isScalable: true, byKey: false })),
+    { label: "4 partitions", command: own, isScalable: false, byKey: true },
+    { label: "4 segments", command: own, isScalable: true, byKey: true },
+    { label: "4 segments, batches by bucket", command: own, isScalable: true, byKey: false }
   ]
   for (let round = 0; round < rounds; round++) {
-    for (const { command, isScalable, label } of drivers) {
+    for (const { byKey, command, isScalable, label } of drivers) {
       const topic = `${isScalable ? "topic" : "persistent"}://${keepingNamespace}/bench-${randomUUID()}`
       await (isScalable ? broker.createScalable : broker.createPartitionedTopic)(topic, 4)
       for (const [mode, result] of results) {
-        await result.measure(label, [...command, serviceUrl, topic, `${mode}-by-key`, "json", String(count)])
+        const kind = byKey || mode === "consume" ? "-by-key" : ""
+        await result.measure(label, [...command, serviceUrl, topic, mode + kind, "json", String(count)])
       }
       await (isScalable ? broker.deleteScalable(topic, true) : admin(adminUrl).deleteTopic(topic, true))
     }
   }
   for (const [mode, result] of results) result.print(`${mode} JSON by key`, count)
-  const ratios = results.map(([mode, result]) => `${result.cpuRatio("4 segments", "4 partitions")} to ${mode}`)
-  console.log(`\nThe CPU on segments to that on partitions: ${ratios.join(", ")}.`)
+  for (const { label } of drivers.slice(-2)) {
+    const ratios = results.map(([mode, result]) => `${result.cpuRatio(label, "4 partitions")} to ${mode}`)
+    console.log(`\n${label}: the CPU to that on partitions is ${ratios.join(" and ")}.`)
+  }
 }

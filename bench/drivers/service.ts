@@ -2,7 +2,7 @@
  * The typed service with this client: `service.js URL TOPIC MODE FORMAT COUNT [CA_FILE]`. bench/README.md describes the work.
  */
 import { Effect, Latch, Layer } from "effect"
-import { Codec, Consumer, NodeTransport, Producer, PulsarClient, Topic } from "effect-pulsar"
+import { Codec, Consumer, NodeTransport, Producer, PulsarClient, Topic, Warnings } from "effect-pulsar"
 import { readFileSync } from "node:fs"
 import { makeHandler, Order, orders } from "./orders.js"
 import { startRound } from "./round.js"
@@ -53,5 +53,6 @@ const client = PulsarClient.layer({
 
 await Effect.runPromise((mode.startsWith("produce") ? produce : consume).pipe(
   Effect.scoped,
-  Effect.provide(client.pipe(Layer.provide(NodeTransport.layer)))
+  // The scalable topics of the benchmark never split.
+  Effect.provide([client.pipe(Layer.provide(NodeTransport.layer)), Warnings.silence("subscription_unprotected")])
 ))
