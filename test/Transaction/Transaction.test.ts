@@ -62,6 +62,20 @@ describe("beginning a transaction", () => {
     assert.strictEqual((yield* consumer.receive).value, "a")
   }, { transactionCoordinators: 0 })
 
+  for (
+    const [text, options] of [["transactionCoordinatorEnabled", { transactionCoordinators: 0 }], ["Pulsar 5", {
+      scalableTopics: false
+    }]] as const
+  ) {
+    test(`a scalable transaction is refused at once where it needs ${text}`, function*(broker) {
+      const error = yield* Effect.flip(
+        Transaction.withTransaction(Effect.die("the work has begun"), { scalable: true })
+      )
+      assert.include(error.message, text)
+      assert.isEmpty(sent(broker, "WATCH_TC_ASSIGNMENTS"))
+    }, options)
+  }
+
   test("a coordinator's refusal to connect fails only that call", function*(broker) {
     broker.on("TC_CLIENT_CONNECT_REQUEST", 1, TestBroker.replyError("NotAllowedError"))
     assert.strictEqual(yield* outcomeOf(committed(Effect.void)), "NotAllowedError")
