@@ -29,26 +29,98 @@ const sectionsOf = ({ contents, model, url }) => {
   return sections
 }
 
+/** Words that people search for, and the manual's words for the same. */
+export const synonyms = [
+  "ack acknowledge",
+  "process handle",
+  "nack negative redeliver",
+  "parallel concurrency concurrent concurrently threads workers",
+  "headers metadata properties",
+  "big large huge size",
+  "begin earliest start",
+  "duplicate deduplication dedupe idempotent twice",
+  "shutdown stop close sigterm exit",
+  "dlq dead",
+  "schedule delay later",
+  "publish produce send",
+  "receive consume listen",
+  "ssl tls certificate",
+  "login auth authentication credentials",
+  "jwt token",
+  "regex pattern wildcard",
+  "multiple several many",
+  "replay rewind seek",
+  "timestamp time",
+  "mock testbroker",
+  "monitor metrics",
+  "reconnect restart outage disconnect",
+  "order ordering",
+  "broadcast fanout subscriptions",
+  "ttl expire retention",
+  "backpressure prefetch permits",
+  "speed throughput performance faster",
+  "error exception",
+  "setup configure options"
+].map((line) => line.split(" "))
+
 /**
- * Runs in the browser, in place of TypeDoc's `*word*`, with which "to" finds "automatic" and "read" finds "threads". A word
- * matches from its start and without its ending. A match within a word counts little, and is for names such as `sendTimeout`.
+ * Runs in the browser, in place of TypeDoc's search, with which "to" finds "automatic", and one word in a heading outranks a section
+ * that has all words. Each word counts once for an entry: by its best form, less as a synonym, and little as the part of a longer word,
+ * which is for names such as `sendTimeout`.
  */
-const queryOf = (typed) => {
-  const words = typed.toLowerCase().match(/[\w]+/g) ?? []
-  const telling = words.filter((word) => !/^(an?|do|for|from|how|i|in|is|my|of|on|the|to|with)$/.test(word))
-  return (telling.length > 0 ? telling : words).map((word) => {
-    if (word.length < 3) return word
-    const stem = word.replace(/(?<=\w{4})(tly|ing|ed|es|s|e|y)$/, "")
-    // Nearly every page is about messages.
-    return stem === "messag" ? "messag*^0.3" : `${stem}* *${word}*^0.1`
-  }).join(" ")
+export const rank = (index, typed, synonyms) => {
+  const endings = "e s es ed ing y ies ied ly ion ions er ers".split(" ")
+  const stemOf = (word) =>
+    word.replace(/(?<=\w{3})(ions?|ing|ies|ied|ers?|ed|es|ly|s|e|y)$/, "").replace(/([gnpt])\1$/, "$1")
+  const formsOf = (
+    word
+  ) => [word, ...["", ...endings].flatMap((end) => [stemOf(word) + end, stemOf(word) + stemOf(word).at(-1) + end])]
+  const all = typed.toLowerCase().match(/\w+/g) ?? []
+  const idle =
+    /^(an?|add|avoid|can|do|does|enable|for|from|get|happens|how|i|in|is|my|of|on|set|the|to|use|what|when|why|with)$/
+  const words = all.some((word) => !idle.test(word)) ? all.filter((word) => !idle.test(word)) : all
+  const found = new Map()
+  for (const word of words) {
+    const same = synonyms.filter((group) => group.some((it) => stemOf(it) === stemOf(word))).flat()
+    const terms = [
+      ...formsOf(word).map((term) => [term, 1]),
+      ...same.flatMap(formsOf).map((term) => [term, 0.7]),
+      ...word.length < 3 ? [] : [[`${word}*`, 0.4], [`*${word}*`, 0.1]]
+    ]
+    const best = new Map()
+    for (const [term, weight] of terms) {
+      for (const { matchData, ref, score } of index.search(term)) {
+        const fields = Object.values(matchData.metadata).flatMap(Object.keys)
+        const place = fields.includes("heading") ? 3.5 : fields.includes("page") ? 2 : fields.includes("text") ? 1 : 1.5
+        best.set(ref, Math.max(best.get(ref) ?? 0, weight * place * Math.sqrt(score)))
+      }
+    }
+    // Nearly every page is about messages and topics.
+    const share = /^(messag|topic)/.test(word) ? 0.3 : 1
+    for (const [ref, score] of best) found.set(ref, (found.get(ref) ?? 0) + share * score ** 0.7)
+  }
+  return Array.from(found, ([ref, score]) => ({ ref, score: score * index.weights[ref] })).sort((a, b) =>
+    b.score - a.score
+  )
 }
 
-const replaceQuery = (file) => {
+const replaceSearch = (file) => {
   const script = readFileSync(file, "utf8")
-  const own = /(\w+)\.split\(" "\)\.map\(\w+=>\w+\.length\?`\*\$\{\w+\}\*`:""\)\.join\(" "\)/
+  const own =
+    /let (\w+)=(\w+)\.split\(" "\)\.map\(\w+=>\w+\.length\?`\*\$\{\w+\}\*`:""\)\.join\(" "\);(\w+)=(\w+)\.index\.search\(\1\)/
   if (!own.test(script)) throw new Error("TypeDoc builds its search query in another way now")
-  writeFileSync(file, script.replace(own, (_, typed) => `(${queryOf})(${typed})`))
+  const call = (_, __, typed, results, state) =>
+    `${results}=(${rank})(Object.assign(${state}.index,{weights:${state}.data.weights}),${typed},${
+      JSON.stringify(synonyms)
+    })`
+  writeFileSync(file, script.replace(own, call))
+}
+
+/** A guide comes before the reference, that before the names of the API, and those before the pages about the project. */
+const weightOf = ({ kind, name, parent = name }, text) => {
+  if (/^(Changelog|Contributing|Verification|Results|Architecture|Protocol)/.test(parent)) return 0.5
+  if (kind !== ReflectionKind.Document) return 0.75
+  return text === "" || /reference|^Warnings|^Command line|^Broker issues|^Coming from/i.test(parent) ? 0.85 : 1
 }
 
 /**
@@ -64,7 +136,7 @@ export const load = (app) => {
     if (page.model.isDocument?.()) sections.push(...sectionsOf(page))
   })
   app.on("generateOutputsEnd", () => {
-    replaceQuery(join(app.options.getValue("out"), "assets/main.js"))
+    replaceSearch(join(app.options.getValue("out"), "assets/main.js"))
     const file = join(app.options.getValue("out"), "assets/search.js")
     const [, packed] = readFileSync(file, "utf8").split("\"")
     // The generated protocol types would crowd out the client's own names.
@@ -74,16 +146,13 @@ export const load = (app) => {
 
     const builder = new lunr.Builder()
     builder.pipeline.add(lunr.trimmer)
-    // With the default weight of a field's length, a heading of one word outranks a longer one that has all words of the search.
-    builder.b(0.02)
-    builder.field("heading", { boost: 100 })
-    builder.field("identifier", { boost: 10 })
-    builder.field("name")
-    builder.field("text")
+    builder.b(0.3)
+    for (const field of ["heading", "identifier", "name", "page", "text"]) builder.field(field)
     for (const [id, { row, text }] of entries.entries()) {
-      builder.add({ id, [fieldOf(row.name, text)]: row.name, text })
+      builder.add({ id, [fieldOf(row.name, text)]: row.name, page: text && row.parent, text })
     }
-    const data = JSON.stringify({ rows: entries.map(({ row }) => row), index: builder.build() })
+    const weights = entries.map(({ row, text }) => weightOf(row, text))
+    const data = JSON.stringify({ rows: entries.map(({ row }) => row), weights, index: builder.build() })
     writeFileSync(file, `window.searchData = "${deflateSync(data).toString("base64")}";`)
   })
 }

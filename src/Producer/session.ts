@@ -51,6 +51,7 @@ import { ProducerSchemas, type Registered } from "./schemas.ts"
  * (seen on 4.0.8), and no waiting producer would ever get access.
  */
 const requeueAfter = Duration.minutes(5)
+const awaitsLayout = "the segment is sealed or missing, and no layout names its successor yet"
 /** While the backlog quota is exceeded, the minimum time between the reconnects that waiting sends trigger. */
 const quotaPause = Duration.millis(250)
 
@@ -287,8 +288,11 @@ export class ProducerSession implements ProducerHandler {
     const { _tag } = error.reason
     if (this.settings.segment < 0 || (_tag !== "TopicTerminatedError" && _tag !== "TopicNotFoundError")) return error
     if (this.succeeded === undefined) this.onStale?.()
-    const message = "the segment is sealed or missing, and no layout names its successor yet"
-    return PulsarError.make(error.operation, new PulsarError.ServiceNotReadyError({ message }), this.settings.topic)
+    return PulsarError.make(
+      error.operation,
+      new PulsarError.ServiceNotReadyError({ message: awaitsLayout }),
+      this.settings.topic
+    )
   }
 
   /** Holds all sends back, and leaves the broker for good. Completes when no receipt can come any more. */
@@ -451,7 +455,9 @@ export class ProducerSession implements ProducerHandler {
           this.pipeline.failAll(this.error(error.reason))
           this.pipeline.run()
         })
-      )
+      ),
+      // The layout ends this session. Until it is overdue, the refusal is no outage to warn of.
+      Effect.tapError(({ reason }) => reason.message === awaitsLayout ? Effect.sleep("3 seconds") : Effect.void)
     )
   }
 

@@ -25,6 +25,7 @@ const forTools = "for tools and other transports, not for applications"
 /** A module's text stands for all its exports. */
 const modules: Readonly<Record<string, Table | string>> = {
   Auth: {},
+  Checkpoint: { TypeId: "isCheckpoint asks for it" },
   Chunking: forTools,
   ClaimCheck: needsStore,
   ClaimCheckStore: needsStore,

@@ -1,6 +1,6 @@
 import { assert, describe } from "@effect/vitest"
-import { Effect, Stream } from "effect"
-import { Codec, Consumer, Producer, PulsarClient, Reader, Topic, Transaction } from "../../src/index.ts"
+import { Effect, Layer, Stream } from "effect"
+import { Codec, Consumer, NodeTransport, Producer, PulsarClient, Reader, Topic, Transaction } from "../../src/index.ts"
 import { eventually, receiveN, textTopic } from "../conformance/support.ts"
 import { tap } from "../Transaction/tap.ts"
 import { assertWhole, byKey, keyed, scalableName, scalableTopic, type Suite, testsOn } from "./support.ts"
@@ -30,6 +30,18 @@ export const transactions: Suite = (title, getBroker) =>
         assert.deepStrictEqual([message.value, message.messageId.entryId], ["plain", 0n])
         yield* assertRefused(scalable(consumer.ack(message)), "takes only topic:// topics")
         yield* Transaction.withTransaction(consumer.ack(message))
+      }))
+
+    test("a scalable transaction finds its coordinator behind an http:// service URL", (broker) =>
+      Effect.gen(function*() {
+        const topic = yield* scalableTopic(broker)
+        const serviceUrl = broker.isElsewhere ? broker.adminUrl : broker.serviceUrl
+        const send = Effect.flatMap(Producer.make({ topic }), (producer) => scalable(producer.send("a")))
+        yield* Effect.provide(
+          Effect.scoped(send),
+          Layer.provide(PulsarClient.layer({ serviceUrl }), NodeTransport.layer)
+        )
+        assert.strictEqual((yield* (yield* Reader.make({ topic, start: "earliest" })).readNext).value, "a")
       }))
 
     test("a classic transaction refuses a scalable topic, which goes on delivering", (broker) =>
