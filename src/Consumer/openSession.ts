@@ -156,7 +156,8 @@ export const sessionOpener = Effect.fnUntraced(
           onRead: reading?.onRead,
           readerOf: (session) =>
             isPersistent ? reading?.positionOf(session, isLate && ofSegment === undefined) : undefined,
-          onEnded
+          onEnded,
+          onReset: ofSegment?.onReset
         })
         yield* session.entryReader.chunks.assemble
         yield* internals.clusters.onSwitch((change) => session.moves.onSwitch(change))

@@ -58,6 +58,7 @@ export interface SegmentOpening extends Pick<Settings, "start"> {
   readonly onEnded: () => void
   /** Called when the broker doesn't find the segment, which was pruned or deleted. */
   readonly onMissing: () => void
+  readonly onReset: () => void
 }
 
 interface Options {

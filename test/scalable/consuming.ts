@@ -213,6 +213,25 @@ export const consuming: Suite = (title, getBroker) =>
         assert.sameMembers(values, [...keyed(100)])
       }))
 
+    for (const type of ["exclusive", "shared"] as const) {
+      test(`${type} reads a finished segment again after an operator's reset`, (broker) =>
+        Effect.gen(function*() {
+          const topic = yield* scalableTopic(broker)
+          const { consumer, values } = yield* handled({ topic, subscription: "s", type })
+          yield* send(topic, keyed(20))
+          yield* Effect.promise(() => broker.split(topic.name, 0))
+          yield* send(topic, keyed(20, 20, 20))
+          yield* untilCount(values, 40)
+          yield* drained(broker, topic.name)
+          yield* eventually("sessions", () => Effect.runPromise(consumer.permits), ({ length }) => length === 2)
+          values.length = 0
+          // `subscriptions.reset` refuses this, because a Key_Shared member would not get the segment again.
+          const path = `scalable/${topic.name.slice("topic://".length)}/subscriptions/s/seek?timestamp=0`
+          yield* (yield* PulsarAdmin.PulsarAdmin).request("POST", path)
+          yield* eventually("again", async () => new Set(values).size, (size) => size === 40, 20)
+        }).pipe(Effect.provide(adminOf(broker))))
+    }
+
     test("a failed message becomes one letter on a classic topic, before and after a split", (broker) =>
       Effect.gen(function*() {
         const topic = yield* scalableTopic(broker)

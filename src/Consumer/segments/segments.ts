@@ -231,6 +231,11 @@ export class Segments {
       onMissing: () => {
         this.isDoubted = true
         this.wake()
+      },
+      // An operator's reset gives finished segments a backlog again.
+      onReset: () => {
+        this.finished.clear()
+        this.wake()
       }
     }
   }

@@ -22,6 +22,7 @@ import type { Listener } from "./subscription/subscription.ts"
 interface Deps extends EpochDeps {
   readonly clock: Clock.Clock
   readonly epochs: Epochs
+  readonly onReset: (() => void) | undefined
   readonly acks: Acknowledgements
   readonly silence: Pick<SilenceWatch, "onSubscribed">
   readonly schemas: Pick<WriterSchemas, "forgetVersions">
@@ -45,7 +46,10 @@ export class Moves extends Component<Deps> implements Listener {
     const { acks, position } = this.deps
     const { verdict } = located
     const isReset = verdict === "reset"
-    if (isReset || verdict === "maybeReset") acks.onReset(isReset, position.onReset(isReset))
+    if (isReset || verdict === "maybeReset") {
+      acks.onReset(isReset, position.onReset(isReset))
+      this.deps.onReset?.()
+    }
     if (verdict !== "otherTopic") return position.reader?.onLocated(located) ?? true
     const { switches } = position.history
     this.forgetIds(`before change ${switches}`, `after change ${switches}`, true)

@@ -49,6 +49,8 @@ interface Deps {
   readonly onSilence: (cause: SilenceCause) => void
   readonly onActive: ((isActive: boolean) => void) | undefined
   readonly onEnded: () => void
+  /** Called when someone else may have reset the subscription. */
+  readonly onReset: (() => void) | undefined
   readonly onRead: (() => void) | undefined
   /** Makes a reader's part of the position. A consumer has none. */
   readonly readerOf: (session: ConsumerSession) => ReaderHooks | undefined

@@ -130,8 +130,10 @@ export class Acknowledgements extends Component<Deps> implements Acknowledging {
     const { batchIndex, batchSize } = id
     if (isHalfKnown(id)) return `${id} was deserialized: ${halfKnown}; acknowledge with the message itself`
     if (batchIndex < 0 || batchSize === 1 || (this.settings.batchIndexAck && batchSize > 0)) return undefined
-    return `${id} is one message of a batch, and without batchIndexAck the broker acknowledges whole batches only; ` +
-      "acknowledge with the message itself"
+    const why = this.settings.batchIndexAck
+      ? "it doesn't tell the batch's size"
+      : "without batchIndexAck the broker acknowledges whole batches only"
+    return `${id} is one message of a batch, and ${why}; acknowledge with the message itself`
   }
 
   /** Acknowledges the message with this id, which may be one message of a batch. */
