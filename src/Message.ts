@@ -141,7 +141,7 @@ export class Envelope {
     return remember(this, "id", id)
   }
 
-  /** The topic's full name, with the suffix `-partition-N` on a partitioned topic. */
+  /** The topic's full name, with the suffix `-partition-N` on a partitioned topic. A scalable topic's segment is in the id. */
   get topic(): string {
     return shownNameOf(this.received.session.settings)
   }

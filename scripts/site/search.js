@@ -77,7 +77,7 @@ export const rank = (index, typed, synonyms) => {
   ) => [word, ...["", ...endings].flatMap((end) => [stemOf(word) + end, stemOf(word) + stemOf(word).at(-1) + end])]
   const all = typed.toLowerCase().match(/\w+/g) ?? []
   const idle =
-    /^(an?|add|avoid|can|do|does|enable|for|from|get|happens|how|i|in|is|my|of|on|set|the|to|use|what|when|why|with)$/
+    /^(an?|add|avoid|can|do|does|enable|for|from|get|happens|how|i|in|is|my|of|on|set|the|to|up|use|what|when|why|with)$/
   const words = all.some((word) => !idle.test(word)) ? all.filter((word) => !idle.test(word)) : all
   const found = new Map()
   for (const word of words) {
@@ -95,8 +95,8 @@ export const rank = (index, typed, synonyms) => {
         best.set(ref, Math.max(best.get(ref) ?? 0, weight * place * Math.sqrt(score)))
       }
     }
-    // Nearly every page is about messages and topics.
-    const share = /^(messag|topic)/.test(word) ? 0.3 : 1
+    // Nearly every page is about messages, topics and brokers.
+    const share = /^(messag|topic|broker|without)/.test(word) ? 0.3 : 1
     for (const [ref, score] of best) found.set(ref, (found.get(ref) ?? 0) + share * score ** 0.7)
   }
   return Array.from(found, ([ref, score]) => ({ ref, score: score * index.weights[ref] })).sort((a, b) =>
@@ -120,6 +120,7 @@ const replaceSearch = (file) => {
 const weightOf = ({ kind, name, parent = name }, text) => {
   if (/^(Changelog|Contributing|Verification|Results|Architecture|Protocol)/.test(parent)) return 0.5
   if (kind !== ReflectionKind.Document) return 0.75
+  if (parent === name) return /reference|^Warnings/i.test(name) ? 1 : 1.1
   return text === "" || /reference|^Warnings|^Command line|^Broker issues|^Coming from/i.test(parent) ? 0.85 : 1
 }
 

@@ -150,7 +150,7 @@ export interface Consumer<out A> {
   /**
    * Acknowledges this message and all earlier messages of its partition, including nacked ones. Needs an Exclusive or
    * Failover subscription. The other types fail with a `NotAllowedError`, because earlier messages may be with other
-   * consumers.
+   * consumers. So does a scalable topic.
    */
   readonly ackCumulative: (
     message: Envelope | MessageId.MessageId | TopicMessageId

@@ -96,10 +96,8 @@ export const watchProgress = Effect.fnUntraced(function*(options: CheckedOptions
       const isUntouched = sessions.all.every(({ settings, stats }) =>
         settings.isPersistent && stats.acknowledged + stats.nacked + stats.timedOut === 0
       )
-      // A segment that has ended is no longer among the sessions.
-      if (!isUntouched || (sessions.all.some(({ settings }) => settings.segment >= 0) && log.furthestSettled > 0)) {
-        return
-      }
+      // The counts of a segment or a pattern's topic have gone with its session.
+      if (!isUntouched || (!sessions.canEnd && log.furthestSettled > 0)) return
       once.warn(
         "nothing_acknowledged",
         topic,
