@@ -32,7 +32,9 @@ const bundles = {
     "Codec.ts",
     "Producer.ts",
     // The consumer and the claim check both import it, and neither is to load the other.
-    "internal/fetchedBytes.ts"
+    "internal/fetchedBytes.ts",
+    // So do the consumer and the admin client.
+    "Client/subscriptionKeeper.ts"
   ],
   consumer: ["Consumer.ts", "Reader.ts", "TableView.ts", "Chunking.ts"],
   extras: indexed

@@ -85,6 +85,7 @@ export interface Listener {
   onDeleted(error: PulsarError.PulsarError, baseTopic: string): void
 }
 
+/** @internal */
 export interface Found {
   /** Of a scalable topic: its active segments. */
   readonly parts: ReadonlyArray<Part>

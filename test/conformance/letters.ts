@@ -494,13 +494,16 @@ export const letters = (name: string, getBroker: () => Broker) =>
           topic,
           ...shared,
           chunks: { expireIncompleteAfter: 300, cleanupInterval: 100, onIncomplete: "deadLetter" },
-          deadLetter: {}
+          deadLetter: {},
+          // On a busy machine the first chunk would expire before the second is sent.
+          startPaused: true
         })
         const dead = yield* Consumer.make({ topic: textOf(`${topic.name}-s-DLQ`), subscription: "dead" })
         const raw = yield* rawProducer(broker, topic.name)
         yield* raw.chunk("u", 0, ["aaaa", "bbbb", "cccc"])
         yield* raw.plain("whole")
         yield* raw.chunk("u", 1, ["aaaa", "bbbb", "cccc"])
+        yield* consumer.resume
         const whole = yield* consumer.receive
         assert.strictEqual(whole.value, "whole")
         yield* consumer.ack(whole)
