@@ -6,11 +6,13 @@ import * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import type * as Scope from "effect/Scope"
 import * as PulsarError from "../../PulsarError.ts"
+import { classicOf, isScalable } from "../../TopicName.ts"
 import type { Transport } from "../../Transport.ts"
 import { anyHost, type Cluster } from "../anyHost.ts"
 import type { ConnectionPool, Target } from "../connectionPool.ts"
 import { checkPartitions, type Lookup, type TopicQuery } from "../lookup.ts"
-import { explainRefusal } from "../scalableTopics.ts"
+import { explainRefusal, needsPulsar5 } from "../scalableTopics.ts"
+import { isHostFailure } from "../serverError.ts"
 import * as ServiceHosts from "../serviceHosts.ts"
 import * as ServiceUrl from "../serviceUrl.ts"
 import * as Questions from "./questions.ts"
@@ -59,17 +61,22 @@ export const make = Effect.fnUntraced(function*(
   const brokerOf = (topic: string) => Effect.flatMap(Effect.suspend(() => ask(ownerOf(topic))), targetOf(topic))
 
   /**
-   * A scalable topic looks missing, and only a connection to some broker can tell the difference. Its name has no owner, so
-   * look up a neighbour's, which creates no topic.
+   * A scalable topic's classic name looks missing, and an older broker fails on a `topic://` name. Only a connection to some broker can
+   * tell. Such a name has no owner, so look up a classic neighbour's, which creates no topic.
    */
   const explainMissing = (pool: ConnectionPool, topic: string, error: PulsarError.PulsarError) =>
-    Effect.flatMap(brokerOf(`${topic}-neighbour`), (target) => pool.get(target)).pipe(
-      Effect.flatMap((connection) => explainRefusal(connection, error)),
-      Effect.scoped,
-      Effect.timeout(optionalMillis),
-      Effect.orElseSucceed(() => error),
-      Effect.flip
-    )
+    Effect.flatMap(brokerOf(`${isScalable(topic) ? classicOf(topic) : topic}-neighbour`), (target) => pool.get(target))
+      .pipe(
+        Effect.flatMap((connection) =>
+          isScalable(topic) && !connection.knowsScalableTopics
+            ? Effect.succeed(needsPulsar5("lookup", topic))
+            : explainRefusal(connection, error)
+        ),
+        Effect.scoped,
+        Effect.timeout(optionalMillis),
+        Effect.orElseSucceed(() => error),
+        Effect.flip
+      )
 
   const partitions = (pool: ConnectionPool, mayCreate: boolean) => (topic: string) =>
     ask(Questions.partitions(topic, mayCreate)).pipe(
@@ -87,9 +94,11 @@ export const make = Effect.fnUntraced(function*(
   return {
     lookup: (binary, pool) => ({
       broker: (topic, migrated) =>
-        migrated === undefined
-          ? brokerOf(topic)
-          : binary.broker(topic, migrated),
+        migrated !== undefined ? binary.broker(topic, migrated) : Effect.catchIf(
+          brokerOf(topic),
+          (error) => topic.startsWith("topic://") && !isHostFailure(error),
+          (error) => explainMissing(pool, topic, error)
+        ),
       partitions: partitions(pool, true),
       existingPartitions: partitions(pool, false),
       // An old broker does report a missing topic here, but not one that it is still deleting.
