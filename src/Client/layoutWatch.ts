@@ -14,9 +14,8 @@ import * as TopicName from "../TopicName.ts"
 import { BrokerWatch, type Client } from "./brokerWatch.ts"
 import * as Layout from "./layout.ts"
 import { askSegments, startLayoutWatch, stopLayoutWatch } from "./scalableTopics.ts"
+import { isTopicNotFound } from "./serverError.ts"
 import * as Supervisor from "./supervisor.ts"
-
-const isMissing = ({ reason }: PulsarError.PulsarError): boolean => reason._tag === "TopicNotFoundError"
 
 const notFound = (topic: string, message: string): PulsarError.PulsarError =>
   PulsarError.make("layout", new PulsarError.TopicNotFoundError({ message }), topic)
@@ -39,7 +38,7 @@ const create = (topic: string, client: Client) => {
   const taken = `the classic topic ${classic} has this name; use that name, or migrate the topic`
   return Effect.matchEffect(client.lookup.existingPartitions(classic), {
     onSuccess: () => Effect.fail(PulsarError.notAllowed("layout", taken, topic)),
-    onFailure: (error) => isMissing(error) ? askLayout(topic, true, client) : Effect.fail(error)
+    onFailure: (error) => isTopicNotFound(error) ? askLayout(topic, true, client) : Effect.fail(error)
   })
 }
 
@@ -62,7 +61,7 @@ export class LayoutWatch {
       start: (id) => startLayoutWatch(topic, false, id),
       stop: stopLayoutWatch,
       onUpdate: ({ scalableTopicUpdate }) => this.hear(scalableTopicUpdate!.dag),
-      onFailed: (error) => this.end(isMissing(error) ? deleted(topic) : error)
+      onFailed: (error) => this.end(isTopicNotFound(error) ? deleted(topic) : error)
     })
   }
 
@@ -80,7 +79,7 @@ export class LayoutWatch {
   readonly refresh: Effect.Effect<Layout.Layout, PulsarError.PulsarError> = Effect.suspend(() =>
     askLayout(this.topic, false, this.client).pipe(
       Effect.map((dag) => this.hear(dag)),
-      Effect.catchIf(isMissing, () => Effect.sync(() => this.end(deleted(this.topic)))),
+      Effect.catchIf(isTopicNotFound, () => Effect.sync(() => this.end(deleted(this.topic)))),
       Effect.flatMap(() => this.error === undefined ? Effect.succeed(this.current) : Effect.fail(this.error))
     )
   )
@@ -143,7 +142,7 @@ export const watchLayout = (
   const watch = Effect.suspend(() => new LayoutWatch(topic, client).start(deadline))
   return Effect.catchIf(
     watch,
-    (error) => mayCreate && isMissing(error),
+    (error) => mayCreate && isTopicNotFound(error),
     () =>
       Effect.andThen(
         Supervisor.retryCreate(topic, Effect.suspend(() => create(topic, client)), deadline, client),

@@ -20,6 +20,7 @@ import type { Layout, Segment } from "./layout.ts"
 import { askLayout, type LayoutWatch, watchLayout } from "./layoutWatch.ts"
 import type { Lookup } from "./lookup.ts"
 import type { Pace } from "./pace.ts"
+import { isTopicNotFound } from "./serverError.ts"
 import type { SharedRequests } from "./sharedRequests.ts"
 import * as Supervisor from "./supervisor.ts"
 import * as TopicList from "./topicList.ts"
@@ -145,7 +146,7 @@ const followPartitions =
     const look = Effect.gen(function*() {
       const count = yield* Effect.catchIf(
         countUnlessDeleted(lookup, topic, known, true),
-        (error) => isGone(error) && seenOn === lookup.clusterKey?.(),
+        (error) => isTopicNotFound(error) && seenOn === lookup.clusterKey?.(),
         (error) => Effect.as(Effect.sync(() => listener.onDeleted(error, topic)), 0)
       )
       seenOn = lookup.clusterKey?.()
@@ -207,7 +208,7 @@ const countUnlessDeleted = (
   inBackground = false
 ): Effect.Effect<number, PulsarError.PulsarError> =>
   lookup.existingPartitions(topic, inBackground).pipe(
-    Effect.catchIf(isGone, () => Effect.succeed(0)),
+    Effect.catchIf(isTopicNotFound, () => Effect.succeed(0)),
     Effect.filterOrFail((count) => known === 0 ? count === 0 : count >= known, (count) => {
       const message =
         `the topic was deleted: it had ${known} partitions and has ${count} now; recreate its producers and consumers`
@@ -268,7 +269,7 @@ export const guardOf = (
       if (known === 0 || !isPersistent) return
       const isThere = yield* lookup.existingPartitions(topic).pipe(
         Effect.as(true),
-        Effect.catchIf(isGone, () => Effect.succeed(false))
+        Effect.catchIf(isTopicNotFound, () => Effect.succeed(false))
       )
       // An old broker reports a partition as existing while it is being deleted, and reconnecting would recreate it. So
       // ask such a broker a second time, after a pause.
@@ -276,5 +277,3 @@ export const guardOf = (
       yield* Effect.sleep(lookMillis)
     }
   })
-
-const isGone = ({ reason }: PulsarError.PulsarError): boolean => reason._tag === "TopicNotFoundError"

@@ -3,7 +3,6 @@
  * last chunk.
  */
 import * as Effect from "effect/Effect"
-import { randomUUID } from "node:crypto"
 import { Completion } from "../internal/completion.ts"
 import { CommandType, decodeEntry } from "../Protocol/frame.ts"
 import {
@@ -13,6 +12,7 @@ import {
   pulsar
 } from "../Protocol/PulsarApiGenerated.js"
 import * as PulsarError from "../PulsarError.ts"
+import { subscribeBriefly } from "./briefSubscription.ts"
 import type { Connection } from "./connection.ts"
 import type { ConsumerHandler } from "./handlers.ts"
 
@@ -74,30 +74,10 @@ export const readSealed = Effect.fnUntraced(
       onMigrated: onClosed,
       onConnectionLost: fail
     }
-    yield* Effect.acquireRelease(
-      Effect.sync(() => connection.handlers.addConsumer(consumerId, handler)),
-      () =>
-        Effect.sync(() => {
-          connection.handlers.removeConsumer(consumerId, handler)
-          const closeConsumer = { consumerId, requestId: connection.takeRequestId() }
-          connection.send({ type: CommandType.CLOSE_CONSUMER, closeConsumer })
-        })
-    )
-    yield* connection.request("subscribe", topic, (requestId) => ({
-      type: CommandType.SUBSCRIBE,
-      subscribe: {
-        topic,
-        subscription: `${prefix}-${randomUUID().slice(0, 8)}`,
-        subType: CommandSubscribe.SubType.Exclusive,
-        durable: false,
-        forceTopicCreation: false,
-        consumerId,
-        requestId,
-        ...from === undefined
-          ? { initialPosition: CommandSubscribe.InitialPosition.Earliest }
-          : { startMessageId: { ledgerId: from.ledgerId, entryId: from.entryId } }
-      }
-    }))
+    const start = from === undefined
+      ? { initialPosition: CommandSubscribe.InitialPosition.Earliest }
+      : { startMessageId: { ledgerId: from.ledgerId, entryId: from.entryId } }
+    yield* subscribeBriefly(connection, { consumerId, prefix, topic, ...start }, handler)
     grant(permits)
     yield* done.await
   },

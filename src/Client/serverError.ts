@@ -185,6 +185,8 @@ export const isHostFailure = ({ reason }: PulsarError.PulsarError): boolean =>
   reason._tag === "ConnectionError" || reason._tag === "CertificateError" || reason._tag === "TimeoutError" ||
   reason._tag === "ProtocolError"
 
+export const isTopicNotFound = ({ reason }: PulsarError.PulsarError): boolean => reason._tag === "TopicNotFoundError"
+
 export const isMissingListener = ({ reason }: PulsarError.PulsarError): boolean => missingListener.test(reason.message)
 
 /**

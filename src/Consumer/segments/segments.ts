@@ -13,6 +13,7 @@ import { randomUUID } from "node:crypto"
 import type { Layout, Segment } from "../../Client/layout.ts"
 import type { LayoutWatch } from "../../Client/layoutWatch.ts"
 import { partOfSegment } from "../../Client/parts.ts"
+import { isTopicNotFound } from "../../Client/serverError.ts"
 import type { Deadline } from "../../Client/supervisor.ts"
 import * as MessageId from "../../MessageId.ts"
 import { pulsar } from "../../Protocol/PulsarApiGenerated.js"
@@ -134,7 +135,7 @@ export class Segments {
         .pipe(
           // Java's members have a segment of their own as Exclusive consumers.
           Effect.catchIf(
-            (error) => isMissing(error) || (this.isAssigned && error.reason._tag === "BusyError"),
+            (error) => isTopicNotFound(error) || (this.isAssigned && error.reason._tag === "BusyError"),
             () => Effect.undefined
           )
         )
@@ -156,7 +157,7 @@ export class Segments {
       return [[segment.id, new MessageId.MessageId(ledgerId, entryId)] as const]
     })
     const findUnlessPruned = (segment: Segment) =>
-      Effect.catchIf(Effect.scoped(find(segment)), isMissing, () => Effect.succeed([]))
+      Effect.catchIf(Effect.scoped(find(segment)), isTopicNotFound, () => Effect.succeed([]))
     return Effect.map(
       Effect.forEach(current.segments.values(), findUnlessPruned, { concurrency: 50 }),
       (all) => new Map(all.flat())
@@ -245,7 +246,7 @@ export class Segments {
     const add = (deadline: Deadline | undefined) =>
       sessions.addSegment(partOfSegment(this.known, segment), this.openingOf(segment, deadline, true))
     // The former owner of an assigned segment may still have it.
-    const added = Effect.catchIf(add(this.isAssigned ? undefined : deadline), isMissing, () => add(undefined))
+    const added = Effect.catchIf(add(this.isAssigned ? undefined : deadline), isTopicNotFound, () => add(undefined))
     return Effect.map(added, (session) => {
       this.open.set(segment.id, { session })
       if (session.end.isReached) this.wake()
@@ -286,8 +287,6 @@ export class Segments {
     return Effect.asVoid(Effect.forkIn(effect, this.deps.scope))
   }
 }
-
-const isMissing = ({ reason }: PulsarError): boolean => reason._tag === "TopicNotFoundError"
 
 const warnOfUnsettled = (
   { settings: { baseTopic, segment, subscribe } }: ConsumerSession,

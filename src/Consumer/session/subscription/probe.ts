@@ -5,13 +5,12 @@
 import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
 import { constVoid } from "effect/Function"
-import { randomUUID } from "node:crypto"
+import { subscribeBriefly } from "../../../Client/briefSubscription.ts"
 import type { Connection } from "../../../Client/connection.ts"
 import type { ConsumerHandler } from "../../../Client/handlers.ts"
 import { Completion } from "../../../internal/completion.ts"
 import { entryFromProto, type EntryId, fromProto } from "../../../MessageId.ts"
 import { CommandType } from "../../../Protocol/frame.ts"
-import { pulsar } from "../../../Protocol/PulsarApiGenerated.js"
 import * as TopicPosition from "../../position.ts"
 import type { Settings } from "../../settings.ts"
 
@@ -38,39 +37,19 @@ const deaf: ConsumerHandler = {
 }
 
 /** Subscribes until the scope closes. */
-const subscribeFor = Effect.fnUntraced(function*(
+const subscribeFor = (
   connection: Connection,
   { subscribe, topic }: Settings,
   { consumerId, from, purpose, readCompacted }: Omit<Options, "listenFor">,
   listener: ConsumerHandler
-) {
-  yield* Effect.acquireRelease(
-    Effect.sync(() => connection.handlers.addConsumer(consumerId, listener)),
-    () =>
-      Effect.sync(() => {
-        connection.handlers.removeConsumer(consumerId, listener)
-        connection.send({
-          type: CommandType.CLOSE_CONSUMER,
-          closeConsumer: { consumerId, requestId: connection.takeRequestId() }
-        })
-      })
-  )
-  yield* connection.request("subscribe", topic, (requestId) => ({
-    type: CommandType.SUBSCRIBE,
-    subscribe: {
-      topic,
-      // Begin the name with the consumer's subscription name: a role may be authorized only for names with that prefix.
-      subscription: `${subscribe.subscription}-${purpose}-${randomUUID().slice(0, 8)}`,
-      subType: pulsar.proto.CommandSubscribe.SubType.Exclusive,
-      durable: false,
-      forceTopicCreation: false,
-      readCompacted,
-      consumerId,
-      requestId,
-      ...(from && { startMessageId: TopicPosition.toStart(from) })
-    }
-  }))
-})
+) =>
+  subscribeBriefly(connection, {
+    topic,
+    consumerId,
+    readCompacted,
+    prefix: `${subscribe.subscription}-${purpose}`,
+    ...(from && { startMessageId: TopicPosition.toStart(from) })
+  }, listener)
 
 export const probe = Effect.fnUntraced(
   function*(connection: Connection, settings: Settings, options: Options) {
