@@ -136,11 +136,12 @@ const ask = <A>(
 /** The last message of the session's topic. */
 export const last = (
   session: ConsumerSession,
-  limit: Duration.Duration
+  limit: Duration.Duration,
+  source: Pick<ConsumerSession["subscription"], "last"> = session.subscription
 ): Effect.Effect<Last, PulsarError.PulsarError> =>
   Effect.mapError(
     withTimeLimit(
-      ask(session, (connection) => session.subscription.last(connection)),
+      ask(session, (connection) => source.last(connection)),
       limit,
       "lastMessageIds",
       session.settings.topic

@@ -40,6 +40,7 @@ describe("the verdict on a new subscription", () => {
     ["a mark-delete position before a confirmed entry", { last: "7:9", mark: "7:3" }, "reset"],
     ["a reset on a wholly trimmed topic", { last: "-1:-1", mark: "7:-1" }, "reset"],
     ["compacted last messages", { last: "7:5", mark: "7:4", isLastCompacted: true }, "maybeReset"],
+    ["a terminated topic that names no last message", { last: "-1:-1", mark: "7:4" }, "maybeReset"],
     ["a topic that ends earlier", { last: "7:8", mark: "7:4" }, "otherTopic"],
     ["an empty topic in an earlier ledger", { last: "-1:-1", mark: "3:-1" }, "otherTopic"]
   ])(
@@ -52,6 +53,7 @@ describe("the verdict on a new subscription", () => {
     ["going back to a ledger's start", { from: "7:0", last: "7:9", mark: "5:20" }, "same"],
     ["compacted last messages", { from: "7:10", last: "7:5", mark: "7:9", isLastCompacted: true }, "same"],
     ["a trimmed topic", { from: "7:10", last: "-1:-1", mark: "8:-1" }, "trimmed"],
+    ["a terminated topic that names no last message", { from: "7:6", last: "-1:-1", mark: "7:5" }, "same"],
     ["a topic that ends earlier", { from: "7:10", last: "3:4", mark: "3:4" }, "otherTopic"],
     [
       "a compacted topic that ends earlier",

@@ -21,6 +21,7 @@ import {
 import * as TestBroker from "../../src/testing/TestBroker.ts"
 import type { Admin } from "../pulsar/admin.ts"
 import { logs } from "../support/logs.ts"
+import { logged } from "../Warnings/support.ts"
 import type { Broker } from "./broker.ts"
 import { allAcked, eventually, idOf, needs, rawProducer, receiveN, testOn, textTopic, topicName } from "./support.ts"
 
@@ -120,6 +121,42 @@ export const continuity = (name: string, getBroker: () => Broker, getAdmin: () =
     const test = testOn(getBroker)
     const reset = (topic: string, to: "earliest" | MessageId.MessageId = "earliest") =>
       Effect.promise(() => getAdmin().run((api) => api.subscriptions.reset(topic, "s", to)))
+
+    // ---- a terminated topic --------------------------------------------------------------------------------------
+
+    test("a topic that was terminated while idle after an unload is read whole, though it names no last message", (broker) =>
+      logged(Effect.fnUntraced(function*(log) {
+        const topic = textTopic()
+        yield* Effect.scoped(Consumer.make({ topic, subscription: "s" }))
+        yield* Effect.scoped(
+          Effect.flatMap(Producer.make({ topic }), (it) => it.sendAll(["a", "b"], (key) => ({ key })))
+        )
+        for (const step of [broker.unload, broker.terminate]) yield* Effect.promise(() => step(topic.name))
+        const older = yield* Reader.make({ topic, start: "earliest" })
+        yield* across(older, Effect.promise(() => broker.unload(topic.name)))
+        for (const reader of [older, yield* Reader.make({ topic, start: "earliest" })]) {
+          assert.isTrue(yield* reader.hasNext)
+          assert.deepStrictEqual(yield* readAll(reader), ["a", "b"])
+          assert.isFalse(yield* reader.hasNext)
+        }
+        assert.strictEqual(yield* (yield* TableView.make({ topic })).size, 2)
+        assert.notInclude(log.codes(), "topic_replaced")
+      })))
+
+    // A real broker does this at about one termination in 100 that meets a write.
+    test("a Stream gets the message that a topic stores after the announcement of its end", (broker) =>
+      Effect.gen(function*() {
+        const topic = textTopic()
+        const { reader, sessions: [session] } = yield* Reader.makeWithInternals({
+          topic,
+          start: "earliest",
+          receiverQueueSize: 1
+        })
+        yield* (yield* Producer.make({ topic, batching: false })).sendAll(numbers(5))
+        session.subscription.onEndOfTopic()
+        yield* Effect.promise(() => broker.terminate(topic.name))
+        assert.deepStrictEqual(values(yield* Stream.runCollect(reader.messages)), numbers(5))
+      }))
 
     // ---- a reset -------------------------------------------------------------------------------------------------
 

@@ -37,6 +37,19 @@ export const oldTopics = (name: string, getBroker: () => Broker, getAdmin: () =>
     })
     const asEntries = (keys: ReadonlyArray<string>) => Object.fromEntries(keys.map((key) => [key, key]))
 
+    for (const kept of [[], ["a"]]) {
+      test(`a table view loads a compacted topic of ${kept.length} keys that was terminated while idle`, (broker) =>
+        Effect.gen(function*() {
+          const { compact, remove, topic } = yield* table([...kept, "b"])
+          yield* Effect.scoped(Consumer.make({ topic, subscription: "s", initialPosition: "earliest" }))
+          yield* Effect.andThen(remove("b"), compact)
+          for (const step of [broker.unload, broker.terminate, broker.unload]) {
+            yield* Effect.promise(() => step(topic.name))
+          }
+          yield* viewBecomes(yield* Effect.timeout(TableView.make({ topic }), "20 seconds"), asEntries(kept))
+        }))
+    }
+
     describe("a compacted topic whose ledgers are trimmed", () => {
       test("a nack warns of a compacted message, and not of a later one", () =>
         logged((log) =>

@@ -24,6 +24,10 @@ export interface ScalableBroker extends Broker {
   readonly rebucket: (topic: string, segment: number, buckets: number) => Promise<void>
   /** Migrates a classic topic, with whatever is connected to it. */
   readonly migrate: (topic: string) => Promise<void>
+  /** A real broker can't unload one segment, so this unloads the topic's namespace. */
+  readonly unloadScalable: (topic: string) => Promise<void>
+  /** Creates a namespace that keeps sealed segments for ever, if it is missing. */
+  readonly createKeeping: (namespace: string) => Promise<void>
   /** Lets TestBroker prune now. A real broker does so once a minute, and can't be told to. */
   readonly prune: (topic: string) => Promise<void>
   /** The entries of all segments that the subscription has not acknowledged. */
@@ -43,11 +47,12 @@ export const ofPulsar5 = async (serviceUrl: string, adminUrl: string): Promise<S
   const api = admin(adminUrl)
   const ask = <A>(method: "GET" | "PUT" | "POST" | "DELETE", topic: string, rest = "", body?: unknown) =>
     api.request<A>(method, `scalable/${topic.replace(/^\w+:\/\//, "")}${rest}`, body)
-  const namespaces = await api.request<ReadonlyArray<string>>("GET", "namespaces/public")
-  if (!namespaces.includes(keepingNamespace)) {
+  const createKeeping = async (namespace: string) => {
+    if ((await api.request<ReadonlyArray<string>>("GET", "namespaces/public")).includes(namespace)) return
     const retention_policies = { retentionTimeInMinutes: -1, retentionSizeInMB: -1 }
-    await api.request("PUT", `namespaces/${keepingNamespace}`, { retention_policies })
+    await api.request("PUT", `namespaces/${namespace}`, { retention_policies })
   }
+  await createKeeping(keepingNamespace)
   return {
     ...ofPulsar(serviceUrl, adminUrl),
     adminUrl,
@@ -63,6 +68,8 @@ export const ofPulsar5 = async (serviceUrl: string, adminUrl: string): Promise<S
     merge: (topic, first, second) => ask("POST", topic, `/merge/${first}/${second}`),
     rebucket: (topic, segment, buckets) => ask("POST", topic, `/rebucket/${segment}?bucketCount=${buckets}`),
     migrate: (topic) => ask("POST", topic, "/migrate?force=true"),
+    unloadScalable: (topic) => api.request("PUT", `namespaces/${topic.split("/").slice(2, 4).join("/")}/unload`),
+    createKeeping,
     prune: async () => {},
     scalableBacklog: async (topic, subscription) =>
       (await ask<{ subscriptions: Record<string, { msgBacklog: number }> }>("GET", topic, "/stats"))
@@ -74,5 +81,6 @@ export const ofPulsar5 = async (serviceUrl: string, adminUrl: string): Promise<S
 export const ofTestBroker5 = async (broker: TestBroker.TestBroker): Promise<ScalableBroker> => ({
   ...await ofPulsar5(broker.serviceUrl, broker.adminUrl!),
   ...ofTestBroker(broker),
+  unloadScalable: async (topic) => broker.unload(topic),
   prune: async (topic) => void broker.pruneSegments(topic)
 })

@@ -1,5 +1,6 @@
 import { assert, describe } from "@effect/vitest"
 import { Effect, Exit, Fiber, Layer, Scope } from "effect"
+import { randomUUID } from "node:crypto"
 import { Codec, Consumer, MessageId, Producer, PulsarAdmin, PulsarClient, Topic } from "../../src/index.ts"
 import type { BaseCommand } from "../../src/Protocol/PulsarApiGenerated.js"
 import { eventually, nothingFor, rawProducer, receiveN } from "../conformance/support.ts"
@@ -39,6 +40,27 @@ const send = (topic: Topic.Topic<string>, values: ReadonlyArray<string>) =>
 export const consuming: Suite = (title, getBroker) =>
   describe(title, () => {
     const { slow, test } = testsOn(getBroker)
+
+    test("a segment that is sealed while idle after an unload holds back its children until it is acknowledged", (broker) =>
+      Effect.gen(function*() {
+        const namespace = `public/unloaded-${randomUUID()}`
+        yield* Effect.promise(() => broker.createKeeping(namespace))
+        const topic = yield* scalableTopic(broker, 1, namespace)
+        yield* send(topic, ["key0:0"])
+        yield* Effect.promise(() => broker.unloadScalable(topic.name))
+        const consumer = yield* Consumer.make({
+          topic,
+          subscription: "s",
+          type: "exclusive",
+          initialPosition: "earliest"
+        })
+        const first = yield* consumer.receive
+        yield* Effect.promise(() => broker.split(topic.name, 0))
+        yield* send(topic, ["key0:1"])
+        yield* nothingFor(consumer, 3000)
+        yield* consumer.ack(first)
+        assert.strictEqual((yield* consumer.receive).value, "key0:1")
+      }))
 
     for (const type of types) {
       test(`${type} gets everything across a split, a merge and a rebucket`, (broker) =>

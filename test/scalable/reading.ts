@@ -34,6 +34,16 @@ export const reading: Suite = (title, getBroker) =>
         assert.deepStrictEqual(log.codes(), [])
       })))
 
+    // A real broker does this at about one seal in 200 that meets a write.
+    test("a reader gets the messages that a segment stores after the announcement of its end", (broker) =>
+      Effect.gen(function*() {
+        const topic = yield* scalableTopic(broker)
+        const { reader, sessions: [session] } = yield* Reader.makeWithInternals({ topic, start: "earliest" })
+        session.subscription.onEndOfTopic()
+        const sent = yield* sendAcrossChanges(broker, topic, 80)
+        assertWhole(yield* Effect.timeout(valuesOf(Stream.take(reader.messages, 80)), "30 seconds"), sent)
+      }))
+
     test("each checkpoint resumes with exactly the rest, also from inside a batch", (broker) =>
       Effect.gen(function*() {
         const topic = yield* scalableTopic(broker)

@@ -10,7 +10,6 @@ import type { Internals } from "../../PulsarClient.ts"
 import { timeToLiveOf } from "../../Transaction/commands.ts"
 import { logWarning } from "../../Warnings/log.ts"
 import type { Session } from "../messages/deliveredEntry.ts"
-import * as TopicPosition from "../position.ts"
 import { isBefore } from "../session/position/continuity.ts"
 import type { ConsumerSession } from "../session/session.ts"
 import { probe } from "../session/subscription/probe.ts"
@@ -122,7 +121,7 @@ const markBeforeWithheld = Effect.fnUntraced(
     const heard = yield* probe(connection, settings, {
       consumerId: internals.nextConsumerId(),
       purpose: "probe",
-      from: TopicPosition.next(mark),
+      after: mark,
       listenFor: askLimit,
       readCompacted: readsCompacted
     })

@@ -2,22 +2,10 @@
  * Looks after the session of a sealed segment until it ends. Its children wait for that, so whatever holds it up must be cleared, or told.
  */
 import * as Effect from "effect/Effect"
-import { isEntry } from "../../MessageId.ts"
 import { logWarning } from "../../Warnings/log.ts"
-import { isBefore } from "../session/position/continuity.ts"
 import type { ConsumerSession } from "../session/session.ts"
 
 const secondsToWarn = 60
-
-/** A broker doesn't always announce the end, for example after a seek to it. */
-const lookForEnd = ({ end, position, position: { movedAt }, subscription }: ConsumerSession): Effect.Effect<void> => {
-  const { connection } = subscription
-  if (connection === undefined || subscription.isSeeking) return Effect.void
-  return Effect.ignore(Effect.map(subscription.last(connection), ({ last, mark }) => {
-    const isAtEnd = !isEntry(last) || (mark !== undefined && !isBefore(mark, last))
-    if (isAtEnd && movedAt === position.movedAt) end.onAnnounced()
-  }))
-}
 
 /** `holdsBack` is whether other segments wait for this one. */
 export const tendSealed = Effect.fnUntraced(function*(session: ConsumerSession, holdsBack: boolean) {
@@ -26,6 +14,7 @@ export const tendSealed = Effect.fnUntraced(function*(session: ConsumerSession, 
   const progress = () => `${position.cursor.furthest?.entryId} ${stats.acknowledged}`
   /** The chunked messages whose last chunk is stored. */
   const whole = new Set<string>()
+  session.end.onSealed()
   for (let quietSeconds = 0; !session.end.isReached;) {
     ackSender.flush()
     const before = progress()
@@ -35,7 +24,8 @@ export const tendSealed = Effect.fnUntraced(function*(session: ConsumerSession, 
       continue
     }
     yield* entryReader.chunks.acknowledgeCutMessages(whole)
-    if (quietSeconds++ % 10 === 0) yield* lookForEnd(session)
+    // A broker doesn't always announce the end, for example after a seek to it.
+    if (quietSeconds++ % 10 === 0) yield* session.end.confirm
     if (quietSeconds !== secondsToWarn || !holdsBack || permits.accountUnsafe.queued > 0) continue
     yield* logWarning(
       "segment_holds_back",

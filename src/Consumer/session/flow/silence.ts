@@ -227,8 +227,7 @@ export class SilenceWatch extends Component<Deps> {
    */
   private warnIfStuck(mark: EntryId, { backlog }: BrokerView, connection: Connection, isOver: () => boolean) {
     const { subscribe, topic } = this.settings
-    const from = { ...mark, entryId: BigInt.asUintN(64, mark.entryId + 1n) }
-    const options = { consumerId: this.deps.nextConsumerId(), purpose: "probe", from, listenFor: probeMillis }
+    const options = { consumerId: this.deps.nextConsumerId(), purpose: "probe", after: mark, listenFor: probeMillis }
     return Effect.flatMap(
       probe(connection, this.settings, options),
       (heard) =>

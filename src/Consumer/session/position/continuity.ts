@@ -163,12 +163,20 @@ export class Continuity {
     return known !== undefined && from !== undefined && isBefore(later(known, before(from)), mark) ? "trimmed" : "same"
   }
 
-  /** Whether compaction or a reset can explain why the topic seems to end before an entry that it had. */
+  /** Whether compaction, termination or a reset can explain why the topic seems to end before an entry that it had. */
   private mayHideEnd(last: EntryId, mark: EntryId, { from, isLastCompacted }: Subscribed): boolean {
     // Compaction may have removed the topic's last messages. It is still the same topic if the mark-delete position has not
     // moved back.
     const position = this.durable ? this.mark : from && !isEnd(from) ? before(from) : undefined
     if (isLastCompacted && (position === undefined || !isBefore(mark, position))) return true
+    // A terminated topic may name no last message although it has some. Then the subscription is where it was.
+    const stayed = position ?? this.mark
+    if (
+      !isEntry(last) && stayed !== undefined &&
+      (isEntry(mark) ? !isBefore(mark, stayed) : comparePositions(mark, stayed) === 0)
+    ) {
+      return true
+    }
     // After a reset to earliest on a topic whose messages are all deleted, the mark-delete position is before the first entry
     // of the last ledger (seen on 4.0.8).
     return !isEntry(last) && mark.ledgerId === this.reach?.ledgerId && (this.durable || this.closedOn !== undefined)

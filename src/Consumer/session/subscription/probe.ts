@@ -20,8 +20,8 @@ interface Options {
   readonly consumerId: number
   /** A word that becomes part of the temporary subscription's name, so that operators can tell what it is for. */
   readonly purpose: string
-  /** The entry at which the temporary subscription starts. By default the topic's end. */
-  readonly from?: EntryId
+  /** The mark-delete position after which the temporary subscription starts. By default the topic's end. */
+  readonly after?: EntryId
   readonly listenFor: Duration.Input
   readonly readCompacted?: boolean
 }
@@ -40,7 +40,7 @@ const deaf: ConsumerHandler = {
 const subscribeFor = (
   connection: Connection,
   { subscribe, topic }: Settings,
-  { consumerId, from, purpose, readCompacted }: Omit<Options, "listenFor">,
+  { after, consumerId, purpose, readCompacted }: Omit<Options, "listenFor">,
   listener: ConsumerHandler
 ) =>
   subscribeBriefly(connection, {
@@ -48,7 +48,8 @@ const subscribeFor = (
     consumerId,
     readCompacted,
     prefix: `${subscribe.subscription}-${purpose}`,
-    ...(from && { startMessageId: TopicPosition.toStart(from) })
+    ...(after &&
+      { startMessageId: TopicPosition.toStart(TopicPosition.next(after)) })
   }, listener)
 
 export const probe = Effect.fnUntraced(
