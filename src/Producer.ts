@@ -68,11 +68,12 @@ export type { MultiOptions, MultiProducer, Producer }
 export const make = <A, Read = A>(
   options: Lenient<Options<A, Read>>
 ): Effect.Effect<Producer<A>, PulsarError.PulsarError, PulsarClient | Scope.Scope> =>
-  Supervisor.allOrNothing(makeAll(options))
+  PulsarClient.use(({ internals }) =>
+    Effect.flatMap(internals.pace.start, () => Supervisor.allOrNothing(makeAll(options)))
+  )
 
 const makeAll = Effect.fnUntraced(function*<A>(given: Lenient<Options<A, any>>) {
   const { internals } = yield* PulsarClient
-  yield* internals.pace.step
   const options = yield* withTopicDefinition(given)
   const settings = yield* settingsOf(options, internals.longestGathering)
   return (yield* openProducer<A>(settings, options.topic.codec, internals.board)).producer

@@ -65,7 +65,7 @@ export const open = Effect.fnUntraced(function*<A>(
   reading?: Reading
 ): Effect.fn.Return<Opened<A>, PulsarError.PulsarError, PulsarClient | Scope.Scope> {
   const { internals } = yield* PulsarClient
-  yield* internals.pace.step
+  yield* internals.pace.start
   const topics = Topics.resolve(given?.topic as Topics.Topics<A>)
   const call = { operation: "subscribe", topic: topics._tag === "Success" ? topics.success.name : undefined }
   const options = yield* O.check(consumerRules, given, call)
