@@ -49,7 +49,7 @@ export class ProducerSchemas {
     this.sessionState = sessionState
   }
 
-  /** A schema belongs to the whole topic, so a new segment goes on with that of its parent. */
+  /** A schema belongs to the whole topic, so a session that is not open yet goes on with that of another. */
   takeAfter(parent: ProducerSchemas): void {
     this.current = parent.current
   }

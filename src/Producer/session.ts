@@ -249,7 +249,7 @@ export class ProducerSession implements ProducerHandler {
 
   // ---- a segment's seal ----------------------------------------------------------------------------------------
 
-  /** Lets a new segment's session accept sends before it is open. */
+  /** Lets the session of a new segment or a lazy partition accept sends before it is open. */
   takeAfter(parent: ProducerSession): void {
     this.entries.maxMessageSize = parent.entries.maxMessageSize
     this.schemas.takeAfter(parent.schemas)

@@ -162,11 +162,11 @@ export const openSessions = Effect.fnUntraced(
     const openSession = (part: Parts.Part, deadline: Supervisor.Deadline) =>
       pace.step.pipe(Effect.andThen(makeSession(part)), Effect.tap((session) => connect(session, { deadline })))
 
-    /** A session that connects at its first send. Until then it takes the size limit of the first partition's broker. */
+    /** A session that connects at its first send. Until then it takes the size limit and the schema of the first partition. */
     const lazySession = (part: Parts.Part, first: ProducerSession) =>
       Effect.map(makeSession(part), (session) => {
         const foundOn = internals.clusters.link
-        session.entries.maxMessageSize = first.entries.maxMessageSize
+        session.takeAfter(first)
         session.openLazily(() =>
           pace.step.pipe(
             Effect.andThen(connect(session, { deadline: undefined, foundOn })),

@@ -49,6 +49,21 @@ describe("the option lazyPartitions", () => {
   )
 
   it.effect(
+    "a first send with encodedAs has the topic's schema, and is checked against it",
+    program(function*(_, broker) {
+      broker.createPartitionedTopic("t", 3)
+      yield* Producer.make({ topic: Topic.make("t", { codec: Codec.int32 }) })
+      const producer = yield* Producer.make({ ...lazy, topic: Topic.make("t", { codec: Codec.encodedAs("topic") }) })
+      assert.strictEqual(
+        (yield* Effect.flip(producer.send(new Uint8Array(3), { key: "1" }))).reason._tag,
+        "EncodeError"
+      )
+      yield* producer.send(new Uint8Array(4), { key: "2" })
+      assert.isNotEmpty([...broker.entries("t-partition-2")[0].metadata.schemaVersion])
+    })
+  )
+
+  it.effect(
     "a first send may be as large as the broker allows",
     program(function*(_, broker) {
       broker.createPartitionedTopic("t", 2)
