@@ -307,13 +307,12 @@ const open = Effect.fnUntraced(function*<A>(
     return true
   })
 
-  const seekToLast = Effect.flatMap(
-    lastIds,
-    (lastIds) =>
-      consumer.seek(({ topic }) => lastIds.find(({ session }) => session.settings.topic === topic)?.last ?? "latest", {
-        inclusive: true
-      })
-  )
+  const seekToLast = Effect.flatMap(consumer.lastMessageIds, (all) => {
+    const lasts = new Map(
+      all.flatMap(({ messageId, topic }) => MessageId.isEntry(messageId) ? [[topic, messageId]] : [])
+    )
+    return consumer.seek(({ topic }) => lasts.get(topic) ?? "latest", { inclusive: true })
+  })
 
   const seek: Reader<A>["seek"] = (to, options) => {
     const inclusive = Result.getOrUndefined(O.read(O.flag, options?.inclusive)) === true

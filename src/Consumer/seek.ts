@@ -25,6 +25,7 @@ import type { Destination, TopicMessageId } from "./position.ts"
 import { ofAnotherCluster } from "./session/position/clusterHistory.ts"
 import type { Last } from "./session/position/continuity.ts"
 import { ConsumerSession } from "./session/session.ts"
+import { lastEntryBefore } from "./session/subscription/storedEntries.ts"
 import { Sessions } from "./sessions.ts"
 import * as Topics from "./topics.ts"
 import type { ReceiveTraps } from "./watch/traps.ts"
@@ -137,11 +138,11 @@ const ask = <A>(
 export const last = (
   session: ConsumerSession,
   limit: Duration.Duration,
-  source: Pick<ConsumerSession["subscription"], "last"> = session.subscription
+  wanted: "any" | "unread" = "any"
 ): Effect.Effect<Last, PulsarError.PulsarError> =>
   Effect.mapError(
     withTimeLimit(
-      ask(session, (connection) => source.last(connection)),
+      ask(session, (connection) => session.end.last(connection, wanted)),
       limit,
       "lastMessageIds",
       session.settings.topic
@@ -200,6 +201,20 @@ export const seek = (
     (moved) => withTimeLimit(moved, limit, "seek", session.settings.topic),
     Effect.mapError(named("seek", session.settings.topic))
   )
+
+/** The position on a segment after which the messages from a time on begin. It may move the session. */
+export const findTime = Effect.fnUntraced(function*(
+  session: ConsumerSession,
+  isSealed: boolean,
+  time: TopicPosition.PublishTime,
+  limit: Duration.Duration
+) {
+  const search = ask(session, (connection) => lastEntryBefore(session.subscription.askerOn(connection), time.millis))
+  const found = isSealed ? yield* withTimeLimit(search, limit, "seek", session.settings.topic) : undefined
+  if (found !== undefined) return found
+  yield* seek(session, time, limit)
+  return session.subscription.markAtStart ?? MessageId.earliest
+})
 
 /** `seek` and `lastMessageIds` of a consumer, over all its sessions. */
 export const seekCallsOf = Effect.fnUntraced(

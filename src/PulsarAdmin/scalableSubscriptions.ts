@@ -12,9 +12,11 @@ import { conflict, invalid, noSubscription, type Rest } from "./rest.ts"
 import { sumsOf } from "./scalableStats.ts"
 
 /** A broker decodes the name once more for the segments than for the controller, so the two would disagree on it. */
+export const isUnfitName = (subscription: string): boolean => /[%/]/.test(subscription)
+
 const pathOf = ({ route }: ScalableTarget, name: string): Call<string> =>
   Effect.flatMap(segmentOf("subscription", name), (encoded) =>
-    /[%/]/.test(name)
+    isUnfitName(name)
       ? invalid("on a scalable topic, the admin API can't name a subscription with % or / in its name")
       : Effect.succeed(`${route}/subscriptions/${encoded}`))
 

@@ -34,12 +34,9 @@ export interface TopicEnd extends Last {
 /** Whether this last message id came from a cluster that the client has since left. */
 export const isForeign = ({ session, switches }: TopicEnd): boolean => switches !== session.position.history.switches
 
-/**
- * Whether only the acknowledgements may show the end. The last entry of a segment may be one of an aborted transaction, which the broker
- * also acknowledges itself.
- */
+/** The last entry of a segment may be one of an aborted transaction, which the broker also acknowledges itself. */
 export const mayEndInMarker = ({ end, settings, subscription }: ConsumerSession): boolean =>
-  settings.segment >= 0 || end.hidesLast || !BrokerVersion.hidesMarkers(subscription.connection?.serverVersion ?? "")
+  settings.segment >= 0 || end.endsInMarker || !BrokerVersion.hidesMarkers(subscription.connection?.serverVersion ?? "")
 
 /** Requests the last message id of each partition, and leaves out the empty partitions. */
 export const askForEnds = (
@@ -71,13 +68,13 @@ const advanceMark = ({ ackSender, entryReader, position, subscription }: Consume
 
 const askForEnd = (session: ConsumerSession, limit: Duration.Duration): Effect.Effect<TopicEnd, PulsarError> => {
   if (mayEndInMarker(session)) advanceMark(session)
-  return Effect.flatMap(Seek.last(session, limit, session.end), (end) => {
+  return Effect.flatMap(Seek.last(session, limit, "unread"), (end) => {
     // The broker's answer revealed skipped entries, and the reader is resubscribing for them. Ask again on the new
     // subscription.
     if (session.subscription.connection === undefined) return askForEnd(session, limit)
     const epoch = session.position.reader?.cursor.gap === undefined ? session.epoch : undefined
     // The id of a segment's last entry doesn't tell how many messages it has.
-    const last = session.settings.segment < 0 || !MessageId.isEntry(end.last) || TopicPosition.isEnd(end.last)
+    const last = session.settings.segment < 0
       ? end.last
       : new MessageId.MessageId(end.last.ledgerId, end.last.entryId, -1, 2 ** 31 - 1)
     return Effect.succeed({ ...end, last, session, switches: session.position.history.switches, epoch })
@@ -113,7 +110,6 @@ export const isReached = (end: TopicEnd, isQueueEmpty: boolean): boolean => {
   const { last, session, session: { position: { cursor } } } = end
   if (session.settings.segment >= 0 && isSegmentRead(session, last)) return true
   const isIdle = isQueueEmpty && session.isDrained
-  if (TopicPosition.isEnd(last)) return isIdle && session.end.isReached
   return cursor.isPast(last, isIdle) || (isIdle && !isAhead(end) && !cursor.wantsUpTo(last))
 }
 

@@ -10,7 +10,8 @@ import * as Stream from "effect/Stream"
 import { randomUUID } from "node:crypto"
 import { isChunk } from "../Chunking/reducer.ts"
 import type { ConsumerHandler } from "../Client/handlers.ts"
-import { comparePositions, entryFromProto, type EntryId, entryToProto } from "../MessageId.ts"
+import { findHiddenLast } from "../Consumer/session/subscription/storedEntries.ts"
+import { comparePositions, entryFromProto, type EntryId, entryToProto, fromProto, isEntry } from "../MessageId.ts"
 import { CommandType, decodeEntry } from "../Protocol/frame.ts"
 import { pulsar } from "../Protocol/PulsarApiGenerated.js"
 import * as PulsarAdmin from "../PulsarAdmin.ts"
@@ -88,7 +89,10 @@ const readWith = (client: Internals): ReadEntries =>
       type: CommandType.GET_LAST_MESSAGE_ID,
       getLastMessageId: { consumerId, requestId }
     }))
-    const last = entryFromProto(getLastMessageIdResponse!.lastMessageId)
+    const named = fromProto(getLastMessageIdResponse!.lastMessageId, -1)
+    const settings = { topic, subscribe: { subscription }, partition: -1, segment: -1 }
+    const asker = { connection, settings, nextConsumerId: client.nextConsumerId }
+    const last = isEntry(named) ? named : (yield* findHiddenLast(asker, named, false))?.last ?? named
     if (comparePositions(last, from) < 0) return Stream.empty
     grant(100)
     return Stream.fromQueue(entries).pipe(

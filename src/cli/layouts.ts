@@ -8,6 +8,7 @@ import * as Option from "effect/Option"
 import * as PulsarAdmin from "../PulsarAdmin.ts"
 import { countConnected } from "../PulsarAdmin/clients.ts"
 import { obstacleOf } from "../PulsarAdmin/layouts.ts"
+import { isUnfitName } from "../PulsarAdmin/scalableSubscriptions.ts"
 import { systemTopic } from "../PulsarAdmin/topics.ts"
 import { compactionSubscription } from "../PulsarAdmin/verdict.ts"
 import * as TopicName from "../TopicName.ts"
@@ -154,6 +155,12 @@ const migrate = Command.make("migrate", {
       if (clients > 0 && !input.force) return yield* Errors.failure(`${connected}; stop them, or pass --force`)
       const kept = Object.keys(stats.subscriptions)
         .filter((name) => stats.subscriptions[name].durable && name !== compactionSubscription)
+      const unfit = kept.find(isUnfitName)
+      if (unfit !== undefined) {
+        return yield* Errors.failure(
+          `subscription ${unfit} could lose messages, because a scalable topic can't keep a name with % or /; drain and unsubscribe it first`
+        )
+      }
       // A migration leaves the new segments without cursors, and the old backlogs without protection.
       const keep = (name: string) =>
         Effect.mapError(
@@ -168,6 +175,7 @@ const migrate = Command.make("migrate", {
         summary: `migrate ${topic} to ${to}`,
         details: [
           "it can't be undone, and clients that use the old name fail",
+          "stop transactions a minute before, or the broker may deliver aborted messages",
           ...clients > 0 ? [connected] : [],
           ...kept.map((name) =>
             `${name} (backlog: ${entries(stats.subscriptions[name].msgBacklog)}) is subscribed to the new name`

@@ -140,6 +140,7 @@ export const continuity = (name: string, getBroker: () => Broker, getAdmin: () =
           assert.isFalse(yield* reader.hasNext)
         }
         assert.strictEqual(yield* (yield* TableView.make({ topic })).size, 2)
+        assert.deepStrictEqual(yield* readAll(yield* Reader.make({ topic, start: "latest", inclusive: true })), ["b"])
         assert.notInclude(log.codes(), "topic_replaced")
       })))
 

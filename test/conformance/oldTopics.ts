@@ -37,16 +37,17 @@ export const oldTopics = (name: string, getBroker: () => Broker, getAdmin: () =>
     })
     const asEntries = (keys: ReadonlyArray<string>) => Object.fromEntries(keys.map((key) => [key, key]))
 
-    for (const kept of [[], ["a"]]) {
-      test(`a table view loads a compacted topic of ${kept.length} keys that was terminated while idle`, (broker) =>
+    for (const [kept, newer] of [[[], []], [["a"], []], [["a"], ["c", "d"]], [[], ["c", "d"]]]) {
+      test(`a topic of ${kept.length} compacted and ${newer.length} newer keys that was terminated while idle is read whole`, (broker) =>
         Effect.gen(function*() {
-          const { compact, remove, topic } = yield* table([...kept, "b"])
+          const { compact, put, remove, topic } = yield* table([...kept, "b"])
           yield* Effect.scoped(Consumer.make({ topic, subscription: "s", initialPosition: "earliest" }))
-          yield* Effect.andThen(remove("b"), compact)
+          yield* Effect.all([remove("b"), compact, put(newer)])
           for (const step of [broker.unload, broker.terminate, broker.unload]) {
             yield* Effect.promise(() => step(topic.name))
           }
-          yield* viewBecomes(yield* Effect.timeout(TableView.make({ topic }), "20 seconds"), asEntries(kept))
+          const reader = yield* Reader.make({ topic, start: "earliest", readCompacted: true, receiverQueueSize: 1 })
+          assert.deepStrictEqual(yield* readAll(reader), [...kept, ...newer])
         }))
     }
 

@@ -79,11 +79,29 @@ export const commands: Suite = (title, getBroker) =>
           yield* (yield* Producer.make({ topic: classic })).send("old")
           yield* fails(`topic migrate ${classic.name} --yes`, 1, /1 client is connected.*--force/)
         }))
+        yield* Effect.scoped(Effect.gen(function*() {
+          const consumer = yield* Consumer.make({ topic: classic, subscription: "a%b" })
+          yield* fails(`topic migrate ${classic.name} --force --yes`, 1, /a%b could lose messages/)
+          yield* consumer.unsubscribe
+        }))
         yield* fails(`topic migrate ${classic.name}-partition-0 --dry-run`, 2, /whole/)
         assert.deepInclude((yield* json(`topic migrate ${classic.name} --yes`))[0], { scalableTopic: name })
         yield* fails(`topic migrate ${name} --dry-run`, 1, /exists already/)
         yield* text(`produce ${name} -m new`)
         assert.strictEqual(yield* text(`consume ${name} -s s -n 2`), "old\nnew\n")
+      }))
+
+    test("read --last and a plan count the messages of a topic that was terminated while idle", (broker) =>
+      Effect.gen(function*() {
+        const { lines, text } = cliOf(broker)
+        const topic = Topic.make(scalableName().replace("topic:", "persistent:"), { codec: Codec.string })
+        yield* Effect.forEach([`create ${topic.name}`, `subscribe ${topic.name} -s s`], (line) => text(line))
+        yield* Effect.scoped(Effect.flatMap(Producer.make({ topic }), (producer) => producer.sendAll(["a", "b", "c"])))
+        for (const step of [broker.unload, broker.terminate, broker.unload]) {
+          yield* Effect.promise(() => step(topic.name))
+        }
+        assert.deepStrictEqual(yield* lines(`read ${topic.name} --last 2`), ["b", "c"])
+        assert.include(yield* text(`skip ${topic.name} -s s --all --dry-run`), "3 messages")
       }))
 
     test("stats, subscriptions and top show backlogs, clients and a subscription's gap", (broker) =>

@@ -1,5 +1,6 @@
 import { assert, describe } from "@effect/vitest"
 import { Effect, Fiber, Stream } from "effect"
+import { randomUUID } from "node:crypto"
 import { Checkpoint, Codec, MessageId, Producer, Reader, TableView, Topic } from "../../src/index.ts"
 import { eventually, rawProducer, textTopic } from "../conformance/support.ts"
 import { logged } from "../Warnings/support.ts"
@@ -78,6 +79,29 @@ export const reading: Suite = (title, getBroker) =>
         const checkpoint = yield* Effect.flatMap(Reader.make({ topic, start: time }), ({ checkpoint }) => checkpoint)
         assertWhole(yield* readFrom(topic, yield* stored(checkpoint)), keyed(40, 20, 40))
       }))
+
+    for (const unloadsAt of [[], [3], [3, 6]]) {
+      test(`a reader starts at a time on a sealed segment that was loaded again, with ${unloadsAt.length + 1} ledgers`, (broker) =>
+        Effect.gen(function*() {
+          const namespace = `public/unloaded-${randomUUID()}`
+          yield* Effect.promise(() => broker.createKeeping(namespace))
+          const topic = yield* scalableTopic(broker, 1, namespace)
+          const unload = Effect.promise(() => broker.unloadScalable(topic.name))
+          const sent = keyed(6, 1)
+          const times: Array<number> = []
+          for (let i = 0; i <= sent.length; i++) {
+            if (unloadsAt.includes(i)) yield* unload
+            const time = Date.now() + 1
+            yield* eventually("a later time", async () => Date.now(), (now) => now >= time)
+            times.push(time)
+            if (i < sent.length) {
+              yield* Effect.scoped(Effect.flatMap(Producer.make({ topic }), (it) => it.send(sent[i])))
+            }
+          }
+          yield* Effect.andThen(Effect.promise(() => broker.split(topic.name, 0)), unload)
+          for (const [i, time] of times.entries()) assert.deepStrictEqual(yield* readFrom(topic, time), sent.slice(i))
+        }))
+    }
 
     test("a reader passes the chunks that a seal has cut", (broker) =>
       Effect.gen(function*() {

@@ -21,7 +21,7 @@ import type { PulsarError } from "../../PulsarError.ts"
 import { logWarning } from "../../Warnings/log.ts"
 import type { MessageQueue } from "../messages/messageQueue.ts"
 import * as TopicPosition from "../position.ts"
-import { seek } from "../seek.ts"
+import { findTime } from "../seek.ts"
 import type { ConsumerSession } from "../session/session.ts"
 import type { SegmentOpening, Sessions } from "../sessions.ts"
 import * as Plan from "./plan.ts"
@@ -152,8 +152,7 @@ export class Segments {
         subscribe: { subscription }
       }
       const session = yield* this.deps.sessions.visit(partOfSegment(current, segment), opening)
-      yield* seek(session, time, this.deps.operationTimeout)
-      const { entryId, ledgerId } = session.subscription.markAtStart ?? MessageId.earliest
+      const { entryId, ledgerId } = yield* findTime(session, segment.isSealed, time, this.deps.operationTimeout)
       return [[segment.id, new MessageId.MessageId(ledgerId, entryId)] as const]
     })
     const findUnlessPruned = (segment: Segment) =>

@@ -1,6 +1,6 @@
 /**
  * A short-lived non-durable subscription at one position. It answers questions for which the protocol has no request:
- * where a segment ends, whether a topic is terminated, whether the broker can deliver the next entry at all, and which entry that is.
+ * whether a topic is terminated, whether the broker can deliver the next entry at all, and which entry that is.
  */
 import type * as Duration from "effect/Duration"
 import * as Effect from "effect/Effect"
@@ -9,24 +9,36 @@ import { subscribeBriefly } from "../../../Client/briefSubscription.ts"
 import type { Connection } from "../../../Client/connection.ts"
 import type { ConsumerHandler } from "../../../Client/handlers.ts"
 import { Completion } from "../../../internal/completion.ts"
-import { entryFromProto, type EntryId, fromProto } from "../../../MessageId.ts"
-import { CommandType } from "../../../Protocol/frame.ts"
+import { entryFromProto, type EntryId } from "../../../MessageId.ts"
+import { CommandType, decodeEntry } from "../../../Protocol/frame.ts"
+import * as Uint64 from "../../../Protocol/uint64.ts"
 import * as TopicPosition from "../../position.ts"
-import type { Settings } from "../../settings.ts"
 
-export type Heard = EntryId | "endOfTopic" | "closed" | "nothing"
+interface HeardEntry extends EntryId {
+  readonly messages: number
+  /** Infinity for a damaged entry. */
+  readonly publishTime: number
+}
+
+export type Heard = HeardEntry | "endOfTopic" | "closed" | "nothing"
+
+/** The temporary subscription's name begins with this one's, because a role may be authorized only for names with that prefix. */
+export interface Subject {
+  readonly topic: string
+  readonly subscribe: { readonly subscription: string }
+}
 
 interface Options {
   readonly consumerId: number
   /** A word that becomes part of the temporary subscription's name, so that operators can tell what it is for. */
   readonly purpose: string
   /** The mark-delete position after which the temporary subscription starts. By default the topic's end. */
-  readonly after?: EntryId
+  readonly after?: EntryId | undefined
   readonly listenFor: Duration.Input
-  readonly readCompacted?: boolean
+  readonly readCompacted?: boolean | undefined
 }
 
-const deaf: ConsumerHandler = {
+export const deaf: ConsumerHandler = {
   reader: { onMessage: constVoid },
   buffer: { onReadEnd: constVoid },
   onEndOfTopic: constVoid,
@@ -37,9 +49,9 @@ const deaf: ConsumerHandler = {
 }
 
 /** Subscribes until the scope closes. */
-const subscribeFor = (
+export const subscribeFor = (
   connection: Connection,
-  { subscribe, topic }: Settings,
+  { subscribe, topic }: Subject,
   { after, consumerId, purpose, readCompacted }: Omit<Options, "listenFor">,
   listener: ConsumerHandler
 ) =>
@@ -53,13 +65,20 @@ const subscribeFor = (
   }, listener)
 
 export const probe = Effect.fnUntraced(
-  function*(connection: Connection, settings: Settings, options: Options) {
+  function*(connection: Connection, settings: Subject, options: Options) {
     const { consumerId, listenFor } = options
     const answer = new Completion<Heard>()
     const hear = (heard: Heard) => () => answer.resolve(Effect.succeed(heard))
     const listener: ConsumerHandler = {
       ...deaf,
-      reader: { onMessage: ({ messageId }) => hear(entryFromProto(messageId))() },
+      reader: {
+        onMessage: ({ messageId }, body) => {
+          const entry = decodeEntry(body, false)
+          const metadata = entry._tag === "Success" ? entry.success.metadata : undefined
+          const publishTime = metadata === undefined ? Infinity : Uint64.toNumber(metadata.publishTime)
+          hear({ ...entryFromProto(messageId), messages: metadata?.numMessagesInBatch ?? 1, publishTime })()
+        }
+      },
       onEndOfTopic: hear("endOfTopic"),
       onClosed: hear("closed"),
       onMigrated: hear("closed"),
@@ -74,20 +93,3 @@ export const probe = Effect.fnUntraced(
   },
   Effect.scoped
 )
-
-/**
- * The last stored entry, committed or not. With transactions on, Pulsar 5.0.1 gives as a segment's last id what it was when the segment
- * was loaded. The mark-delete position of a new subscription at the end is right.
- */
-export const lastStored = Effect.fnUntraced(function*(connection: Connection, settings: Settings, consumerId: number) {
-  yield* subscribeFor(connection, settings, { consumerId, purpose: "end" }, deaf)
-  const { getLastMessageIdResponse: answer } = yield* connection.request(
-    "lastMessageIds",
-    settings.topic,
-    (requestId) => ({
-      type: CommandType.GET_LAST_MESSAGE_ID,
-      getLastMessageId: { consumerId, requestId }
-    })
-  )
-  return fromProto(answer!.consumerMarkDeletePosition ?? answer!.lastMessageId, -1, settings.segment)
-}, Effect.scoped)

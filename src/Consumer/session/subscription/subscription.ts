@@ -37,7 +37,7 @@ import { Component } from "../component.ts"
 import { isBefore, type Last } from "../position/continuity.ts"
 import type { Located } from "../position/readerHooks.ts"
 import type { SessionPosition } from "../position/sessionPosition.ts"
-import { lastStored } from "./probe.ts"
+import { type Asker, lastStored } from "./storedEntries.ts"
 
 /**
  * Upper bounds in bytes, for fitting a command into a frame: of a message id, a 64-bit word of its ack set, and the rest
@@ -523,13 +523,18 @@ export class Subscription extends Component<Deps> implements ConsumerHandler {
   /** Requests the topic's last message id and the subscription's mark-delete position. */
   last(connection: Connection): Effect.Effect<Last, PulsarError.PulsarError> {
     const asked = this.settings.segment < 0 ? this.askForLast(connection) : Effect.flatMap(
-      Effect.suspend(() => lastStored(connection, this.settings, this.deps.nextConsumerId())),
+      lastStored(this.askerOn(connection)),
       (last) => Effect.map(this.askForLast(connection), ({ mark }) => ({ last, mark }))
     )
     return Effect.map(asked, (answer) => {
       if (this.connection === connection && !this.isSeeking) this.deps.position.onAnswer(answer)
       return answer
     })
+  }
+
+  /** For questions that need a temporary subscription. */
+  askerOn(connection: Connection): Asker {
+    return { connection, settings: this.settings, nextConsumerId: this.deps.nextConsumerId }
   }
 
   private askForLast(connection: Connection): Effect.Effect<Last, PulsarError.PulsarError> {

@@ -6,14 +6,15 @@ import * as Effect from "effect/Effect"
 import * as Schedule from "effect/Schedule"
 import type { Connection } from "../../../Client/connection.ts"
 import { findMigration, mayBeScalable } from "../../../Client/scalableTopics.ts"
-import { type EntryId, isEntry, latest } from "../../../MessageId.ts"
+import { type EntryId, isEntry } from "../../../MessageId.ts"
 import { notAllowed, type PulsarError } from "../../../PulsarError.ts"
 import type { Settings } from "../../settings.ts"
 import { Component } from "../component.ts"
 import { isBefore, type Last } from "../position/continuity.ts"
 import type { SessionPosition } from "../position/sessionPosition.ts"
 import type { Timers } from "../timers.ts"
-import { lastStored, probe } from "./probe.ts"
+import { probe } from "./probe.ts"
+import { findHiddenLast, type HiddenLast } from "./storedEntries.ts"
 import type { Subscription } from "./subscription.ts"
 
 /**
@@ -53,6 +54,12 @@ const errorAtEnd = (
 /** Nothing tells when a broker has finished terminating a topic. Under TestClock a pause would only hold up the test. */
 const afterTermination = Effect.clockWith((clock) => "adjust" in clock ? Effect.void : Effect.sleep("250 millis"))
 
+/** The least number of entries after a mark-delete position, up to the last one. */
+const leastBetween = (mark: EntryId, last: EntryId): number =>
+  !isEntry(last) || !isBefore(mark, last)
+    ? 0
+    : Number(last.entryId - (mark.ledgerId === last.ledgerId && isEntry(mark) ? mark.entryId : -1n))
+
 interface Deps {
   readonly subscription: Subscription
   readonly position: SessionPosition
@@ -69,12 +76,12 @@ interface Deps {
 export class Termination extends Component<Deps> {
   /** The error with which the terminated topic has ended, for example after a migration. */
   error: PulsarError | undefined
-  /** Whether the broker names no last message although the topic has some. See `last`. */
-  hidesLast = false
   /** The position's `movedAt` when the end was reached. A later seek or cluster switch leaves the end. */
   private reachedAt: number | undefined
   private isAnnounced = false
   private isSealed = false
+  /** A broker loses the last id only when it loads the topic, so the result of a search holds until the next subscribe. */
+  private hidden: { readonly epoch: number; readonly found: HiddenLast | undefined } | undefined
 
   /** Whether the broker has reported that the topic is terminated, and that all its messages are acknowledged. */
   get isReached(): boolean {
@@ -124,29 +131,34 @@ export class Termination extends Component<Deps> {
         : Effect.map(subscription.view(connection), ({ backlog }) => backlog > 0))
   }
 
-  /**
-   * Where a read to the end stops. A broker names no last message for a topic that was terminated with nothing in its newest ledger, such
-   * as one that was idle since an unload. While that topic has a backlog, the answer is `MessageId.latest`.
-   */
-  last(connection: Connection): Effect.Effect<Last, PulsarError> {
-    return Effect.gen({ self: this }, function*() {
-      const { subscription } = this.deps
-      const answer = yield* subscription.last(connection)
-      if (isEntry(answer.last) || answer.mark === undefined) return answer
-      if ((yield* subscription.view(connection)).backlog === 0) return answer
-      this.hidesLast ||= yield* this.isBacklogHidden(connection, answer.mark)
-      return this.hidesLast ? { ...answer, last: latest } : answer
-    })
+  /** Whether the topic's last message was hidden, and is an entry that never arrives. */
+  get endsInMarker(): boolean {
+    return this.hidden?.found?.isMarker === true
   }
 
-  /** A backlog may also consist of markers, open transactions or deleted keys, which no read would ever pass. */
-  private isBacklogHidden(connection: Connection, mark: EntryId): Effect.Effect<boolean, PulsarError> {
+  /**
+   * As `Subscription.last`, and also right for a terminated topic that has lost its last id. A read to the end needs that id only if it is
+   * `"unread"`, which the backlog rules out without a temporary subscription.
+   */
+  last(connection: Connection, wanted: "any" | "unread"): Effect.Effect<Last, PulsarError> {
     return Effect.gen({ self: this }, function*() {
-      const { deps: { nextConsumerId, position: { readsCompacted } }, settings } = this
-      if (isEntry(yield* lastStored(connection, settings, nextConsumerId()))) return false
-      if (!readsCompacted) return true
-      const options = { purpose: "end", after: mark, readCompacted: true, listenFor: "5 seconds" } as const
-      return (yield* probe(connection, settings, { ...options, consumerId: nextConsumerId() })) !== "nothing"
+      const { position: { epoch, readsCompacted }, subscription } = this.deps
+      const answer = yield* subscription.last(connection)
+      const { last, mark } = answer
+      if (this.settings.segment >= 0 || mark === undefined || (isEntry(last) && !readsCompacted)) return answer
+      if (this.hidden?.epoch !== epoch) {
+        if (wanted === "unread" && (yield* subscription.view(connection)).backlog <= leastBetween(mark, last)) {
+          return answer
+        }
+        const found = yield* Effect.catchIf(
+          findHiddenLast(subscription.askerOn(connection), last, readsCompacted),
+          // The broker may allow no other subscription.
+          (error) => !error.isRetryable,
+          () => Effect.undefined
+        )
+        this.hidden = { epoch, found }
+      }
+      return { last: this.hidden.found?.last ?? last, mark }
     })
   }
 
