@@ -7,7 +7,9 @@ import type * as Scheduler from "effect/Scheduler"
 import { Completion } from "../internal/completion.ts"
 import { Fifo } from "../internal/fifo.ts"
 
-const stepsPerTurn = 8
+const stepsPerTurn = 32
+/** While starts wait, the heap grows fast, and a turn must leave time for the collector. */
+const stepsPerCrowdedTurn = 8
 /** A start gives way to other steps, but for no more turns than this. */
 const turnsPerStart = 8
 
@@ -42,7 +44,7 @@ export class Pace {
 
   private take(): boolean {
     if (this.steps === 0) this.dispatcher.scheduleTask(this.nextTurn, 0)
-    return this.steps++ < stepsPerTurn
+    return this.steps++ < (this.starting.length > 0 ? stepsPerCrowdedTurn : stepsPerTurn)
   }
 
   private readonly nextTurn = (): void => {

@@ -20,7 +20,7 @@ describe("the pace of a client", () => {
       const numbers = Array.from({ length: 500 }, (_, i) => i)
       yield* Effect.forEach(numbers, open, all)
       assert.deepStrictEqual(started, numbers)
-      assert.isBelow(mostHalfOpen, 20)
+      assert.isBelow(mostHalfOpen, 50)
     }))
 
   it.effect("lets sessions start while other steps never end", () =>
