@@ -159,6 +159,16 @@ export const continuity = (name: string, getBroker: () => Broker, getAdmin: () =
         assert.deepStrictEqual(values(yield* Stream.runCollect(reader.messages)), numbers(5))
       }))
 
+    test("an announced end doesn't hold for the other cluster that the address leads to a moment later", () =>
+      Effect.gen(function*() {
+        const { pointTo, use } = yield* behindAddress((yield* TestBroker.make()).serviceUrl)
+        const { reader, sessions: [session] } = yield* use(
+          Reader.makeWithInternals({ topic: textTopic(), start: "earliest" })
+        )
+        yield* session.end.confirm(Effect.orDie(across(reader, pointTo(getBroker().serviceUrl))))
+        assert.isFalse(session.end.isReached)
+      }))
+
     // ---- a reset -------------------------------------------------------------------------------------------------
 
     /** A consumer that has acknowledged 89 of 100 batched messages. */

@@ -25,7 +25,7 @@ export const tendSealed = Effect.fnUntraced(function*(session: ConsumerSession, 
     }
     yield* entryReader.chunks.acknowledgeCutMessages(whole)
     // A broker doesn't always announce the end, for example after a seek to it.
-    if (++quietSeconds <= 3 || quietSeconds % 10 === 0) yield* session.end.confirm
+    if (++quietSeconds <= 3 || quietSeconds % 10 === 0) yield* session.end.confirm()
     if (quietSeconds !== secondsToWarn || !holdsBack || permits.accountUnsafe.queued > 0) continue
     yield* logWarning(
       "segment_holds_back",

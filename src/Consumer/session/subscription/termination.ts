@@ -94,8 +94,10 @@ export class Termination extends Component<Deps> {
    */
   onAnnounced(): void {
     this.isAnnounced = true
-    if (this.settings.segment < 0) this.deps.timers.runUntilStopped(Effect.andThen(afterTermination, this.confirm))
-    else if (this.isSealed) this.deps.timers.runUntilStopped(this.confirm)
+    const isSegment = this.settings.segment >= 0
+    if (!isSegment || this.isSealed) {
+      this.deps.timers.runUntilStopped(this.confirm(isSegment ? Effect.void : afterTermination))
+    }
   }
 
   onSealed(): void {
@@ -104,24 +106,28 @@ export class Termination extends Component<Deps> {
   }
 
   /** Reaches the end if the backlog is empty. After a lost connection or with a backlog, the broker announces the end again. */
-  readonly confirm: Effect.Effect<void> = Effect.ignore(Effect.gen({ self: this }, function*() {
-    const { buffer, onEnded, position, position: { movedAt }, subscription } = this.deps
-    if (this.isReached) return
-    const connection = yield* subscription.positioned
-    const hasBacklog = yield* Effect.catchIf(
-      this.hasBacklog(connection),
-      // A segment is asked again, and the end of another topic would never come.
-      () => this.settings.segment < 0 && subscription.connection === connection,
-      () => Effect.succeed(false)
-    )
-    if (hasBacklog) return
-    const error = yield* errorAtEnd(connection, this.settings)
-    if (movedAt !== position.movedAt || this.isReached) return
-    this.reachedAt = movedAt
-    this.error = error
-    buffer.onReadEnd()
-    onEnded()
-  }))
+  confirm(pause: Effect.Effect<void> = Effect.void): Effect.Effect<void> {
+    const { buffer, onEnded, position, position: { movedAt }, subscription, subscription: { lastConnection } } =
+      this.deps
+    return Effect.ignore(Effect.gen({ self: this }, function*() {
+      const connection = yield* Effect.andThen(pause, subscription.positioned)
+      // Another connection may lead to another cluster, where the topic goes on.
+      if (this.isReached || connection !== lastConnection) return
+      const hasBacklog = yield* Effect.catchIf(
+        this.hasBacklog(connection),
+        // A segment is asked again, and the end of another topic would never come.
+        () => this.settings.segment < 0 && subscription.connection === connection,
+        () => Effect.succeed(false)
+      )
+      if (hasBacklog) return
+      const error = yield* errorAtEnd(connection, this.settings)
+      if (movedAt !== position.movedAt || this.isReached) return
+      this.reachedAt = movedAt
+      this.error = error
+      buffer.onReadEnd()
+      onEnded()
+    }))
+  }
 
   private hasBacklog(connection: Connection): Effect.Effect<boolean, PulsarError> {
     const { subscription } = this.deps
@@ -168,16 +174,12 @@ export class Termination extends Component<Deps> {
       const { position, position: { epoch }, redelivery, session, subscription, subscription: { connection } } =
         this.deps
       if (connection === undefined || !this.settings.isPersistent) return false
-      const hasAll = Effect.flatMap(
-        subscription.last(connection),
-        ({ last }) =>
-          heldEntries === "uncounted"
-            ? Effect.succeed(position.cursor.isPast(last, session.isDrained))
-            : Effect.map(
-              subscription.view(connection),
-              ({ backlog }) => backlog <= heldEntries
-            )
-      )
+      const hasAll = heldEntries === "uncounted"
+        ? Effect.map(this.last(connection, "unread"), ({ last }) => position.cursor.isPast(last, session.isDrained))
+        : Effect.map(
+          Effect.andThen(subscription.last(connection), subscription.view(connection)),
+          ({ backlog }) => backlog <= heldEntries
+        )
       // Check the backlog twice: a last message may have been published just before the topic was terminated.
       if (!(yield* hasAll) || !(yield* isTerminated(connection, this.deps.nextConsumerId(), this.settings))) {
         return false
