@@ -68,6 +68,23 @@ const historyOf = (choices: ReadonlyArray<number>) => {
 }
 
 describe("layouts", () => {
+  it.prop(
+    "an assigned segment shows that its parents are drained, and nothing of other keys",
+    { choices: Choices },
+    ({ choices }) => {
+      const layout = historyOf(choices).at(-1)!
+      const ancestors = new Map<number, ReadonlySet<number>>()
+      for (const { id, parents } of layout.segments.values()) {
+        ancestors.set(id, new Set(parents.flatMap((parent) => [parent, ...ancestors.get(parent)!])))
+        const drained = [...layout.segments.keys()].filter((other) =>
+          Plan.precedesAssigned(layout, new Set([id]), other)
+        )
+        assert.includeMembers(drained, [...parents])
+        assert.includeMembers([...ancestors.get(id)!], drained)
+      }
+    }
+  )
+
   it.prop("each hash has the one active segment whose range holds it", { choices: Choices }, ({ choices }) => {
     const { active } = historyOf(choices).at(-1)!
     for (const hash of active.flatMap(({ end, start }) => [start, (start + end) >> 1, end])) {

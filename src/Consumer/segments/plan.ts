@@ -16,6 +16,16 @@ export const wanted = (layout: Layout, order: Order, finished: ReadonlySet<numbe
     ? readable(layout, ({ id }) => finished.has(id))
     : [...layout.segments.values()].filter(({ id }) => !finished.has(id) && (order === "any" || order.has(id)))
 
+/** The controller assigns a segment only when the earlier ones of its keys have no backlog. It may say so before their brokers do. */
+export const precedesAssigned = ({ segments }: Layout, order: Order, id: number): boolean => {
+  const earlier = segments.get(id)
+  return typeof order !== "string" && earlier !== undefined && [...order].some((assigned) => {
+    const later = segments.get(assigned)
+    return later !== undefined && later.id > id && !later.isLegacy && later.start <= earlier.end &&
+      earlier.start <= later.end
+  })
+}
+
 /** Where a reader, or a consumer that isn't durable, begins. */
 export type From = Checkpoint["positions"]
 

@@ -166,7 +166,8 @@ export class Segments {
   /** Whether the segment is read to its end, or pruned. */
   isPast(id: number): boolean {
     const { active, segments } = this.known
-    return this.finished.has(id) || (!segments.has(id) && active.some((later) => later.id > id))
+    return this.finished.has(id) || Plan.precedesAssigned(this.known, this.order, id) ||
+      (!segments.has(id) && active.some((later) => later.id > id))
   }
 
   private get isAssigned(): boolean {
