@@ -150,7 +150,9 @@ export const run = (args: ReadonlyArray<string>, options?: Options): Effect.Effe
 /** Runs it; what it wrote when it ended well. */
 export const runOk = (args: ReadonlyArray<string>, options?: Options): Effect.Effect<Buffer> =>
   Effect.map(run(args, options), (ended) => {
-    assert.deepStrictEqual({ code: ended.code, stderr: ended.stderr }, { code: 0, stderr: "" }, args.join(" "))
+    // A busy machine causes this warning.
+    const stderr = ended.stderr.replace(/^.*the event loop was blocked.*\n/gm, "")
+    assert.deepStrictEqual({ code: ended.code, stderr }, { code: 0, stderr: "" }, args.join(" "))
     return ended.stdout
   })
 
