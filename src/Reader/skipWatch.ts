@@ -32,9 +32,9 @@ interface SuspectGap extends Gap {
 
 /**
  * How often a reader resubscribes to undo one skip by the broker. The broker removes the old subscription after a short
- * delay, so a quick resubscribe may find it again at the wrong position.
+ * delay, so a quick resubscribe may find it again at the wrong position. The pauses between these add up to 2.5 seconds.
  */
-const maxReturns = 3
+const maxReturns = 6
 /**
  * How long a gap in the entry ids counts as natural after a resubscribe has found it again. Later it may be a new skip,
  * because a broker expires messages at most once a minute.

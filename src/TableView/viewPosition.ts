@@ -15,6 +15,7 @@ export class ViewPosition extends ReaderPosition {
   trims = this.deps.isLate ? 1 : 0
   /** The mark-delete position at the last certain trim. Messages up to it remain only in the compacted topic. */
   trimmedUpTo: EntryId | undefined
+  subscriptionName: string | undefined
   private deletions = 0
 
   /** How often the topic was replaced, by a deletion or a cluster switch. */
@@ -42,6 +43,8 @@ export class ViewPosition extends ReaderPosition {
   stopReadingCompacted(): void {
     if (!this.readsCompacted) return
     this.readsCompacted = false
+    // Under the old name the broker could hand out the old cursor, and delete it a moment later.
+    this.subscriptionName = `${this.settings.subscribe.subscription}-live`
     this.session.epochs.resubscribe()
   }
 }

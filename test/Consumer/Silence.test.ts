@@ -1,11 +1,12 @@
 /** A broker that silently loses permits, consumers or seeks, and a network that drops all traffic. */
 import { assert, describe, it } from "@effect/vitest"
-import { Effect, Stream } from "effect"
+import { Effect, Fiber, Stream } from "effect"
 import { TestClock } from "effect/testing"
-import type { Consumer } from "../../src/index.ts"
+import { Codec, type Consumer, Reader, TableView, Topic } from "../../src/index.ts"
+import * as MessageId from "../../src/MessageId.ts"
 import { CommandType } from "../../src/Protocol/frame.ts"
 import * as TestBroker from "../../src/testing/TestBroker.ts"
-import { assertAllAcked, commandsOf, flowsOf, receive, rest, settle, stage } from "../support/consuming.ts"
+import { assertAllAcked, commandsOf, flowsOf, receive, rest, settle, stage, valuesOf } from "../support/consuming.ts"
 import { logs } from "../support/logs.ts"
 
 const pass = (seconds: number) =>
@@ -187,6 +188,98 @@ describe("a silent broker", () => {
         ["GET_LAST_MESSAGE_ID", "GET_LAST_MESSAGE_ID"]
       )
     }))
+})
+
+describe("a broker that deletes a closed non-durable subscription late", () => {
+  /** A deleted cursor takes permits and acknowledgements, and does nothing with them. */
+  const loseCursorOf = (broker: TestBroker.TestBroker, subscribe: number) => {
+    const where = () => commandsOf(broker, "SUBSCRIBE").length === subscribe
+    broker.on("FLOW", "always", TestBroker.drop, { where })
+    broker.on("CONSUMER_STATS", "always", permitsAndBacklog, { where })
+  }
+  const topic = Topic.make("t", { codec: Codec.withoutSchema(Codec.string) })
+
+  it.effect("a consumer whose resubscribe got the deleted cursor goes on within seconds, with one warning", () =>
+    Effect.gen(function*() {
+      const { broker, consume, plain } = yield* stage()
+      const log = logs()
+      loseCursorOf(broker, 2)
+      const consumer = yield* log.within(consume({ type: "exclusive", durable: false }))
+      plain("a")
+      yield* consumer.receive
+      yield* consumer.redeliverUnacknowledged
+      yield* pass(6)
+      assert.deepStrictEqual(yield* rest(consumer), ["a"])
+      assert.lengthOf(log.lines, 1)
+      assert.include(log.lines[0], "subscription s was silent")
+    }))
+
+  it.effect("a cursor that is deleted after its first messages is replaced, although it took no acknowledgement", () =>
+    Effect.gen(function*() {
+      const { broker, consume, plain } = yield* stage()
+      const consumer = yield* consume({ type: "exclusive", durable: false, receiverQueueSize: 1 })
+      yield* settle
+      loseCursorOf(broker, 1)
+      broker.on("ACK", "always", TestBroker.drop)
+      plain("a")
+      plain("b")
+      yield* consumer.ack(yield* consumer.receive)
+      yield* pass(45)
+      assert.deepStrictEqual(yield* rest(consumer), ["b"])
+    }))
+
+  it.effect("an undeliverable backlog doesn't make the consumer resubscribe again and again", () =>
+    Effect.gen(function*() {
+      const { broker, consume, plain } = yield* stage()
+      const consumer = yield* logs().within(consume({ type: "exclusive", durable: false }))
+      plain("a")
+      yield* consumer.receive
+      broker.on("FLOW", "always", TestBroker.drop)
+      broker.on("CONSUMER_STATS", "always", permitsAndBacklog)
+      yield* consumer.redeliverUnacknowledged
+      yield* pass(300)
+      assert.strictEqual(subscribesOf(broker), 4)
+    }))
+
+  it.effect("a reader that finds the old cursor waits for its deletion, and reports no loss", () =>
+    Effect.gen(function*() {
+      const broker = yield* TestBroker.TestBroker
+      const log = logs()
+      for (const value of ["a", "b", "c"]) broker.publishRaw("t", {}, value)
+      const [a, , c] = yield* Stream.runCollect((yield* Reader.make({ topic, start: "earliest" })).messagesToEnd)
+      const end = MessageId.entryToProto(c.messageId, -1)
+      const atOldCursor = TestBroker.reply(({ command }) => ({
+        type: CommandType.GET_LAST_MESSAGE_ID_RESPONSE,
+        getLastMessageIdResponse: {
+          requestId: command.getLastMessageId!.requestId,
+          lastMessageId: end,
+          consumerMarkDeletePosition: end
+        }
+      }))
+      let isDeleted = false
+      broker.on("GET_LAST_MESSAGE_ID", "always", atOldCursor, { where: () => !isDeleted })
+      const opening = yield* Effect.forkScoped(log.within(Reader.make({ topic, start: a.messageId })))
+      yield* pass(2)
+      isDeleted = true
+      yield* pass(1)
+      const reader = yield* Fiber.join(opening)
+      assert.deepStrictEqual(valuesOf(yield* Stream.runCollect(reader.messagesToEnd)), ["b", "c"])
+      assert.deepStrictEqual(log.lines, [])
+    }).pipe(Effect.provide(TestBroker.layer())))
+
+  it.effect("a table view follows its topic under a name that no closed subscription had", () =>
+    Effect.gen(function*() {
+      const broker = yield* TestBroker.TestBroker
+      broker.publishRaw("t", { partitionKey: "a" }, "1")
+      const view = yield* TableView.make({ topic })
+      broker.publishRaw("t", { partitionKey: "a" }, "2")
+      yield* settle
+      assert.strictEqual(yield* view.get("a"), "2")
+      const names = commandsOf(broker, "SUBSCRIBE").map(({ subscribe }) => subscribe!.subscription)
+      assert.lengthOf(names, 2)
+      assert.notStrictEqual(names[1], names[0])
+      for (const name of names) assert.match(name, /^table-view-/)
+    }).pipe(Effect.provide(TestBroker.layer())))
 })
 
 describe("acknowledgements without a confirmation", () => {

@@ -19,7 +19,7 @@ import { logWarning } from "../../../Warnings/log.ts"
 import { Component } from "../component.ts"
 import { isBefore, type Last } from "../position/continuity.ts"
 import { probe } from "../subscription/probe.ts"
-import type { BrokerView, Subscription } from "../subscription/subscription.ts"
+import { type BrokerView, longestPauseMillis, type Subscription } from "../subscription/subscription.ts"
 import type { Timers } from "../timers.ts"
 import type { SessionBuffer } from "./sessionBuffer.ts"
 
@@ -73,8 +73,13 @@ interface IdlePeriod {
 export class SilenceWatch extends Component<Deps> {
   private idle: IdlePeriod | undefined
   private furthest: EntryId | undefined
+  /** Whether the last subscribe followed another, whose late deletion may take the new non-durable cursor with it. */
+  private mayLoseCursor = false
+  private isNextCursorSafe = true
 
   onSubscribed(): void {
+    this.mayLoseCursor = !this.isNextCursorSafe
+    this.isNextCursorSafe = false
     this.furthest = undefined
     // A non-persistent topic has no backlog, so there is no stalled delivery to check for.
     if (this.settings.isPersistent) this.checkIn(firstWaitMillis)
@@ -189,18 +194,25 @@ export class SilenceWatch extends Component<Deps> {
 
   /**
    * Grants an extra permit, which makes a silent broker dispatch again. After several vain attempts it resubscribes, but
-   * only if no unacknowledged message would be delivered twice.
+   * only if no unacknowledged message would be delivered twice. No permit helps a deleted cursor, so where that is likely it
+   * resubscribes at once.
    */
   private nudge(idle: IdlePeriod, last: EntryId, holdsNothing: boolean, connection: Connection): void {
     const { buffer, subscription, timers } = this.deps
     const { singleActive, subscribe } = this.settings
     const isGranted = buffer.permits.raise({ _tag: "Nudged" }) > 0
-    // Never resubscribe a non-durable Shared subscription: the broker would delete it, and its delayed messages would
-    // be missed.
-    const isLastResort = ++idle.nudges === nudgesToResubscribe &&
-      (singleActive || (subscribe.durable === true && idle.nudge === undefined))
-    if (isLastResort && holdsNothing) subscription.resubscribe(connection)
-    else if (!isGranted) return
+    const isLastResort = ++idle.nudges === nudgesToResubscribe
+    const isDurable = subscribe.durable === true
+    // A non-durable subscription resumes after the messages that it holds. On Shared it must stay: the broker would delete it,
+    // and its delayed messages would be missed.
+    if (!isDurable && singleActive && (isLastResort || this.mayLoseCursor)) {
+      idle.nudge = { at: timers.now + longestPauseMillis, last }
+      this.isNextCursorSafe = true
+      return subscription.replaceCursor(connection)
+    }
+    if (isDurable && isLastResort && holdsNothing && (singleActive || idle.nudge === undefined)) {
+      subscription.resubscribe(connection)
+    } else if (!isGranted) return
     idle.nudge = { at: timers.now, last }
   }
 

@@ -116,6 +116,12 @@ const unsupported = 10
  * storage the session continues without the answer.
  */
 const locateLimit = "5 seconds"
+/**
+ * How long a broker gets to delete a closed non-durable subscription: at first, and at most. It deletes the cursor by name,
+ * after it has confirmed the close. So a subscribe that follows at once can get the old cursor, or lose its new one.
+ */
+const firstPauseMillis = 100
+export const longestPauseMillis = 1000
 const earliestPosition = pulsar.proto.CommandSubscribe.InitialPosition.Earliest
 const latestPosition = pulsar.proto.CommandSubscribe.InitialPosition.Latest
 
@@ -146,6 +152,8 @@ export class Subscription extends Component<Deps> implements ConsumerHandler {
    * answers the subscribe.
    */
   lastConnection: Connection | undefined
+  /** How long the next subscribe waits. It doubles until a subscribe finds the right position. */
+  private pauseMillis = 0
   /** Whether a SEEK has succeeded, and the broker has not yet reported the new position. */
   private isMoved = false
   /** Whether the broker or the network has ended the last subscribe, and not the session itself. */
@@ -294,7 +302,8 @@ export class Subscription extends Component<Deps> implements ConsumerHandler {
     )
     // Wait for a SEEK in flight, which may change the start position.
     const moved = Effect.suspend(() => this.seekAnswered === undefined ? Effect.void : this.seekAnswered.await)
-    return Effect.andThen(moved, withTimeLimit(subscribed, time, "subscribe", this.settings.topic))
+    const paused = this.pauseMillis === 0 ? moved : Effect.delay(moved, this.pauseMillis)
+    return Effect.andThen(paused, withTimeLimit(subscribed, time, "subscribe", this.settings.topic))
   }
 
   private subscribe(
@@ -311,6 +320,7 @@ export class Subscription extends Component<Deps> implements ConsumerHandler {
       type: Frame.CommandType.SUBSCRIBE,
       subscribe: {
         ...subscribe,
+        subscription: position.reader?.subscriptionName ?? subscribe.subscription,
         schema: schema === autoConsume && !connection.knowsAutoConsume ? undefined : schema,
         topic,
         consumerId,
@@ -365,7 +375,9 @@ export class Subscription extends Component<Deps> implements ConsumerHandler {
           const verdict = continuity.onSubscribed({ answer, from, isLastCompacted, broker: brokerOf(connection) })
           const { wasCutOff } = this
           this.wasCutOff = false
-          if (moves.onLocated({ verdict, from, wasCutOff, serverVersion: connection.serverVersion })) return
+          const isPlaced = moves.onLocated({ verdict, from, wasCutOff, serverVersion: connection.serverVersion })
+          this.pauseMillis = isPlaced ? 0 : Math.min(longestPauseMillis, 2 * this.pauseMillis || firstPauseMillis)
+          if (isPlaced) return
           this.leave()
           this.subscribeAfterLeave(connection)
         }),
@@ -394,6 +406,12 @@ export class Subscription extends Component<Deps> implements ConsumerHandler {
     if (this.connection !== connection) return
     this.sessionState.leave()
     this.subscribeAfterLeave(connection)
+  }
+
+  /** Resubscribes a non-durable subscription after a pause, in which the broker deletes the old cursor. */
+  replaceCursor(connection: Connection): void {
+    this.pauseMillis = longestPauseMillis
+    this.resubscribe(connection)
   }
 
   /** Deletes the subscription on the broker. Run it uninterruptibly, so that the outcome is known. */
