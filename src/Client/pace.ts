@@ -12,23 +12,36 @@ const stepsPerTurn = 32
 const stepsPerCrowdedTurn = 8
 /** A start gives way to other steps, but for no more turns than this. */
 const turnsPerStart = 8
+/**
+ * On a busy event loop a turn counts once for each such time that it takes. Otherwise sessions would wait for their few steps
+ * until they time out.
+ */
+const usualTurnMillis = 5
 
 export class Pace {
   private steps = 0
   private turns = 0
   private readonly waiting = new Fifo<Completion>()
   private readonly starting = new Fifo<Completion>()
+  /** How many turns the current one counts for. */
+  private weight = 1
+  private turnBegan = 0
+  /** How long the last turns took. One long turn is no sign of a busy loop: it may be a pause of the collector. */
+  private turnMillis = [0, 0, 0]
   private readonly dispatcher: Scheduler.SchedulerDispatcher
+  private readonly now: () => number
 
-  constructor(dispatcher: Scheduler.SchedulerDispatcher) {
+  /** `now` is the real time in milliseconds, also under a test's clock. */
+  constructor(dispatcher: Scheduler.SchedulerDispatcher, now: () => number = () => performance.now()) {
     this.dispatcher = dispatcher
+    this.now = now
   }
 
   /** Goes on at once, unless this turn has had its steps. Callers go on in the order of their calls. */
   readonly step: Effect.Effect<void> = this.through(this.waiting)
 
   /**
-   * The first step of a producer or consumer. Of those that wait, at most one goes on in a turn, so that few are half open at a time. Their
+   * The first step of a producer or consumer. Of those that wait, at most one goes on in a usual turn, so that few are half open at a time. Their
    * state would outlive collections of the young heap, whose pauses grow with it.
    */
   readonly start: Effect.Effect<void> = this.through(this.starting)
@@ -38,19 +51,35 @@ export class Pace {
       if (queue.length === 0 && this.take()) return Effect.void
       const turn = new Completion()
       queue.push(turn)
-      return turn.await
+      return Effect.onInterrupt(turn.await, () => Effect.sync(() => turn.resolve(Effect.void)))
     })
   }
 
   private take(): boolean {
-    if (this.steps === 0) this.dispatcher.scheduleTask(this.nextTurn, 0)
-    return this.steps++ < (this.starting.length > 0 ? stepsPerCrowdedTurn : stepsPerTurn)
+    if (this.steps === 0) {
+      this.turnBegan = this.now()
+      this.dispatcher.scheduleTask(this.nextTurn, 0)
+    }
+    const most = this.starting.length > 0 ? Math.min(stepsPerTurn, this.weight * stepsPerCrowdedTurn) : stepsPerTurn
+    return this.steps++ < most
   }
 
   private readonly nextTurn = (): void => {
     this.steps = 0
-    const mayStart = ++this.turns % turnsPerStart === 0 || this.waiting.length === 0
-    if (mayStart && this.starting.length > 0 && this.take()) this.starting.shift()!.resolve(Effect.void)
-    while (this.waiting.length > 0 && this.take()) this.waiting.shift()!.resolve(Effect.void)
+    this.turnMillis = [...this.turnMillis.slice(1), this.now() - this.turnBegan]
+    this.weight = Math.max(1, Math.floor(Math.min(...this.turnMillis) / usualTurnMillis))
+    this.turns += this.weight
+    const isDue = this.turns >= turnsPerStart
+    if (isDue) this.turns = 0
+    this.release(this.starting, this.waiting.length === 0 ? this.weight : isDue ? 1 : 0)
+    this.release(this.waiting, Infinity)
+  }
+
+  /** Lets at most `most` callers go on. Those that were interrupted meanwhile cost no step. */
+  private release(queue: Fifo<Completion>, most: number): void {
+    while (queue.length > 0) {
+      if (!queue.peek()!.isDone && !(most-- > 0 && this.take())) return
+      queue.shift()!.resolve(Effect.void)
+    }
   }
 }

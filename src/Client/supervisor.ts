@@ -174,6 +174,9 @@ const leastWait = 0.25
 const closedAtOnce = (topic: string): PulsarError =>
   make("lookup", new ServiceNotReadyError({ message: "the broker closed it while it was being made" }), topic)
 
+const closedMeanwhile = (topic: string): PulsarError =>
+  make("session", new AlreadyClosedError({ message: "it was closed while it was being made" }), topic)
+
 /** Whether the cluster lacks the topic or its schema, which an operator can add while the session retries. */
 const isUnprepared = ({ reason }: PulsarError): boolean =>
   reason._tag === "TopicNotFoundError" || reason._tag === "IncompatibleSchemaError"
@@ -370,16 +373,14 @@ class Supervision {
     options.outages.gone(options)
     if (!sessionState.ended.isDone) return
     const error = yield* sessionState.ended.await
-    if (error !== undefined) {
-      options.onState?.({ _tag: "Failed", error })
-      // Log the failure, because the application may not use the session for a while and so not see the error.
-      if (Deferred.isDoneUnsafe(created)) {
-        const who = subscription === undefined ? "the producer" : `the consumer of ${subscription}`
-        yield* logError("failed_for_good", topic, `${topic}: ${who} has failed for good: ${whyOf(error)}`)
-      }
+    if (error === undefined) return
+    options.onState?.({ _tag: "Failed", error })
+    // Log the failure, because the application may not use the session for a while and so not see the error.
+    if (Deferred.isDoneUnsafe(created)) {
+      const who = subscription === undefined ? "the producer" : `the consumer of ${subscription}`
+      yield* logError("failed_for_good", topic, `${topic}: ${who} has failed for good: ${whyOf(error)}`)
     }
-    const reason = new AlreadyClosedError({ message: "it was closed while it was being made" })
-    yield* Deferred.fail(created, error ?? make("session", reason, topic))
+    yield* Deferred.fail(created, error)
   }
 }
 
@@ -397,9 +398,12 @@ export const run = Effect.fnUntraced(function*(options: Options): Steps<void, Pu
     })
   })
   const supervisor = yield* Effect.forkScoped(supervise, { startImmediately: true })
+  // An observer also hears of a supervisor that never started, because its scope was closed already.
+  const forget = supervisor.addObserver(() => Deferred.doneUnsafe(created, Exit.fail(closedMeanwhile(options.topic))))
   // If the fiber that creates the producer or consumer is interrupted before the session opens, stop trying, even
   // though the scope stays open.
   yield* Effect.onInterrupt(Deferred.await(created), () => Fiber.interrupt(supervisor))
+  forget()
 })
 
 /** Retries a request about a topic until the deadline, as long as its errors are retryable. */

@@ -1,6 +1,8 @@
 import { assert, describe, it } from "@effect/vitest"
-import { Effect, Fiber, Scheduler } from "effect"
+import { Effect, Exit, Fiber, Scheduler, Scope } from "effect"
 import { Pace } from "../../src/Client/pace.ts"
+import { Codec, Consumer, Producer, type PulsarClient, type PulsarError, Reader, Topic } from "../../src/index.ts"
+import * as TestBroker from "../../src/testing/TestBroker.ts"
 
 const makePace = Effect.map(Scheduler.Scheduler, (scheduler) => new Pace(scheduler.makeDispatcher()))
 const all = { concurrency: "unbounded" } as const
@@ -32,4 +34,55 @@ describe("the pace of a client", () => {
       assert.lengthOf(yield* Effect.replicateEffect(pace.start, 20, all), 20)
       yield* Fiber.interrupt(busy)
     }))
+
+  /** Counts the turns until `work` is done, on an event loop whose turns take the given times. */
+  const turnsOf = Effect.fnUntraced(
+    function*(millisOf: (turn: number) => number, work: (pace: Pace) => Effect.Effect<unknown>) {
+      const inner = (yield* Scheduler.Scheduler).makeDispatcher()
+      let [turns, now] = [0, 0]
+      const scheduleTask = (task: () => void, priority: number) =>
+        inner.scheduleTask(() => {
+          now += millisOf(turns++)
+          task()
+        }, priority)
+      yield* work(new Pace({ scheduleTask, flush: () => inner.flush() }, () => now))
+      return turns
+    }
+  )
+  const openMany = (pace: Pace) =>
+    Effect.replicateEffect(Effect.andThen(pace.start, Effect.replicateEffect(pace.step, 3)), 500, all)
+
+  it.effect("needs few turns on a busy event loop, and doesn't hurry after single pauses", () =>
+    Effect.gen(function*() {
+      assert.isBelow(yield* turnsOf(() => 50, openMany), 100)
+      assert.isAbove(yield* turnsOf((turn) => turn % 5 === 0 ? 50 : 1, openMany), 400)
+    }))
+
+  it.effect("spends no turn on a start that was interrupted", () =>
+    Effect.gen(function*() {
+      const turns = yield* turnsOf(() => 1, (pace) =>
+        Effect.gen(function*() {
+          const starts = Effect.replicateEffect(pace.start, 500, all)
+          yield* Fiber.interrupt(yield* Effect.forkChild(starts, { startImmediately: true }))
+          yield* pace.start
+        }))
+      assert.isBelow(turns, 20)
+    }))
+
+  it.effect("make fails when its scope closes before its turn", () =>
+    Effect.gen(function*() {
+      const topic = Topic.make("t", { codec: Codec.string })
+      const makes: ReadonlyArray<
+        Effect.Effect<unknown, PulsarError.PulsarError, PulsarClient.PulsarClient | Scope.Scope>
+      > = [
+        Producer.make({ topic }),
+        Consumer.make({ topic, subscription: "s" }),
+        Reader.make({ topic, start: "earliest" })
+      ]
+      const scope = yield* Scope.make()
+      yield* Scope.close(scope, Exit.void)
+      for (const make of makes) {
+        assert.strictEqual((yield* Effect.flip(Scope.provide(make, scope))).reason._tag, "AlreadyClosedError")
+      }
+    }).pipe(Effect.provide(TestBroker.layer())))
 })
