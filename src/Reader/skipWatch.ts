@@ -32,9 +32,10 @@ interface SuspectGap extends Gap {
 
 /**
  * How often a reader resubscribes to undo one skip by the broker. The broker removes the old subscription after a short
- * delay, so a quick resubscribe may find it again at the wrong position. The pauses between these add up to 2.5 seconds.
+ * delay, so a quick resubscribe may find it again at the wrong position. At an entry that is certain, and the session pauses
+ * for 2.5 seconds in all. A ledger's start may be the result of a trim.
  */
-const maxReturns = 6
+const maxReturnsFrom = (mark: EntryId): number => isEntry(mark) ? 6 : 3
 /**
  * How long a gap in the entry ids counts as natural after a resubscribe has found it again. Later it may be a new skip,
  * because a broker expires messages at most once a minute.
@@ -68,7 +69,7 @@ export class SkipWatch extends Component<Deps> {
     }
     const { leaving } = this
     if (leaving !== undefined && mark !== undefined && !isBefore(mark, leaving.mark)) {
-      if (comparePositions(mark, leaving.mark) === 0 && ++leaving.returns < maxReturns) return false
+      if (comparePositions(mark, leaving.mark) === 0 && ++leaving.returns < maxReturnsFrom(mark)) return false
       this.warn(
         "reader_missed_messages",
         `the broker has deleted messages that the reader may not have read; raise the retention`
