@@ -489,6 +489,27 @@ export const conformance = (name: string, getBroker: () => Broker) =>
         assert.strictEqual(error.reason._tag, "TopicTerminatedError")
       }))
 
+    test("the next consumer of a drained subscription ends with the terminated topic too", (broker) =>
+      Effect.gen(function*() {
+        const topic = textTopic()
+        yield* (yield* Producer.make({ topic })).send("a")
+        yield* Effect.promise(() => broker.terminate(topic.name))
+        const drain = Effect.fnUntraced(
+          function*(type: "exclusive" | "shared") {
+            const consumer = yield* Consumer.make({ topic, subscription: type, type, initialPosition: "earliest" })
+            const seen: Array<string> = []
+            yield* consumer.run((message) => Effect.sync(() => seen.push(message.value)))
+            return seen
+          },
+          Effect.scoped,
+          Effect.timeout("20 seconds")
+        )
+        for (const expected of [["a"], []]) {
+          const seen = yield* Effect.all([drain("exclusive"), drain("shared")], { concurrency: 2 })
+          assert.deepStrictEqual(seen, [expected, expected])
+        }
+      }))
+
     test("closing the scope closes all producers and consumers, also on interruption", (broker) =>
       Effect.gen(function*() {
         const topic = textTopic()

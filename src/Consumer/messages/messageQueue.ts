@@ -55,6 +55,11 @@ export class MessageQueue {
     return this.messages.length === 0 && this.returned.length === 0 && this.aside.size === 0
   }
 
+  /** Whether the application waits for a message. */
+  get isAwaited(): boolean {
+    return this.takers.size > 0
+  }
+
   offer(messages: ReadonlyArray<Queued>): void {
     if (this.ending !== undefined) return
     for (const message of messages) this.messages.push(message)

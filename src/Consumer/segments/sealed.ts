@@ -15,6 +15,8 @@ export const tendSealed = Effect.fnUntraced(function*(session: ConsumerSession, 
   /** The chunked messages whose last chunk is stored. */
   const whole = new Set<string>()
   session.end.onSealed()
+  // Each generation of segments that an earlier consumer has drained would otherwise cost a second.
+  if (session.subscription.beganAtEnd) yield* session.end.confirm()
   for (let quietSeconds = 0; !session.end.isReached;) {
     ackSender.flush()
     const before = progress()

@@ -10,6 +10,7 @@
  * GET_LAST_MESSAGE_ID keeps failing.
  */
 import * as Effect from "effect/Effect"
+import * as BrokerVersion from "../../../Client/brokerVersion.ts"
 import type { Connection } from "../../../Client/connection.ts"
 import * as ServerError from "../../../Client/serverError.ts"
 import type { SilenceCause } from "../../../ConnectionState.ts"
@@ -48,6 +49,7 @@ const explanations: Record<SilenceCause, string> = {
 interface Deps {
   readonly subscription: Subscription
   readonly buffer: SessionBuffer
+  readonly queue: { readonly isAwaited: boolean }
   readonly timers: Timers
   readonly nextConsumerId: () => number
   readonly onSilence: (cause: SilenceCause) => void
@@ -76,10 +78,11 @@ export class SilenceWatch extends Component<Deps> {
   /** Whether the last subscribe followed another, whose late deletion may take the new non-durable cursor with it. */
   private mayLoseCursor = false
   private isNextCursorSafe = true
+  private hasAskedForEnd = false
 
   onSubscribed(): void {
     this.mayLoseCursor = !this.isNextCursorSafe
-    this.isNextCursorSafe = false
+    this.isNextCursorSafe = this.hasAskedForEnd = false
     this.furthest = undefined
     // A non-persistent topic has no backlog, so there is no stalled delivery to check for.
     if (this.settings.isPersistent) this.checkIn(firstWaitMillis)
@@ -149,7 +152,8 @@ export class SilenceWatch extends Component<Deps> {
       idle.failingSince = undefined
       idle.last = this.hasBacklog(end) ? end.last : undefined
       idle.lacking = 0
-      if (idle.last === undefined || isOver()) return
+      if (isOver()) return
+      if (idle.last === undefined) return this.askForEnd(connection)
       if (last === undefined) return void (idle.wait = firstWaitMillis)
       const granted = Math.max(0, buffer.permits.accountUnsafe.available)
       const view = yield* subscription.view(connection)
@@ -177,6 +181,17 @@ export class SilenceWatch extends Component<Deps> {
   private hasBacklog({ last, mark }: Last): boolean {
     if (!isEntry(last) || (this.settings.singleActive && this.hasReceived(last))) return false
     return mark === undefined || isBefore(mark, last)
+  }
+
+  /**
+   * A consumer that has found no backlog may be on a terminated topic, whose end only an earlier consumer was told. It asks only
+   * while the application waits, because it can't seek after the end.
+   */
+  private askForEnd({ serverVersion }: Connection): void {
+    if (this.hasAskedForEnd || this.furthest !== undefined || BrokerVersion.repeatsEndOfTopic(serverVersion)) return
+    if (!this.deps.queue.isAwaited) return
+    this.hasAskedForEnd = true
+    this.deps.subscription.askForEnd()
   }
 
   private hasReceived(entry: EntryId): boolean {

@@ -376,7 +376,10 @@ export class Subscription extends Component<Deps> implements ConsumerHandler {
           const { wasCutOff } = this
           this.wasCutOff = false
           const isPlaced = moves.onLocated({ verdict, from, wasCutOff, serverVersion: connection.serverVersion })
-          this.pauseMillis = isPlaced ? 0 : Math.min(longestPauseMillis, 2 * this.pauseMillis || firstPauseMillis)
+          // A wrong position at a ledger's start may be a trim, for which waiting is no cure.
+          const isOldCursor = !isPlaced && verdict !== "otherTopic" &&
+            MessageId.isEntry(answer?.mark ?? MessageId.earliest)
+          this.pauseMillis = isOldCursor ? Math.min(longestPauseMillis, 2 * this.pauseMillis || firstPauseMillis) : 0
           if (isPlaced) return
           this.leave()
           this.subscribeAfterLeave(connection)
@@ -459,6 +462,12 @@ export class Subscription extends Component<Deps> implements ConsumerHandler {
       type: Frame.CommandType.ACK,
       ack: { consumerId, ackType: pulsar.proto.CommandAck.AckType.Cumulative, messageId }
     })
+  }
+
+  /** Acknowledges nothing. After any acknowledgement a broker checks for the end of a terminated topic, and announces it. */
+  askForEnd(): void {
+    const ack = { consumerId: this.settings.consumerId, ackType: pulsar.proto.CommandAck.AckType.Individual }
+    this.connection?.send({ type: Frame.CommandType.ACK, ack })
   }
 
   /** Requests redelivery of these entries. An empty list sends nothing, because the broker would take it as all. */

@@ -105,7 +105,7 @@ export class Termination extends Component<Deps> {
     if (this.isAnnounced) this.onAnnounced()
   }
 
-  /** Reaches the end if the backlog is empty. After a lost connection or with a backlog, the broker announces the end again. */
+  /** Reaches the end if the backlog is empty. The broker announces it again after a later acknowledgement, or when `SilenceWatch` asks. */
   confirm(pause: Effect.Effect<void> = Effect.void): Effect.Effect<void> {
     const { buffer, onEnded, position, position: { movedAt }, subscription, subscription: { lastConnection } } =
       this.deps
