@@ -40,6 +40,9 @@ export const hidesMarkers = (serverVersion: string): boolean => !isBefore(server
 /** Whether a subscribe's mark-delete position reliably shows that the requested position was trimmed. */
 export const showsTrimming = (serverVersion: string): boolean => !isBefore(serverVersion, "3.0")
 
+/** Whether a subscription that begins at the start of a ledger has the entry before that as its mark-delete position. */
+export const movesMarksToEntries = (serverVersion: string): boolean => !isBefore(serverVersion, "3.0")
+
 /**
  * Whether a producer may enable transactions before it needs them. An older broker then waits for the topic's transaction
  * state, and after an unload often never answers.

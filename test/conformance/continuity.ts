@@ -144,6 +144,18 @@ export const continuity = (name: string, getBroker: () => Broker, getAdmin: () =
         assert.notInclude(log.codes(), "topic_replaced")
       })))
 
+    test("such a topic is also read whole if it has several ledgers", (broker) =>
+      Effect.gen(function*() {
+        const topic = textTopic()
+        yield* Effect.scoped(Consumer.make({ topic, subscription: "s" }))
+        for (const values of [numbers(7), numbers(1, 7), numbers(4, 8)]) {
+          yield* Effect.scoped(Effect.flatMap(Producer.make({ topic, batching: false }), (it) => it.sendAll(values)))
+          yield* Effect.promise(() => broker.unload(topic.name))
+        }
+        for (const step of [broker.terminate, broker.unload]) yield* Effect.promise(() => step(topic.name))
+        assert.deepStrictEqual(yield* readAll(yield* Reader.make({ topic, start: "earliest" })), numbers(12))
+      }))
+
     // A real broker does this at about one termination in 100 that meets a write.
     test("a Stream gets the message that a topic stores after the announcement of its end", (broker) =>
       Effect.gen(function*() {

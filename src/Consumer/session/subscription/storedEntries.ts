@@ -1,11 +1,13 @@
 /**
  * Finds stored entries with temporary subscriptions, where the broker's own answers are wrong: on segments, and on terminated topics that
- * were loaded again. All of it was seen on Pulsar 5.0.1.
+ * were loaded again. These faults were seen on Pulsar 5.0.1.
  */
 import * as Effect from "effect/Effect"
+import * as BrokerVersion from "../../../Client/brokerVersion.ts"
 import type { Connection } from "../../../Client/connection.ts"
-import { before, type EntryId, fromProto, isEntry, MessageId } from "../../../MessageId.ts"
+import { before, earliest, type EntryId, fromProto, isEntry, MessageId } from "../../../MessageId.ts"
 import { CommandType } from "../../../Protocol/frame.ts"
+import * as Uint64 from "../../../Protocol/uint64.ts"
 import { isEnd } from "../../position.ts"
 import { isBefore } from "../position/continuity.ts"
 import { deaf, probe, type Subject, subscribeFor } from "./probe.ts"
@@ -28,8 +30,36 @@ const markOf = Effect.fnUntraced(function*({ connection, nextConsumerId, setting
   return fromProto(answer!.consumerMarkDeletePosition ?? answer!.lastMessageId, settings.partition, settings.segment)
 }, Effect.scoped)
 
+const backlogAfter = Effect.fnUntraced(function*({ connection, nextConsumerId, settings }: Asker, after: EntryId) {
+  const consumerId = nextConsumerId()
+  yield* subscribeFor(connection, settings, { after, consumerId, purpose: "end" }, deaf)
+  const { consumerStatsResponse: stats } = yield* connection.request(
+    "consumerStats",
+    settings.topic,
+    (requestId) => ({ type: CommandType.CONSUMER_STATS, consumerStats: { consumerId, requestId } })
+  )
+  return Uint64.toNumber(stats!.msgBacklog)
+}, Effect.scoped)
+
+/** Skips ahead by the backlog, which leads to the last entry if that is in the same ledger, and otherwise into the next ledger. */
+const lastByBacklog = Effect.fnUntraced(function*(asker: Asker, end: MessageId) {
+  let last = earliest
+  for (let backlog; (backlog = yield* backlogAfter(asker, last)) > 0;) {
+    const skipped = isEntry(last) ? BigInt(backlog - 1) : 0n
+    const heard = yield* entryAfter(asker, { ledgerId: last.ledgerId, entryId: last.entryId + skipped })
+    if (typeof heard !== "object" || heard.ledgerId >= end.ledgerId) break
+    last = new MessageId(heard.ledgerId, heard.entryId, asker.settings.partition)
+  }
+  return last
+})
+
 /** The last entry of a topic that ends with the start of a ledger. */
-const lastBefore = (asker: Asker, end: MessageId) => isEnd(end) ? Effect.succeed(end) : markOf(asker, end)
+const lastBefore = (asker: Asker, end: MessageId) =>
+  isEnd(end)
+    ? Effect.succeed(end)
+    : BrokerVersion.movesMarksToEntries(asker.connection.serverVersion)
+    ? markOf(asker, end)
+    : lastByBacklog(asker, end)
 
 /** The last stored entry, committed or not. With transactions on, a broker gives as a segment's last id what it was at the load. */
 export const lastStored = (asker: Asker) =>
