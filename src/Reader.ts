@@ -236,6 +236,7 @@ const open = Effect.fnUntraced(function*<A>(
   if (!isScalable && isCheckpoint(options.start)) return yield* noCheckpoint("createReader", undefined)
   /** The start of the classic topics. */
   const start = isScalable ? "earliest" : options.start as Destination
+  const isNamed = options.subscription !== undefined
   const subscription = options.subscription ?? `${subscriptionPrefix}-${randomUUID().slice(0, 10)}`
 
   /** One callback per stream that waits for the topic's end. Each checks whether the end has been reached. */
@@ -253,7 +254,8 @@ const open = Effect.fnUntraced(function*<A>(
     startPaused: true
   }, {
     name: options.subscription ?? subscriptionPrefix,
-    positionOf: (session, isLate) => new Position(session.settings, { afterSubscribe, isLate, runFork, session }),
+    positionOf: (session, isLate) =>
+      new Position(session.settings, { afterSubscribe, isLate, isNamed, runFork, session }),
     startOf: (partitions) => startsOf(partitions, start, inclusive, clock.currentTimeMillisUnsafe()),
     startOfNew: (partition) => {
       // Read a new partition from its beginning, unless a `start` function returns a position for it. If the function returns

@@ -17,6 +17,8 @@ interface Deps {
   readonly session: ConsumerSession
   /** Whether the partition was added to an open reader. */
   readonly isLate: boolean
+  /** Whether the application chose the subscription's name. */
+  readonly isNamed: boolean
   readonly afterSubscribe: ReadonlySet<() => void>
 }
 

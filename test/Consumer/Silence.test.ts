@@ -280,6 +280,15 @@ describe("a broker that deletes a closed non-durable subscription late", () => {
       assert.notStrictEqual(names[1], names[0])
       for (const name of names) assert.match(name, /^table-view-/)
     }).pipe(Effect.provide(TestBroker.layer())))
+
+  it.effect("a table view keeps a name that it was given, so that a second view can't have it", () =>
+    Effect.gen(function*() {
+      const broker = yield* TestBroker.TestBroker
+      const named = TableView.make({ topic, subscription: "mine" })
+      yield* named
+      for (const { subscribe } of commandsOf(broker, "SUBSCRIBE")) assert.strictEqual(subscribe!.subscription, "mine")
+      assert.strictEqual((yield* Effect.flip(named)).reason._tag, "BusyError")
+    }).pipe(Effect.provide(TestBroker.layer())))
 })
 
 describe("acknowledgements without a confirmation", () => {

@@ -17,7 +17,7 @@ import { admin } from "../pulsar/admin.ts"
 import { type RunningBroker, startBroker } from "../pulsar/broker.ts"
 import { parseVersion } from "../pulsar/versions.ts"
 import { because } from "../support/skipping.ts"
-import { aborted, committed, contentOf, outcomeOf, pipeline } from "./support.ts"
+import { aborted, committed, contentOf, outcomeOf, pipeline, valuesOf } from "./support.ts"
 
 const given = inject("broker")
 const version = parseVersion(process.env["PULSAR_TEST_VERSION"] || "4.0.8")
@@ -55,17 +55,36 @@ describe.skipIf("missing" in given)("a real Pulsar", () => {
   test("Java reads the messages that we commit, and we read those that Java commits", () =>
     Effect.gen(function*() {
       const { output, producer } = yield* pipeline()
-      const valuesOf = (fate: string) => [fate, fate, fate, fate.repeat(1_000_000)]
+      const sentAs = (fate: string) => [fate, fate, fate, fate.repeat(1_000_000)]
       const beginnings = (values: ReadonlyArray<string>) => values.map((value) => value.slice(0, 20))
-      yield* aborted(producer.sendAll(valuesOf("aborted")))
-      yield* committed(producer.sendAll([...valuesOf("committed"), "end"]))
+      yield* aborted(producer.sendAll(sentAs("aborted")))
+      yield* committed(producer.sendAll([...sentAs("committed"), "end"]))
       const java = (command: string) =>
         Effect.promise(() => javaTransactions([command, broker.serviceUrl, output.name, "end"]))
-      const expected = beginnings(valuesOf("committed"))
+      const expected = beginnings(sentAs("committed"))
       assert.deepStrictEqual((yield* java("read")).flat(), expected)
       yield* java("write")
       assert.deepStrictEqual(beginnings(yield* contentOf(output)), [...expected, "end", ...expected])
     }))
+
+  // Only this version makes the client search by the backlog, and quick unloads can stall the transactions of later ones.
+  if (version === "2.10.5") {
+    test("a topic that ends in a marker, and was terminated while idle, is read whole", () =>
+      Effect.gen(function*() {
+        const topic = textTopic()
+        yield* Effect.scoped(Consumer.make({ topic, subscription: "s" }))
+        yield* Effect.scoped(Effect.gen(function*() {
+          const producer = yield* Producer.make({ topic, batching: false })
+          yield* producer.sendAll(["a", "b", "c", "d"])
+          yield* committed(producer.send("e"))
+        }))
+        for (const step of [broker.unload, broker.terminate, broker.unload]) {
+          yield* Effect.promise(() => step(topic.name))
+        }
+        const reader = yield* Reader.make({ topic, start: "earliest" })
+        assert.deepStrictEqual(valuesOf(yield* Stream.runCollect(reader.messagesToEnd)), ["a", "b", "c", "d", "e"])
+      }))
+  }
 
   test("readers and table views reach the end of a topic whose last entry is a marker", () =>
     Effect.gen(function*() {

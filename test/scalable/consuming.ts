@@ -15,7 +15,8 @@ import {
   scalableTopic,
   sendAcrossChanges,
   type Suite,
-  testsOn
+  testsOn,
+  untilPruned
 } from "./support.ts"
 
 const types = ["exclusive", "shared", "keyShared"] as const
@@ -392,7 +393,7 @@ export const consuming: Suite = (title, getBroker) =>
         yield* Effect.sleep("130 seconds")
         yield* consumer.resume
         yield* untilCount(values, 100)
-        yield* eventually("pruned", () => broker.segments(topic.name), ({ length }) => length === 2, 130)
+        yield* untilPruned(broker, topic.name, 2)
         yield* send(topic, keyed(20, 20, 100))
         yield* untilCount(values, 120)
         assert.sameMembers(values, [...keyed(120)])

@@ -4,7 +4,16 @@ import { randomUUID } from "node:crypto"
 import { Checkpoint, Codec, MessageId, Producer, Reader, TableView, Topic } from "../../src/index.ts"
 import { eventually, rawProducer, textTopic } from "../conformance/support.ts"
 import { logged } from "../Warnings/support.ts"
-import { assertWhole, byKey, keyed, scalableTopic, sendAcrossChanges, type Suite, testsOn } from "./support.ts"
+import {
+  assertWhole,
+  byKey,
+  keyed,
+  scalableTopic,
+  sendAcrossChanges,
+  type Suite,
+  testsOn,
+  untilPruned
+} from "./support.ts"
 
 const valuesOf = <E>(messages: Stream.Stream<{ readonly value: string }, E>) =>
   Stream.runCollect(Stream.map(messages, ({ value }) => value))
@@ -141,7 +150,7 @@ export const reading: Suite = (title, getBroker) =>
           broker.split(topic.name, 0)
         )
         yield* producer.send("new:1", { key: "new" })
-        yield* eventually("pruned", () => broker.segments(topic.name), ({ length }) => length === 2, 130)
+        yield* untilPruned(broker, topic.name, 2)
         yield* view.refresh
         assert.strictEqual(yield* view.size, 21)
         assert.strictEqual((yield* valuesOf(reader.messagesToEnd)).at(-1), "new:1")

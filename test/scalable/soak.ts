@@ -125,12 +125,13 @@ export const soak: Suite = (title, getBroker) =>
           assert.isFalse(yield* reader.hasNext)
           return {
             heap: heldMemory().heap,
-            series: (yield* Metric.snapshot).filter(({ id }) => id !== "pulsar_warnings").length
+            series: (yield* Metric.snapshot).filter(({ id }) => id !== "pulsar_warnings")
+              .map(({ attributes, id }) => `${id} ${JSON.stringify(attributes)}`)
           }
         })
         const [early, late] = [yield* measureAfter(50), yield* measureAfter(450)]
-        console.log({ early, late })
-        assert.strictEqual(late.series, early.series)
+        console.log({ heap: [early.heap, late.heap], series: [early.series.length, late.series.length] })
+        assert.deepStrictEqual(late.series.filter((it) => !early.series.includes(it)), [])
         // A session that stayed would take over 15 kB, and there were about 2,700. The four layouts rightly have the 700 segments
         // that the broker has not pruned yet, and compiled code accounts for the rest.
         assert.isBelow(late.heap - early.heap, 3_000_000)

@@ -5,7 +5,7 @@ import { assert } from "@effect/vitest"
 import { Effect, type Scope } from "effect"
 import { randomUUID } from "node:crypto"
 import { Codec, Producer, PulsarClient, Topic } from "../../src/index.ts"
-import { testOn } from "../conformance/support.ts"
+import { eventually, testOn } from "../conformance/support.ts"
 import { keepingNamespace, type ScalableBroker } from "./broker.ts"
 
 export type Suite = (title: string, getBroker: () => ScalableBroker) => void
@@ -30,6 +30,10 @@ export const scalableTopic = (broker: ScalableBroker, segments = 1, namespace?: 
     await broker.createScalable(topic.name, segments)
     return topic
   })
+
+/** Waits until only so many segments are left. */
+export const untilPruned = (broker: ScalableBroker, topic: string, left: number) =>
+  eventually("pruned", () => broker.prune(topic).then(() => broker.segments(topic)), (it) => it.length === left, 130)
 
 /** The values `KEY:N` from `from` on, which go round some keys. */
 export const keyed = (count: number, keys = 20, from = 0): ReadonlyArray<string> =>

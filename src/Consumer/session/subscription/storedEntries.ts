@@ -41,14 +41,20 @@ const backlogAfter = Effect.fnUntraced(function*({ connection, nextConsumerId, s
   return Uint64.toNumber(stats!.msgBacklog)
 }, Effect.scoped)
 
-/** Skips ahead by the backlog, which leads to the last entry if that is in the same ledger, and otherwise into the next ledger. */
+/**
+ * Skips ahead by the backlog, which leads to the last entry if that is in the same ledger, and otherwise into the next ledger. The backlog
+ * counts markers and aborted messages, which never arrive, so a skip that finds nothing is halved.
+ */
 const lastByBacklog = Effect.fnUntraced(function*(asker: Asker, end: MessageId) {
   let last = earliest
-  for (let backlog; (backlog = yield* backlogAfter(asker, last)) > 0;) {
-    const skipped = isEntry(last) ? BigInt(backlog - 1) : 0n
-    const heard = yield* entryAfter(asker, { ledgerId: last.ledgerId, entryId: last.entryId + skipped })
-    if (typeof heard !== "object" || heard.ledgerId >= end.ledgerId) break
-    last = new MessageId(heard.ledgerId, heard.entryId, asker.settings.partition)
+  for (let reach = Infinity, backlog; (backlog = yield* backlogAfter(asker, last)) > 0;) {
+    const skipped = isEntry(last) ? Math.min(backlog - 1, reach) : 0
+    const heard = yield* entryAfter(asker, { ledgerId: last.ledgerId, entryId: last.entryId + BigInt(skipped) })
+    if (heard === "closed") continue
+    if (typeof heard === "object" && heard.ledgerId < end.ledgerId) {
+      last = new MessageId(heard.ledgerId, heard.entryId, asker.settings.partition)
+    } else if (skipped > 0) reach = Math.floor(skipped / 2)
+    else break
   }
   return last
 })
