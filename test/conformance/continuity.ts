@@ -156,6 +156,21 @@ export const continuity = (name: string, getBroker: () => Broker, getAdmin: () =
         assert.deepStrictEqual(yield* readAll(yield* Reader.make({ topic, start: "earliest" })), numbers(12))
       }))
 
+    test("a non-durable consumer warns of a nack that comes after the topic's end", (broker) =>
+      logged(Effect.fnUntraced(function*(log) {
+        yield* needs("3.0", "asking a reloaded terminated topic for its last id closes the connection")
+        const topic = textTopic()
+        yield* Effect.scoped(Consumer.make({ topic, subscription: "s" }))
+        const consumer = yield* Consumer.make({ topic, subscription: "own", durable: false })
+        yield* Effect.scoped(Effect.flatMap(Producer.make({ topic }), (it) => it.send("a")))
+        const held = yield* consumer.receive
+        yield* Effect.promise(() => broker.terminate(topic.name))
+        yield* across(consumer, Effect.promise(() => broker.unload(topic.name)))
+        yield* Stream.runDrain(consumer.messages)
+        yield* consumer.nack(held)
+        assert.include(log.codes(), "redelivery_failed")
+      })))
+
     // A real broker does this at about one termination in 100 that meets a write.
     test("a Stream gets the message that a topic stores after the announcement of its end", (broker) =>
       Effect.gen(function*() {

@@ -30,7 +30,11 @@ interface Deps {
   readonly position: SessionPosition
   readonly subscription: Subscription
   readonly ackSender: AckSender
-  readonly session: { readonly epochs: { redeliverAll(): void; resubscribe(): void } }
+  readonly session: {
+    readonly epochs: { redeliverAll(): void; resubscribe(): void }
+    readonly end: { readonly isReached: boolean }
+  }
+  readonly queue: { readonly ending: unknown }
   readonly timers: Timers
   /** How long the chunks of an incomplete message wait for the remaining chunks, in milliseconds. */
   readonly holdMillis: number
@@ -65,6 +69,7 @@ export class Redelivery extends Component<Deps> implements Redelivering {
     // Nack a streamed message only when its last chunk has arrived. If redelivery is requested sooner, the broker of a Shared
     // subscription may never send the remaining chunks.
     if (received.streamed?.isComplete === false) return
+    this.warnIfEnded()
     this.stopAckTimeout(received.entries)
     position.cursor.want(received.entries)
     if (received.chunk?.complete === false) this.scheduleIncomplete(allOf(received), received.redeliveryCount)
@@ -78,9 +83,21 @@ export class Redelivery extends Component<Deps> implements Redelivering {
   /** Nacks a message of which only the id is known. Its redelivery count is unknown, so the delay is that of a first nack. */
   nackId(id: MessageId): void {
     this.deps.stats.countById("nacked")
+    this.warnIfEnded()
     this.stopAckTimeout(id.chunks ?? [id])
     this.deps.position.cursor.want(entriesOf(id))
     this.scheduleRedelivery(entriesOf(id), 0)
+  }
+
+  /** A non-durable subscription resumes after the messages that the application holds, so its end can come before their nacks. */
+  private warnIfEnded(): void {
+    const { position, queue, session } = this.deps
+    if (!position.cursor.isLocal || !session.end.isReached || queue.ending === undefined) return
+    this.warn(
+      "redelivery_failed",
+      "could not request redelivery of a nacked message, because the topic is terminated and read to its end; " +
+        "use a durable subscription"
+    )
   }
 
   /** Like `nackId`, for a nack by the application. */
