@@ -129,6 +129,8 @@ export const soak: Suite = (title, getBroker) =>
               .map(({ attributes, id }) => `${id} ${JSON.stringify(attributes)}`)
           }
         })
+        // A histogram without values joins the registry only when a first snapshot reads it.
+        yield* Metric.snapshot
         const [early, late] = [yield* measureAfter(50), yield* measureAfter(450)]
         console.log({ heap: [early.heap, late.heap], series: [early.series.length, late.series.length] })
         assert.deepStrictEqual(late.series.filter((it) => !early.series.includes(it)), [])
