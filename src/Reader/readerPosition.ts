@@ -17,7 +17,6 @@ interface Deps {
   readonly session: ConsumerSession
   /** Whether the partition was added to an open reader. */
   readonly isLate: boolean
-  /** Whether the application chose the subscription's name. */
   readonly isNamed: boolean
   readonly afterSubscribe: ReadonlySet<() => void>
 }
@@ -25,6 +24,7 @@ interface Deps {
 export class ReaderPosition extends Component<Deps> implements ReaderHooks {
   readsCompacted = this.settings.subscribe.readCompacted === true
   readonly session = this.deps.session
+  readonly isNamed = this.deps.isNamed
   readonly cursor = new ReaderCursor("nonDurable")
   /** The last message that the application has got. The cursor is ahead of it, because a Stream takes messages in groups. */
   lastRead: MessageId | undefined

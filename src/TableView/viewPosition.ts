@@ -45,7 +45,7 @@ export class ViewPosition extends ReaderPosition {
     this.readsCompacted = false
     // Under the old name the broker could hand out the old cursor, and delete it a moment later. A chosen name stays
     // even so: it keeps other readers out, and may be the only one that the role is granted.
-    if (!this.deps.isNamed) this.subscriptionName = `${this.settings.subscribe.subscription}-live`
+    if (!this.isNamed) this.subscriptionName = `${this.settings.subscribe.subscription}-live`
     this.session.epochs.resubscribe()
   }
 }

@@ -199,7 +199,33 @@ describe("a broker that deletes a closed non-durable subscription late", () => {
   }
   const topic = Topic.make("t", { codec: Codec.withoutSchema(Codec.string) })
 
-  it.effect("a consumer whose resubscribe got the deleted cursor goes on within seconds, with one warning", () =>
+  it.effect("a reader whose resubscribe got the deleted cursor goes on within seconds", () =>
+    Effect.gen(function*() {
+      const broker = yield* TestBroker.TestBroker
+      const log = logs()
+      loseCursorOf(broker, 2)
+      const { reader, sessions } = yield* log.within(Reader.makeWithInternals({ topic, start: "earliest" }))
+      sessions[0].epochs.resubscribe()
+      yield* settle
+      broker.publishRaw("t", {}, "a")
+      yield* pass(6)
+      assert.strictEqual((yield* reader.readNext).value, "a")
+      // A dispatch rate limit looks the same.
+      assert.deepStrictEqual(log.lines, [])
+    }).pipe(Effect.provide(TestBroker.layer())))
+
+  it.effect("a view doesn't give up a chosen name for a short silence, which may be a rate limit", () =>
+    Effect.gen(function*() {
+      const broker = yield* TestBroker.TestBroker
+      loseCursorOf(broker, 2)
+      broker.publishRaw("t", { partitionKey: "a" }, "1")
+      yield* TableView.make({ topic, subscription: "mine" })
+      broker.publishRaw("t", { partitionKey: "a" }, "2")
+      yield* pass(20)
+      assert.lengthOf(commandsOf(broker, "SUBSCRIBE"), 2)
+    }).pipe(Effect.provide(TestBroker.layer())))
+
+  it.effect("a consumer whose resubscribe got the deleted cursor goes on, with one warning", () =>
     Effect.gen(function*() {
       const { broker, consume, plain } = yield* stage()
       const log = logs()
@@ -208,7 +234,7 @@ describe("a broker that deletes a closed non-durable subscription late", () => {
       plain("a")
       yield* consumer.receive
       yield* consumer.redeliverUnacknowledged
-      yield* pass(6)
+      yield* pass(45)
       assert.deepStrictEqual(yield* rest(consumer), ["a"])
       assert.lengthOf(log.lines, 1)
       assert.include(log.lines[0], "subscription s was silent")
@@ -238,7 +264,7 @@ describe("a broker that deletes a closed non-durable subscription late", () => {
       broker.on("CONSUMER_STATS", "always", permitsAndBacklog)
       yield* consumer.redeliverUnacknowledged
       yield* pass(300)
-      assert.strictEqual(subscribesOf(broker), 4)
+      assert.strictEqual(subscribesOf(broker), 3)
     }))
 
   it.effect("a reader that finds the old cursor waits for its deletion, and reports no loss", () =>

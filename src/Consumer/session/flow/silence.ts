@@ -19,6 +19,7 @@ import type { PulsarError } from "../../../PulsarError.ts"
 import { logWarning } from "../../../Warnings/log.ts"
 import { Component } from "../component.ts"
 import { isBefore, type Last } from "../position/continuity.ts"
+import type { SessionPosition } from "../position/sessionPosition.ts"
 import { probe } from "../subscription/probe.ts"
 import { type BrokerView, longestPauseMillis, type Subscription } from "../subscription/subscription.ts"
 import type { Timers } from "../timers.ts"
@@ -48,6 +49,7 @@ const explanations: Record<SilenceCause, string> = {
 
 interface Deps {
   readonly subscription: Subscription
+  readonly position: SessionPosition
   readonly buffer: SessionBuffer
   readonly queue: { readonly isAwaited: boolean }
   readonly timers: Timers
@@ -210,18 +212,18 @@ export class SilenceWatch extends Component<Deps> {
   /**
    * Grants an extra permit, which makes a silent broker dispatch again. After several vain attempts it resubscribes, but
    * only if no unacknowledged message would be delivered twice. No permit helps a deleted cursor, so where that is likely it
-   * resubscribes at once.
+   * resubscribes at once. A rate limit looks the same, so that early attempt reports nothing, and never frees a chosen name.
    */
   private nudge(idle: IdlePeriod, last: EntryId, holdsNothing: boolean, connection: Connection): void {
-    const { buffer, subscription, timers } = this.deps
+    const { buffer, position, subscription, timers } = this.deps
     const { singleActive, subscribe } = this.settings
     const isGranted = buffer.permits.raise({ _tag: "Nudged" }) > 0
     const isLastResort = ++idle.nudges === nudgesToResubscribe
     const isDurable = subscribe.durable === true
     // A non-durable subscription resumes after the messages that it holds. On Shared it must stay: the broker would delete it,
     // and its delayed messages would be missed.
-    if (!isDurable && singleActive && (isLastResort || this.mayLoseCursor)) {
-      idle.nudge = { at: timers.now + longestPauseMillis, last }
+    if (!isDurable && singleActive && (isLastResort || (this.mayLoseCursor && position.reader?.isNamed === false))) {
+      if (isLastResort) idle.nudge = { at: timers.now + longestPauseMillis, last }
       this.isNextCursorSafe = true
       return subscription.replaceCursor(connection)
     }

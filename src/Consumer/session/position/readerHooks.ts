@@ -20,6 +20,8 @@ export interface ReaderHooks {
   readonly cursor: Cursor & { readonly gap: { readonly first: EntryId } | undefined }
   /** Whether the next subscribe reads the compacted topic. */
   readonly readsCompacted: boolean
+  /** Whether the application chose the subscription's name. */
+  readonly isNamed: boolean
   /** The name for the next subscribe, in place of the one in the settings. */
   readonly subscriptionName?: string | undefined
   /** Whether the reader chooses the position on another cluster or topic, so that the session must not. */
