@@ -6,6 +6,7 @@ import { assert, describe } from "@effect/vitest"
 import { Effect, Exit, Fiber, Layer, Result, Scope, Stream } from "effect"
 import * as Net from "node:net"
 import { isDeepStrictEqual } from "node:util"
+import { open as openConsumer } from "../../src/Consumer/open.ts"
 import {
   Codec,
   Consumer,
@@ -170,6 +171,27 @@ export const continuity = (name: string, getBroker: () => Broker, getAdmin: () =
         yield* consumer.nack(held)
         assert.include(log.codes(), "redelivery_failed")
       })))
+
+    test("a non-durable consumer doesn't end before it has redelivered a nack from a topic that has ended", (broker) =>
+      Effect.gen(function*() {
+        yield* needs("3.0", "asking a reloaded terminated topic for its last id closes the connection")
+        const [first, second] = [textTopic(), textTopic()]
+        yield* Effect.scoped(Consumer.make({ topic: first, subscription: "s" }))
+        const { consumer, sessions } = yield* openConsumer<string>({
+          topic: [first, second],
+          subscription: "own",
+          durable: false,
+          nackDelay: "2 seconds"
+        })
+        yield* Effect.scoped(Effect.flatMap(Producer.make({ topic: first }), (it) => it.send("a")))
+        const held = yield* consumer.receive
+        for (const step of [broker.terminate, broker.unload]) yield* Effect.promise(() => step(first.name))
+        const rest = yield* Effect.forkScoped(Stream.runCollect(Stream.tap(consumer.messages, consumer.ack)))
+        yield* eventually("the first topic's end", async () => sessions.some(({ end }) => end.isReached), Boolean)
+        yield* consumer.nack(held)
+        yield* Effect.promise(() => broker.terminate(second.name))
+        assert.deepStrictEqual(values(yield* Fiber.join(rest)), ["a"])
+      }))
 
     // A real broker does this at about one termination in 100 that meets a write.
     test("a Stream gets the message that a topic stores after the announcement of its end", (broker) =>

@@ -32,7 +32,7 @@ interface Deps {
   readonly ackSender: AckSender
   readonly session: {
     readonly epochs: { redeliverAll(): void; resubscribe(): void }
-    readonly end: { readonly isReached: boolean }
+    readonly end: { readonly isReached: boolean; leave(): void }
   }
   readonly queue: { readonly ending: unknown }
   readonly timers: Timers
@@ -69,7 +69,7 @@ export class Redelivery extends Component<Deps> implements Redelivering {
     // Nack a streamed message only when its last chunk has arrived. If redelivery is requested sooner, the broker of a Shared
     // subscription may never send the remaining chunks.
     if (received.streamed?.isComplete === false) return
-    this.warnIfEnded()
+    this.leaveEnd()
     this.stopAckTimeout(received.entries)
     position.cursor.want(received.entries)
     if (received.chunk?.complete === false) this.scheduleIncomplete(allOf(received), received.redeliveryCount)
@@ -83,19 +83,20 @@ export class Redelivery extends Component<Deps> implements Redelivering {
   /** Nacks a message of which only the id is known. Its redelivery count is unknown, so the delay is that of a first nack. */
   nackId(id: MessageId): void {
     this.deps.stats.countById("nacked")
-    this.warnIfEnded()
+    this.leaveEnd()
     this.stopAckTimeout(id.chunks ?? [id])
     this.deps.position.cursor.want(entriesOf(id))
     this.scheduleRedelivery(entriesOf(id), 0)
   }
 
-  /** A non-durable subscription resumes after the messages that the application holds, so its end can come before their nacks. */
-  private warnIfEnded(): void {
+  /** A non-durable subscription resumes after the messages that the application holds, so its end can come before their redelivery. */
+  private leaveEnd(): void {
     const { position, queue, session } = this.deps
-    if (!position.cursor.isLocal || !session.end.isReached || queue.ending === undefined) return
+    if (!position.cursor.isLocal || !session.end.isReached) return
+    if (queue.ending === undefined) return session.end.leave()
     this.warn(
       "redelivery_failed",
-      "could not request redelivery of a nacked message, because the topic is terminated and read to its end; " +
+      "could not request redelivery of a message, because the topic is terminated and read to its end; " +
         "use a durable subscription"
     )
   }
@@ -179,6 +180,7 @@ export class Redelivery extends Component<Deps> implements Redelivering {
     stats.timedOut += late.length
     stats.onIncident?.("messages reached the ack timeout")
     this.warn("ack_timeout", `messages not acknowledged within the ack timeout, and to be redelivered: ${late.length}`)
+    this.leaveEnd()
     this.redeliver(late.flatMap(allOf))
   }
 

@@ -100,6 +100,11 @@ export class Termination extends Component<Deps> {
     }
   }
 
+  /** Takes the end back until the broker announces it again. A segment stays finished, because its children may have begun. */
+  leave(): void {
+    if (this.settings.segment < 0) this.reachedAt = undefined
+  }
+
   onSealed(): void {
     this.isSealed = true
     if (this.isAnnounced) this.onAnnounced()
@@ -122,6 +127,8 @@ export class Termination extends Component<Deps> {
       if (hasBacklog) return
       const error = yield* errorAtEnd(connection, this.settings)
       if (movedAt !== position.movedAt || this.isReached) return
+      // The backlog of a non-durable subscription lacks the nacked messages from before its last subscribe.
+      if (position.cursor.isLocal && position.reader === undefined && this.deps.redelivery.hasNacks) return
       this.reachedAt = movedAt
       this.error = error
       buffer.onReadEnd()
