@@ -150,6 +150,7 @@ export const reading: Suite = (title, getBroker) =>
           broker.split(topic.name, 0)
         )
         yield* producer.send("new:1", { key: "new" })
+        yield* view.refresh
         yield* untilPruned(broker, topic.name, 2)
         yield* view.refresh
         assert.strictEqual(yield* view.size, 21)

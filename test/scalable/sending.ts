@@ -21,7 +21,7 @@ import { noPostgres, postgresProgram, startPostgres } from "../servers/postgres.
 import { count, database, newDatabase, until } from "../Sql/support.ts"
 import { makePair, sourceOf } from "../support/keys.ts"
 import { logs } from "../support/logs.ts"
-import { collect, heldMemory } from "../support/memory.ts"
+import { collect } from "../support/memory.ts"
 import { ownRegistry, states } from "../support/metrics.ts"
 import { isMissing } from "../support/skipping.ts"
 import type { ScalableBroker } from "./broker.ts"
@@ -62,7 +62,7 @@ const some = (what: string, list: ReadonlyArray<unknown>, count = 1) =>
 
 const isLayout = ({ type }: { readonly type: number }) => type === CommandType.SCALABLE_TOPIC_UPDATE
 
-/** Splits and merges in turn, with a send after each. Returns how much the heap has grown since a tenth of the changes. */
+/** Splits and merges in turn, with a send after each. Only the active segment's session may stay in memory. */
 const churn = Effect.fnUntraced(function*(broker: ScalableBroker, pairs: number) {
   const { internals } = yield* PulsarClient.PulsarClient
   const topic = yield* scalableTopic(broker)
@@ -74,13 +74,11 @@ const churn = Effect.fnUntraced(function*(broker: ScalableBroker, pairs: number)
     addProducer(id, session)
   }
   const producer = yield* Producer.make({ topic })
-  const heaps: Array<number> = []
   for (let i = 0; i < pairs; i++) {
     yield* split(broker, topic, 3 * i)
     yield* producer.sendAll(keyed(4), byKey)
     yield* Effect.promise(() => broker.merge(topic.name, 3 * i + 1, 3 * i + 2))
     yield* producer.sendAll(keyed(4), byKey)
-    if (i === Math.floor(pairs / 10) || i === pairs - 1) heaps.push(heldMemory().heap)
   }
   const alive = async () => (collect(), [...sessions.values()].filter((it) => it.deref() !== undefined).length)
   yield* eventually("freed sessions", alive, (count) => count === 1)
@@ -88,7 +86,6 @@ const churn = Effect.fnUntraced(function*(broker: ScalableBroker, pairs: number)
   assert.deepStrictEqual((yield* states("pulsar_producer_receipts")).map(({ count, topic }) => [topic, count]), [
     [topic.name, 8 * pairs]
   ])
-  return heaps[1] - heaps[0]
 }, ownRegistry)
 
 export const sending: Suite = (title, getBroker) =>
@@ -449,14 +446,8 @@ export const sending: Suite = (title, getBroker) =>
 
     test("a sealed segment's session is freed, and its counts stay in the topic's series", (broker) => churn(broker, 2))
 
-    slow(
-      "after 500 splits and merges the heap is as after 50",
-      // TestBroker's segments would count in this process's heap.
-      (broker) =>
-        broker.isElsewhere
-          ? Effect.map(churn(broker, 250), (growth) => assert.isBelow(growth, 3_000_000))
-          : churn(broker, 250)
-    )
+    // Other tests run beside this one, so `soak.ts` measures the heap.
+    slow("after 500 splits and merges only one session is left", (broker) => churn(broker, 250))
 
     test("compressed, encrypted and claim-checked messages can be read after they have moved", (broker) =>
       Effect.gen(function*() {
