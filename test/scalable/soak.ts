@@ -133,7 +133,7 @@ export const soak: Suite = (title, getBroker) =>
         yield* Metric.snapshot
         const [early, late] = [yield* measureAfter(50), yield* measureAfter(450)]
         console.log({ heap: [early.heap, late.heap], series: [early.series.length, late.series.length] })
-        assert.deepStrictEqual(late.series.filter((it) => !early.series.includes(it)), [])
+        assert.sameMembers(late.series, early.series)
         // A session that stayed would take over 15 kB, and there were about 2,700. The four layouts rightly have the 700 segments
         // that the broker has not pruned yet, and compiled code accounts for the rest.
         assert.isBelow(late.heap - early.heap, 3_000_000)
